@@ -25,7 +25,7 @@ SCHEMA = 1
 """Version of the files under results/: part of every key, written into run.json."""
 
 METHOD_INFOS = "stamps"
-"""Key of `RunInfo.method_infos` in run.json."""
+"""Key of `RunInfo.method_infos` in the run.json of a folder; that of a bundle has the name of the field."""
 
 ENVIRONMENT = "env"
 """Tables of settings whose values are never stored: passwords of the programs that a method runs stand there."""
@@ -180,7 +180,7 @@ def read_info(path: Path) -> RunInfo:
     if type(raw.get("schema")) is not int or raw["schema"] < 1:
         raise wrong(path, f"`schema` is {raw.get('schema')!r}")
     check_format(path, raw, SCHEMA, "schema")
-    raw["method_infos"] = raw.pop(METHOD_INFOS, {})
+    raw["method_infos"] = raw.pop(METHOD_INFOS, raw.get("method_infos", {}))
     raw["settings"] = without_secrets(raw.get("settings"))  # earlier releases stored them
     info = converted(raw, RunInfo, path)
     return replace(info, cells=tuple(dict.fromkeys(info.cells)))
