@@ -1,7 +1,4 @@
-"""`python -m bench.studies.readme results/RUN`: the README's picture and table, from a run that has a report.
-
-Writes `docs/readme/together.png` and the table between two marks of `README.md`.
-"""
+"""`python -m bench.studies.readme results/RUN`: writes the table of a run's report between two marks of `README.md`."""
 
 from __future__ import annotations
 
@@ -9,18 +6,13 @@ import argparse
 from itertools import dropwhile, takewhile
 from pathlib import Path
 
-from PIL import Image
-
 from bench.errors import ConfigError
 
-BEGIN, END = "<!-- table of the default run: begin -->\n", "<!-- end -->\n"
+BEGIN, END = "<!-- table: begin -->\n", "<!-- end -->\n"
 """What the table stands between in the README."""
 
 SHOWN = ("Method", "MAWE ↓", "SCuts ↓", "CLIP ↑", "Seams ↓")
 """Columns of the README's table."""
-
-WIDEST = 1400
-"""Width in pixels that the picture is reduced to."""
 
 
 def short_table(table: str) -> str:
@@ -60,13 +52,6 @@ def main() -> None:
     options = parser.parse_args()
     table = (options.run / "report" / "table1.md").read_text(encoding="utf-8")
     write_between(Path("README.md"), short_table(table))
-    picture, strips = Path("docs/readme/together.png"), options.run / "report" / "together.png"
-    if not strips.exists():  # a run without its videos
-        return
-    with Image.open(strips) as sheet:
-        small = sheet.convert("RGB")
-        small.thumbnail((WIDEST, 10 * WIDEST), Image.Resampling.LANCZOS)
-        small.quantize(256).save(picture, optimize=True)
 
 
 if __name__ == "__main__":
