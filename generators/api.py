@@ -154,8 +154,8 @@ class MethodInfo:
         paper: citation such as "arXiv:2403.14773", empty if there is none.
         licence: licence of the released weights ("none" where no weights are needed).
         continues_start: True if the video continues `Start.frames`; False if the method makes every frame itself.
-        group: "table" for systems and "floor" for baselines without a video model, both part of `all`; "ceiling" for an
-            upper bound; or another name (such as "ablations") selected explicitly.
+        group: "table" for systems and "floor" for trivial baselines, both part of `all`; "ceiling" for an upper
+            bound; or another name (such as "ablations") selected explicitly.
         follows_prompts: True if the method reads `Request.changes`; False if it reads the first text only.
         note: remark shown with the method in tables, such as "not run here"; empty for none.
         reads_start: False if `generate` never looks at the shared first chunk, which is then not drawn for it. Where

@@ -71,6 +71,16 @@ class Standing:
         """Whether the best rows are few enough to be named."""
         return 0 < len(self.best) <= TIED_SHARE * len(self.order)
 
+    @property
+    def leader(self) -> str:
+        """Of the methods that beat another, one with the best mean, else the one that beats most."""
+        return max(self.beats, key=lambda method: (method in self.best, len(self.beats[method])))
+
+    @property
+    def unbeaten(self) -> set[str]:
+        """The methods with a score that no other one is significantly better than."""
+        return {method for method, _ in self.order}.difference(*self.beats.values())
+
 
 def standing(rows: Sequence[TableRow], column: MetricInfo, comparisons: pd.DataFrame) -> Standing:
     """Returns how the ranked rows stand on a metric; nothing for one that does not rank."""
@@ -153,6 +163,7 @@ def headline(rows: Sequence[TableRow], columns: Sequence[MetricInfo], comparison
             prompts, (tests, _) = int(comparisons["prompts"].max()), family(comparisons)
             verb = "can be" if prompts < fewest_prompts(tests) else "is"
             yield f"With {prompts} prompt{'s' * (prompts != 1)} no difference between systems {verb} significant."
+        yield from _no_leader(rows, standings)
         yield from _leaders(standings, titles)
     elif not reasons:
         yield from _nobody(rows, ranked)
@@ -167,28 +178,44 @@ def listed_metrics(columns: Sequence[MetricInfo]) -> str:
     return listed_words(titles)
 
 
+def _no_leader(rows: Sequence[TableRow], standings: Mapping[MetricInfo, Standing]) -> Iterator[str]:
+    """Yields that the lead changes from metric to metric, if so, and whom nobody beats on the first ones of the table.
+
+    Tests with fewer videos find less, so that only rows with the most videos are named.
+    """
+    decided = {column: found for column, found in standings.items() if found.beats}
+    if len({found.leader for found in decided.values()}) <= SHARED_LEAD:
+        return
+    most = max(row.ok for row in rows if row.ranked)
+    unbeaten, columns = [row for row in rows if row.ok == most], []
+    for column, found in decided.items():
+        if not (further := [row for row in unbeaten if row.method in found.unbeaten]):
+            break
+        unbeaten, columns = further, [*columns, column]
+    who = listed_words([row.title for row in unbeaten], "or")
+    but = f", but on {listed_metrics(columns)} nobody is significantly better than {who}"
+    yield f"No system leads throughout{but if len(columns) > 1 and len(unbeaten) <= SYSTEMS_NAMED else ''}."
+
+
 def _leaders(standings: Mapping[MetricInfo, Standing], titles: Mapping[str, str]) -> Iterator[str]:
     """Yields who is significantly better than whom, then who leads without that; metrics share their sentences."""
     sure: dict[str, list[MetricInfo]] = {}
     unsure: dict[str, list[MetricInfo]] = {}
     level: dict[str, list[MetricInfo]] = {}
     shares: dict[str, float] = {}
-    leaders: dict[str, str] = {}
+    systems = {method for found in standings.values() for method, _ in found.order}
     for column, found in standings.items():
         if found.beats:
-            most = max(found.beats, key=lambda method: len(found.beats[method]))
-            first = next((method for method in found.best if method in found.beats), most)
-            others = [method for method, _ in found.order if method != first and method not in found.best]
-            claim = f"{titles[first]} is significantly better than {_whom(found.beats[first], others, titles)}"
+            beaten = [titles[method] for method in found.beats[found.leader]]
+            others = [titles[method] for method, _ in found.order if method not in (found.leader, *found.best)]
+            whom = _whom(beaten, others, "others" if len(found.order) == len(systems) else "others with a score")
+            claim = f"{titles[found.leader]} is significantly better than {whom}"
             sure.setdefault(claim, []).append(column)
-            shares[claim] = len(found.beats[first]) / len(found.order)
-            leaders[column.title] = titles[first]
+            shares[claim] = len(beaten) / len(found.order)
         elif found.stands_out:
             unsure.setdefault(listed_words([titles[method] for method in found.best]), []).append(column)
         elif found.best:
             level.setdefault("all" if len(found.best) == len(found.order) else "most", []).append(column)
-    if len({*leaders.values()}) > SHARED_LEAD:
-        yield f"No system leads throughout: it is {listed_words([f'{who} on {on}' for on, who in leaders.items()])}."
     for claim in sorted(sure, key=lambda claim: -shares[claim]):
         yield f"On {listed_metrics(sure[claim])}, {claim}."
     if unsure:
@@ -198,14 +225,14 @@ def _leaders(standings: Mapping[MetricInfo, Standing], titles: Mapping[str, str]
         yield f"On {listed_metrics(where)}, {who} systems have the same mean."
 
 
-def _whom(beaten: Sequence[str], others: Sequence[str], titles: Mapping[str, str]) -> str:
-    """Returns whom the best system beats, by name where that is short."""
+def _whom(beaten: Sequence[str], others: Sequence[str], called: str) -> str:
+    """Returns the titles of the beaten systems where that is short, else their share of the others, `called` so."""
     if len(others) <= SYSTEMS_NAMED:
-        return listed_words([titles[method] for method in beaten])
-    rest = [titles[method] for method in others if method not in beaten]
+        return listed_words(beaten)
+    rest = [title for title in others if title not in beaten]
     if len(rest) <= min(SYSTEMS_NAMED, len(beaten) - 1):
-        return f"all {len(others)} others" if not rest else f"all others but {listed_words(rest)}"
-    return f"{len(beaten)} of {len(others)} others"
+        return f"all {len(others)} {called}" if not rest else f"all {called} but {listed_words(rest)}"
+    return f"{len(beaten)} of {len(others)} {called}"
 
 
 def _nobody(rows: Sequence[TableRow], ranked: Sequence[str]) -> Iterator[str]:
@@ -222,7 +249,7 @@ def _nobody(rows: Sequence[TableRow], ranked: Sequence[str]) -> Iterator[str]:
 
 
 def _references(rows: Sequence[TableRow], standings: Mapping[MetricInfo, Standing]) -> Iterator[str]:
-    """Yields on which metrics rows without a video model are better than every system: these reward something else."""
+    """Yields on which metrics a floor has a better mean than every system: these reward something else."""
     ahead: dict[MetricInfo, None] = {}
     who: dict[str, None] = {}
     for column, found in standings.items():
@@ -233,10 +260,7 @@ def _references(rows: Sequence[TableRow], standings: Mapping[MetricInfo, Standin
             if (mean > best) == (column.better == "higher"):
                 ahead[column], who[row.title] = None, None
     if ahead:
-        yield (
-            f"On {listed_metrics([*ahead])}, a reference without a video model ({', '.join(who)}) is better than every "
-            "system."
-        )
+        yield f"On {listed_metrics([*ahead])}, a floor ({', '.join(who)}) has a better mean than every system."
 
 
 # -- without which the numbers are taken for what they are not ---------------------------------------------------------

@@ -13,7 +13,7 @@ from bench.analysis.comparisons import family
 from bench.analysis.flags import settings_labels
 from bench.analysis.over_time.windows import metric_of, reading_of
 from bench.analysis.significance import fewest_prompts, smallest_p
-from bench.analysis.statistics import MIN_CLUSTERS
+from bench.analysis.statistics import ENOUGH_CLUSTERS, MIN_CLUSTERS
 from bench.analysis.types import TableRow
 from bench.config.messages import listed_words
 from bench.store.records import Record
@@ -34,6 +34,16 @@ def profiles(done: Sequence[Record]) -> list[str]:
     return [*dict.fromkeys(score.profile for score in scores if score.profile)]
 
 
+def brackets(rows: Sequence[TableRow], records: Sequence[Record]) -> str:
+    """Returns what the intervals of a table are, and whether too few prompts are behind some; empty without any."""
+    bracketed = [row.method for row in rows if any(score.low is not None for score in row.scores.values())]
+    prompts = [len({r.prompt_key for r in records if r.method == method and r.status == "ok"}) for method in bracketed]
+    if not prompts:
+        return ""
+    narrow = f", too narrow with {min(prompts)} prompts" if min(prompts) < ENOUGH_CLUSTERS else ""
+    return f"95 % bootstrap intervals of the mean over prompts{narrow}"
+
+
 def footnotes(
     rows: Sequence[TableRow], columns: Sequence[MetricInfo], comparisons: pd.DataFrame, records: Sequence[Record]
 ) -> Iterator[str]:
@@ -42,9 +52,8 @@ def footnotes(
     if own := [row.title for row in rows if row.own_start]:
         verb, theirs = ("makes its", "does") if len(own) == 1 else ("make their", "do")
         yield f"{OWN_START} {listed_words(own)} {verb} own first frames and {theirs} not continue the shared ones."
-    if any(score.low is not None for row in rows for score in row.scores.values()):
-        intervals = "95 % bootstrap intervals of the mean over prompts"
-        yield f"Brackets: {intervals}; with fewer than about ten they are too narrow."
+    if meaning := brackets(rows, records):
+        yield f"Brackets: {meaning}."
     else:
         yield f"No intervals: they take {MIN_CLUSTERS} prompts with different values."
     if any(score.rests_on_few for row in rows for score in row.scores.values()):

@@ -33,6 +33,9 @@ RESAMPLES = 4000
 MIN_CLUSTERS = 3
 """Fewest prompts for which an interval is given: two prompts have three distinct resamples."""
 
+ENOUGH_CLUSTERS = 10
+"""Prompts below which intervals are too narrow: of four, they hold the mean three times in four."""
+
 DECIBELS = "dB"
 """Unit of metrics on a logarithmic scale: 10 dB more are a tenth of the error."""
 
@@ -182,8 +185,8 @@ def bootstrap_intervals(
 ) -> list[Interval]:
     """Returns the bias-corrected and accelerated (BCa) bootstrap interval of the mean of each row.
 
-    Whole clusters are resampled. With few clusters (fewer than about ten) any bootstrap interval is too narrow; the
-    report says so.
+    Whole clusters are resampled. With fewer than `ENOUGH_CLUSTERS` any bootstrap interval is too narrow; the report
+    says so.
 
     Args:
         values: [rows, n] finite values, n >= 1.

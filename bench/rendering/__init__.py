@@ -1,4 +1,4 @@
-"""Writes a run's report: tables, curves, contact sheets and one page that shows them all.
+"""Writes a run's report: tables, curves, previews and one page that shows them all.
 
 Everything is derived from the store, nothing is run, and the folder may be deleted at any time: the same store gives
 the same files.

@@ -173,7 +173,7 @@ def _live_figure(data: ReportData, videos: Sequence[Record]) -> Figure:
 def _plot(title: str, unit: str, across: str) -> tuple[Figure, Axes]:
     """Returns a figure with empty axes."""
     figure = empty_figure(WIDTH, 3.1)
-    figure.subplots_adjust(left=0.15, right=0.98, bottom=0.14, top=0.9)
+    figure.subplots_adjust(left=0.15, right=0.96, bottom=0.14, top=0.9)
     axes = figure.add_subplot()
     axes.grid(visible=True)
     axes.set_title(title)

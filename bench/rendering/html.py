@@ -16,7 +16,7 @@ from markupsafe import Markup, escape
 
 from bench.analysis.backticks import split_code
 from bench.analysis.comparisons import significant
-from bench.analysis.footnotes import FAR_MEDIAN, NOT_COMPARED, OWN_START, TIED
+from bench.analysis.footnotes import FAR_MEDIAN, NOT_COMPARED, OWN_START, TIED, brackets
 from bench.analysis.live import costs_of
 from bench.analysis.over_time.breaks import KINDS
 from bench.analysis.over_time.broken_videos import kinds_by_row
@@ -91,6 +91,7 @@ def page(found: Findings, figures: Mapping[str, Picture], previews: Previews, li
         not_compared=NOT_COMPARED,
         own_start=OWN_START,
         tied=TIED,
+        brackets=brackets(data.rows, data.paired),
         far_median=FAR_MEDIAN if any(s.rests_on_few for row in data.rows for s in row.scores.values()) else "",
     )
 

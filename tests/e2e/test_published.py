@@ -1,21 +1,63 @@
-"""The whole miniature table that lies in the repository opens, and decides."""
+"""The whole miniature table that lies in the repository opens, decides, and is what the README says."""
 
-from pathlib import Path
+import numpy as np
+import pytest
 
+from bench.analysis.comparisons import by_place, significant
 from bench.analysis.report_data import report_data
 from bench.analysis.sources import gather
-from bench.config.catalog import find_plugins
+from bench.analysis.statistics import summarise_rows
+from bench.rendering.templates import markdown
 from bench.store.bundles import unpack
+from bench.studies.readme import short_table
+from tests.conftest import REPOSITORY
 
-BUNDLE = Path(__file__).parents[2] / "results/published/mini-50.zip"
+BUNDLE = REPOSITORY / "results/published/mini-50.zip"
 
 
-def test_the_published_table_has_every_video_and_tests_that_decide(tmp_path: Path) -> None:
+@pytest.fixture(scope="module")
+def sources(tmp_path_factory):
+    return gather([unpack(BUNDLE, tmp_path_factory.mktemp("published"))])
+
+
+@pytest.fixture(scope="module")
+def data(sources):
+    return report_data(sources.info, sources.records)
+
+
+def test_the_published_table_has_every_score_and_the_videos_of_four_prompts(sources, data):
     assert BUNDLE.stat().st_size < 15e6
-    sources = gather([unpack(BUNDLE, tmp_path)])
-    assert len(sources.records) == 15 * 50
+    assert [row.ok for row in data.rows] == [50] * 15
     assert len(sources.seen) == 15 * 4
-    infos = {name: plugin.info for name, plugin in find_plugins().methods.items()}
-    found = report_data(sources.info, sources.records, infos)
-    assert found.headline[0].startswith("No system leads throughout: it is OpenSora on MAWE, ")
-    assert all(row.ok == 50 and not row.failed for row in found.rows)
+
+
+def test_a_bundle_says_itself_which_rows_are_floors_and_which_make_their_own_first_frames(data):
+    assert [row.method for row in data.rows if not row.ranked] == ["naive", "pan", "still", "truth"]
+    assert [row.method for row in data.rows if row.own_start] == ["freenoise", "freenoise_animatediff", "truth"]
+
+
+def test_the_readme_shows_its_table_and_its_answer(data):
+    readme = (REPOSITORY / "README.md").read_text(encoding="utf-8")
+    assert short_table(markdown(data)) in readme
+    assert data.headline[0].removesuffix(".") in " ".join(readme.split())
+
+
+def test_every_metric_that_ranks_tells_systems_apart_but_stillness(data):
+    assert {*data.comparisons["metric"]} - {*significant(data.comparisons)["metric"]} == {"stillness"}
+
+
+@pytest.mark.parametrize("metric", ["mawe", "scuts", "clip", "seams"])
+def test_intervals_hold_the_mean_with_fifty_prompts_and_too_rarely_with_four(data, metric):
+    """Draws tables from the fifty videos of every system; `pytest -s` prints how often intervals hold its mean."""
+    systems = by_place(data.scores, metric, [row.method for row in data.rows if row.ranked])
+    rng, shares = np.random.default_rng(0), {}
+    for prompts in (4, 10, 50):
+        held = [
+            drawn.low <= values.mean() <= drawn.high
+            for values in systems[np.isfinite(systems).all(axis=1)]
+            for drawn in summarise_rows(rng.choice(values, (100, prompts)), range(prompts))
+            if drawn.low is not None
+        ]
+        shares[prompts] = float(np.mean(held))
+    print(metric, {prompts: f"{share:.0%}" for prompts, share in shares.items()})
+    assert shares[4] < 0.9 < shares[50]

@@ -185,7 +185,7 @@ def test_the_answer_names_winners_ties_and_floors() -> None:
     text = " ".join(data_of(FAR, GROUPS).headline)
     assert "On MAWE, " in text
     assert "Seine is significantly better than Svd." in text
-    assert "On MAWE, a reference without a video model (Pan) is better than every system." in text
+    assert "On MAWE, a floor (Pan) has a better mean than every system." in text
     alone = data_of({"svd": FAR["svd"], "seine": FAR["seine"]})
     assert alone.headline[0] == "On MAWE, Seine is significantly better than Svd."
     assert "No system has a score yet" in next(headline((), (MAWE,), data_of({"a": [1.0]}).comparisons))
@@ -218,6 +218,40 @@ def test_the_answer_begins_with_a_regression_on_any_metric_not_with_a_better_mea
         "On Exposure, Old is significantly better than New.",
         "Without a significant difference, the best mean is that of New on MAWE.",
     ]
+
+
+def _led_in_turn(without: tuple[str, Sequence[int]] = ("", ())) -> ReportData:
+    """A, B and C each lead one metric; D is as good as A on MAWE, and as B on Flicker."""
+    good, bad = [1.0 + i % 2 for i in range(14)], [9.0 + i % 3 for i in range(14)]
+    nearly = [value + 0.1 + (-1) ** i for i, value in enumerate(good)]
+    data = data_of({"a": good, "b": bad, "c": bad, "d": nearly}, without=without)
+    flicker, wobble = {"a": bad, "b": good, "c": bad, "d": nearly}, {"a": bad, "b": bad, "c": good, "d": bad}
+    return with_metrics(data, {"flicker": flicker, "wobble": wobble})
+
+
+def test_where_the_lead_changes_the_answer_names_whom_nobody_beats_and_no_best_mean() -> None:
+    said = "No system leads throughout, but on MAWE and Flicker nobody is significantly better than D."
+    assert _led_in_turn().headline[0] == said
+
+
+def test_a_row_with_fewer_videos_is_not_named_for_being_unbeaten() -> None:
+    assert _led_in_turn(("d", range(3, 14))).headline[0] == "No system leads throughout."
+
+
+def test_a_leader_is_not_better_than_all_others_where_some_have_no_score() -> None:
+    scores = {name: [10.0 * place + i % 2 for i in range(14)] for place, name in enumerate("abcdef")}
+    data = with_metrics(data_of(scores), {"seams": scores})
+    records = [replace(r, scores={"mawe": r.scores["mawe"]}) if r.method == "f" else r for r in data.records]
+    assert report_data(data.info, records).headline == (
+        "On MAWE, A is significantly better than all 5 others.",
+        "On Seams, A is significantly better than all 4 others with a score.",
+    )
+
+
+def test_intervals_of_few_prompts_are_called_too_narrow() -> None:
+    scores = {"a": [*map(float, range(12))], "b": [*map(float, range(12))]}
+    assert "too narrow" not in " ".join(data_of(scores).notes)
+    assert "too narrow with 4 prompts" in " ".join(data_of(scores, without=("b", range(4, 12))).notes)
 
 
 def test_metrics_that_say_the_same_share_a_sentence() -> None:
@@ -357,9 +391,9 @@ def test_very_many_pairs_can_still_be_told_apart() -> None:
 def test_floors_that_tie_are_named_together_and_one_that_ties_with_a_system_is_not() -> None:
     scores = {"svd": [3.0] * 8, "seine": [4.0] * 8, "still": [0.0] * 8, "pan": [0.0] * 8}
     said = data_of(scores, GROUPS).headline
-    assert "On MAWE, a reference without a video model (Still, Pan) is better than every system." in said
+    assert "On MAWE, a floor (Still, Pan) has a better mean than every system." in said
     level = scores | {"still": [3.0 + 1e-12] * 8, "pan": [3.0] * 8}
-    assert not any("reference" in sentence for sentence in data_of(level, GROUPS).headline)
+    assert not any("floor" in sentence for sentence in data_of(level, GROUPS).headline)
 
 
 def test_the_only_system_with_a_score_is_no_winner_of_that_metric() -> None:
