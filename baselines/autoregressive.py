@@ -37,6 +37,9 @@ from generators.seeds import chunk_seed
 Extend = Callable[[Frames, int], Frames]
 """(conditioning [C, h, w, 3], seed) -> [F, h, w, 3], whose first C frames re-render the conditioning frames."""
 
+Make = Callable[[str, Frames, int, int], Frames | Iterable[Frames]]
+"""(text, the latest frames [n, h, w, 3], seed, frames wanted) -> new frames, at least one, or parts of them."""
+
 
 @dataclass(kw_only=True)
 class ChunkModel(ABC):
@@ -99,7 +102,7 @@ def autoregress(model: ChunkModel, request: Request, start: Start) -> Iterator[F
 
 
 def continue_video(
-    make: Callable[[str, Frames, int, int], Frames | Iterable[Frames]],
+    make: Make,
     request: Request,
     given: Frames,
     size: tuple[int, int],
@@ -113,8 +116,7 @@ def continue_video(
     There is an item for every call of `make`, or for every part that it answers with.
 
     Args:
-        make: draws what comes next: (text, the latest frames [n, h, w, 3], seed, frames wanted) -> new frames, at least
-            one, or parts of them; those not wanted are cut.
+        make: draws what comes next; frames that are not wanted are cut.
         given: its first frames, at the size of the request; none if nothing is continued.
         size: native height and width, at which `make` works.
         keep: how many of the latest frames `make` is shown at most.

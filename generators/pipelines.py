@@ -175,6 +175,10 @@ def load_network(network_class: Any, folder: Path, settings: PipelineSettings) -
         )
 
 
+def quicken(settings: PipelineSettings, *parts: object) -> None:
+    """Does nothing: plugins of release 0.2.0 call it to make networks faster, which never changed a frame."""
+
+
 def load_part(pipeline_class: Any, name: str, folder: Path, settings: PipelineSettings) -> Any:
     """Returns one part of a pipeline (network, tokenizer, processor) that is stored in a folder of its own.
 

@@ -182,3 +182,35 @@ def largest_return(by_lag: Sequence[float | None], num_frames: int) -> tuple[flo
     falls = (farthest - distances) / np.maximum(farthest, LEAST_DISTANCE)
     lag = shortest + int(falls[shortest:].argmax())
     return 100 * float(falls[lag]), lag
+
+
+@dataclass(frozen=True)
+class Repeat:
+    """How far a video is from repeating its beginning.
+
+    Attributes:
+        start: frame nearest to the first one around the expected period.
+        length: frames compared from there.
+        rms_levels: their mean root mean square difference to the beginning, grey levels.
+        l2: the same as Euclidean distance of whole pictures on 0..1; the paper's threshold is 100.
+    """
+
+    start: int
+    length: int
+    rms_levels: float
+    l2: float
+
+
+def norepeat(frames: NDArray[np.uint8], expected: int, radius: int) -> Repeat | None:
+    """Returns NoRepeat of frames [T, H, W, 3] within `radius` of a model's expected period; None if they are too few.
+
+    Source: RIFLEx (arXiv:2502.15894), appendix D; search radius and scale are not stated there.
+    """
+    pictures = frames.reshape(len(frames), -1).astype(np.float64)
+    around = range(max(1, expected - radius), min(len(frames) - 1, expected + radius) + 1)
+    if not around:
+        return None
+    start = min(around, key=lambda frame: float(np.linalg.norm(pictures[frame] - pictures[0])))
+    length = min(start, len(frames) - start)
+    apart = float(np.linalg.norm(pictures[start : start + length] - pictures[:length], axis=1).mean())
+    return Repeat(start, length, apart / pictures.shape[1] ** 0.5, apart / 255)

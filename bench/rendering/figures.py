@@ -104,7 +104,10 @@ def draw_figures(data: ReportData, folder: ReportFolder) -> dict[str, Picture]:
             if any(line["mean"].count() > 1 for line in lines.values()):
                 column = data.by_name[name]
                 text = f"{column.title} on the first n frames, a line per method"
-                save(_curve_figure(data, column, lines), f"curve-{name}", text, "curves.csv")
+                figure = _curve_figure(data, column, lines)
+                save(figure, f"curve-{name}", text, "curves.csv")
+                with folder.replacing(f"curve-{name}.png") as temporary:
+                    figure.savefig(temporary, dpi=150, metadata={"Software": None}, bbox_inches="tight")
         if strips := _lines(data, "sliding"):
             strips = {name: strips[name] for name in TABLE_1 if name in strips} or strips
             save(

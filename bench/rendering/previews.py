@@ -1,4 +1,4 @@
-"""Shows videos on the page: what a browser plays, a strip of frames from first to last, and one sheet of all methods.
+"""Shows videos on the page: what a browser plays, a strip of frames from first to last, and sheets of such strips.
 
 Each video is decoded once for both of its files. These are named after its content, so a later report finds them. They
 are accelerators of the page: a video that cannot be shown costs a sentence and nothing else.
@@ -20,6 +20,7 @@ from dataclasses import dataclass
 from fractions import Fraction
 from pathlib import Path
 from typing import Any
+from urllib.parse import quote
 
 import numpy as np
 
@@ -214,26 +215,31 @@ def _draw_strip(frames: Sequence[Frames], path: Path) -> None:
     row.save(path, format="JPEG", quality=92, subsampling=0)
 
 
-TOGETHER = "together.png"
+SHEET_VIDEOS = 5
+"""Videos on the contact sheet of a row: those of the first prompts, which the page shows of every row."""
 
 DPI, PITCH, MARGIN, TEXT_WIDTH, LINE = 100, STRIP_HEIGHT + 4, 14, 190, 26
 """Pixels: of an inch, from row to row, around the picture, of the titles, and letters of one of their lines."""
 
 
-def draw_together(data: ReportData, previews: Previews, folder: ReportFolder) -> None:
-    """Writes the picture, unless fewer than two methods have a video of the first prompt."""
+def draw_sheets(data: ReportData, previews: Previews, folder: ReportFolder) -> None:
+    """Writes a contact sheet of every row, and `together.png` where several rows have a video of the first prompt."""
+    finished = [record for record in data.paired if record.status == "ok"]
+    together = []
+    for row in data.rows:
+        own = [(r, previews.by_key[r.key]) for r in finished if r.method == row.method and r.key in previews.by_key]
+        if strips := [(record.prompt.text or record.prompt.id, preview) for record, preview in own[:SHEET_VIDEOS]]:
+            _draw_sheet(strips, f"contact-{quote(row.method, safe='')[:100]}.png", folder)
+        first = [one for r, one in own if (r.prompt_key, r.seed) == (finished[0].prompt_key, finished[0].seed)]
+        together += [(row.title, preview) for preview in first]
+    if len(together) > 1:
+        _draw_sheet(together, "together.png", folder)
+
+
+def _draw_sheet(rows: Sequence[tuple[str, Preview]], name: str, folder: ReportFolder) -> None:
+    """Writes strips of frames below each other, each beside its title."""
     from PIL import Image
 
-    first = next((record for record in data.paired if record.status == "ok"), None)
-    rows = [
-        (row.title, previews.by_key[record.key])
-        for row in data.rows
-        for record in data.paired
-        if record.method == row.method and record.key in previews.by_key
-        and first is not None and (record.prompt_key, record.seed) == (first.prompt_key, first.seed)
-    ]  # fmt: skip
-    if len(rows) < 2:
-        return
     strips = [np.asarray(Image.open(folder.path / preview.strip)) for _, preview in rows]
     width = 2 * MARGIN + TEXT_WIDTH + max(strip.shape[1] for strip in strips)
     height = 2 * MARGIN + PITCH * len(rows)
@@ -245,5 +251,5 @@ def draw_together(data: ReportData, previews: Previews, folder: ReportFolder) ->
             lines = "\n".join(textwrap.wrap(literal(title), LINE)[:4])
             middle = (bottom + STRIP_HEIGHT / 2) / height
             figure.text(MARGIN / width, middle, lines, va="center", fontsize=9, fontweight="bold")
-        with folder.replacing(TOGETHER) as temporary:
+        with folder.replacing(name) as temporary:
             figure.savefig(temporary, dpi=DPI, metadata={"Software": None})

@@ -20,7 +20,7 @@ from bench.rendering.findings import Findings, ReportOptions, findings
 from bench.rendering.first_seconds import first_seconds
 from bench.rendering.folder import ReportFolder
 from bench.rendering.html import page
-from bench.rendering.previews import draw_together, make_previews
+from bench.rendering.previews import draw_sheets, make_previews
 from bench.rendering.templates import drift_markdown, markdown
 from bench.rendering.text_table import text_table
 from bench.store.files import is_there
@@ -46,7 +46,7 @@ def write(sources: Sources, path: Path, options: ReportOptions) -> Path:
     pictured = with_picture_titles(found.data)
     figures = draw_figures(pictured, folder)
     previews = make_previews(sources, found.shown, folder)
-    draw_together(pictured, previews, folder)
+    draw_sheets(pictured, previews, folder)
     folder.write_text("index.html", page(found, figures, previews, links(sources, path)))
     folder.drop_others()
     if options.bundle is not None:

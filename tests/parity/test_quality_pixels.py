@@ -7,7 +7,7 @@ import pytest
 
 from metrics.decoding import probe
 from metrics.exposure import Exposure
-from metrics.repetition import SinkCollapse, lag_distances
+from metrics.repetition import SinkCollapse, lag_distances, norepeat
 from metrics.scoring import VideoScorer
 from metrics.vbench.flickering import Flickering
 from tests.conftest import golden
@@ -67,3 +67,12 @@ def test_repetition_by_lag(clip):
     np.testing.assert_allclose(found, expected["rms_levels_by_lag"], atol=1e-6)
     shortest = min(16, len(frames) // 3)
     assert shortest + int(found[shortest:].argmin()) == expected["best_lag"]
+
+
+@pytest.mark.parametrize("clip", REPETITION)
+def test_norepeat_at_given_periods(clip):
+    for expected in REPETITION[clip]["norepeat"]:
+        found = norepeat(read_clip(clip), expected["expected"], expected["radius"])
+        assert (found.start, found.length) == (expected["start"], expected["length"])
+        assert found.l2 == pytest.approx(expected["mean_l2_unit_scale"], abs=1e-6)
+        assert found.rms_levels == pytest.approx(expected["mean_rms_levels"], abs=1e-6)

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import argparse
 import json
+import re
 import shlex
 import subprocess
 import sys
 from dataclasses import dataclass
 from importlib import import_module
 from pathlib import Path
+from pkgutil import resolve_name
 from runpy import run_module
-from typing import Any
+from typing import Any, NoReturn
 
 import numpy as np
 import pytest
@@ -29,6 +32,8 @@ from generators.api import Request, Start
 from generators.pipelines import encode_penultimate
 from generators.weights import resolve_weights
 from metrics import Score, TrackReader, score_frames
+from tests.conftest import REPOSITORY
+from tests.releases.sample import parameters_of
 from tests.releases.test_releases import HERE
 from tests.unit.test_documents import unknown_words
 
@@ -62,6 +67,7 @@ def test_a_module_answers_under_its_earlier_name(old: str) -> None:
         "from bench.stats import summarise; from bench import report; report.__name__",
         "from metrics.tracks import Source, Track, TrackReader",
         "from metrics.dynamic_degree import DynamicDegree",
+        "from metrics.repetition import norepeat",
         "import baselines.miniature.train as t; t.TASKS",
     ],
 )
@@ -94,13 +100,43 @@ def test_every_option_of_a_release_is_there(file: Path) -> None:
         assert set(options) <= {option for param in cli.commands[name].params for option in param.opts}, name
 
 
-@pytest.mark.parametrize(
-    "line", [line for file in sorted(HERE.glob("*/commands.txt")) for line in file.read_text().splitlines()]
-)
+def lines_of(name: str) -> list[str]:
+    """Returns the lines of a file in the samples of all releases."""
+    return sorted({line for file in HERE.glob(f"*/{name}") for line in file.read_text().splitlines()})
+
+
+@pytest.mark.parametrize("line", lines_of("names.txt"), ids=lambda line: line.split()[0])
+def test_a_name_of_the_interface_takes_the_arguments_it_took(line: str) -> None:
+    name, *then = line.split()
+    now = parameters_of(resolve_name(name))
+    by_place = [word.strip("=") for word in then if not word.startswith("*")]
+    assert [word.strip("=") for word in now[: len(by_place)]] == by_place
+    assert {word.strip("*=") for word in then} <= {word.strip("*=") for word in now}
+    assert {word.strip("*") for word in now if "=" not in word} <= {word.strip("*") for word in then}
+
+
+@pytest.mark.parametrize("line", lines_of("commands.txt"))
 def test_a_command_of_the_documents_is_understood(line: str) -> None:
     module, *words = shlex.split(line)
     today = generators.renamed.RENAMED.today(module)
     assert unknown_words(today, words) == []
+
+
+@pytest.mark.filterwarnings("ignore:.*found in sys.modules:RuntimeWarning")
+@pytest.mark.parametrize(
+    "line", [line for line in lines_of("commands.txt") if re.match(r"\w+\.\S+ ", line) and not line.endswith(" NAME")]
+)
+def test_a_program_of_the_documents_accepts_its_arguments(line: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    parse = argparse.ArgumentParser.parse_known_args
+
+    def parse_and_end(parser: argparse.ArgumentParser, *given: Any) -> NoReturn:
+        sys.exit(f"left over: {parse(parser, *given)[1]}")
+
+    monkeypatch.setattr(argparse.ArgumentParser, "parse_known_args", parse_and_end)
+    monkeypatch.setattr(sys, "argv", shlex.split(line.replace("--steps N", "--steps 9")))
+    monkeypatch.chdir(REPOSITORY)
+    with pytest.raises(SystemExit, match=r"left over: \[\]"):
+        run_module(sys.argv[0], run_name="__main__", alter_sys=True)
 
 
 def test_a_plugin_keeps_its_name_when_a_release_adds_a_method_of_that_name(tmp_path: Path) -> None:

@@ -19,7 +19,7 @@ from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.grid.earlier import earlier_cell
 from bench.grid.grid import plan
-from tests.releases.sample import COMMANDS, PLUGINS
+from tests.releases.sample import COMMANDS, PLUGINS, tables_of
 
 HERE = Path(__file__).parent
 RELEASES = sorted(path.parent for path in HERE.glob("*/mine.toml"))
@@ -58,6 +58,11 @@ def test_a_run_opens_with_its_own_numbers(sample: Path) -> None:
         assert scores[metric].to_dict() == then[f"{metric}_mean"].to_dict()
     over_time = pd.read_csv(sample / "run/report/curves.csv")
     assert set(over_time["metric"]) == set(scores)
+    tables = tables_of(sample / "run/report")
+    for name, *columns in map(str.split, (sample / "tables.txt").read_text().splitlines()):
+        assert [column for column in columns if column not in tables[name]] == [], name
+    pictures = {"curve-scuts.png", "curve-scuts.svg", "contact-drift.png", "contact-still.png", "together.png"}
+    assert pictures <= {path.name for path in (sample / "run/report").iterdir()}  # the first README lists them
 
 
 def test_the_same_command_has_no_video_to_make(sample: Path) -> None:
