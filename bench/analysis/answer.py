@@ -187,7 +187,7 @@ def _no_leader(rows: Sequence[TableRow], standings: Mapping[MetricInfo, Standing
     if len({found.leader for found in decided.values()}) <= SHARED_LEAD:
         return
     most = max(row.ok for row in rows if row.ranked)
-    unbeaten, columns = [row for row in rows if row.ok == most], []
+    unbeaten, columns = [row for row in rows if row.ok == most], list[MetricInfo]()
     for column, found in decided.items():
         if not (further := [row for row in unbeaten if row.method in found.unbeaten]):
             break
