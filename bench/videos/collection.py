@@ -17,7 +17,7 @@ from bench.errors import ConfigError
 from bench.videos.columns import CATEGORIES, plain
 from bench.videos.manifest import VideoEntry, read_manifest
 from bench.videos.names import held_texts, letters
-from bench.videos.pairing import IN_ORDER, Listing, Pairing, Videos, pair, question
+from bench.videos.pairing import IN_ORDER, Listing, Pairing, Videos, counts_all, pair, question
 from bench.videos.prompt_lists import ListedPrompt, caption_of, read_prompts, read_scoring, read_text
 from bench.videos.rows import by_model
 from bench.videos.table import ENDINGS
@@ -248,7 +248,7 @@ def _paired(found: Sequence[Found], prompts: Sequence[ListedPrompt], label: str,
     texts = _texts_in_names(prompts, [Path(video.path).stem for video in videos])
     listing = Listing(label, texts, [prompt.cells for prompt in prompts])
     line_of = {text: line for line, text in reversed([*enumerate(texts)])}
-    models, lines_of = by_model(videos, texts), list[tuple[str, set[int]]]()
+    models, lines_of = _numbered_on(by_model(videos, texts), listing), list[tuple[str, set[int]]]()
     pairs: dict[int, tuple[int, str, PromptSource]] = {}
     for model, places in models:
         own, part = _with_own_prompts(model, listing, pattern)
@@ -265,6 +265,16 @@ def _paired(found: Sequence[Found], prompts: Sequence[ListedPrompt], label: str,
         tuple(with_prompt(videos[place], prompts[line], seed) for place, (line, seed, _) in pairs.items()),
         sources=tuple(source for _, _, source in pairs.values()),
     )
+
+
+def _numbered_on(models: list[tuple[Videos, list[int]]], listing: Listing) -> list[tuple[Videos, list[int]]]:
+    """Returns folders as one where the numbers in their names go on from one to the next, through the whole list."""
+    names, paths = (tuple(chain(*own)) for own in zip(*((m.names, m.paths) for m, _ in models), strict=True))
+    if len(models) > 1 and len({*names}) == len(names) == len(listing.texts):
+        joined = Videos(models[0][0].folder, names, paths)
+        if counts_all(joined, listing):
+            return [(joined, [place for _, places in models for place in places])]
+    return models
 
 
 def _texts_in_names(prompts: Sequence[ListedPrompt], names: Sequence[str]) -> list[str]:

@@ -145,6 +145,7 @@ def held_texts(names: Sequence[str], prompts: Sequence[str]) -> list[set[str]]:
 
 
 def _meant(parts: Sequence[str], texts: _Texts, longest: Size) -> set[str]:
+    """Returns the prompts that end or are cut off where a name's text does; else those that a long text begins."""
     found: set[str] = set()
     for text in parts:
         for key in texts.beginning_with(text):
@@ -152,6 +153,8 @@ def _meant(parts: Sequence[str], texts: _Texts, longest: Size) -> set[str]:
                 longer = texts.next_word(prompt, len(text)) if key != text and len(text.encode()) >= SHORTEST else ()
                 if key == text or any(own > most for own, most in zip(longer, longest, strict=False)):
                     found.add(prompt)
+    if not found and parts and 2 * len(parts[-1]) > longest[1] > SHORTEST:  # marks and digits went before the cut
+        return {prompt for key in texts.beginning_with(parts[0]) for prompt in texts.of[key]}
     return found
 
 

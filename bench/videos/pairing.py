@@ -20,8 +20,9 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import chain
+from operator import contains
 from pathlib import PurePath
 
 from bench.config.messages import printable
@@ -37,9 +38,14 @@ from metrics.natural_order import natural_order
 SAMPLE = frozenset({"attempt", "seed", "take", "trial", "try", "variant", "variation", "version"})
 """Words before the number of a sample."""
 
-OTHER = SAMPLE | {
-    *("batch", "cfg", "checkpoint", "chunk", "ckpt", "cuda", "device", "epoch", "gpu", "group", "iter", "iteration"),
-    *("job", "node", "part", "proc", "process", "rank", "set", "shard", "step", "steps", "worker"),
+BATCH = frozenset({"batch", "chunk", "group", "set"})
+"""Words before the number of a part of the list, which is one prompt where no other number counts them."""
+
+OTHER = {
+    *SAMPLE,
+    *BATCH,
+    *("cfg", "checkpoint", "ckpt", "cuda", "device", "epoch", "gpu", "iter", "iteration", "job", "node", "part"),
+    *("proc", "process", "rank", "shard", "step", "steps", "worker"),
 }
 """Words before a number that counts no prompts: of a sample, a machine, a part of the list or a setting."""
 
@@ -196,7 +202,8 @@ def _refuse_other(videos: Videos, listing: Listing, found: Sequence[Pairing]) ->
         return
     words = {text: words_in(text) for text in listing.texts}
     listed = set[str]().union(*words.values())
-    common = set[str].intersection(*map(words_in, videos.names)) if len(videos.names) > FEW else PLAIN
+    shared = set[str].intersection(*map(words_in, videos.names))
+    common = shared if len(videos.names) > FEW or shared - listed - PLAIN else PLAIN  # the name of the model
     of_kind: dict[str, set[str]] = {}
     for name, text in zip(videos.names, found[0].texts, strict=True):
         own = (words_in(name) - common) & listed
@@ -330,10 +337,13 @@ def _names_in(cells: Sequence[str], videos: Videos) -> list[tuple[set[int], str]
 
 
 def _by_texts(videos: Videos, listing: Listing) -> Iterator[Pairing]:
-    """Yields the prompts that the names hold."""
+    """Yields the prompts that the names hold; a number in them tells apart those that begin alike."""
     found = held_texts(videos.names, listing.texts)
     if not all(found):
         return
+    if min(map(len, found)) == 1 < max(map(len, found)):  # else the number may count samples of one prompt
+        counted = {own.texts for own in _by_number(videos, listing) if all(map(contains, found, own.texts))}
+        found = [{*texts} for texts in zip(*counted, strict=True)] or found
     for name, texts in zip(videos.names, found, strict=True):
         if len(texts) > 1:
             both = " and of ".join(map(_short, sorted(texts, key=listing.texts.index)[:2]))
@@ -452,6 +462,8 @@ def _by_number(videos: Videos, listing: Listing) -> Iterator[Pairing]:
     """
     names = [runs_of(name) for name in videos.names]
     columns = _columns(names, videos.names[0])
+    if not any(column.varies and column.label not in OTHER for column in columns):
+        columns = [replace(own, label="") if own.label in BATCH and own.varies else own for own in columns]
     machines = {column.place for column in columns if column.label in OTHER - SAMPLE}
     if len({tuple(run for i, run in enumerate(runs) if i not in machines) for runs in names}) < len(names):
         return  # what tells videos apart is a machine, which may number them anew
@@ -465,12 +477,17 @@ def _by_number(videos: Videos, listing: Listing) -> Iterator[Pairing]:
         filled = chain.from_iterable(more for own, more in inside[1:] if own.filled > column.filled)
         whole = [pairing for pairing in (*found, *filled) if pairing.whole]
         of_one = _constant_before(column, columns)  # all may be samples of the prompt with that number
-        if not of_one and _are_samples([own for own in varying if own is not column], len(listing.texts)):
+        if not of_one and _has_samples(column, columns, names, len(listing.texts)):
             yield from whole or found
         elif not of_one or len(listing.texts) > FEW:
             yield from whole
     if len(can_count) == 1:
         yield from _numbered_through(can_count[0].values, listing.each_once())
+
+
+def counts_all(videos: Videos, listing: Listing) -> bool:
+    """Returns whether a number in the names counts the whole list."""
+    return any(pairing.whole for pairing in _by_number(videos, listing))
 
 
 def _constant_before(column: _Column, columns: Sequence[_Column]) -> bool:
@@ -479,16 +496,27 @@ def _constant_before(column: _Column, columns: Sequence[_Column]) -> bool:
     return column.varies and any(own.alone and not own.varies for own in before)
 
 
-def _are_samples(others: Sequence[_Column], prompts: int) -> bool:
-    """Returns whether further numbers count samples; as many videos as prompts may be numbered in batches."""
-    counted = all(max(own.values) - min(own.values) < len({*own.values}) for own in others)
-    return counted and not any(len(own.values) == prompts for own in others)
+def _has_samples(column: _Column, columns: Sequence[_Column], names: Sequence[Sequence[str]], prompts: int) -> bool:
+    """Returns whether further numbers count the samples of the prompts that a column counts.
+
+    As many videos as prompts may be numbered in batches instead, or anew by each machine: `0_0` to `2_1` of six.
+    """
+    others = [own for own in columns if own is not column and own.varies]
+    unnamed = [own for own in others if own.label not in OTHER | {"sample"}]
+    if any(max(own.values) - min(own.values) >= len({*own.values}) for own in unnamed):
+        return False
+    if len(names) != prompts:
+        return True
+    count, bare = len({*column.values}), len(names[0]) == 2 and not column.filled
+    machines = [own.values for own in others if own.label in OTHER - SAMPLE]
+    even = all(len({*own.values}) <= count and len({*own.values}) * count == prompts for own in unnamed)
+    return even and not (bare and unnamed) and len({*zip(column.values, *machines, strict=True)}) == count
 
 
 def _counted(column: _Column, columns: Sequence[_Column], listing: Listing) -> Iterator[Pairing]:
     """Yields the prompts that one number counts, in every way in which the list can be counted."""
     samples = Counter(column.values)
-    for counted, text_of in _numberings(listing, min(column.values)):
+    for counted, text_of in _numberings(listing, column):
         texts = tuple(text_of.get(value, "") for value in column.values)
         if all(texts):
             seeds = _seeds(columns, columns[columns.index(column) + 1 :], texts)
@@ -506,19 +534,22 @@ def _numbered_through(values: Sequence[int], different: Sequence[str]) -> Iterat
         yield Pairing(texts, seeds, f"the number in their names, from {first}, {each} in a row for each prompt")
 
 
-def _numberings(listing: Listing, lowest: int) -> Iterator[tuple[str, dict[int, str]]]:
+def _numberings(listing: Listing, column: _Column) -> Iterator[tuple[str, dict[int, str]]]:
     """Yields the ways in which a list can be counted: by numbers of its own, or else from 0 or from 1.
 
     A list that repeats its texts may have a line for each seed. One that counts its lines from the lowest number in the
-    names says that it begins with it.
+    names says that it begins with it. Numbers that lack the beginning of the list must reach its end.
     """
-    own = [*_own_numbers(listing)]
-    ways = dict.fromkeys([tuple(listing.each_once()), tuple(listing.texts)])
+    own, lowest, highest = [*_own_numbers(listing)], min(column.values), max(column.values)
+    ways = [*dict.fromkeys([tuple(listing.each_once()), tuple(listing.texts)])]
     counts = [dict(enumerate(texts, start=first)) for texts in ways for first in (0, 1)]
     others = [(sure, numbers) for sure, numbers in own if numbers not in counts]
     yield from (("as in the list", numbers) for _, numbers in others)
-    if lowest > 1 or any(sure for sure, _ in others):
+    by_chance = column.label not in {*PLAIN, *PROMPT, ""} and not column.filled and highest <= FEW  # as `pika_2` is
+    if (lowest > 1 and (by_chance or highest not in map(len, ways))) or any(sure for sure, _ in others):
         return
+    if len({*column.values}) < len(column.values) and highest < len(ways[0]):  # names count the seeds themselves
+        ways = ways[:1]
     begins = [min(numbers) for _, numbers in own if numbers in counts]
     for first in [lowest] if lowest in begins else (0, 1):
         yield from ((f"from {first}", dict(enumerate(texts, start=first))) for texts in ways)

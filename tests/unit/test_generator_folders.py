@@ -281,13 +281,14 @@ def test_folders_that_each_begin_to_count_do_not_share_a_joined_list(tmp_path: P
         collect(words, TEXTS, "")
 
 
-@pytest.mark.parametrize("numbers", [(range(4, 7), range(4, 7)), (range(1, 3), range(3, 7))])
-def test_numbers_of_a_part_of_a_list_are_told_by_a_pattern(tmp_path: Path, numbers: tuple[range, range]) -> None:
-    words = folders(tmp_path, {"color": numbers[0], "motion": numbers[1]})
-    with pytest.raises(ConfigError, match=r"--names '{n}'"):
-        collect(words, TEXTS, "")
-    found = {Path(video.path).stem: video.prompt for video in collect(words, TEXTS, "", "", "{n}").videos}
-    assert found == {str(number): TEXTS[number - 1] for own in numbers for number in own}
+def test_folders_that_do_not_begin_to_count_anew_have_the_same_part_of_a_list(tmp_path: Path) -> None:
+    words = folders(tmp_path, {"color": range(4, 7), "motion": range(4, 7)})
+    assert listed(tmp_path, words) == {"color": ["d", "e", "f"], "motion": ["d", "e", "f"]}
+
+
+def test_folders_whose_numbers_go_on_share_a_joined_list(tmp_path: Path) -> None:
+    words = folders(tmp_path, {"color": range(1, 3), "motion": range(3, 7)})
+    assert listed(tmp_path, words) == {"color": ["a", "b"], "motion": ["c", "d", "e", "f"]}
 
 
 def test_a_number_means_the_same_in_every_folder(tmp_path: Path) -> None:

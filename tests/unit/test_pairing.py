@@ -123,6 +123,12 @@ TEXTS = ["a long road", "this cake is the best", "an owl", *(f"text {letter}" fo
         (["rank0-0-0_ema", "rank0-2-0_ema", "rank0-4-0_ema"], 6, (0, 2, 4)),
         (["rank0_clip_0", "rank0_clip_2", "rank0_clip_4"], 6, (0, 2, 4)),
         (["0", "2", "4"], 6, (0, 2, 4)),
+        (["ours_long_1", "ours_long_2", "ours_long_3"], 3, (0, 1, 2)),
+        ([f"{line:06}_{seed}" for line in range(3) for seed in (0, 1)], 6, (0, 0, 1, 1, 2, 2)),
+        ([f"{line}-{seed}_ema" for line in range(3) for seed in (0, 1)], 6, (0, 0, 1, 1, 2, 2)),
+        ([f"batch_{line}_seed42" for line in range(9)], 10, (*range(9),)),
+        ([f"set{line}_seed{seed}" for line in range(4) for seed in (0, 1)], 10, (0, 0, 1, 1, 2, 2, 3, 3)),
+        (["ComfyUI_00004_", "ComfyUI_00005_", "ComfyUI_00006_"], 6, (3, 4, 5)),
         (["video_1", "video_2", "video_4", "video_5"], 5, (0, 1, 3, 4)),
         (["clip (1)", "clip (3)"], 3, (0, 2)),
         ([f"long_{line}" for line in range(9)], 10, (*range(9),)),
@@ -135,10 +141,9 @@ def test_names_of_models_and_of_runs_that_are_not_done(names: list[str], count: 
 @pytest.mark.parametrize(
     ("names", "count", "pattern", "lines"),
     [
-        (["ours_long_1", "ours_long_2", "ours_long_3"], 3, "ours_long_{n}", (0, 1, 2)),
-        ([f"{line}-{seed}_ema" for line in range(3) for seed in (0, 1)], 6, "{n0}-{seed}_ema", (0, 0, 1, 1, 2, 2)),
+        (["the_best_1", "the_best_2", "the_best_3"], 3, "the_best_{n}", (0, 1, 2)),
+        ([f"{line}_{seed}" for line in range(3) for seed in (0, 1)], 6, "{n0}_{seed}", (0, 0, 1, 1, 2, 2)),
         ([f"{line // 4}_{line % 4}" for line in range(10)], 10, "*", (*range(10),)),
-        ([f"batch_{line}_seed42" for line in range(9)], 10, "batch_{n0}{_}", (*range(9),)),
         ([f"gpu{line // 4}_{line % 4}_seed{line}" for line in range(4)], 4, "gpu{_}_{n0}_seed{seed}", (*range(4),)),
         (["x1-a long r", "x2-an owl"], 3, "x{_}-{prompt}", (0, 2)),
         (["1-0", "2-0"], 3, "{n}-{seed}", (0, 1)),
@@ -192,14 +197,35 @@ def test_a_list_that_repeats_its_prompts_has_samples_and_no_batches() -> None:
 
 
 @pytest.mark.parametrize("listed", ["abcabc", "aabbcc"])
+@pytest.mark.parametrize("videos", [4, 5, 6])
 @pytest.mark.parametrize("numbers", [[], range(6)])
-def test_a_list_with_a_line_for_each_seed(listed: str, numbers: Sequence[int]) -> None:
+def test_a_list_with_a_line_for_each_seed(listed: str, videos: int, numbers: Sequence[int]) -> None:
     prompts = [f"text {letter}" for letter in listed]
-    found = paired([f"{line:03}_{seed}" for line in range(3) for seed in (0, 1)], prompts, numbers)
-    assert "".join(text[-1] for text in found.texts) == "aabbcc"
+    found = paired([f"{line:03}_{seed}" for line in range(3) for seed in (0, 1)][:videos], prompts, numbers)
+    assert "".join(text[-1] for text in found.texts) == "aabbcc"[:videos]
 
 
 def test_a_list_that_counts_from_0_and_names_that_count_from_1() -> None:
     prompts = [f"text {letter}" for letter in "abcdefghijkl"]
     with pytest.raises(ConfigError, match="can be 'text b' by the number in their names, from 0, and 'text a'"):
         paired([f"ComfyUI_{number:05}_" for number in range(1, 7)], prompts, range(12))
+
+
+def test_numbers_that_every_machine_begins_anew() -> None:
+    with pytest.raises(ConfigError, match="names do not say which prompt"):
+        paired(["gpu0_0_seed7", "gpu0_1_seed8", "gpu1_0_seed9", "gpu1_1_seed5"], TEXTS[:4])
+
+
+def test_a_number_tells_apart_prompts_that_begin_alike() -> None:
+    prompts = ["a cat on a sofa sleeps", "a cat on a sofa eats", "an owl"]
+    found = paired([f"{line:04}_{text[:15]}_7" for line, text in enumerate(prompts)], prompts)
+    assert (found.texts, found.seeds) == (tuple(prompts), ("7",) * 3)
+
+
+def test_names_that_are_cut_after_marks_and_digits_were_taken_out() -> None:
+    prompts = [
+        "A 3D cat, (very) small, sits in a big wood",
+        "In 1950, 1960, 1970, 1980: an old man and a dog walk home",
+    ]
+    slugs = ["-".join("".join(c if c.isalpha() else " " for c in text.lower()).split())[:26] for text in prompts]
+    assert paired(slugs, prompts).texts == tuple(prompts)
