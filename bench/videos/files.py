@@ -13,17 +13,21 @@ Example:
 
 from __future__ import annotations
 
+import ast
 import csv
 import io
 import json
 import re
+import tokenize
 import tomllib
 import zipfile
 import zlib
 from contextlib import suppress
 from datetime import date, datetime, time
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
+from urllib.parse import unquote
 
 import yaml
 
@@ -85,6 +89,21 @@ _FOREIGN = re.compile(rb'[^\s,;"]*[\x80-\xff][^\s,;"]*')
 
 _FENCE = re.compile(r"(\s*)```[^`\r\n]*([\r\n].*[\r\n])```\s*", re.DOTALL)
 """A text as it is copied from a chat."""
+
+OTHER_QUOTES = "“[^“”]*”|„[^„“]*“|«[^«»]*»|'[^']*'"
+"""A text in the quotes that word processors and programs put in place of double ones."""
+
+_VARIABLE = re.compile(r"\A\s*\w+\s*=\s*")
+
+_NO_JSON = re.compile(r'("(?:[^"\\\n]|\\.)*")|//[^\n]*|/\*.*?\*/|,(?=\s*[\]}])', re.DOTALL)
+"""A text, which stays; or else a comment, or a comma behind the last entry."""
+
+_VIDEO_LINK = re.compile(r'(?:=HYPERLINK\(")?([^"]+\.(?:avi|gif|m4v|mkv|mov|mp4|webm))(?:".*)?', re.IGNORECASE)
+"""Where a cell of a workbook leads, or the formula that says it."""
+
+
+class MissingCommaError(ConfigError):
+    """A list of Python lacks a comma between two texts."""
 
 
 def content_of(path: Path, name: str) -> bytes:
@@ -168,7 +187,7 @@ def cells_of(text: str, separator: str, name: str, first: int = 1) -> Cells:
         ConfigError: quotes that do not match, or a comma that belongs to a text, with the row.
     """
     csv.field_size_limit(LARGEST)
-    lines = [*io.StringIO(text, newline="")]
+    lines = [*io.StringIO(_with_usual_quotes(text, separator), newline="")]
     rows = csv.reader(lines, delimiter=separator, skipinitialspace=True, strict=True)
     found, read = Cells(), 0
     try:
@@ -183,6 +202,31 @@ def cells_of(text: str, separator: str, name: str, first: int = 1) -> Cells:
             'written twice ("")'
         ) from cause
     return found
+
+
+def _with_usual_quotes(text: str, separator: str) -> str:
+    """Returns a table with its quotes as CSV has them, where there is one way to read them.
+
+    Word processors put others around a text. Inside one, databases write a backslash before a quote; by hand, and with
+    tabs, it stands as it is.
+    """
+    sign = re.escape(separator)
+    cell = re.compile(f"(^|{sign}) *({OTHER_QUOTES})(?= *(?:{sign}|[\r\n]|$))")
+    lines = [
+        line if '"' in line else cell.sub(lambda c: f'{c[1]}"{c[2][1:-1]}"' if separator in c[2] else c[0], line)
+        for line in io.StringIO(text, newline="")
+    ]
+    for form in ("".join(lines), text.replace('\\"', '""')):
+        with suppress(csv.Error):
+            list(csv.reader(io.StringIO(form, newline=""), delimiter=separator, skipinitialspace=True, strict=True))
+            return form
+    rows = [line.rstrip("\r\n").split(separator) for line in lines]
+    if any(row != [""] and (len(row) != len(rows[0]) or any(cell.count('"') % 2 for cell in row)) for row in rows):
+        return text
+    around = re.compile(r'^\s*"([^"]*(?:(?<=\s)".*)?)"\s*$')  # "a "red" ball", and not "stop" or "go"
+    written = io.StringIO()
+    csv.writer(written, delimiter=separator).writerows([around.sub(r"\1", cell) for cell in row] for row in rows)
+    return written.getvalue()
 
 
 def _comma_in_text(row: str, head: str) -> bool:
@@ -210,8 +254,7 @@ def has_columns(text: str, separator: str) -> bool:
 def json_values(text: str, name: str) -> list[tuple[int, Any]]:
     r"""Returns the values of a JSON text with the lines they begin on: one for a document, one a line for JSON Lines.
 
-    Lists and objects as people and Python write them, with single quotes, comments or a comma behind the last entry,
-    are read as YAML.
+    Comments and a comma behind the last entry are left out, and lists and objects may be written as Python does.
 
     Example:
         >>> json_values('{"a": 1}\n\n{"a": 2},\n', "x.jsonl")
@@ -221,15 +264,24 @@ def json_values(text: str, name: str) -> list[tuple[int, Any]]:
         ConfigError: something is no JSON, with its line.
     """
     text = text.replace("\r\n", "\n").replace("\r", "\n")
-    decoder, found, line, counted, at = json.JSONDecoder(), list[tuple[int, Any]](), 1, 0, _next_value(text, 0)
+    with suppress(ConfigError):
+        return _strict_values(text, name)
+    for parts in ([_VARIABLE.sub("", text)], text.split("\n")):
+        with suppress(ValueError, SyntaxError, TypeError, RecursionError, MemoryError):
+            return [(line, _python_value(part, name)) for line, part in enumerate(parts, start=1) if part.strip()]
+    return _strict_values(_NO_JSON.sub(lambda found: found[1] or re.sub(".", " ", found[0]), text), name)
+
+
+def _strict_values(text: str, name: str) -> list[tuple[int, Any]]:
+    decoder = json.JSONDecoder(parse_int=lambda digits: int(digits) if len(digits) < 100 else digits)
+    found, line, counted, at = list[tuple[int, Any]](), 1, 0, _next_value(text, 0)
     while at < len(text):
         line, counted = line + text.count("\n", counted, at), at
         try:
             value, end = decoder.raw_decode(text, at)
         except (ValueError, RecursionError) as cause:
-            if typed := _typed_by_hand(text):
-                return [(1, typed)]
-            raise ConfigError(f"{name}, line {line}: not JSON that can be read ({cause})") from cause
+            problem = "lists within lists, too deep" if isinstance(cause, RecursionError) else cause
+            raise ConfigError(f"{name}, line {line}: not JSON that can be read ({problem})") from cause
         found.append((line, value))
         at = _next_value(text, end)
     return found
@@ -242,25 +294,26 @@ def _next_value(text: str, at: int) -> int:
     return at
 
 
-def _typed_by_hand(text: str) -> Any:
-    """Returns the list or object in a text that Python or a person wrote; nothing for another text."""
-    text = re.sub(r"\A\s*\w+\s*=\s*", "", text).replace("\t", " ")
-    text = re.sub(r"^(\s*)//", r"\1#", re.sub(r"\}\s*\n\s*\{", "},\n{", text), flags=re.MULTILINE)
-    for form in (text, f"[{text}\n]"):
-        with suppress(ConfigError):
-            value = yaml_value(form, "")
-            if isinstance(value, list | dict):
-                return value
-    return None
+def _python_value(text: str, name: str) -> Any:
+    """Returns a literal of Python as JSON has it; refuses texts without a comma between them, which Python joins."""
+    value = json.loads(json.dumps(ast.literal_eval(text.strip())))
+    tokens = tokenize.generate_tokens(io.StringIO(text).readline)
+    for one, other in pairwise(token for token in tokens if token.type not in (tokenize.COMMENT, tokenize.NL)):
+        if one.type == other.type == tokenize.STRING:
+            raise MissingCommaError(
+                f"{name}, line {other.start[0]}: no comma before {other.string[:40]}: write one, or join the two texts"
+            )
+    return value
 
 
 def is_json(text: str) -> bool:
     """Returns whether a text is one list or object of JSON or Python, or one a line."""
-    if not re.match(r"\s*(?:\w+\s*=\s*)?[\[{]", text):
+    if not _VARIABLE.sub("", text).lstrip().startswith(("[", "{")):
         return False
-    with suppress(ConfigError):
+    try:
         return all(isinstance(value, list | dict) for _, value in json_values(text, ""))
-    return False
+    except ConfigError as error:
+        return isinstance(error, MissingCommaError)
 
 
 def yaml_value(text: str, name: str) -> Any:
@@ -329,7 +382,8 @@ def parquet_value(content: bytes, name: str) -> Any:
 def sheets_of(content: bytes, name: str) -> dict[str, Cells]:
     """Returns the cells of every sheet that is not hidden, by name; cells that were joined downwards share their value.
 
-    A formula stands for its result, or for `NO_RESULT` where no program has computed it yet.
+    A formula stands for its result, or for `NO_RESULT` where no program has computed it yet; a word with a link to a
+    video for that video.
 
     Raises:
         ConfigError: it is no workbook, it has hidden rows, or the package that reads it is missing.
@@ -349,16 +403,7 @@ def sheets_of(content: bytes, name: str) -> dict[str, Cells]:
                 "empty rows and columns that have a colour, or save it as CSV UTF-8"
             )
         book, results = (load_workbook(io.BytesIO(content), data_only=computed) for computed in (False, True))
-    except (
-        zipfile.BadZipFile,
-        zlib.error,
-        OSError,
-        EOFError,
-        SyntaxError,
-        LookupError,
-        ValueError,
-        TypeError,
-    ) as cause:
+    except UNREADABLE as cause:
         raise ConfigError(f"{name}: not a workbook that can be read ({cause}): save it as CSV UTF-8") from cause
     seen = [sheet for sheet in book.worksheets if sheet.sheet_state == "visible"]
     return {sheet.title: _rows_of(sheet, results[sheet.title], name) for sheet in seen}
@@ -376,15 +421,21 @@ def _rows_of(sheet: Any, results: Any, name: str) -> Cells:
             f"{name}, sheet {sheet.title!r}: row {number} is hidden, and may be meant or not: show the rows that are, "
             "and delete the others"
         )
-    texts = {
-        (row, column): _shown(results.cell(row, column).value) or (NO_RESULT if cell.data_type == "f" else "")
-        for (row, column), cell in filled.items()
-    }
+    texts = {place: _text_of(cell, results.cell(*place).value) for place, cell in filled.items()}
     numbers, width = {row for row, _ in texts}, max((column for _, column in texts), default=0)
     for joined in sheet.merged_cells.ranges:
         first = texts.get((joined.min_row, joined.min_col), "")
         texts |= {(row, joined.min_col): first for row in numbers if joined.min_row < row <= joined.max_row}
     return [(row, [texts.get((row, column), "") for column in range(1, width + 1)]) for row in sorted(numbers)]
+
+
+def _text_of(cell: Any, result: object) -> str:
+    """Returns what a cell of a workbook stands for; `result` is what it shows."""
+    shown, is_formula = _shown(result), cell.data_type == "f"
+    link = _VIDEO_LINK.fullmatch(str(cell.value if is_formula else cell.hyperlink and cell.hyperlink.target))
+    if link and len(shown.split()) <= 2 and "." not in shown and not link[1].startswith("="):
+        return unquote(link[1]).removeprefix("file:///")
+    return shown or (NO_RESULT if is_formula else "")
 
 
 def _shown(value: object) -> str:

@@ -38,6 +38,8 @@ VIDEOS = frozenset(
 MOVING = frozenset({".png", ".webp"})
 """Endings of pictures that can move; a folder of such files holds videos, not the frames of one."""
 
+ARCHIVES = frozenset({".7z", ".gz", ".rar", ".tar", ".tgz", ".zip"})
+
 METADATA, PROMPTS = ("metadata", "manifest"), ("prompts", "prompt", "captions")
 """Names, without their endings, of the files that describe the videos beside them."""
 
@@ -156,6 +158,8 @@ def refuse_slip(word: str) -> None:
     are videos that fail.
     """
     path = Path(word)
+    if path.suffix.lower() in ARCHIVES and path.is_file():
+        raise ConfigError(f"{printable(word)} is an archive: unpack it, and name the folder")
     if _is_folder(word):
         files = [entry for entry in path.iterdir() if is_visible(entry.name) and not entry.is_dir()]
         meant = any(file.suffix.lower() not in ENDINGS for file in files)

@@ -17,7 +17,7 @@ import io
 import re
 import unicodedata
 from collections.abc import Sequence
-from itertools import accumulate, pairwise
+from itertools import accumulate, groupby, pairwise
 from typing import Any
 
 from bench.config.messages import listed_words
@@ -36,6 +36,9 @@ NARROWEST = 30
 FIRST_YEAR = 1000
 """From here on a number before a text may be the year of which it tells."""
 
+Line = tuple[int, str]
+"""A text with the number of its line."""
+
 Found = dict[str, list[str]]
 """What lines say, by column; `prompt` is what is left of them."""
 
@@ -51,6 +54,12 @@ _ASIDES = {
     "settings": _pattern(r"steps: \d+,.*"),
 }
 """Lines that are no prompts, if others are."""
+
+_INSIDE = re.compile(r"[a-z(]")
+"""How a line begins that does not begin a sentence."""
+
+_FOLLOWING = re.compile(r"(?:It|Its|He|She|They|His|Her|Their|Then|The (?:camera|scene|shot|background|light))\b")
+"""How a sentence begins that follows another one."""
 
 _FILE = _pattern(r"\S.*\.(?:[a-z]\w|3g)\w{0,3}")
 """The name of a file, which a sentence is not, nor a model such as Wan-1.3B."""
@@ -102,8 +111,11 @@ def texts_in(text: str, name: str) -> tuple[list[tuple[int, dict[str, str]]], st
         ConfigError: what belongs to a text cannot be known; `name` is what the message calls the file.
     """
     typed = [(number, line.strip(BLANKS)) for number, line in enumerate(io.StringIO(text, newline=None), start=1)]
-    _refuse_wrapped([line for _, line in typed], name)
-    lines, said = _without_asides([line for line in typed if line[1]], name)
+    paragraphs = _joined_paragraphs(typed, name)
+    lines, said = _without_asides(paragraphs or [line for line in typed if line[1]], name)
+    said += ["the line breaks in paragraphs"] if paragraphs else []
+    if _is_title(lines):
+        lines, said = lines[1:], [*said, "the title"]
     ends = [line == GROUP_END for _, line in lines]
     numbers = [number for number, line in lines if line != GROUP_END]
     found: Found = {"prompt": [line for _, line in lines if line != GROUP_END]}
@@ -119,25 +131,49 @@ def texts_in(text: str, name: str) -> tuple[list[tuple[int, dict[str, str]]], st
     return rows, f"without {listed_words(said)}" if said else ""
 
 
-def _refuse_wrapped(lines: Sequence[str], name: str) -> None:
-    """Raises ConfigError for paragraphs that an editor has wrapped: a list has one prompt a line.
+def _joined_paragraphs(lines: Sequence[Line], name: str) -> list[Line]:
+    """Returns one text for each paragraph that an editor has wrapped; nothing for a list with a prompt a line.
 
-    There lines go on inside a sentence, and each is so full that the first word of the next one had no room.
+    In such paragraphs lines go on inside a sentence, and each is so full that the next word had no room.
+
+    Raises:
+        ConfigError: lines seem to go on with the text above them, and it is not clear where a prompt ends.
     """
-    pairs = [(n, above, below) for n, (above, below) in enumerate(pairwise(lines), start=2) if above and below]
-    inside = [pair for pair in pairs if pair[2][0].islower() and pair[1][-1] not in ".!?\"'”)"]
-    begins = [below for above, below in pairwise(["", *lines]) if below and not above]
-    if len(begins) == 1:  # where other lines end a sentence
-        pairs = inside if 1 < len(inside) < len(pairs) else []
-    width = max((len(above) for _, above, _ in pairs), default=0)
-    full = all(len(above) + 1 + len(below.split()[0]) > width for _, above, below in pairs)
-    if inside and full and width >= NARROWEST and not any(text[0].islower() for text in begins):
-        raise ConfigError(
-            f"{name}, line {inside[0][0]}: seems to go on with the text above it: write each prompt on one line"
-        )
+    parts = [[*part] for filled, part in groupby(lines, lambda line: bool(line[1])) if filled]
+    if any(_INSIDE.match(part[0][1]) for part in parts):  # prompts without capitals
+        return []
+    pairs = [pair for part in parts for pair in pairwise(part)]
+    unended = [(above, below) for above, below in pairs if above[1].rstrip("\"'”)")[-1:] not in ".!?"]
+    inside = [(above, below) for above, below in unended if _INSIDE.match(below[1])]
+    if inside and len(parts) > 1 and _are_full(pairs):
+        return [(part[0][0], " ".join(text for _, text in part)) for part in parts]
+    following = [[line for line in part if _FOLLOWING.match(line[1])] for part in parts]
+    if 1 < len(inside) == len(unended) < len(pairs) and _are_full(inside):
+        number, _ = inside[0][1]
+    elif len(parts) > 1 and all(own and own[0] != part[0] for own, part in zip(following, parts, strict=True)):
+        number, _ = following[0][0]
+    else:
+        return []
+    raise ConfigError(
+        f"{name}, line {number}: seems to go on with the text above it: write each prompt on one line; if each line "
+        "is one, leave out the empty lines"
+    )
 
 
-def _without_asides(lines: list[tuple[int, str]], name: str) -> tuple[list[tuple[int, str]], list[str]]:
+def _are_full(pairs: Sequence[tuple[Line, Line]]) -> bool:
+    """Returns whether lines are as long as they can be: the first word of the one below had no room."""
+    width = max(len(above) for (_, above), _ in pairs)
+    return width >= NARROWEST and all(len(f"{above} {below.split()[0]}") > width for (_, above), (_, below) in pairs)
+
+
+def _is_title(lines: Sequence[Line]) -> bool:
+    """Returns whether the first line alone has no number or dash before it."""
+    first, *others = [text for _, text in lines] or [""]
+    listed = _by_number(others) or (len(others) > 1 and all(map(_DASHED.fullmatch, others)))
+    return bool(listed) and not (_NUMBERED.fullmatch(first) or _DASHED.fullmatch(first))
+
+
+def _without_asides(lines: list[Line], name: str) -> tuple[list[Line], list[str]]:
     """Returns lines without those that are no texts, and what those are."""
     kinds = [next((kind for kind, aside in _ASIDES.items() if aside.fullmatch(line)), "") for _, line in lines]
     kept = [line for line, kind in zip(lines, kinds, strict=True) if not kind]
@@ -183,7 +219,8 @@ def head_by_content(rows: Sequence[Sequence[str]], of_videos: bool = False) -> l
     videos = [place for place in named if not all(map(str.isdecimal, columns[place]))]
     files = [{*map(is_file, columns[place])} for place in videos]
     sure = bool(files) and len(files[0]) == 1 and files.count({True}) < 2
-    if len(texts) > 1 or not (sure if of_videos else texts):
+    numbers = any(all(map(str.isdecimal, columns[place][1:] or [""])) for place in texts)  # below a head such as `id`
+    if len(texts) > 1 or numbers or not (sure if of_videos else texts):
         return []
     titles = {0: "id"} if 0 in named else {}
     titles |= dict.fromkeys(videos[:1], "path" if of_videos else "video") | dict.fromkeys(texts, "prompt")

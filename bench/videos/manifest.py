@@ -91,7 +91,9 @@ def read_manifest(path: Path) -> list[VideoEntry]:
     if not rows:
         raise ConfigError(f"{name} names no videos: write one a row")
     videos = [_video(row) for row in rows]
-    paths = _found([video.path for video in videos], path.parent, name)
+    stated = [video.path for video in videos]
+    of_one_model = not any(video.method for video in videos)
+    paths = _found(stated, _folder_of(stated, path.parent) if of_one_model else path.parent, name)
     return [replace(video, path=own) for video, own in zip(videos, paths, strict=True)]
 
 
@@ -140,6 +142,17 @@ def _cell(value: object) -> str:
 
 
 # -- where the videos are ----------------------------------------------------------------------------------------------
+
+
+def _folder_of(stated: Sequence[str], folder: Path) -> Path:
+    """Returns the folder of a manifest; or the one folder in it that has its videos, where it gives bare names."""
+    if any(re.search(r"[\\/]", own) or _beside(folder, own.strip(BLANKS)) for own in stated):
+        return folder
+    found = [below for below in folder.iterdir() if below.is_dir() and _beside(below, stated[0].strip(BLANKS))]
+    if len(found) != 1:
+        return folder
+    say(f"note: videos are taken from {printable(str(found[0]))}")
+    return found[0]
 
 
 def _found(stated: Sequence[str], folder: Path, name: str) -> list[str]:
@@ -201,10 +214,7 @@ def _one_video_a_row(rows: Sequence[Row], folder: Path) -> list[Row]:
         return []
     known = {column for row in rows for column in row.known}
     heads = {title: {} if is_plain else _said_by(title, known) for title in titles}
-    models = [title for title in columns if {*runs_of(title)} & WORDS["method"]]
-    if not all(is_plain or (head and not head.keys() & known) for head in heads.values()) or (
-        len(titles) > 1 and len(models) > 1  # such as `left_model` for the videos in `left`
-    ):
+    if not all(is_plain or (head and not head.keys() & known) for head in heads.values()):
         return []
     own = {letters(entry.name): entry.name for entry in folder.iterdir() if entry.is_dir()}
     found = []
@@ -214,8 +224,18 @@ def _one_video_a_row(rows: Sequence[Row], folder: Path) -> list[Row]:
             inside = str(Path(own.get(letters(title), ""), video))
             path = inside if _exists(str(folder / inside)) else video
             others = {name: cell for name, cell in row.columns.items() if name not in titles}
-            found.append(Row(row.where, {**row.known, **heads[title], "path": path}, others))
+            found.append(Row(row.where, {**row.known, **heads[title], **_model_of(row, title), "path": path}, others))
     return found
+
+
+def _model_of(row: Row, title: str) -> dict[str, str]:
+    """Returns the method that a column such as `left_model` or `Model A` gives the video in `left` or `Video A`."""
+    side = {*runs_of(title)} - WORDS["path"]
+    for name, cell in row.columns.items():
+        words = {*runs_of(name)}
+        if words & WORDS["method"] and words - WORDS["method"] == side:
+            return {"method": str(cell)}
+    return {}
 
 
 def _said_by(title: str, known: Collection[str]) -> dict[str, str]:

@@ -15,7 +15,7 @@ from __future__ import annotations
 
 import io
 import json
-from collections import Counter
+import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import islice, pairwise
@@ -93,6 +93,9 @@ JOINED = ("method", "prompt")
 INDEX = "index"
 """Name of the column in which pandas numbers the rows, and writes no name."""
 
+_MARKDOWN_LINK = re.compile(r"!?\[[^]\s]*(?: [^]\s]+)?\]\(([^)\s]+)\)")
+"""A word or two that stand for where they lead, as `[video](a.mp4)`."""
+
 
 class UnknownColumnsError(ConfigError):
     """No column of a table has a name that is needed."""
@@ -151,6 +154,7 @@ def read_table(path: Path, columns: Columns, quiet: bool = False) -> Table:
         table = _from_values([(1, parquet_value(content, name))], name, columns)
     else:
         text, encoding = decoded(content, name)
+        text = _MARKDOWN_LINK.sub(r"\1", text) if ending == ".md" else text
         if ending in VALUES:
             table = _from_values([(1, VALUES[ending](text, name))], name, columns)
         elif ending not in USUAL or (ending in PLAIN and is_json(text)):
@@ -301,6 +305,12 @@ def _rows_below(cells: Cells, name: str, columns: Columns) -> tuple[list[Row], l
         rows, said = rows[:-1], ["without the totals below"]
     titles = _titles(head, rows, name, columns)
     assigned = columns.assigned([*titles.values()], where)
+    place_of = {title: place for place, title in titles.items()}
+    counter = place_of.get(assigned.get("prompt", ""))
+    if counter is not None and rows and all("".join(row[counter : counter + 1]).isdecimal() for _, row in rows):
+        others = columns.assigned([title for title in place_of if place_of[title] != counter], where)
+        if "prompt" in others:
+            assigned, said = others, [*said, f"{others['prompt']!r} as `prompt`, since that holds numbers"]
     for place, title in titles.items():
         column = next((column for column in JOINED if assigned.get(column) == title), "")
         cells_there = [row[place] if place < len(row) else "" for _, row in rows]
@@ -311,9 +321,6 @@ def _rows_below(cells: Cells, name: str, columns: Columns) -> tuple[list[Row], l
     for number, row in rows:
         named = {title: row[place] if place < len(row) else "" for place, title in titles.items()}
         found.append(row_of(f"{name}, row {number}", named, assigned))
-    prompts = [str(row.known.get("prompt", "")) for row in found]
-    if prompts and len(titles) > 1 and all(map(str.isdecimal, prompts)):
-        raise ConfigError(f"{where}: {assigned['prompt']!r} holds numbers: call the column of the texts `prompt`")
     return found, [*said, *columns.slips(titles.values())]
 
 
@@ -328,14 +335,11 @@ def _titles(head: Sequence[str], rows: Cells, name: str, columns: Columns) -> di
 
     Columns without a name are left out if they are empty, or stand in front, where programs count or name the rows;
     numbers that do not count, as rows keep them from a larger table, are their `INDEX`. Behind a name, such a cell is a
-    text that was torn apart. Further columns that share a name get a number, as in pandas.
+    text that was torn apart. A copy of a column is left out, too; further ones that share a name get a number, as in
+    pandas.
     """
     titles = {place: title for place, title in enumerate(head) if title and not title.startswith("Unnamed: ")}
-    begin, times = min(titles), Counter[str]()
-    for place, title in titles.items():
-        if not columns.field(title):
-            titles[place] = f"{title}.{times[title]}" if times[title] else title
-            times[title] += 1
+    begin = min(titles)
     for number, row in rows:
         for place, cell in enumerate(row[begin:], start=begin):
             if cell and place not in titles:
@@ -347,7 +351,12 @@ def _titles(head: Sequence[str], rows: Cells, name: str, columns: Columns) -> di
     counts = numbers in ([*range(len(rows))], [*range(1, len(rows) + 1)])
     if numbers and len({*numbers}) == len(rows) and not counts and INDEX not in titles.values():
         titles[begin - 1] = INDEX
-    return titles
+    once: dict[int, str] = {}
+    for place, title in titles.items():
+        same = [other for other in once if titles[other] == title]
+        if not same or any(row[place : place + 1] != row[same[0] : same[0] + 1] for _, row in rows):
+            once[place] = f"{title}.{len(same)}" if same and not columns.field(title) else title
+    return once
 
 
 def _filled_down(cells: Sequence[str], column: str) -> list[str]:
@@ -428,8 +437,7 @@ def _from_values(values: list[tuple[int, Any]], name: str, columns: Columns, one
             entry = {columns.needed[0]: entry}
         if not isinstance(entry, dict):
             raise ConfigError(f'{where}: not an object such as {{"{columns.needed[0]}": "…"}}')
-        # Data sets keep files with their bytes: {"path": "a.mp4", "bytes": …}.
-        entry = {k: v["path"] if isinstance(v, dict) and is_file(v.get("path")) else v for k, v in entry.items()}
+        entry = _flat(entry, columns)
         names = tuple(entry)
         if names not in assigned:
             assigned[names] = columns.assigned(names, where)
@@ -437,6 +445,26 @@ def _from_values(values: list[tuple[int, Any]], name: str, columns: Columns, one
     if rows and rows[0].columns and not any(found.keys() & {*columns.needed} for found in assigned.values()):
         raise _unknown(rows[0].where, columns, [*rows[0].columns])
     return Table(rows, columns.slips(dict.fromkeys(name for names in assigned for name in names)), beside)
+
+
+def _flat(entry: Mapping[str, Any], columns: Columns) -> dict[str, Any]:
+    """Returns an entry with what it keeps one level deeper.
+
+    That may be all of it, {"id": 1, "data": {"prompt": …}}; a file with its bytes, as data sets have it; or, in an
+    entry that is not of one video, files by their model.
+    """
+    inner = [part for part in entry.values() if isinstance(part, dict) and columns.fits(part)[1]]
+    if len(inner) == 1 and not columns.fits(entry)[1]:
+        return {**entry, **inner[0]}
+    flat: dict[str, Any] = {}
+    for name, part in entry.items():
+        if isinstance(part, dict) and is_file(part.get("path")):
+            flat[name] = part["path"]
+        elif isinstance(part, dict) and part and "path" not in columns.needed and all(map(is_file, part.values())):
+            flat |= part
+        else:
+            flat[name] = part
+    return flat
 
 
 def _from_lists(entries: list[Any], name: str, columns: Columns) -> Table | None:
@@ -528,7 +556,7 @@ def _key(columns: Columns) -> str:
 
 
 def _fits(entry: Any, columns: Columns) -> bool:
-    return isinstance(entry, str) or (isinstance(entry, dict) and columns.fits(entry)[0] > 0)
+    return isinstance(entry, str) or (isinstance(entry, dict) and columns.fits(_flat(entry, columns))[0] > 0)
 
 
 def _holds_entries(value: Any) -> bool:

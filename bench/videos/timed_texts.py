@@ -16,7 +16,7 @@ from itertools import pairwise
 from typing import Any
 
 from bench.errors import ConfigError
-from bench.videos.files import yaml_value
+from bench.videos.files import json_values
 from generators.api import TextChange
 
 EVERY = "10s"
@@ -53,7 +53,9 @@ def texts_of(known: Mapping[str, Any], where: str) -> tuple[TimedText, ...]:
     """
     value = known.get("prompts", known.get("prompt", ""))
     if isinstance(value, str) and "prompts" in known and value.startswith("["):
-        value = yaml_value(value, f"{where}: `prompts`")
+        (_, value), *more = json_values(value, f"{where}: `prompts`")
+        if more:
+            raise ConfigError(f'{where}: `prompts` is not one list such as ["rain", "sun"]')
     if isinstance(value, list):
         texts = tuple(_timed_text(entry, where) for entry in value)
     elif isinstance(value, bool) or not isinstance(value, str | int | float):

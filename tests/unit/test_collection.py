@@ -120,6 +120,9 @@ def test_a_folder_in_a_folder_is_no_question(tmp_path: Path) -> None:
         (tmp_path / name).touch()
     (tmp_path / "ours" / "prompts.txt").write_text("a cat\na dog\n")
     assert [video.prompt for video in collect([str(tmp_path / "ours")], "", "").videos] == ["a cat", "a dog"]
+    (tmp_path / "ours.zip").touch()
+    with pytest.raises(ConfigError, match=r"ours\.zip is an archive: unpack it"):
+        collect([str(tmp_path / "ours.zip")], "", "")
 
 
 def test_a_manifest_may_stand_in_place_of_videos_and_leave_prompts_to_a_list(tmp_path: Path) -> None:

@@ -140,7 +140,7 @@ def test_a_rate_of_many_digits_is_refused_at_once() -> None:
 
 def test_a_cell_nested_thousands_deep_is_refused_with_its_row(tmp_path: Path) -> None:
     (tmp_path / "m.csv").write_text(f"path,prompts\na.mp4,{'[' * 5000}\n")
-    with pytest.raises(ConfigError, match=r"m\.csv, row 2: `prompts`: .* \(lists within lists, too deep\)"):
+    with pytest.raises(ConfigError, match=r"m\.csv, row 2: `prompts`.* \(lists within lists, too deep\)"):
         read_manifest(tmp_path / "m.csv")
 
 

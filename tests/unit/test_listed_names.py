@@ -338,6 +338,7 @@ def test_other_data_beside_a_video_is_none_of_its_prompts(tmp_path: Path, text: 
         ("prompts = [\n  '{}',\n  '{}',\n]", ""),
         ("#animals\n{}\n// people\n{}", "comments"),
         ("Prompts:\n{}\n{}", "titles"),
+        ("My list\n1. {}\n2. {}", "the title and the numbers"),
         ("Shot 1 - {}\nShot 2 - {}", "the numbers before"),
         ("1、{}\n2、{}", "the numbers before"),
         ("→ {}\n→ {}", "the dashes before"),
@@ -401,6 +402,7 @@ def test_what_belongs_to_prompts_stays(tmp_path: Path, lines: list[str]) -> None
             "line 2: does not begin as most lines do: write each text on one line",
         ),
         (["a cat", "a dog", "---", "an owl"], "line 3: --- parts groups of lines: write ###"),
+        (["prompts = [", "  'a cat',", "  'a dog'  # runs", "  'an owl',", "]"], "line 4: no comma before 'an owl'"),
     ],
 )
 def test_lines_of_which_the_meaning_cannot_be_known(tmp_path: Path, lines: list[str], sentence: str) -> None:
@@ -416,10 +418,26 @@ LONG = [
 ]
 
 
-@pytest.mark.parametrize(("between", "width"), [("\n", 40), ("\n\n", 40), ("\n\n", 60), ("\n\n", 88)])
-def test_paragraphs_that_an_editor_wrapped_are_refused(tmp_path: Path, between: str, width: int) -> None:
-    (tmp_path / "p.txt").write_text(between.join(textwrap.fill(text, width) for text in LONG))
-    with pytest.raises(ConfigError, match=r"line \d: seems to go on with the text above it: write each prompt on one"):
+@pytest.mark.parametrize("width", [40, 60, 88])
+def test_paragraphs_that_an_editor_wrapped_are_one_prompt_each(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], width: int
+) -> None:
+    for name, title in (("p.txt", ""), ("p.md", "# Prompts\n\n")):
+        (tmp_path / name).write_text(title + "\n\n".join(textwrap.fill(text, width) for text in LONG))
+        assert [entry.text for entry in read_prompts(str(tmp_path / name))] == LONG
+        assert "the line breaks in paragraphs" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "\n".join(textwrap.fill(text, 40) for text in LONG),
+        "A cat sleeps.\nThe camera moves closer.\n\nA dog runs.\nIt barks.\n",
+    ],
+)
+def test_lines_that_seem_to_go_on_are_refused(tmp_path: Path, text: str) -> None:
+    (tmp_path / "p.txt").write_text(text)
+    with pytest.raises(ConfigError, match="line 2: seems to go on with the text above it: write each prompt on one"):
         read_prompts(str(tmp_path / "p.txt"))
 
 

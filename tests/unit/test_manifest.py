@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import csv
 import json
 from pathlib import Path
 
@@ -146,13 +147,14 @@ def test_columns_of_videos_are_models(tmp_path: Path) -> None:
     expected = {("Wan 2.2", text, wan) for text, (wan, _) in SIDE_BY_SIDE.items()}
     expected |= {("Pika", text, pika) for text, (_, pika) in SIDE_BY_SIDE.items()}
     rows = [f'"{text}",{wan},{pika}' for text, (wan, pika) in SIDE_BY_SIDE.items()]
-    bars = [f"| {text} | {wan} | {pika} |" for text, (wan, pika) in SIDE_BY_SIDE.items()]
+    links = [f"| {text} | [play]({wan}) | [play]({pika}) |" for text, (wan, pika) in SIDE_BY_SIDE.items()]
     by_prompt = {text: {"Wan 2.2": wan, "Pika": pika} for text, (wan, pika) in SIDE_BY_SIDE.items()}
     by_model = {model: {text: of[model] for text, of in by_prompt.items()} for model in ("Wan 2.2", "Pika")}
     for name, text in (
         ("m.csv", "\n".join(["Prompt,Wan 2.2,Pika", *rows])),
-        ("m.md", "\n".join(["# Results", "| Prompt | Wan 2.2 | Pika |", "|---|---|---|", *bars])),
+        ("m.md", "\n".join(["# Results", "| Prompt | Wan 2.2 | Pika |", "|---|---|---|", *links])),
         ("m.json", json.dumps([{"prompt": text, **of} for text, of in by_prompt.items()])),
+        ("m.json", json.dumps([{"prompt": text, "videos": of} for text, of in by_prompt.items()])),
         ("m.json", json.dumps(by_prompt)),
         ("m.json", json.dumps(by_model)),
     ):
@@ -212,10 +214,31 @@ def test_columns_of_videos_may_be_of_a_model_and_a_seed_and_in_its_folder(tmp_pa
     assert [(entry.method, entry.seed) for entry in entries] == [("Wan", "3"), ("Wan", "4")]
 
 
-def test_columns_whose_models_stand_in_others_are_refused(tmp_path: Path) -> None:
-    """As sheets for judging two videos have them, whose sides are drawn by lot."""
-    with pytest.raises(ConfigError, match="no column is called `path`"):
-        read_manifest(write(tmp_path, "prompt,left,right,left_model,right_model\nrain,a.mp4,b.mp4,Wan,Pika\n"))
+def test_words_with_links_lead_to_their_videos(tmp_path: Path) -> None:
+    openpyxl = pytest.importorskip("openpyxl", reason="the extra `xlsx` is not installed")
+    book = openpyxl.Workbook()
+    for row in (["Prompt", "Wan", "Pika"], ["rain", "play", '=HYPERLINK("pika/1.mp4","play")']):
+        book.active.append(row)
+    book.active["B2"].hyperlink = "wan/1.mp4"
+    book.active["B2"].value = "play"
+    book.save(tmp_path / "m.xlsx")
+    assert placed(tmp_path / "m.xlsx") == {("Wan", "rain", "wan/1.mp4"), ("Pika", "rain", "pika/1.mp4")}
+
+
+def test_a_column_may_name_the_model_of_another_one(tmp_path: Path) -> None:
+    """As sheets for judging two videos do, whose sides are drawn by lot."""
+    text = "prompt,left,right,left_model,right_model\nrain,a.mp4,b.mp4,Wan,Pika\nsun,c.mp4,d.mp4,Pika,Wan\n"
+    expected = {("Wan", "rain", "a.mp4"), ("Pika", "rain", "b.mp4"), ("Pika", "sun", "c.mp4"), ("Wan", "sun", "d.mp4")}
+    assert placed(write(tmp_path, text)) == expected
+    assert (
+        placed(
+            write(
+                tmp_path,
+                text.replace("left,right", "Video A,Video B", 1).replace("left_", "a_").replace("right_", "b_"),
+            )
+        )
+        == expected
+    )
 
 
 # -- manifests from elsewhere ------------------------------------------------------------------------------------------
@@ -245,11 +268,12 @@ def test_what_is_found_elsewhere_is_no_other_video(tmp_path: Path) -> None:
     assert [entry.path for entry in missing] == [f"{tmp_path}/1.mp4", f"{tmp_path}/failed/1.mp4"]
 
 
-def test_names_may_lack_their_ending(tmp_path: Path) -> None:
+def test_names_may_lack_their_folder_and_their_ending(tmp_path: Path) -> None:
+    (tmp_path / "videos").mkdir()
     for number in range(2):
-        (tmp_path / f"{number}.mp4").touch()
+        (tmp_path / "videos" / f"{number}.mp4").touch()
     entries = read_manifest(write(tmp_path, "file_name,prompt\n0,rain\n1,sun\n"))
-    assert [entry.path for entry in entries] == [f"{tmp_path}/{number}.mp4" for number in range(2)]
+    assert [entry.path for entry in entries] == [f"{tmp_path}/videos/{number}.mp4" for number in range(2)]
 
 
 @pytest.mark.parametrize("row", ["wan/1.mp4,a cat,", "1.mp4,a cat,Wan"])
@@ -301,3 +325,10 @@ def test_models_may_stand_in_a_column_of_ids(tmp_path: Path, capsys: pytest.Capt
     (tmp_path / "m.csv").write_text("path,model_a,model_b,sedd\na.mp4,wan,pika,1\n")
     assert read_manifest(tmp_path / "m.csv")[0].method == ""
     assert "'model_b' as a further column, not as `method`" in capsys.readouterr().err
+
+
+def test_texts_in_a_cell_are_read_as_python_wrote_them(tmp_path: Path) -> None:
+    texts = ['the owl\'s "hoot"', "a\xa0cat\\dog"]
+    with (tmp_path / "m.csv").open("w", newline="") as file:
+        csv.writer(file).writerows([("path", "prompts"), ("a.mp4", texts)])
+    assert [text.text for text in read_manifest(tmp_path / "m.csv")[0].texts] == texts

@@ -183,3 +183,9 @@ def test_a_list_of_files_is_no_list_of_prompts(tmp_path: Path) -> None:
         (tmp_path / name).write_text(text)
         with pytest.raises(ConfigError, match=r"names files, such as 'a\.mp4', and no prompts"):
             read_prompts(str(tmp_path / name))
+
+
+def test_a_column_of_ids_alone_holds_no_prompts(tmp_path: Path) -> None:
+    (tmp_path / "p.csv").write_text("id\n1\n2\n")
+    with pytest.raises(ConfigError, match="no column is called `prompt`"):
+        read_prompts(str(tmp_path / "p.csv"))

@@ -56,7 +56,7 @@ OTHER = "path|prompt|method|seed\na.mp4|a red ball, then a blue one|Ours|0\nb.mp
         (OTHER, "bars"),
         (f"{HEAD}\n1,{ROWS}".replace("\nb", "\n2,b"), ""),  # R counts rows in a column that its head leaves out
         (f"{HEAD}\n{ROWS}".replace("\nb", f"\n\n{HEAD}\nb"), ""),  # two files joined
-        (f"{HEAD},note,note\n{ROWS.replace('Ours,0', 'Ours,0,x,0')},y,1", ""),
+        (f"{HEAD},note,seed\n{ROWS.replace('Ours,0', 'Ours,0,x,0')},y,1", ""),
         (OTHER.replace("\n", "|\n|").replace("path", "|path").replace("seed|\n", "seed|\n|---|:-:|---|--:|\n"), "bars"),
         (f"File,Text Prompt,Model Name,Seed\n{ROWS}", "'File' as `path`, 'Text Prompt' as `prompt`"),
         (f"{HEAD},prompt length,negative prompt\n{ROWS}", ""),
@@ -67,6 +67,7 @@ OTHER = "path|prompt|method|seed\na.mp4|a red ball, then a blue one|Ours|0\nb.mp
         (f"Fichier vidéo,Invite,Modèle,Seed\n{ROWS}", "'Fichier vidéo' as `path`"),
         (f"视频,提示词,模型,seed\n{ROWS}", "'视频' as `path`, '提示词' as `prompt`"),
         (f"動画,プロンプト,モデル,seed\n{ROWS}", "'動画' as `path`"),
+        (f"prompt,path,text,method,seed\n4,{ROWS}".replace("\nb", "\n7,b"), "'text' as `prompt`, since"),
         (f"{HEAD}\n{ROWS}\n# end,,,\n", ""),
         (f"Save path,generated_prompt,method,seed\n{ROWS}", "'Save path' as `path`"),
         (f"Video #,{HEAD}\n7,{ROWS}".replace("\nb", "\n9,b"), ""),
@@ -212,6 +213,8 @@ def test_rows_as_data_sets_and_spreadsheets_on_the_web_export_them(tmp_path: Pat
     rows = [["a.mp4", "a cat sleeps"], ["b.mp4", "a dog runs"]]
     expected = [dict(zip(("path", "prompt"), row, strict=True)) for row in rows]
     for value in (
+        [{"id": n, "data": entry} for n, entry in enumerate(expected)],
+        {"features": [{"name": "path"}], "rows": [{"row_idx": n, "row": entry} for n, entry in enumerate(expected)]},
         [{**entry, "path": {"path": entry["path"], "bytes": None}} for entry in expected],
         [["file", "caption"], *rows],
         rows,
@@ -254,7 +257,13 @@ def test_what_stands_for_no_value_and_what_for_a_fault(tmp_path: Path) -> None:
     ("cell", "prompt"),
     [
         ('"a ""red"" ball, then a blue one"', 'a "red" ball, then a blue one'),
+        (r'"a \"red\" ball, then a blue one"', 'a "red" ball, then a blue one'),
+        ('"a "red" ball"', 'a "red" ball'),
+        ('"Stop" says the sign', '"Stop" says the sign'),
+        ('"stop" or "go"', '"stop" or "go"'),
         ('a 5" screen', 'a 5" screen'),
+        ("“a cat, a dog”", "a cat, a dog"),
+        ("'a cat, a dog'", "a cat, a dog"),
         ("„Stopp“", "„Stopp“"),
         ("\"the words 'a, b', then night\"", "the words 'a, b', then night"),
     ],
@@ -264,7 +273,7 @@ def test_a_quote_inside_a_text(tmp_path: Path, cell: str, prompt: str) -> None:
     assert known(file) == [{"path": "videos\\a.mp4", "prompt": prompt}, {"path": "b.mp4", "prompt": "a dog"}]
 
 
-@pytest.mark.parametrize("cell", ['"a "red" ball, then a blue one"', '"Stop" says the sign', '"a cat'])
+@pytest.mark.parametrize("cell", ['"a "red" ball, then a blue one"', '"a cat'])
 def test_quotes_that_leave_a_doubt_are_refused(tmp_path: Path, cell: str) -> None:
     with pytest.raises(ConfigError, match=r"row 2: not CSV .*one inside a text is written twice"):
         known(save(tmp_path, f"path,prompt\na.mp4,{cell}\n"))
@@ -274,14 +283,14 @@ def test_quotes_that_leave_a_doubt_are_refused(tmp_path: Path, cell: str) -> Non
     "text",
     [
         '[{"path": "a//b.mp4", "prompt": "x,]"},\n]',
-        '// videos\n{"path": "a//b.mp4", "prompt": "x,]", }',
+        '// videos\n{"path": "a//b.mp4", /* of\nMonday */ "prompt": "x,]", }',
         "videos = [{'path': 'a//b.mp4',  # Monday\n'prompt': 'x,]'}]",
         '```json\n{"path": "a//b.mp4", "prompt": "x,]"}\n```\n',
     ],
 )
 def test_json_that_was_typed_by_hand(tmp_path: Path, text: str) -> None:
     assert known(save(tmp_path, text, "m.json")) == [{"path": "a//b.mp4", "prompt": "x,]"}]
-    with pytest.raises(ConfigError, match="line 1: not JSON"):
+    with pytest.raises(ConfigError, match="line 3: not JSON"):
         known(save(tmp_path, '{"path": "a.mp4",}\n// b\n{"path": ', "m.json"))
 
 
@@ -291,11 +300,6 @@ def test_json_that_was_typed_by_hand(tmp_path: Path, text: str) -> None:
 def test_a_slip_in_a_name_is_said(tmp_path: Path, capsys: pytest.CaptureFixture[str], name: str, text: str) -> None:
     assert known(save(tmp_path, text, name)) == [{"path": "a.mp4"}]
     assert "read 'promt' as a further column, not as `prompt`" in capsys.readouterr().err
-
-
-def test_a_prompt_that_is_a_number_is_asked(tmp_path: Path) -> None:
-    with pytest.raises(ConfigError, match="row 1: 'prompt' holds numbers: call the column of the texts `prompt`"):
-        known(save(tmp_path, "prompt,path,text\n4,a.mp4,a cat\n7,b.mp4,a dog\n"))
 
 
 def test_a_name_of_ours_wins_over_a_synonym(tmp_path: Path) -> None:
