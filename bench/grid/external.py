@@ -2,20 +2,20 @@
 
 from __future__ import annotations
 
+import math
 from collections import Counter, defaultdict
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
-from itertools import chain
 from pathlib import Path
 
 from bench.config.catalog import Catalog
 from bench.config.messages import one_line, printable
 from bench.config.profile import Profile
-from bench.errors import ConfigError, raise_if_passing
+from bench.errors import ConfigError, CorruptFileError, raise_if_passing
 from bench.grid.grid import Grid, external_key, metric_settings
 from bench.store.cell import Cell, ExternalVideo
-from bench.store.external import HashedFiles, digest_of, size_on_disk
+from bench.store.external import HashedFiles, digest_of, size_on_disk, stated_rate
 from bench.store.files import find_file, is_there, patient
 from bench.store.records import Record
 from bench.store.run_info import RunInfo, generated_rows
@@ -34,9 +34,6 @@ from bench.videos.timed_texts import EVERY, TimedText, text_changes, unsaid_mome
 from metrics.decoding import FrameFormat, VideoReader
 from metrics.decoding.sources import absolute
 from metrics.errors import VideoError
-
-LOOKED_AT = 20
-"""Videos of each row whose headers are read to say which options make rows alike."""
 
 
 def row_places(store: Store, videos: Sequence[VideoEntry]) -> dict[str, set[Path]]:
@@ -134,8 +131,7 @@ def plan_external(
         cells=cells,
         feature_cache=choices.feature_cache,
     )
-    alike = "" if choices.width or choices.rate else _options_that_make_alike(cells)
-    return grid, [*filter(None, [guessed]), *notes, *same, *filter(None, [alike])]
+    return grid, [*filter(None, [guessed, *notes, *same, _options_that_make_alike(cells, store)])]
 
 
 def _titles(run: RunInfo | None) -> dict[str, str]:
@@ -208,25 +204,38 @@ def _format(video: VideoEntry, choices: ExternalOptions) -> FrameFormat | None:
     return FrameFormat(choices.width, choices.height, choices.rate, stated)
 
 
-def _options_that_make_alike(cells: Sequence[Cell]) -> str:
-    """Returns a sentence with the options that bring rows to one size and rate, by the first videos of each."""
-    rows: dict[str, list[ExternalVideo]] = {}
-    for cell in cells:
-        if cell.external is not None:
-            rows.setdefault(cell.method, []).append(cell.external)
-    sizes, rates = set[tuple[int, int]](), set[float]()
-    for video in chain.from_iterable(own[:LOOKED_AT] for own in rows.values()) if len(rows) > 1 else ():
-        with suppress(VideoError, OSError):  # the video fails its own cell, with this reason
-            facts = VideoReader(video.path).probe()
-            sizes.add((facts.width * facts.height, facts.width))
-            rates |= {video.fps or facts.fps} if video.fps or facts.fps_known else set()
+def _options_that_make_alike(cells: Sequence[Cell], store: Store) -> str:
+    """Returns a sentence with the options that bring rows to one size, rate and length, by the first video of each."""
+    first = {cell.method: cell for cell in reversed(cells)}
+    makes = [make for cell in first.values() if len(first) > 1 and (make := _make_of(cell, store))]
+    sizes, rates = {size for size, _, _ in makes}, [rate for _, rate, _ in makes if rate]
+    lowest = min(rates, default=0.0)
+    lengths = {int(frames * lowest / rate + 1e-6) if rate > 1.01 * lowest else frames for _, rate, frames in makes}
     options = []
     if len(sizes) > 1:
-        pixels, width = min(sizes)
-        options.append(f"--size {width}x{pixels // width}")
-    if rates and max(rates) > 1.01 * min(rates):
-        options.append(f"--rate {min(rates):g}")
-    return f"rows differ in make: {' '.join(options)} gives them one size and rate" if options else ""
+        options.append("--size {}x{}".format(*min(sizes, key=math.prod)))
+    if any(rate > 1.01 * lowest for rate in rates):
+        options.append(f"--rate {lowest:g}")
+    if len(lengths) > 1:
+        options.append(f"--frames {min(lengths)}")
+    return f"rows differ in make: {' '.join(options)} makes them alike" if options else ""
+
+
+def _make_of(cell: Cell, store: Store) -> tuple[tuple[int, int], float, int] | None:
+    """Returns size, rate (0 if unknown) and number of the frames of a video as they are scored; None if it fails."""
+    with suppress(CorruptFileError):
+        record, _ = store.outline(cell)
+        if record is not None and record.status == "ok":
+            return (record.width, record.height), stated_rate(record), record.num_frames
+    video = cell.external
+    assert video is not None
+    with suppress(VideoError, OSError):  # the video fails its own cell, with this reason
+        reader, wanted = VideoReader(video.path), video.wanted or FrameFormat()
+        facts = reader.probe()
+        count = sum(map(len, reader.frames(num_frames=video.num_frames, wanted=video.wanted)))
+        size = (wanted.width or facts.width, wanted.height or facts.height)
+        return size, wanted.rate or video.fps or (facts.fps if facts.fps_known else 0.0), count
+    return None
 
 
 @patient

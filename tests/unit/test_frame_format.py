@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import av
@@ -10,6 +11,7 @@ import pytest
 
 import bench
 from bench.cli import main
+from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store
 from metrics.decoding import FrameFormat, read_frames
 from metrics.errors import VideoError
@@ -59,7 +61,7 @@ def test_scores_know_how_frames_were_read(tmp_path: Path, capsys: pytest.Capture
     shown = np.concatenate([*Store(str(out)).frames(records[0])])[11]
     assert (shown.shape, shown[16, 16, 0]) == ((32, 32, 3), 50 + 100 * 11 // 8)
     plain = bench.score(words, metrics="scuts", out=tmp_path / "plain", cache=False)
-    assert "rows differ in make: --size 32x40 --rate 10 gives them one" in capsys.readouterr().err
+    assert "rows differ in make: --size 32x40 --rate 10 makes them alike" in capsys.readouterr().err
     same = bench.score(words, metrics="scuts", out=tmp_path / "same", cache=False, size=(32, 32), rate=8, frames=12)
     assert {*same.record.map(lambda path: Path(path).name)} == {f"{record.key}.json" for record in records}
     assert not {*same.record.map(lambda path: Path(path).name)} & {*plain.record.map(lambda path: Path(path).name)}
@@ -80,3 +82,16 @@ def test_what_cannot_be_meant_is_refused(
     with pytest.raises(SystemExit, match="2"):
         main(["score", str(tmp_path / "a.mkv"), "--metrics", "scuts", "--out", str(tmp_path / "out"), *options])
     assert sentence in capsys.readouterr().err
+
+
+def test_the_plan_names_what_is_left_to_make_rows_alike(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    for name, (side, fps, frames) in {"ours": (48, 16, 48), "theirs": (32, 8, 20)}.items():
+        (tmp_path / name).mkdir()
+        with VideoWriter(tmp_path / name / "a.mkv", fps) as video:
+            video.write(np.zeros((frames, side, side, 3), np.uint8))
+    command = ["score", f"{tmp_path}/ours", f"{tmp_path}/theirs", "--metrics", "scuts", "--out", f"{tmp_path}/out"]
+    options = ["--size", "32x32", "--rate", "8", "--frames", "20"]
+    for given in (0, 2, 4, 6):
+        main([*command, *options[:given], "--dry-run"])
+        said = re.findall("rows differ in make: (.*) makes them alike", capsys.readouterr().err)
+        assert " ".join(said) == " ".join(options[given:])
