@@ -123,7 +123,8 @@ def _listed(manifest: str, prompts: str | Sequence[str], score_prompt: str | Seq
         raise ConfigError(f"{printable(manifest)} gives the prompts itself: leave out --prompts")
     entries, label = read_prompts(prompts, score_prompt), prompts if isinstance(prompts, str) else "prompts"
     if given := _by_id(videos, entries, printable(label)):
-        _refuse_numbers_of_rows(videos, given, [entry.text for entry in entries])
+        if [prompt.id for prompt in given] in ([*map(str, range(n, n + len(given)))] for n in (0, 1)):
+            _refuse_numbers_of_rows(videos, given, [entry.text for entry in entries])
         source = PromptSource("the ids in the list", len({entry.text for entry in entries}))
         return Collected(tuple(map(with_prompt, videos, given)), sources=(source,) * len(videos))
     rows: dict[str, list[VideoEntry]] = {}
@@ -156,10 +157,10 @@ def _by_id(videos: Sequence[VideoEntry], prompts: Sequence[ListedPrompt], label:
 
 def _refuse_numbers_of_rows(videos: Sequence[VideoEntry], given: Sequence[ListedPrompt], texts: Sequence[str]) -> None:
     """Raises ConfigError if names say other prompts than ids do, which may only count the rows of the manifest."""
-    said = tuple(prompt.text for prompt in given)
+    said = None
     with suppress(ConfigError):  # names that can mean several things speak against nothing
-        said = pair(Videos("", tuple(Path(video.path).stem for video in videos)), Listing("", texts)).texts
-    if said != tuple(prompt.text for prompt in given):
+        said = pair(Videos("", tuple(Path(video.path).stem for video in videos)), Listing("", texts))
+    if said is not None and said.by != IN_ORDER and said.texts != tuple(prompt.text for prompt in given):
         raise ConfigError(
             "the ids in the manifest may only count its rows, since names of videos say other prompts than they do: "
             "leave them out, or write the prompts into the manifest"

@@ -55,6 +55,9 @@ FILLING: Mapping[str, frozenset[str]] = {
 }
 """Words that may stand beside those."""
 
+SECOND: Mapping[str, set[str]] = {"prompt": {"generated"}, "method": {"id", "key"}}
+"""Words in the name of a column that gives way to another one: what a model made of a prompt, the id beside a name."""
+
 SOURCES = frozenset({"gt", "input", "original", "ref", "reference", "source", "src", "start", "truth"})
 """Words in the name of a column of videos that others were made from, or are compared with."""
 
@@ -92,7 +95,7 @@ class Columns:
 
     def near_field(self, name: str) -> str:
         """Returns which column a name may mean that is none of the known ones, such as "Text Prompt"."""
-        words = {word.casefold() for word in _WORD.findall(name)}
+        words = _words(name)
         fields = [field for field in self.read if field in WORDS]
         return next((field for field in fields if words & WORDS[field] and words <= WORDS[field] | FILLING[field]), "")
 
@@ -120,8 +123,8 @@ class Columns:
                 words = " and ".join(repr(name) for name in several)
                 raise ConfigError(f"{where}: the columns {words} may both be the {field}: call one of them `{field}`")
             near = several or [name for name in names if not self.field(name) and self.near_field(name) == field]
-            if len(near) > 1 and field == "prompt":  # what the user wrote, not what a model made of it
-                near = [name for name in near if "generated" not in name.casefold()]
+            if len(near) > 1:
+                near = [name for name in near if not SECOND.get(field, set()) & _words(name)]
             if len(near) == 1:
                 found[field] = near[0]
         return found
@@ -148,6 +151,10 @@ class Columns:
 def plain(name: str) -> str:
     """Returns a name without capitals, blanks, hyphens and underscores, which do not count; `Prompt #` is a number."""
     return re.sub(r"[\W_]+", "", re.sub(r"(?<=\w) ?#\Z", "number", name.casefold()))
+
+
+def _words(name: str) -> set[str]:
+    return {word.casefold() for word in _WORD.findall(name)}
 
 
 @functools.cache

@@ -219,8 +219,7 @@ def head_by_content(rows: Sequence[Sequence[str]], of_videos: bool = False) -> l
     videos = [place for place in named if not all(map(str.isdecimal, columns[place]))]
     files = [{*map(is_file, columns[place])} for place in videos]
     sure = bool(files) and len(files[0]) == 1 and files.count({True}) < 2
-    numbers = any(all(map(str.isdecimal, columns[place][1:] or [""])) for place in texts)  # below a head such as `id`
-    if len(texts) > 1 or numbers or not (sure if of_videos else texts):
+    if len(texts) > 1 or not (sure if of_videos else texts and named):  # a first text alone may be a head
         return []
     titles = {0: "id"} if 0 in named else {}
     titles |= dict.fromkeys(videos[:1], "path" if of_videos else "video") | dict.fromkeys(texts, "prompt")

@@ -183,7 +183,7 @@ def _found(stated: Sequence[str], folder: Path, name: str) -> list[str]:
 def _beside(folder: Path, path: str) -> str:
     """Returns the file in a folder that ends as a path or link does, the longest such end first; empty for none."""
     link = _LINK.match(path)
-    parts = [part for part in re.split(r"[\\/]+", unquote(link[1]) if link else path) if part]
+    parts = [part for part in re.split(r"[\\/]+", unquote(link[1] if link else path.strip("\"'"))) if part]
     ends = [""] if path.lower().endswith(tuple(VIDEOS)) else ["", *sorted(VIDEOS)]
     ways = (str(folder.joinpath(*parts[start:])) + end for start in range(len(parts)) for end in ends)
     return next(filter(_exists, ways), "")
@@ -213,7 +213,7 @@ def _one_video_a_row(rows: Sequence[Row], folder: Path) -> list[Row]:
     if len(titles) == 1 and not (is_plain or inputs):  # a word for "file" that we do not know
         return []
     known = {column for row in rows for column in row.known}
-    heads = {title: {} if is_plain else _said_by(title, known) for title in titles}
+    heads = {title: {} if is_plain else _said_by(title, titles, known) for title in titles}
     if not all(is_plain or (head and not head.keys() & known) for head in heads.values()):
         return []
     own = {letters(entry.name): entry.name for entry in folder.iterdir() if entry.is_dir()}
@@ -238,9 +238,9 @@ def _model_of(row: Row, title: str) -> dict[str, str]:
     return {}
 
 
-def _said_by(title: str, known: Collection[str]) -> dict[str, str]:
+def _said_by(title: str, titles: Collection[str], known: Collection[str]) -> dict[str, str]:
     """Returns what a head says of its videos: a seed (`Wan, seed 0`), or the model or prompt that rows lack."""
-    if sample := _SAMPLE.fullmatch(title):
+    if (sample := _SAMPLE.fullmatch(title)) and all(map(_SAMPLE.fullmatch, titles)):
         return {"seed": sample[2], **({"method": sample[1]} if sample[1] else {})}
     return next(({column: title} for column in ("method", "prompt") if column not in known), {})
 

@@ -180,15 +180,22 @@ def question(videos: Videos, listing: Listing, why: str) -> ConfigError:
 
 
 def _example(names: Sequence[str]) -> str:
-    """Returns a pattern in which the first number that differs counts the prompts; empty if names differ in more."""
+    """Returns a pattern in which the likeliest number counts the prompts; empty if names differ in more than numbers.
+
+    That is the first one which differs, and is of no machine, setting or sample.
+    """
     parts = [re.split(r"(\d+)", name) for name in names]
     columns = [{*column} for column in zip(*parts, strict=False)]
     varying = [place for place, values in enumerate(columns) if len(values) > 1]
-    if not varying or any(place % 2 == 0 for place in varying) or len({*map(len, parts)}) > 1:
+    if any(place % 2 == 0 for place in varying) or len({*map(len, parts)}) > 1:
         return ""
-    shown = ["{_}" if place in varying else part for place, part in enumerate(parts[0])]
-    shown[varying[0]] = "{n0}" if any(int(value) == 0 for value in columns[varying[0]]) else "{n}"
-    return "".join(shown)
+    labels = {place: "".join(runs_of(parts[0][place - 1])[-1:]) for place in varying}
+    counter = next((place for place in varying if labels[place] not in OTHER), None)
+    if counter is None:
+        return ""
+    shown = dict(enumerate(parts[0])) | {place: "{seed}" if labels[place] in SAMPLE else "{_}" for place in varying}
+    shown[counter] = "{n0}" if any(int(value) == 0 for value in columns[counter]) else "{n}"
+    return "".join(shown.values())
 
 
 def _refuse_other(videos: Videos, listing: Listing, found: Sequence[Pairing]) -> None:
@@ -538,7 +545,8 @@ def _numberings(listing: Listing, column: _Column) -> Iterator[tuple[str, dict[i
     """Yields the ways in which a list can be counted: by numbers of its own, or else from 0 or from 1.
 
     A list that repeats its texts may have a line for each seed. One that counts its lines from the lowest number in the
-    names says that it begins with it. Numbers that lack the beginning of the list must reach its end.
+    names says that it begins with it. Numbers that lack the beginning of the list must reach its end, and others
+    than its own must count all of it.
     """
     own, lowest, highest = [*_own_numbers(listing)], min(column.values), max(column.values)
     ways = [*dict.fromkeys([tuple(listing.each_once()), tuple(listing.texts)])]
@@ -546,9 +554,12 @@ def _numberings(listing: Listing, column: _Column) -> Iterator[tuple[str, dict[i
     others = [(sure, numbers) for sure, numbers in own if numbers not in counts]
     yield from (("as in the list", numbers) for _, numbers in others)
     by_chance = column.label not in {*PLAIN, *PROMPT, ""} and not column.filled and highest <= FEW  # as `pika_2` is
-    if (lowest > 1 and (by_chance or highest not in map(len, ways))) or any(sure for sure, _ in others):
+    if lowest > 1 and (by_chance or highest not in map(len, ways)):
         return
-    if len({*column.values}) < len(column.values) and highest < len(ways[0]):  # names count the seeds themselves
+    values = {*column.values}
+    if any(sure and (values <= numbers.keys() or len(values) not in map(len, ways)) for sure, numbers in others):
+        return
+    if len(values) < len(column.values) and highest < len(ways[0]):  # names count the seeds themselves
         ways = ways[:1]
     begins = [min(numbers) for _, numbers in own if numbers in counts]
     for first in [lowest] if lowest in begins else (0, 1):

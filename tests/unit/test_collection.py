@@ -185,3 +185,13 @@ def test_one_folder_with_a_number_is_that_of_all_videos(tmp_path: Path, folder: 
     for file in files:
         Path(file).touch()
     assert [video.prompt for video in collect(files, ["rain", "sun", "night"], "").videos] == ["rain", "sun", "night"]
+
+
+@pytest.mark.parametrize(("names", "ids"), [("ab", ("10", "1e1")), ("ab", ("1", "2")), ("12", ("7", "3"))])
+def test_ids_are_believed_before_the_order_of_names(tmp_path: Path, names: str, ids: tuple[str, str]) -> None:
+    (tmp_path / "m.csv").write_text(f"path,id\n{names[0]}.mp4,{ids[0]}\n{names[1]}.mp4,{ids[1]}\n")
+    (tmp_path / "p.csv").write_text(f"id,prompt\n{ids[1]},a cat\n{ids[0]},a dog\n")
+    for name in names:
+        (tmp_path / f"{name}.mp4").touch()
+    found = collect([], f"{tmp_path}/p.csv", f"{tmp_path}/m.csv").videos
+    assert [video.prompt for video in found] == ["a dog", "a cat"]

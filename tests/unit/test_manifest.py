@@ -332,3 +332,17 @@ def test_texts_in_a_cell_are_read_as_python_wrote_them(tmp_path: Path) -> None:
     with (tmp_path / "m.csv").open("w", newline="") as file:
         csv.writer(file).writerows([("path", "prompts"), ("a.mp4", texts)])
     assert [text.text for text in read_manifest(tmp_path / "m.csv")[0].texts] == texts
+
+
+@pytest.mark.parametrize("path", ['"""my a.mp4"""', "'my a.mp4'", "/elsewhere/my%20a.mp4"])
+def test_paths_as_people_copy_them(tmp_path: Path, path: str) -> None:
+    (tmp_path / "my a.mp4").touch()
+    assert read_manifest(write(tmp_path, f"path\n{path}\n"))[0].path == f"{tmp_path}/my a.mp4"
+
+
+@pytest.mark.parametrize(
+    ("text", "methods"),
+    [("path,model_id,Model Name\na.mp4,3,Wan\n", ["Wan"]), ("prompt,2,Pika\nrain,a.mp4,b.mp4\n", ["2", "Pika"])],
+)
+def test_models_beside_numbers(tmp_path: Path, text: str, methods: list[str]) -> None:
+    assert [video.method for video in read_manifest(write(tmp_path, text))] == methods

@@ -180,7 +180,7 @@ def test_a_pattern_that_does_not_fit(pattern: str, sentence: str) -> None:
 @pytest.mark.parametrize("part", ["gpu", "rank", "worker", "batch", "chunk"])
 @pytest.mark.parametrize(("videos", "numbers"), [(11, []), (12, range(12))])
 def test_numbers_that_every_part_begins_anew(part: str, videos: int, numbers: Sequence[int]) -> None:
-    with pytest.raises(ConfigError, match=f"--names '{part}"):
+    with pytest.raises(ConfigError, match="write names into the list"):
         paired(
             [f"{part}{line // 4}_{line % 4}" for line in range(videos)], [f"text {n}" for n in "abcdefghijkl"], numbers
         )
@@ -224,8 +224,26 @@ def test_a_number_tells_apart_prompts_that_begin_alike() -> None:
 
 def test_names_that_are_cut_after_marks_and_digits_were_taken_out() -> None:
     prompts = [
-        "A 3D cat, (very) small, sits in a big wood",
-        "In 1950, 1960, 1970, 1980: an old man and a dog walk home",
+        "A stylish woman strolls down a bustling street",
+        "Extraordinarily beautiful mountainous landscapes",
+        "In 1950, 1960, 1970, 1980: an old man and a dog walk home alone",
     ]
-    slugs = ["-".join("".join(c if c.isalpha() else " " for c in text.lower()).split())[:26] for text in prompts]
+    slugs = ["-".join("".join(c if c.isalpha() else " " for c in text.lower()).split())[:38] for text in prompts]
     assert paired(slugs, prompts).texts == tuple(prompts)
+
+
+@pytest.mark.parametrize(
+    ("names", "pattern"),
+    [
+        (["rank0-1-0_ema", "rank1-2-0_ema", "rank0-3-0_ema"], "rank{_}-{n}-0_ema"),
+        (["seed7_1", "seed8_1", "seed7_2", "seed8_2"], "seed{seed}_{n}"),
+    ],
+)
+def test_the_pattern_that_a_question_shows_is_the_likely_one(names: list[str], pattern: str) -> None:
+    with pytest.raises(ConfigError) as question:
+        paired(names, TEXTS[:5])
+    assert f"--names {pattern!r}" in str(question.value)
+
+
+def test_names_may_count_all_lines_of_a_list_that_has_other_ids() -> None:
+    assert paired(["0", "1", "2"], TEXTS[:3], [17, 5, 230]).texts == tuple(TEXTS[:3])

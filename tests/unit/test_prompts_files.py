@@ -185,7 +185,8 @@ def test_a_list_of_files_is_no_list_of_prompts(tmp_path: Path) -> None:
             read_prompts(str(tmp_path / name))
 
 
-def test_a_column_of_ids_alone_holds_no_prompts(tmp_path: Path) -> None:
-    (tmp_path / "p.csv").write_text("id\n1\n2\n")
+@pytest.mark.parametrize("text", ["id\n1\n2\n", "Eingabe\na cat\na dog\n"])
+def test_an_unknown_head_of_one_column_is_no_prompt(tmp_path: Path, text: str) -> None:
+    (tmp_path / "p.csv").write_text(text)
     with pytest.raises(ConfigError, match="no column is called `prompt`"):
         read_prompts(str(tmp_path / "p.csv"))
