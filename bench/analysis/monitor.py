@@ -145,12 +145,11 @@ class Monitor:
         from bench.config.profile import override
         from bench.execution.run import execute
         from bench.grid.prepare import ScoreOptions, prepare_scoring
-        from bench.videos.collection import Collected
 
         settings = [override(name, value) for name, value in {"run.executor": "serial", **self.set}.items()]
         with offline():
             work = prepare_scoring(
-                Collected(tuple(videos)),
+                list(videos),
                 ScoreOptions(
                     title=f"step {step}",
                     out=str(self.out),

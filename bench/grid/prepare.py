@@ -31,7 +31,7 @@ from bench.grid.scoring_settings import cache_folder, scoring_profile, with_flow
 from bench.store.records import Record
 from bench.store.run_info import RunInfo
 from bench.store.store import Store, open_store
-from bench.videos.collection import Collected
+from bench.videos.manifest import VideoEntry
 from bench.videos.placement import ExternalOptions
 from metrics.api import BESIDE
 from metrics.named import GROUPS
@@ -125,12 +125,8 @@ def prepare_run(options: RunOptions) -> PreparedWork:
 
 
 @uncollected()
-def prepare_scoring(videos: Collected, options: ScoreOptions) -> PreparedWork:
+def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions) -> PreparedWork:
     """Returns the grid of external videos, which join what the folder holds."""
-    for note in videos.notes:
-        say(f"note: {note}")
-    for warning in videos.warnings:
-        say(f"warning: {warning}")
     metrics, profile, files = options.metrics, options.profile, _resolved(options.plugins)
     store, catalog = open_store(options.out), find_plugins(files)
     run = store.known() if any(map(_is_result, store.outlines())) else None
@@ -141,7 +137,7 @@ def prepare_scoring(videos: Collected, options: ScoreOptions) -> PreparedWork:
     settings = with_flow(catalog, settings, options.flow, options.flow_weights, options.overrides)
     settings = with_fidelity(settings, catalog, options.reference)
     options = replace(options, feature_cache=cache_folder() if options.cache else "", plugins=files)
-    grid, notes = plan_external(catalog, settings, videos.videos, options, store)
+    grid, notes = plan_external(catalog, settings, videos, options, store)
     for note in (*absent, *left_out, *notes, *changed_files(store, grid)):
         say(f"note: {note}")
     grid = replace(grid, reference=reference_of_videos(grid, store.known(), options.reference))

@@ -9,12 +9,13 @@ Example:
 from __future__ import annotations
 
 import os
+from collections.abc import Sequence
 from textwrap import shorten
 
 from bench.grid.grid import Grid
 from bench.rendering.text_table import text_table
 from bench.store.cell import Cell
-from bench.videos.collection import Collected
+from bench.videos.manifest import VideoEntry
 from metrics.decoding.sources import absolute
 
 ENDS = 20
@@ -24,29 +25,27 @@ PROMPT_WIDTH = 40
 """Characters of a prompt in a table: enough to see that it belongs to the video."""
 
 
-def plan_table(grid: Grid, videos: Collected) -> str:
+def plan_table(grid: Grid, videos: Sequence[VideoEntry]) -> str:
     """Returns a line for each row of external videos.
 
     Args:
         grid: their grid.
         videos: as they were collected.
     """
-    first, *others = dict.fromkeys(videos.sources)
-    by_path = zip(videos.videos, videos.sources, strict=True) if others else ()
-    sources = {str(absolute(video.path)): source for video, source in by_path}
+    sources = {str(absolute(video.path)): (video.paired_by, video.listed) for video in videos}
     rows = [("row", "videos", "prompts", "first video", "its prompt", "paired by")]
     for method in grid.methods:
         cells = [cell for cell in grid.cells if cell.method == method and cell.external is not None]
         if cells:
-            of_row = dict.fromkeys(sources.get(_path(cell), first) for cell in cells)
+            of_row = dict.fromkeys(sources[_path(cell)] for cell in cells)
             rows.append(
                 (
                     grid.titles[method],
                     str(len(cells)),
-                    _count({cell.prompt.text for cell in cells} - {""}, [source.listed for source in of_row]),
+                    _count({cell.prompt.text for cell in cells} - {""}, [listed for _, listed in of_row]),
                     near(_path(cells[0])),
                     shorten(cells[0].prompt.text, PROMPT_WIDTH, placeholder="…") or "-",
-                    "; ".join(source.by for source in of_row if source.by) or "-",
+                    "; ".join(by for by, _ in of_row if by) or "-",
                 )
             )
     return "\n".join([text_table(rows), *_formats(grid)])

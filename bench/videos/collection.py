@@ -6,13 +6,13 @@ from what lies beside the videos, or from a list: then `pairing` finds out whose
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from itertools import chain
 from pathlib import Path
 
-from bench.config.messages import listed_words, printable
+from bench.config.messages import listed_words, printable, say
 from bench.errors import ConfigError
 from bench.videos.columns import CATEGORIES, plain
 from bench.videos.manifest import VideoEntry, read_manifest
@@ -22,41 +22,11 @@ from bench.videos.prompt_lists import ListedPrompt, caption_of, read_prompts, re
 from bench.videos.rows import by_model
 from bench.videos.table import ENDINGS
 from bench.videos.timed_texts import whole_number
-from bench.videos.words import Found, find_videos, left_out, names_of
+from bench.videos.words import find_videos, names_of
 from metrics.decoding.sources import absolute
 
 KINDS = CATEGORIES | {"group", "kind", "method", "model", "type"}
 """Names of columns that say which prompts a folder has; others, such as `winner`, may have its name by chance."""
-
-
-@dataclass(frozen=True)
-class PromptSource:
-    """What gave a video its prompt.
-
-    Attributes:
-        by: a few words; empty if it has none.
-        listed: different prompts in the list; 0 if the list names videos.
-    """
-
-    by: str = ""
-    listed: int = 0
-
-
-@dataclass(frozen=True)
-class Collected:
-    """The videos of a command.
-
-    Attributes:
-        videos: at least one, in the order they are scored.
-        warnings: sentences for people about videos without a prompt.
-        notes: sentences about what was left out.
-        sources: of the prompts, one per video.
-    """
-
-    videos: tuple[VideoEntry, ...]
-    warnings: tuple[str, ...] = ()
-    notes: tuple[str, ...] = ()
-    sources: tuple[PromptSource, ...] = ()
 
 
 def collect(
@@ -65,8 +35,8 @@ def collect(
     manifest: str,
     score_prompt: str | Sequence[str] = "",
     names: str = "",
-) -> Collected:
-    """Returns the videos of a command.
+) -> list[VideoEntry]:
+    """Returns the videos of a command, at least one, in the order they are scored; says what is left out.
 
     Args:
         paths: files, folders of pictures, folders of videos, and patterns; or a manifest.
@@ -87,29 +57,40 @@ def collect(
     if manifest:
         return _listed(manifest, prompts, score_prompt, names)
     entries = read_prompts(prompts, score_prompt) if prompts else ()
-    texts = [entry.text for entry in entries]
-    found = [find_videos(word, texts) for word in paths if word not in tables]  # a shell lists tables between videos
+    words = [word for word in paths if word not in tables]  # a shell lists tables between videos
+    found = [(word, *find_videos(word, [entry.text for entry in entries])) for word in words]
     if not found:
         raise ConfigError("no videos to score: give files, folders of pictures, globs, or --manifest FILE")
-    notes = [f"left out, no videos: {names_of(tables)}"] if tables else []
-    notes += [note for word in found for note in left_out(word, texts)]
+    if tables:
+        say(f"note: left out, no videos: {names_of(tables)}")
     if prompts:
-        label = prompts if isinstance(prompts, str) else "prompts"
-        return replace(_paired(found, entries, label, names), notes=tuple(notes))
-    if score_prompt and not any(word.folder.metadata or word.folder.prompts for word in found):
+        doubt = next((content.doubt for _, _, content in found if content.doubt), "")
+        return _paired([video for _, videos, _ in found for video in videos], entries, _label(prompts), names, doubt)
+    if score_prompt and not any(content.metadata or content.prompts for _, _, content in found):
         raise ConfigError("--score-prompt goes with --prompts or --manifest, which say what the videos were made from")
-    return replace(_joined(_described(word, score_prompt, names) for word in found), notes=tuple(notes))
+    described = []
+    for word, videos, content in found:
+        if content.metadata is not None:
+            described += _with_metadata(videos, absolute(word), content.metadata, score_prompt)
+        elif content.prompts is not None:
+            file = str(content.prompts)
+            described += _paired(videos, read_prompts(file, score_prompt), file, names, content.doubt)
+        else:
+            described += _captioned(videos)
+    return described
 
 
-def _joined(parts: Iterable[Collected]) -> Collected:
-    videos, warnings, sources = zip(*((part.videos, part.warnings, part.sources) for part in parts), strict=True)
-    return Collected(tuple(chain(*videos)), tuple(chain(*warnings)), sources=tuple(chain(*sources)))
+def _label(prompts: str | Sequence[str]) -> str:
+    """Returns what messages call a list."""
+    return prompts if isinstance(prompts, str) else "prompts"
 
 
 # -- a manifest --------------------------------------------------------------------------------------------------------
 
 
-def _listed(manifest: str, prompts: str | Sequence[str], score_prompt: str | Sequence[str], names: str) -> Collected:
+def _listed(
+    manifest: str, prompts: str | Sequence[str], score_prompt: str | Sequence[str], names: str
+) -> list[VideoEntry]:
     """Returns the videos of a manifest; where it gives no prompts, they have them from a list.
 
     An `id` in both says whose is which; else those of each row are paired as in a folder.
@@ -117,20 +98,19 @@ def _listed(manifest: str, prompts: str | Sequence[str], score_prompt: str | Seq
     folder = absolute(Path(manifest).parent)
     videos = [replace(video, folder=folder) for video in read_manifest(Path(manifest))]
     if not prompts:
-        scored = _scored_by(score_prompt, videos)
-        return Collected(scored, sources=(PromptSource(Path(manifest).name),) * len(scored))
+        return _scored_by(score_prompt, videos)
     if any(video.prompt for video in videos):
         raise ConfigError(f"{printable(manifest)} gives the prompts itself: leave out --prompts")
-    entries, label = read_prompts(prompts, score_prompt), prompts if isinstance(prompts, str) else "prompts"
+    entries, label = read_prompts(prompts, score_prompt), _label(prompts)
     if given := _by_id(videos, entries, printable(label)):
         if [prompt.id for prompt in given] in ([*map(str, range(n, n + len(given)))] for n in (0, 1)):
             _refuse_numbers_of_rows(videos, given, [entry.text for entry in entries])
-        source = PromptSource("the ids in the list", len({entry.text for entry in entries}))
-        return Collected(tuple(map(with_prompt, videos, given)), sources=(source,) * len(videos))
+        listed = len({entry.text for entry in entries})
+        return [_with_prompt(*both, "the ids in the list", listed) for both in zip(videos, given, strict=True)]
     rows: dict[str, list[VideoEntry]] = {}
     for video in videos:
         rows.setdefault(video.method, []).append(video)
-    return _joined(_paired([Found(own.path, (own,)) for own in row], entries, label, names) for row in rows.values())
+    return [video for row in rows.values() for video in _paired(row, entries, label, names)]
 
 
 def _by_id(videos: Sequence[VideoEntry], prompts: Sequence[ListedPrompt], label: str) -> list[ListedPrompt]:
@@ -167,61 +147,54 @@ def _refuse_numbers_of_rows(videos: Sequence[VideoEntry], given: Sequence[Listed
         )
 
 
-def _scored_by(score_prompt: str | Sequence[str], videos: Sequence[VideoEntry]) -> tuple[VideoEntry, ...]:
+def _scored_by(score_prompt: str | Sequence[str], videos: list[VideoEntry]) -> list[VideoEntry]:
     """Returns videos with the texts of a second list; as they are without one."""
     if not score_prompt:
-        return tuple(videos)
+        return videos
     pairs = zip(videos, read_scoring(score_prompt, len(videos), "videos"), strict=True)
-    return tuple(
+    return [
         replace(own, score_prompt=other.text, style=other.style or own.style, tags=other.tags or own.tags)
         for own, other in pairs
-    )
+    ]
 
 
 # -- what lies beside videos -------------------------------------------------------------------------------------------
 
 
-def _described(found: Found, score_prompt: str | Sequence[str], names: str) -> Collected:
-    """Returns the videos of a word with what the files beside them say."""
-    if found.folder.metadata is None:
-        if found.folder.prompts is None:
-            return _captioned(found.videos)
-        file = str(found.folder.prompts)
-        return _paired([found], read_prompts(file, score_prompt), file, names)
-    folder = absolute(found.word)
+def _with_metadata(
+    videos: Sequence[VideoEntry], folder: Path, metadata: Path, score_prompt: str | Sequence[str]
+) -> list[VideoEntry]:
+    """Returns the videos that the table in a folder names, then those of the folder that it does not."""
     named = [
         replace(video, folder=folder) if folder in absolute(video.path).parents else video
-        for video in read_manifest(found.folder.metadata)
+        for video in read_manifest(metadata)
     ]
-    listed = _scored_by(score_prompt, named)
-    known = {absolute(entry.path) for entry in listed}
-    others = [video for video in found.videos if absolute(video.path) not in known]
-    unnamed = f"{printable(str(found.folder.metadata))} does not name {names_of([video.path for video in others])}"
-    return Collected(
-        (*listed, *others),
-        (f"{unnamed}: scored without a prompt",) if others else (),
-        sources=(PromptSource(found.folder.metadata.name),) * len(listed) + (PromptSource(),) * len(others),
-    )
+    known = {absolute(entry.path) for entry in named}
+    others = [video for video in videos if absolute(video.path) not in known]
+    if others:
+        unnamed = names_of([video.path for video in others])
+        say(f"warning: {printable(str(metadata))} does not name {unnamed}: scored without a prompt")
+    return [*_scored_by(score_prompt, named), *others]
 
 
-def _captioned(videos: Sequence[VideoEntry]) -> Collected:
+def _captioned(videos: Sequence[VideoEntry]) -> list[VideoEntry]:
     """Returns videos with the texts that stand beside them; those that have none stay as they are."""
-    texts = ((video, caption_of(Path(video.path))) for video in videos)
-    found = [replace(video, prompt=read_text(text)) if text else video for video, text in texts]
+    found = []
+    for video in videos:
+        file = caption_of(Path(video.path))
+        text = read_text(file) if file else ""
+        found.append(replace(video, prompt=text, paired_by="the files beside them") if text else video)
     without = [video.path for video in found if not video.prompt]
-    some = 0 < len(without) < len(found)
-    return Collected(
-        tuple(found),
-        (f"no text beside {names_of(without)}: scored without a prompt",) if some else (),
-        sources=tuple(PromptSource("the files beside them" if video.prompt else "") for video in found),
-    )
+    if 0 < len(without) < len(found):
+        say(f"warning: no text beside {names_of(without)}: scored without a prompt")
+    return found
 
 
 # -- a list ------------------------------------------------------------------------------------------------------------
 
 
-def with_prompt(video: VideoEntry, entry: ListedPrompt, seed: str = "") -> VideoEntry:
-    """Returns a video with what a list says of it."""
+def _with_prompt(video: VideoEntry, entry: ListedPrompt, paired_by: str, listed: int, seed: str = "") -> VideoEntry:
+    """Returns a video with what a list of so many different prompts says of it."""
     return replace(
         video,
         prompt=entry.text,
@@ -230,42 +203,40 @@ def with_prompt(video: VideoEntry, entry: ListedPrompt, seed: str = "") -> Video
         seed=video.seed or seed,
         style=entry.style or video.style,
         tags=entry.tags,
+        paired_by=paired_by,
+        listed=listed,
     )
 
 
-def _paired(found: Sequence[Found], prompts: Sequence[ListedPrompt], label: str, pattern: str) -> Collected:
-    """Returns all videos with the prompts of a list, those of a model in the order of the list.
+def _paired(
+    videos: Sequence[VideoEntry], prompts: Sequence[ListedPrompt], label: str, pattern: str, doubt: str = ""
+) -> list[VideoEntry]:
+    """Returns videos with the prompts of a list, those of a model in the order of the list.
 
     Args:
-        found: the words of the command.
+        videos: of one or several models.
         prompts: the list, repeats included.
         label: what messages call it.
         pattern: how names are built; empty to find out.
+        doubt: why the order of the videos cannot be known; empty if it can.
     """
-    videos = [video for word in found for video in word.videos]
     if len(prompts) == 1:
-        given = tuple(with_prompt(video, prompts[0]) for video in videos)
-        return Collected(given, sources=(PromptSource("one prompt for all", 1),) * len(videos))
+        return [_with_prompt(video, prompts[0], "one prompt for all", 1) for video in videos]
     texts = _texts_in_names(prompts, [Path(video.path).stem for video in videos])
     listing = Listing(label, texts, [prompt.cells for prompt in prompts])
     line_of = {text: line for line, text in reversed([*enumerate(texts)])}
-    models, lines_of = _numbered_on(by_model(videos, texts), listing), list[tuple[str, set[int]]]()
-    pairs: dict[int, tuple[int, str, PromptSource]] = {}
-    for model, places in models:
+    paired, lines_of = list[VideoEntry](), list[tuple[str, set[int]]]()
+    for model, places in _numbered_on(by_model(videos, texts), listing):
         own, part = _with_own_prompts(model, listing, pattern)
-        if own.by == IN_ORDER and (doubt := next((word.doubt for word in found if word.doubt), "")):
+        if own.by == IN_ORDER and doubt:
             raise question(model, listing, doubt)
-        source = PromptSource(own.by + part, len(line_of))
         lines = [line_of[text] for text in own.texts]
-        seeds = own.seeds or ("",) * len(lines)
-        pairs |= {places[i]: (lines[i], seeds[i], source) for i in sorted(range(len(lines)), key=lines.__getitem__)}
+        for line, place, seed in sorted(zip(lines, places, own.seeds or [""] * len(lines), strict=True)):
+            paired.append(_with_prompt(videos[place], prompts[line], own.by + part, len(line_of), seed))
         lines_of.append((model.folder, {*lines}))
-    if len(models) > 1 and not pattern:
+    if len(lines_of) > 1 and not pattern:
         _refuse_joined(lines_of, listing)
-    return Collected(
-        tuple(with_prompt(videos[place], prompts[line], seed) for place, (line, seed, _) in pairs.items()),
-        sources=tuple(source for _, _, source in pairs.values()),
-    )
+    return paired
 
 
 def _numbered_on(models: list[tuple[Videos, list[int]]], listing: Listing) -> list[tuple[Videos, list[int]]]:

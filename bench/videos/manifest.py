@@ -61,6 +61,8 @@ class VideoEntry:
         style: phrase that names the style of the prompt; empty for none.
         tags: those of the prompt in its list.
         folder: after which its row is called where the manifest does not say it; None for the one in which it lies.
+        paired_by: what gave it its prompt, a few words; empty if it has none.
+        listed: different prompts in the list from which it has its own; 0 where no list gave it.
     """
 
     path: str
@@ -74,6 +76,8 @@ class VideoEntry:
     style: str = ""
     tags: tuple[str, ...] = ()
     folder: Path | None = field(default=None, compare=False)
+    paired_by: str = field(default="", compare=False)
+    listed: int = field(default=0, compare=False)
 
     @property
     def row_folder(self) -> Path:
@@ -94,7 +98,7 @@ def read_manifest(path: Path) -> list[VideoEntry]:
     stated = [video.path for video in videos]
     of_one_model = not any(video.method for video in videos)
     paths = _found(stated, _folder_of(stated, path.parent) if of_one_model else path.parent, name)
-    return [replace(video, path=own) for video, own in zip(videos, paths, strict=True)]
+    return [replace(video, path=own, paired_by=path.name) for video, own in zip(videos, paths, strict=True)]
 
 
 def _rows(path: Path) -> Sequence[Row]:

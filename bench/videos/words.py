@@ -5,8 +5,8 @@ Example:
     >>> folder = Path(tempfile.mkdtemp())
     >>> for name in ("2.mp4", "10.mp4", "notes.md"):
     ...     (folder / name).touch()
-    >>> found = find_videos(str(folder), [])
-    >>> [Path(video.path).name for video in found.videos], found.folder.left_out
+    >>> videos, content = find_videos(str(folder), [])
+    >>> [Path(video.path).name for video in videos], content.left_out
     (['2.mp4', '10.mp4'], ('notes.md',))
 """
 
@@ -16,49 +16,40 @@ import glob
 import os
 import shlex
 from collections.abc import Sequence
-from dataclasses import dataclass
 from pathlib import Path
 
 from bench.config.messages import printable, say, some_of
 from bench.errors import ConfigError
-from bench.videos.folders import EMPTY, FolderContent, is_pattern, literal_root, matches, read_folder, refuse_slip
+from bench.videos.folders import FolderContent, is_pattern, literal_root, matches, read_folder, refuse_slip
 from bench.videos.manifest import VideoEntry
 from bench.videos.prompt_lists import caption_of, read_prompts
 from bench.videos.rows import called_after_prompts
 from metrics.decoding.sources import absolute
 
 
-@dataclass(frozen=True)
-class Found:
-    """The videos that one word of the command stands for.
+def find_videos(word: str, prompts: Sequence[str]) -> tuple[tuple[VideoEntry, ...], FolderContent]:
+    """Returns the videos of a word of the command, at least one, and what lies beside them if it names a folder.
 
-    Attributes:
-        word: as it was typed.
-        videos: at least one.
-        folder: what lies in the folder that the word names; nothing for other words.
-        doubt: why their order cannot be known; empty if it can.
+    `prompts` are those of the command's list. Files that are left out are said.
     """
-
-    word: str
-    videos: tuple[VideoEntry, ...]
-    folder: FolderContent = EMPTY
-    doubt: str = ""
-
-
-def find_videos(word: str, prompts: Sequence[str]) -> Found:
-    """Returns the videos of a word of the command; `prompts` are those of the list that it gives."""
     if is_pattern(word):
         order = matches(word)
         if not order.names:
             raise ConfigError(f"no videos to score: nothing matches {printable(word)}")
         _ask_for_models(word, order.names, prompts)
-        return Found(word, _entries(word, order.names), doubt=order.doubt)
+        return _entries(word, order.names), FolderContent(doubt=order.doubt)
     content = read_folder(Path(word))
     if content.below and content.metadata is None:
         _refuse_models(word, content, prompts)
     if not (content.videos or content.below):
         refuse_slip(word)
-    return Found(word, _entries(word, content.videos or content.below or (word,)), content, content.doubt)
+    names = content.left_out
+    if not (prompts or content.metadata or content.prompts):
+        captions = {caption_of(Path(video)) for video in content.videos}
+        names = tuple(name for name in names if Path(word, name) not in captions)
+    if names:
+        say(f"note: {printable(word)}: left out, no videos: {names_of(names)}")
+    return _entries(word, content.videos or content.below or (word,)), content
 
 
 def _entries(word: str, paths: Sequence[str]) -> tuple[VideoEntry, ...]:
@@ -117,15 +108,6 @@ def _refuse_models(word: str, content: FolderContent, prompts: Sequence[str]) ->
             f"{printable(word)} holds folders of videos: if each is a model's, name them, "
             f"{printable(shlex.quote(word))}/*; if one model made all, name the videos, {printable(repr(str(one)))}"
         )
-
-
-def left_out(found: Found, prompts: Sequence[str]) -> list[str]:
-    """Returns a sentence about the files of a folder that are no videos, nor describe them."""
-    names = found.folder.left_out
-    if not (prompts or found.folder.metadata or found.folder.prompts):
-        captions = {caption_of(Path(video.path)) for video in found.videos}
-        names = tuple(name for name in names if Path(found.word, name) not in captions)
-    return [f"{printable(found.word)}: left out, no videos: {names_of(names)}"] if names else []
 
 
 def names_of(paths: Sequence[str]) -> str:

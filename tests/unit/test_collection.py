@@ -16,10 +16,10 @@ def test_given_videos_take_prompts_that_change_and_a_second_list(tmp_path: Path)
     prompts, short = tmp_path / "p.jsonl", tmp_path / "short.txt"
     prompts.write_text(json.dumps({"id": "a", "text": [{"at": 0, "text": "rain"}, {"at": "2s", "text": "sun"}]}) + "\n")
     short.write_text("weather\n")
-    (video,) = collect(["a.mp4"], str(prompts), "", str(short)).videos
+    (video,) = collect(["a.mp4"], str(prompts), "", str(short))
     assert (video.prompt, [text.at for text in video.texts], video.score_prompt) == ("rain", ["0", "2s"], "weather")
     (tmp_path / "m.csv").write_text("path,prompt\na.mp4,a long text\n")
-    assert collect([], "", str(tmp_path / "m.csv"), str(short)).videos[0].score_prompt == "weather"
+    assert collect([], "", str(tmp_path / "m.csv"), str(short))[0].score_prompt == "weather"
     with pytest.raises(ConfigError, match="--score-prompt goes with --prompts or --manifest"):
         collect(["a.mp4"], "", "", str(short))
 
@@ -29,7 +29,7 @@ def test_videos_are_called_after_the_text_that_scores_them(tmp_path: Path) -> No
     for name in ("a dog runs-0.mp4", "a cat sleeps-0.mp4", "a cat sleeps-1.mp4"):
         (tmp_path / name).touch()
     given = ["In golden light, a small tabby lies on a sofa", "On a snowy field, a big brown hound comes closer"]
-    videos = collect([str(tmp_path)], given, "", ["a cat sleeps", "a dog runs"]).videos
+    videos = collect([str(tmp_path)], given, "", ["a cat sleeps", "a dog runs"])
     assert {(Path(video.path).stem, video.prompt, video.score_prompt, video.seed) for video in videos} == {
         ("a cat sleeps-0", given[0], "a cat sleeps", "0"),
         ("a cat sleeps-1", given[0], "a cat sleeps", "1"),
@@ -58,16 +58,15 @@ def test_prompts_go_by_position_where_somebody_says_so(tmp_path: Path, monkeypat
     with pytest.raises(ConfigError, match=r"order of their numbers; .*take the order of the list: --names '\*'"):
         collect(expanded, "three.txt", "")
     for words, names in ((["clip_*.mp4"], ""), (["clip_*.mp4"], "*"), (expanded, "*")):
-        found = collect(words, "three.txt", "", "", names).videos
+        found = collect(words, "three.txt", "", "", names)
         assert [(v.path, v.prompt) for v in found] == [
             ("clip_1.mp4", "one"),
             ("clip_2.mp4", "two"),
             ("clip_10.mp4", "three"),
         ]
-    assert collect(["clip_10.mp4", "clip_2.mp4"], "", "").warnings == ()
     with pytest.raises(ConfigError, match="say how names are built"):
         collect(["twin_*.mp4"], "two.txt", "")
-    assert collect(["twin_*.mp4"], "", "").videos == (VideoEntry("twin_01.mp4"), VideoEntry("twin_1.mp4"))
+    assert collect(["twin_*.mp4"], "", "") == [VideoEntry("twin_01.mp4"), VideoEntry("twin_1.mp4")]
     with pytest.raises(ConfigError, match="nothing matches x"):
         collect(["clip_1.mp4", "x*.mp4"], "", "")
 
@@ -75,16 +74,16 @@ def test_prompts_go_by_position_where_somebody_says_so(tmp_path: Path, monkeypat
 def test_a_folder_is_one_video_or_holds_videos_and_never_both(tmp_path: Path) -> None:
     for name in ("b.mp4", "a.webm", "notes.txt"):
         (tmp_path / name).touch()
-    assert [Path(video.path).name for video in collect([str(tmp_path)], "", "").videos] == ["a.webm", "b.mp4"]
+    assert [Path(video.path).name for video in collect([str(tmp_path)], "", "")] == ["a.webm", "b.mp4"]
     (tmp_path / "sheet.PNG").touch()
     with pytest.raises(
         ConfigError, match=r"holds videos \(2\) and pictures \(1\).*/\*\.mp4' '.*/\*\.webm'.*--manifest"
     ):
         collect([str(tmp_path)], "", "")
-    assert [Path(video.path).name for video in collect([f"{tmp_path}/*.mp4"], "", "").videos] == ["b.mp4"]
+    assert [Path(video.path).name for video in collect([f"{tmp_path}/*.mp4"], "", "")] == ["b.mp4"]
     for video in ("b.mp4", "a.webm"):
         (tmp_path / video).unlink()
-    assert [video.path for video in collect([str(tmp_path)], "", "").videos] == [str(tmp_path)]
+    assert [video.path for video in collect([str(tmp_path)], "", "")] == [str(tmp_path)]
 
 
 def test_a_mistyped_or_empty_folder_is_named_and_not_blamed_on_prompts(tmp_path: Path) -> None:
@@ -110,8 +109,8 @@ def test_a_video_that_is_away_is_one_that_fails(tmp_path: Path) -> None:
     (tmp_path / "link").symlink_to(tmp_path / "not mounted")
     (tmp_path / "m.csv").write_text("path\naway\n")
     for name in ("away.mp4", "link"):
-        assert [video.path for video in collect([str(tmp_path / name)], "", "").videos] == [str(tmp_path / name)]
-    assert [video.path for video in collect([], "", str(tmp_path / "m.csv")).videos] == [str(tmp_path / "away")]
+        assert [video.path for video in collect([str(tmp_path / name)], "", "")] == [str(tmp_path / name)]
+    assert [video.path for video in collect([], "", str(tmp_path / "m.csv"))] == [str(tmp_path / "away")]
 
 
 def test_a_folder_in_a_folder_is_no_question(tmp_path: Path) -> None:
@@ -119,7 +118,7 @@ def test_a_folder_in_a_folder_is_no_question(tmp_path: Path) -> None:
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).touch()
     (tmp_path / "ours" / "prompts.txt").write_text("a cat\na dog\n")
-    assert [video.prompt for video in collect([str(tmp_path / "ours")], "", "").videos] == ["a cat", "a dog"]
+    assert [video.prompt for video in collect([str(tmp_path / "ours")], "", "")] == ["a cat", "a dog"]
     (tmp_path / "ours.zip").touch()
     with pytest.raises(ConfigError, match=r"ours\.zip is an archive: unpack it"):
         collect([str(tmp_path / "ours.zip")], "", "")
@@ -133,20 +132,20 @@ def test_a_manifest_may_stand_in_place_of_videos_and_leave_prompts_to_a_list(tmp
     (tmp_path / "m.csv").write_text(f"path,method,seed\n{rows}")
     found = collect([f"{tmp_path}/m.csv"], ["a cat", "a dog"], "")
     assert found == collect([], ["a cat", "a dog"], f"{tmp_path}/m.csv")
-    assert [(video.method, video.prompt, video.seed) for video in found.videos] == [
+    assert [(video.method, video.prompt, video.seed) for video in found] == [
         ("Wan", "a cat", "7"),
         ("Wan", "a dog", "7"),
         ("Pika", "a cat", ""),
         ("Pika", "a dog", ""),
     ]
     (tmp_path / "names.txt").write_text("wan/0.mp4\nwan/1.mp4\n")
-    assert [Path(video.path).name for video in collect([f"{tmp_path}/names.txt"], "", "").videos] == ["0.mp4", "1.mp4"]
+    assert [Path(video.path).name for video in collect([f"{tmp_path}/names.txt"], "", "")] == ["0.mp4", "1.mp4"]
 
 
 def test_a_manifest_and_a_list_are_joined_by_their_ids(tmp_path: Path) -> None:
     (tmp_path / "m.csv").write_text("path,id,style,score_prompt\nx7.mp4,2,ink,cat\nk2.mp4,1,,\nx8.mp4,2,,\n")
     (tmp_path / "p.csv").write_text("id,prompt\n1,a dog\n2,a cat\n")
-    found = collect([], f"{tmp_path}/p.csv", f"{tmp_path}/m.csv").videos
+    found = collect([], f"{tmp_path}/p.csv", f"{tmp_path}/m.csv")
     assert [(Path(video.path).stem, video.prompt, video.style, video.score_prompt) for video in found] == [
         ("x7", "a cat", "ink", "cat"),
         ("k2", "a dog", "", ""),
@@ -184,7 +183,7 @@ def test_one_folder_with_a_number_is_that_of_all_videos(tmp_path: Path, folder: 
     files = [str(tmp_path / folder / f"{name}.mp4") for name in "abc"]
     for file in files:
         Path(file).touch()
-    assert [video.prompt for video in collect(files, ["rain", "sun", "night"], "").videos] == ["rain", "sun", "night"]
+    assert [video.prompt for video in collect(files, ["rain", "sun", "night"], "")] == ["rain", "sun", "night"]
 
 
 @pytest.mark.parametrize(("names", "ids"), [("ab", ("10", "1e1")), ("ab", ("1", "2")), ("12", ("7", "3"))])
@@ -193,5 +192,5 @@ def test_ids_are_believed_before_the_order_of_names(tmp_path: Path, names: str, 
     (tmp_path / "p.csv").write_text(f"id,prompt\n{ids[1]},a cat\n{ids[0]},a dog\n")
     for name in names:
         (tmp_path / f"{name}.mp4").touch()
-    found = collect([], f"{tmp_path}/p.csv", f"{tmp_path}/m.csv").videos
+    found = collect([], f"{tmp_path}/p.csv", f"{tmp_path}/m.csv")
     assert [video.prompt for video in found] == ["a dog", "a cat"]

@@ -100,8 +100,8 @@ def test_every_video_has_its_own_prompt(tmp_path: Path, file: File, named: str) 
         prompt_of |= written(tmp_path / "theirs", file)
         words.append(str(tmp_path / "theirs"))
     found = collect(words, PROMPTS, "")
-    assert {video.path: video.prompt for video in found.videos} == prompt_of
-    assert {*row_titles(found.videos)} == ({"ours", "theirs"} if named == "two models" else {"ours"})
+    assert {video.path: video.prompt for video in found} == prompt_of
+    assert {*row_titles(found)} == ({"ours", "theirs"} if named == "two models" else {"ours"})
 
 
 @pytest.mark.parametrize(
@@ -156,7 +156,7 @@ def test_downloads_of_one_name_are_in_order(tmp_path: Path) -> None:
     for name in names:
         (tmp_path / name).touch()
     found = collect([str(tmp_path)], ["a cat", "a dog", "an owl"], "")
-    assert [(Path(video.path).name, video.prompt) for video in found.videos] == [
+    assert [(Path(video.path).name, video.prompt) for video in found] == [
         *zip(names, ["a cat", "a dog", "an owl"], strict=True)
     ]
 
@@ -165,15 +165,15 @@ def test_samples_of_one_prompt_in_folders(tmp_path: Path) -> None:
     for sample in ("sample0", "sample1"):
         (tmp_path / sample).mkdir()
         (tmp_path / sample / "a dog.mp4").touch()
-    assert {video.prompt for video in collect([str(tmp_path)], ["a cat", "a dog"], "").videos} == {"a dog"}
+    assert {video.prompt for video in collect([str(tmp_path)], ["a cat", "a dog"], "")} == {"a dog"}
 
 
 def test_subjects_as_names(tmp_path: Path) -> None:
     for name in ("owl", "cat", "dog"):
         (tmp_path / f"{name}.mp4").touch()
     found = collect([str(tmp_path)], ["a dog runs", "an owl turns", "a cat sleeps"], "")
-    assert [video.prompt for video in found.videos] == ["a dog runs", "an owl turns", "a cat sleeps"]
-    assert [Path(video.path).stem for video in found.videos] == ["dog", "owl", "cat"]
+    assert [video.prompt for video in found] == ["a dog runs", "an owl turns", "a cat sleeps"]
+    assert [Path(video.path).stem for video in found] == ["dog", "owl", "cat"]
 
 
 def test_folders_that_a_service_called_after_jobs_are_no_models(tmp_path: Path) -> None:
@@ -196,18 +196,18 @@ def test_a_whole_prompt_beats_the_beginning_of_a_longer_one(tmp_path: Path) -> N
     """Whatever numbers stand behind it: a clock counts no prompts."""
     for name in ("a_12_45_02_794772", "a_13_45_02_42450"):
         (tmp_path / f"{name}.mp4").touch()
-    assert {video.prompt for video in collect([str(tmp_path)], ["a", "a a"], "").videos} == {"a"}
+    assert {video.prompt for video in collect([str(tmp_path)], ["a", "a a"], "")} == {"a"}
 
 
-def test_files_beside_videos_are_named_and_left_out(tmp_path: Path) -> None:
+def test_files_beside_videos_are_named_and_left_out(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     for name in ("a_1.mp4", "a_1.png", "a_2.mp4", "a_2.png", "run.yaml", "prompts.csv"):
         (tmp_path / name).touch()
     (tmp_path / "prompts.csv").write_text("prompt\na cat\na dog\n")
     found = collect([str(tmp_path)], "", "")
-    assert [video.prompt for video in found.videos] == ["a cat", "a dog"]
-    assert found.notes == (f"{tmp_path}: left out, no videos: a_1.png, a_2.png, run.yaml",)
+    assert [video.prompt for video in found] == ["a cat", "a dog"]
+    assert capsys.readouterr().err == f"note: {tmp_path}: left out, no videos: a_1.png, a_2.png, run.yaml\n"
     listed = collect([str(tmp_path / "a_1.mp4"), str(tmp_path / "prompts.csv")], "", "")
-    assert (len(listed.videos), listed.notes) == (1, ("left out, no videos: prompts.csv",))
+    assert (len(listed), capsys.readouterr().err) == (1, "note: left out, no videos: prompts.csv\n")
 
 
 def test_a_pattern_of_folders_makes_each_a_row_with_and_without_quotes(tmp_path: Path) -> None:
@@ -215,7 +215,7 @@ def test_a_pattern_of_folders_makes_each_a_row_with_and_without_quotes(tmp_path:
         written(tmp_path / model, FILES["line, sample, weights"])
     words = with_matched_folders([f"{tmp_path}/*", "other.mp4"])
     assert words == [str(tmp_path / "model 2"), str(tmp_path / "model 10"), "other.mp4"]
-    assert {*row_titles(collect(words[:2], "", "").videos)} == {"model 2", "model 10"}
+    assert {*row_titles(collect(words[:2], "", ""))} == {"model 2", "model 10"}
 
 
 def test_one_row_of_several_folders_is_said_with_the_line_that_makes_a_row_of_each(
@@ -224,11 +224,11 @@ def test_one_row_of_several_folders_is_said_with_the_line_that_makes_a_row_of_ea
     for model in ("wan", "pika"):
         written(tmp_path / "my videos" / model, FILES["line, sample, weights"])
     found = collect([f"{tmp_path}/my videos/*/*.mp4"], "", "")
-    assert {*row_titles(found.videos)} == {"my videos"}
+    assert {*row_titles(found)} == {"my videos"}
     said, line = capsys.readouterr().err.strip().rsplit(": python -m bench score ", 1)
     assert "makes one row of 2 folders" in said
     words = with_matched_folders(shlex.split(line))
-    assert {*row_titles(collect(words, "", "").videos)} == {"wan", "pika"}
+    assert {*row_titles(collect(words, "", ""))} == {"wan", "pika"}
     written(tmp_path / "ours", FILES["a folder each prompt"])
     collect([f"{tmp_path}/ours/*/*.mp4"], PROMPTS, "")
     assert capsys.readouterr().err == ""
@@ -239,7 +239,7 @@ def test_folders_that_are_called_by_numbers_may_be_models(tmp_path: Path) -> Non
         written(tmp_path / model, FILES["prompt, sample"])
     words = [str(path) for path in sorted(tmp_path.glob("*/*"))]
     found = collect(words, PROMPTS, "")
-    assert {*row_titles(found.videos)} == {"1", "2"}
+    assert {*row_titles(found)} == {"1", "2"}
 
 
 def test_metadata_may_name_videos_in_folders_below(tmp_path: Path) -> None:
@@ -248,7 +248,7 @@ def test_metadata_may_name_videos_in_folders_below(tmp_path: Path) -> None:
         (tmp_path / "train" / name).touch()
     (tmp_path / "metadata.csv").write_text("file_name,text\ntrain/b.mp4,a cat\ntrain/a.mp4,a dog\n")
     found = collect([str(tmp_path)], "", "")
-    assert {Path(video.path).name: video.prompt for video in found.videos} == {"a.mp4": "a dog", "b.mp4": "a cat"}
+    assert {Path(video.path).name: video.prompt for video in found} == {"a.mp4": "a dog", "b.mp4": "a cat"}
 
 
 # -- several folders and one list --------------------------------------------------------------------------------------
@@ -268,7 +268,7 @@ def folders(root: Path, names: dict[str, Iterable[object]], name: str = "{}.mp4"
 def listed(root: Path, words: list[str], prompts: str | list[str] = "") -> dict[str, list[str]]:
     """Returns the last letters of the prompts of each folder, in the order of its names."""
     found: dict[str, list[str]] = {}
-    videos = collect(words, prompts or TEXTS, "").videos
+    videos = collect(words, prompts or TEXTS, "")
     for video in sorted(videos, key=lambda video: video.path):
         found.setdefault(str(Path(video.path).parent.relative_to(root)), []).append(video.prompt[-1])
     return found
@@ -314,7 +314,7 @@ def test_a_folder_that_is_called_after_a_value_in_the_list_has_its_prompts(tmp_p
         expected = {"color": ["a", "b"], "camera motion": ["c", "d", "e", "f"]}
         assert listed(tmp_path, words, f"{tmp_path}/{name}") == expected
         assert listed(tmp_path, words[1:], f"{tmp_path}/{name}") == {"camera motion": expected["camera motion"]}
-    by = collect(words[:1], f"{tmp_path}/p.csv", "").sources[0].by
+    by = collect(words[:1], f"{tmp_path}/p.csv", "")[0].paired_by
     assert by == "the number in their names, from 0, among those with 'color'"
 
 

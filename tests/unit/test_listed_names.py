@@ -9,6 +9,7 @@ import pytest
 
 from bench.errors import ConfigError
 from bench.videos.collection import collect
+from bench.videos.manifest import VideoEntry
 from bench.videos.prompt_lists import read_prompts
 
 OF = {"x9": "a red fox", "k2": "two kites cross", "b7": "an old man reads", "a1": "waves at night"}
@@ -28,8 +29,8 @@ LISTS: dict[str, Callable[[], tuple[str, str]]] = {
 }
 
 
-def prompts_of(found: object) -> dict[str, str]:
-    return {Path(video.path).stem: video.prompt for video in found.videos}
+def prompts_of(found: list[VideoEntry]) -> dict[str, str]:
+    return {Path(video.path).stem: video.prompt for video in found}
 
 
 @pytest.mark.parametrize("written", LISTS.values(), ids=LISTS)
@@ -45,7 +46,7 @@ def test_a_list_that_names_its_videos_is_believed(
             (tmp_path / "ours" / f"{video}{f'_{sample}' * (samples > 1)}.mp4").touch()
     found = collect([str(tmp_path / "ours")], str(tmp_path / name), "")
     assert {video.split("_")[0]: prompt for video, prompt in prompts_of(found).items()} == OF
-    assert {video.seed for video in found.videos} == ({"0", "1"} if samples > 1 else {""})
+    assert {video.seed for video in found} == ({"0", "1"} if samples > 1 else {""})
 
 
 def test_numbers_name_videos_in_a_column_of_ids_alone(tmp_path: Path) -> None:
@@ -126,7 +127,7 @@ def test_a_list_that_names_the_first_sample_only_must_say_what_names_do(tmp_path
         (tmp_path / "ours" / f"{video}.mp4").touch()
     rows = [f"{text},{video}.mp4" for text, video in zip(texts, names[::2], strict=True)]
     (tmp_path / "p.csv").write_text("\n".join(["prompt,file", *rows]))
-    found = collect([f"{tmp_path}/ours"], f"{tmp_path}/p.csv", "").videos
+    found = collect([f"{tmp_path}/ours"], f"{tmp_path}/p.csv", "")
     assert [video.prompt for video in found] == [text for text in texts for _ in range(2)]
     others = [f"{text},{video}.mp4" for text, video in zip(texts, names[-2::-2], strict=True)]
     (tmp_path / "p.csv").write_text("\n".join(["prompt,file", *others]))
@@ -171,7 +172,7 @@ def test_the_files_in_a_list_are_believed_before_numbers(tmp_path: Path, lines: 
         (tmp_path / video).parent.mkdir(exist_ok=True)
         (tmp_path / f"{video}.mp4").touch()
     found = collect([f"{tmp_path}/wan", f"{tmp_path}/pika"], f"{tmp_path}/p.csv", "")
-    assert {str(Path(video.path).relative_to(tmp_path))[:-4]: video.prompt for video in found.videos} == FILES
+    assert {str(Path(video.path).relative_to(tmp_path))[:-4]: video.prompt for video in found} == FILES
     (tmp_path / "wan" / "4.mp4").touch()
     with pytest.raises(ConfigError, match=r"does not name '4'|can be 'night' by .* and 'rain' by"):
         collect([f"{tmp_path}/wan"], f"{tmp_path}/p.csv", "")
@@ -288,15 +289,14 @@ def test_random_words_behind_prompts(tmp_path: Path) -> None:
     assert all(name.startswith(prompt.replace(" ", "_")) for name, prompt in prompts_of(found).items())
 
 
-def test_a_text_beside_a_video_is_its_prompt(tmp_path: Path) -> None:
+def test_a_text_beside_a_video_is_its_prompt(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     for name in ("a", "b", "c"):
         (tmp_path / f"{name}.mp4").touch()
     for name, text in (("a.txt", "a cat\nsleeps\n"), ("b.mp4.txt", "a café"), ("c.json", '{"steps": 20}')):
         (tmp_path / name).write_text(text, "utf-8")
     found = collect([str(tmp_path)], "", "")
     assert prompts_of(found) == {"a": "a cat sleeps", "b": "a café", "c": ""}
-    assert found.notes == ()
-    assert found.warnings == ("no text beside c.mp4: scored without a prompt",)
+    assert capsys.readouterr().err == "warning: no text beside c.mp4: scored without a prompt\n"
     assert {*prompts_of(collect([f"{tmp_path}/*.mp4"], "a dog", "")).values()} == {"a dog"}
 
 
@@ -305,7 +305,7 @@ def test_settings_beside_a_video_hold_its_prompt(tmp_path: Path, name: str, text
     (tmp_path / "1.mp4").touch()
     (tmp_path / name).write_text(text)
     found = collect([str(tmp_path)], "", "")
-    assert (prompts_of(found), found.sources[0].by) == ({"1": "a cat"}, "the files beside them")
+    assert (prompts_of(found), found[0].paired_by) == ({"1": "a cat"}, "the files beside them")
 
 
 @pytest.mark.parametrize(

@@ -116,14 +116,14 @@ def test_a_folder_with_brackets_is_taken_literally(tmp_path: Path) -> None:
         (tmp_path / folder).mkdir()
         (tmp_path / folder / "x.mp4").touch()
     for word in ("run [1]/*.mp4", "run [1]", "My [test]/*.mp4", "run ?/*.mp4"):
-        (video,) = collect([str(tmp_path / word)], "", "").videos
+        (video,) = collect([str(tmp_path / word)], "", "")
         assert video.path == str(tmp_path / Path(word).parts[0].replace("?", "1") / "x.mp4")
 
 
 def test_a_link_without_its_target_is_a_video_that_is_missing(tmp_path: Path) -> None:
     (tmp_path / "a.mp4").touch()
     (tmp_path / "b.mp4").symlink_to(tmp_path / "not mounted" / "b.mp4")
-    assert [Path(video.path).name for video in collect([str(tmp_path)], "", "").videos] == ["a.mp4", "b.mp4"]
+    assert [Path(video.path).name for video in collect([str(tmp_path)], "", "")] == ["a.mp4", "b.mp4"]
     with pytest.raises(VideoError, match=r"b\.mp4 is a link to .*not mounted/b.mp4, which is not there"):
         probe(tmp_path / "b.mp4")
 

@@ -229,7 +229,7 @@ def test_names_that_are_cut_after_marks_and_digits_were_taken_out() -> None:
         "In 1950, 1960, 1970, 1980: an old man and a dog walk home alone",
     ]
     slugs = ["-".join("".join(c if c.isalpha() else " " for c in text.lower()).split())[:38] for text in prompts]
-    assert paired(slugs, prompts).texts == tuple(prompts)
+    assert paired(slugs, prompts) == Pairing(tuple(prompts), (), "the prompts in their names")
 
 
 @pytest.mark.parametrize(
