@@ -95,9 +95,6 @@ class Folder:
         """Returns a context that holds a lock; yields False if another process holds it."""
         return locked(self.path / name)
 
-    def close(self) -> None:
-        """Removes what only this process needed."""
-
 
 def local_folder() -> tuple[Path, ExitStack]:
     """Returns a new folder and a context that removes it; removes those of processes that were killed."""
@@ -138,9 +135,9 @@ class ObjectStorage(Folder):
             raise ConfigError(
                 f"--out {address}: {cause}. For s3:// addresses: pip install 'longvideo-bench[remote]'"
             ) from cause
-        path, self._remove_local = local_folder()
+        path, remove = local_folder()
         super().__init__(path)
-        weakref.finalize(self, self._remove_local.close)
+        weakref.finalize(self, remove.close)
         self._copies: dict[str, tuple[FileState, FileState | None]] = {}  # states of objects and of their copies here
         self._listed: dict[str, FileState] | None = {} if records else None
         self.refresh()
@@ -210,10 +207,6 @@ class ObjectStorage(Folder):
     def lock(self, name: str) -> AbstractContextManager[bool]:
         """Returns a context that yields True: object storage has no locks, so that shards should share the work."""
         return nullcontext(True)
-
-    def close(self) -> None:
-        """Removes the local folder."""
-        self._remove_local.close()
 
     def _download(self, names: Sequence[str]) -> None:
         """Downloads objects that are not here yet; raises PassingError if a part of one did not arrive."""

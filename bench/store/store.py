@@ -77,10 +77,6 @@ class Store:
         """Returns the same store with an absolute path, for when the working directory may change."""
         return self if self.path.is_absolute() else Store(self.path.absolute())
 
-    def close(self) -> None:
-        """Removes local copies."""
-        self._files.close()
-
     def refresh(self) -> None:
         """Reads what other processes have written since."""
         self._files.refresh()

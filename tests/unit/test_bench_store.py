@@ -274,9 +274,9 @@ def test_local_copies_of_a_bucket_are_swept_once_their_process_is_gone(
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
     (tmp_path / f"{LOCAL}abc" / "cells").mkdir(parents=True)
     alive = open_store(f"file://{tmp_path}/run")
-    open_store(f"file://{tmp_path}/run").close()
+    open_store(f"file://{tmp_path}/run")
     assert sorted(tmp_path.iterdir()) == [alive.path, alive.path.with_name(f"{alive.path.name}.lock")]
-    alive.close()
+    del alive
     assert list(tmp_path.iterdir()) == []
 
 
