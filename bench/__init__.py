@@ -90,8 +90,8 @@ def run(
         BenchError: an argument, a plugin or the folder is not usable; the class says which.
     """
     from bench.execution.run import execute
-    from bench.grid.grid import shard_of
-    from bench.grid.prepare import RunOptions, prepare_run
+    from bench.grid.options import RunOptions
+    from bench.grid.prepare import prepare_run
 
     options = RunOptions(
         methods=",".join(_words(methods)),
@@ -109,8 +109,8 @@ def run(
         shard=shard,
         reference=reference,
     )
-    work, part = prepare_run(options), shard_of(shard)
-    return _scores_of(work.store, execute(work.grid, work.catalog, work.store, redo, part))
+    work = prepare_run(options)
+    return _scores_of(work.store, execute(work))
 
 
 @_called_from_python()
@@ -184,7 +184,7 @@ def score(
     from bench.cli.score import score_videos
     from bench.errors import ConfigError
     from bench.execution.run import Progress
-    from bench.grid.prepare import ScoreOptions
+    from bench.grid.options import ScoreOptions
     from bench.grid.scoring_settings import scoring_folder
     from bench.videos.timed_texts import frame_rate, frame_size
 

@@ -144,7 +144,8 @@ class Monitor:
         from bench.config.environment import offline
         from bench.config.profile import override
         from bench.execution.run import execute
-        from bench.grid.prepare import ScoreOptions, prepare_scoring
+        from bench.grid.options import ScoreOptions
+        from bench.grid.prepare import prepare_scoring
 
         settings = [override(name, value) for name, value in {"run.executor": "serial", **self.set}.items()]
         with offline():
@@ -160,7 +161,7 @@ class Monitor:
                     cache=False,
                 ),
             )
-            execute(work.grid, work.catalog, work.store)
+            execute(work)
         records = [record for cell in work.grid.cells if (record := work.store.find(cell)) is not None]
         means = {
             name: mean_defined([record.scores[name].value for record in records if name in record.scores])

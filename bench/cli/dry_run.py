@@ -10,10 +10,9 @@ from statistics import fmean
 from typing import NamedTuple
 
 from bench.cli.progress import clock
-from bench.config.catalog import Catalog
 from bench.config.messages import printable, some_of
 from bench.execution.executors import describe_workers, idle_gpus
-from bench.grid.grid import Grid
+from bench.grid.prepare import PreparedWork
 from bench.grid.readiness import Machine, lacking, metrics_without_weights
 from bench.grid.task import todo, why_scored
 from bench.rendering.plan_table import near
@@ -32,9 +31,10 @@ class Cost(NamedTuple):
     megabytes: float
 
 
-def describe(grid: Grid, catalog: Catalog, store: Store, redo: str = "") -> Iterator[str]:
+def describe(work: PreparedWork) -> Iterator[str]:
     """Yields the lines of `--dry-run`; the folder need not exist."""
-    left, damage = todo(grid, catalog, store, redo)
+    grid, store = work.part, work.store
+    left, damage = todo(grid, work.catalog, store, work.redo)
     missing = [task.cell.external for task in left if task.cell.external and not task.cell.external.content]
     left = [task for task in left if task.cell.external is None or task.cell.external.content]
     yield from damage

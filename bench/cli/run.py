@@ -40,21 +40,19 @@ def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, **options: Any) ->
     from bench.cli.dry_run import describe
     from bench.cli.progress import Display
     from bench.execution.run import execute
-    from bench.grid.grid import part_of, shard_of
-    from bench.grid.prepare import RunOptions, prepare_run
+    from bench.grid.options import RunOptions
+    from bench.grid.prepare import prepare_run
     from bench.rendering.terminal import run_table
 
     chosen = RunOptions(seeds=stated_seeds(seeds), metrics=words(metrics), **options)
-    part = shard_of(chosen.shard)
     work = prepare_run(chosen)
     if dry_run:
-        for line in describe(part_of(work.grid, part), work.catalog, work.store, chosen.redo):
+        for line in describe(work):
             answer(line)
         return
     table = partial(run_table, work.store)
     try:
-        display = Display(None if quiet else table)
-        summary = execute(work.grid, work.catalog, work.store, chosen.redo, part, display)
+        summary = execute(work, Display(None if quiet else table))
     except KeyboardInterrupt:
         if not quiet and work.store.known() is not None:
             answer(f"\n{table()}")

@@ -26,7 +26,8 @@ if TYPE_CHECKING:
     from bench.execution.run import Progress
     from bench.execution.summary import RunSummary
     from bench.grid.grid import Grid
-    from bench.grid.prepare import PreparedWork, ScoreOptions
+    from bench.grid.options import ScoreOptions
+    from bench.grid.prepare import PreparedWork
     from bench.store.records import Record
     from bench.store.store import Store
 
@@ -82,8 +83,7 @@ def score(
     """Score videos made elsewhere: files, folders of pictures, globs. They become rows of the folder --out."""
     from bench.cli.dry_run import describe
     from bench.cli.progress import Display
-    from bench.grid.grid import part_of, shard_of
-    from bench.grid.prepare import ScoreOptions
+    from bench.grid.options import ScoreOptions
     from bench.grid.scoring_settings import boundaries, scoring_folder
     from bench.rendering.plan_table import pairs_table
     from bench.store.files import check_output
@@ -101,15 +101,13 @@ def score(
         cache=not (no_cache or dry_run),
         **options,
     )
-    part = shard_of(chosen.shard)
     if json_path is not None:
         check_output(json_path, "--json", ".json", made=Path(chosen.out))
     work, summary = score_videos(chosen, None if dry_run else Display())
-    grid = part_of(work.grid, part)
     if summary is not None:
-        _conclude(grid, work.store, summary, json_path)
-    answer(pairs_table(grid))
-    for line in describe(grid, work.catalog, work.store, chosen.redo):
+        _conclude(work.part, work.store, summary, json_path)
+    answer(pairs_table(work.part))
+    for line in describe(work):
         answer(line)
 
 
@@ -118,14 +116,13 @@ def score_videos(options: ScoreOptions, progress: Progress | None) -> tuple[Prep
     from bench.analysis.sources import check_imports, keep_imports
     from bench.execution.external import keep_timing
     from bench.execution.run import execute
-    from bench.grid.grid import part_of, shard_of
     from bench.grid.prepare import prepare_scoring
     from bench.rendering.plan_table import plan_table
     from bench.videos.collection import collect
     from bench.videos.folders import with_matched_folders
     from bench.videos.timing import timing_of
 
-    part, named = shard_of(options.shard), with_matched_folders(options.paths)
+    named = with_matched_folders(options.paths)
     if options.reference and Path(options.reference).exists() and options.reference not in named:
         named = [*named, options.reference]
     videos = collect(named, options.prompts, options.manifest, options.score_prompt, options.names)
@@ -135,9 +132,9 @@ def score_videos(options: ScoreOptions, progress: Progress | None) -> tuple[Prep
     if progress is None:
         return work, None
     check_imports(options.imports, work.store)
-    summary = execute(work.grid, work.catalog, work.store, options.redo, part, progress)
+    summary = execute(work, progress)
     keep_imports(options.imports, work.store)
-    for warning in keep_timing(ready, part_of(work.grid, part).cells, work.store):
+    for warning in keep_timing(ready, work.part.cells, work.store):
         say(f"warning: {warning}")
     return work, summary
 

@@ -7,7 +7,7 @@ can take over.
 
 Example:
     >>> import torch
-    >>> with own_settings() as changed:
+    >>> with plugin_step() as changed:
     ...     torch.set_default_dtype(torch.float64)
     >>> changed, torch.get_default_dtype()
     ({"torch's default dtype": torch.float64}, torch.float32)
@@ -56,7 +56,7 @@ class Traces:
 
 
 @contextlib.contextmanager
-def own_settings(theirs: dict[str, Any] | None = None) -> Iterator[dict[str, Any]]:
+def plugin_step(theirs: dict[str, Any] | None = None) -> Iterator[dict[str, Any]]:
     """Runs a step of a plugin under its own settings of torch and NumPy, and gives us ours back.
 
     `theirs` holds by name what the step before left, and then what this one leaves: a generator may set torch up once.

@@ -2,13 +2,11 @@
 
 Example:
     >>> import tempfile
-    >>> from bench.config.catalog import find_plugins
-    >>> from bench.config.profile import load_profile
-    >>> from bench.grid.grid import plan
-    >>> catalog = find_plugins()
-    >>> profile = load_profile("mini", ["video.num_frames=16", "run.metrics=[]", "first_chunk.num_inference_steps=1"])
-    >>> grid = plan(catalog, profile, methods="still", prompts="1")
-    >>> execute(grid, catalog, Store(tempfile.mkdtemp())).sentence()
+    >>> from bench.grid.options import RunOptions
+    >>> from bench.grid.prepare import prepare_run
+    >>> quick = ["video.num_frames=16", "run.metrics=[]", "first_chunk.num_inference_steps=1"]
+    >>> work = prepare_run(RunOptions(methods="still", prompts="1", overrides=quick, out=tempfile.mkdtemp()))
+    >>> execute(work).sentence()
     '1 video ok'
 """
 
@@ -21,11 +19,11 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from bench.config.catalog import Catalog
 from bench.errors import BenchError, StoreError
 from bench.execution.fidelity import compare_with_reference, needs_reference
 from bench.execution.summary import RunSummary, summarise
-from bench.grid.grid import Grid, empty_record, part_of, run_info
+from bench.grid.grid import Grid, empty_record, run_info
+from bench.grid.prepare import PreparedWork
 from bench.grid.task import Outcome, Task, mend, skip, todo, why_scored
 from bench.store.cell import Cell
 from bench.store.records import Record, Status
@@ -53,23 +51,16 @@ class Progress:
         """Takes a sentence about something that happened."""
 
 
-def execute(
-    grid: Grid,
-    catalog: Catalog,
-    store: Store,
-    redo: str = "",
-    shard: tuple[int, int] = (1, 1),
-    progress: Progress | None = None,
-) -> RunSummary:
-    """Makes and scores what is left of a grid, or of one shard of it; `redo` is as for `bench.grid.task.todo`."""
-    progress = progress or Progress()
-    info, earlier = run_info(grid, catalog, Path(str(store)).name), store.known()
+def execute(work: PreparedWork, progress: Progress | None = None) -> RunSummary:
+    """Makes and scores what is left of a grid, or of one shard of it."""
+    catalog, store, progress = work.catalog, work.store, progress or Progress()
+    info, earlier = run_info(work.grid, catalog, Path(str(store)).name), store.known()
     damage = store.open(info if earlier is None else merge_run_info(earlier, info))
-    whole = part_of(grid, shard)
+    whole = work.part
     compared = needs_reference(catalog, whole.metrics)  # once all videos are there
     own = {name: settings for name, settings in whole.metrics.items() if name not in compared}
     grid = replace(whole, metrics=own)
-    left, damaged = todo(grid, catalog, store, redo)
+    left, damaged = todo(grid, catalog, store, work.redo)
     mend(grid, catalog, (task for task in left if task.kind == "mend"), store)
     kept = skip(grid, (task for task in left if task.kind == "skip"), store)
     if why := why_scored(left):

@@ -21,7 +21,7 @@ from bench.config.prompt import stored_text
 from bench.config.settings import construct, keyed_settings, score_settings, with_local_weights
 from bench.errors import MetricFailure, traceback_of, wrap_errors
 from bench.execution.contracts import checked_score
-from bench.execution.isolation import own_settings
+from bench.execution.isolation import plugin_step
 from bench.store.records import StoredScore
 from generators.api import Frames
 from generators.weights import MissingWeightsError
@@ -137,7 +137,7 @@ class ScoredVideo(VideoScorer):
         """Runs code of metrics under their own settings of torch and NumPy; notes what they raise as their scores."""
         changed: dict[str, object] = {}
         try:
-            with super().step(*names), own_settings(changed), wrap_errors(MetricFailure, names[0], passing=MISSING):
+            with super().step(*names), plugin_step(changed), wrap_errors(MetricFailure, names[0], passing=MISSING):
                 yield
         except MISSING as missing:
             self._end(names, StoredScore(None, status="skipped", reason=str(missing)))

@@ -30,7 +30,7 @@ from bench.errors import (
 from bench.execution.contracts import check_total, checked_chunks, checked_frames
 from bench.execution.cost import Meter, machine_facts
 from bench.execution.external import score_external
-from bench.execution.isolation import contained, own_settings, seed_generators, seed_of
+from bench.execution.isolation import contained, plugin_step, seed_generators, seed_of
 from bench.execution.methods import LoadedMethods
 from bench.execution.scorer import Scorer
 from bench.grid.grid import FIRST_CHUNK, Grid, empty_record
@@ -254,11 +254,11 @@ class Worker:
         if missing == 0:
             return
         settings: dict[str, Any] = {}  # of torch and NumPy, as the method left them at its last step
-        with own_settings(settings), wrap_errors(MethodFailure, name, passing=SKIPPING):
+        with plugin_step(settings), wrap_errors(MethodFailure, name, passing=SKIPPING):
             method: Method = self._methods.load(name)
             chunks = checked_chunks(method.generate(self._request(cell), start), name)
         while missing >= 0:
-            with meter.chunk() as length, own_settings(settings), wrap_errors(MethodFailure, name, passing=SKIPPING):
+            with meter.chunk() as length, plugin_step(settings), wrap_errors(MethodFailure, name, passing=SKIPPING):
                 chunk = next(chunks, None)
                 if chunk is not None:
                     frames = checked_frames(chunk, video, name)

@@ -14,6 +14,8 @@ from bench.config.messages import one_line, printable
 from bench.config.profile import Profile
 from bench.errors import ConfigError, CorruptFileError, raise_if_passing
 from bench.grid.grid import Grid, external_key, metric_settings
+from bench.grid.options import ScoreOptions
+from bench.grid.scoring_settings import cache_folder
 from bench.store.cell import Cell, ExternalVideo
 from bench.store.external import HashedFiles, digest_of, size_on_disk, stated_rate
 from bench.store.files import find_file, is_there, patient
@@ -22,13 +24,7 @@ from bench.store.run_info import RunInfo, generated_rows
 from bench.store.store import Store
 from bench.videos.known_lists import known_label
 from bench.videos.manifest import VideoEntry
-from bench.videos.placement import (
-    ExternalOptions,
-    Placement,
-    place_alone,
-    place_in_run,
-    refuse_duplicates,
-)
+from bench.videos.placement import Placement, place_alone, place_in_run, refuse_duplicates
 from bench.videos.rows import row_names, row_titles
 from bench.videos.timed_texts import EVERY, TimedText, text_changes, unsaid_moments
 from metrics.decoding import FrameFormat, VideoReader
@@ -90,7 +86,7 @@ def changed_files(store: Store, grid: Grid) -> list[str]:
 
 
 def plan_external(
-    catalog: Catalog, profile: Profile, videos: Sequence[VideoEntry], choices: ExternalOptions, store: Store
+    catalog: Catalog, profile: Profile, videos: Sequence[VideoEntry], options: ScoreOptions, store: Store
 ) -> tuple[Grid, list[str]]:
     """Returns the grid of a command, row by row, and notes about videos that are not in it.
 
@@ -99,23 +95,23 @@ def plan_external(
     Raises ConfigError where a row, prompt or seed cannot be told, two videos stand in one place, or none matches the
     run.
     """
-    if choices.rate and choices.seams:
+    if options.rate and options.seams:
         raise ConfigError("--seams and --chunk count frames that --rate leaves out: give only one of them")
     run, taken = store.known(), row_places(store, videos)
-    guessed = "" if choices.switch_every else unsaid_moments(video.texts for video in videos)
-    videos = [_with_frames(video, choices) for video in videos]
-    rows = row_titles(videos, choices.method, taken)
+    guessed = "" if options.switch_every else unsaid_moments(video.texts for video in videos)
+    videos = [_with_frames(video, options) for video in videos]
+    rows = row_titles(videos, options.method, taken)
     names = row_names(rows, _titles(run))
     titles = {names[title]: title for title in rows}
-    if choices.title and len(titles) > 1:
+    if options.title and len(titles) > 1:
         raise ConfigError(f"--title names one row, and these videos are {len(titles)}: {', '.join(titles.values())}")
-    if title := one_line(choices.title):
+    if title := one_line(options.title):
         titles = dict.fromkeys(titles, title)
     named = [(video, names[row]) for video, row in zip(videos, rows, strict=True)]
     joins = run is not None and bool(generated_rows(run))
     places, notes = place_in_run(named, run) if run is not None and joins else (place_alone(named, run), ())
     refuse_duplicates(places)
-    cells, same = _cells(places, choices, store)
+    cells, same = _cells(places, options, store)
     prompts = {place.prompt.text_hash: place.prompt for place in places if place.prompt.text}
     grid = Grid(
         profile=profile,
@@ -126,12 +122,13 @@ def plan_external(
         titles=titles,
         metrics=metric_settings(catalog, profile),
         first_chunk={},
-        plugins=tuple(choices.plugins),
-        plugin_hashes=catalog.hashes(choices.plugins),
+        plugins=tuple(options.plugins),
+        plugin_hashes=catalog.hashes(options.plugins),
         cells=cells,
-        feature_cache=choices.feature_cache,
+        feature_cache=cache_folder() if options.cache else "",
     )
-    return grid, [*filter(None, [guessed, *notes, *same, _options_that_make_alike(cells, store)])]
+    alike = _options_that_make_alike(cells, store)
+    return grid, [note for note in (guessed, *notes, *same, alike) if note]
 
 
 def _titles(run: RunInfo | None) -> dict[str, str]:
@@ -141,11 +138,11 @@ def _titles(run: RunInfo | None) -> dict[str, str]:
     return {name: one_line(run.method_infos[name].title) if name in run.method_infos else "" for name in run.methods}
 
 
-def _with_frames(video: VideoEntry, choices: ExternalOptions) -> VideoEntry:
+def _with_frames(video: VideoEntry, options: ScoreOptions) -> VideoEntry:
     """Returns a video whose texts begin at frames, where its list counts seconds or nothing."""
     if not video.texts:
         return video
-    name, rate = printable(video.path), choices.rate or video.fps or choices.fps
+    name, rate = printable(video.path), options.rate or video.fps or options.fps
     in_shares, count = any("/" in text.at for text in video.texts), 0
     try:
         reader = VideoReader(absolute(video.path)) if in_shares or not rate else None
@@ -153,19 +150,19 @@ def _with_frames(video: VideoEntry, choices: ExternalOptions) -> VideoEntry:
             facts = reader.probe()
             rate = facts.fps if facts.fps_known else 0.0
         if reader is not None and in_shares:
-            count = sum(map(len, reader.frames(wanted=_format(video, choices))))
+            count = sum(map(len, reader.frames(wanted=_format(video, options))))
     except (OSError, VideoError) as error:  # the video fails its own cell, with this reason
         raise_if_passing(error)
         return replace(video, texts=())
-    moments = [text.at or choices.switch_every or EVERY for text in video.texts[1:]]
+    moments = [text.at or options.switch_every or EVERY for text in video.texts[1:]]
     if not rate and any(moment.endswith("s") for moment in moments):
         raise ConfigError(f"{name} states no frame rate, and its prompt changes after seconds: state it with --fps")
-    later = text_changes(video.texts, rate, choices.switch_every, name, count)
+    later = text_changes(video.texts, rate, options.switch_every, name, count)
     return replace(video, texts=(video.texts[0], *(TimedText(str(change.at), change.text) for change in later)))
 
 
 def _cells(
-    places: Sequence[Placement], choices: ExternalOptions, store: Store
+    places: Sequence[Placement], options: ScoreOptions, store: Store
 ) -> tuple[tuple[Cell, ...], tuple[str, ...]]:
     """Returns the cells, row by row, and a sentence per video that is another one again."""
     cells: dict[str, Cell] = {}
@@ -173,18 +170,18 @@ def _cells(
     order = {row: number for number, row in enumerate(dict.fromkeys(place.row for place in places))}
     for place in sorted(places, key=lambda place: order[place.row]):
         path = str(absolute(place.video.path))
-        hashed = _hashed(Path(path), choices, store)
+        hashed = _hashed(Path(path), options, store)
         external = ExternalVideo(
             path,
             hashed.content,
             hashed.sha256,
             hashed.marks,
-            num_frames=choices.num_frames,
-            seams=choices.seams,
+            num_frames=options.num_frames,
+            seams=options.seams,
             extra=place.video.extra,
-            max_damaged=choices.max_damaged,
-            fps=place.video.fps or choices.fps,
-            wanted=_format(place.video, choices),
+            max_damaged=options.max_damaged,
+            fps=place.video.fps or options.fps,
+            wanted=_format(place.video, options),
         )
         key = external_key(external, place.row, place.prompt.identity, place.seed)
         if key in cells:
@@ -196,12 +193,12 @@ def _cells(
     return tuple(cells.values()), tuple(notes)
 
 
-def _format(video: VideoEntry, choices: ExternalOptions) -> FrameFormat | None:
+def _format(video: VideoEntry, options: ScoreOptions) -> FrameFormat | None:
     """Returns the size and rate to which a video is brought; None if it stays as it is."""
-    if not (choices.width or choices.rate):
+    if not (options.width or options.rate):
         return None
-    stated = (video.fps or choices.fps) if choices.rate else 0.0
-    return FrameFormat(choices.width, choices.height, choices.rate, stated)
+    stated = (video.fps or options.fps) if options.rate else 0.0
+    return FrameFormat(options.width, options.height, options.rate, stated)
 
 
 def _options_that_make_alike(cells: Sequence[Cell], store: Store) -> str:
@@ -239,11 +236,11 @@ def _make_of(cell: Cell, store: Store) -> tuple[tuple[int, int], float, int] | N
 
 
 @patient
-def _hashed(path: Path, choices: ExternalOptions, store: Store) -> HashedFiles:
+def _hashed(path: Path, options: ScoreOptions, store: Store) -> HashedFiles:
     """Returns what is known of the bytes of a video; nothing if there are none: its cell says so."""
     if find_file(path) is not None:
         try:
-            return store.hash_video(path, choices.num_frames)
+            return store.hash_video(path, options.num_frames)
         except (VideoError, OSError) as error:
             raise_if_passing(error)
     return HashedFiles("", "", "")

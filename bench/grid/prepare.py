@@ -26,77 +26,42 @@ from bench.config.profile import Profile, load_profile, override
 from bench.errors import ConfigError
 from bench.grid.earlier import default_folder, with_earlier_videos
 from bench.grid.external import changed_files, plan_external
-from bench.grid.grid import Grid, plan, with_plugin_metrics
-from bench.grid.scoring_settings import cache_folder, scoring_profile, with_flow, without_absent_metrics
+from bench.grid.grid import Grid, part_of, plan, shard_of, with_plugin_metrics
+from bench.grid.options import RunOptions, ScoreOptions
+from bench.grid.scoring_settings import scoring_profile, with_flow, without_absent_metrics
 from bench.store.records import Record
 from bench.store.run_info import RunInfo
 from bench.store.store import Store, open_store
 from bench.videos.manifest import VideoEntry
-from bench.videos.placement import ExternalOptions
 from metrics.api import BESIDE
 from metrics.named import GROUPS
 
 
 @dataclass(frozen=True)
 class PreparedWork:
-    """A grid, where its methods and metrics were found, and where results go."""
+    """A grid, where its methods and metrics were found, and where results go.
+
+    Attributes:
+        redo: which finished cells are done again: "failed", "all", or none.
+        shard: which part of the grid is this command's, as `shard_of` returns it.
+    """
 
     grid: Grid
     catalog: Catalog
     store: Store
-
-
-@dataclass(frozen=True, kw_only=True)
-class RunOptions:
-    """What `run` is asked for: `bench.run` describes it, under the same names.
-
-    Settings of the profile are `overrides`, as `bench.config.profile.load_profile` takes them.
-    """
-
-    methods: str = "all"
-    prompts: str | Sequence[str] = ""
-    profile: str = "mini"
-    overrides: Sequence[str] = ()
-    frames: int | None = None
-    seeds: Sequence[int] = ()
-    metrics: Sequence[str] = ()
-    plugins: Sequence[str] = ()
-    out: str = ""
-    switch_every: str = ""
-    score_prompt: str | Sequence[str] = ""
     redo: str = ""
-    shard: str = ""
-    reference: str = ""
+    shard: tuple[int, int] = (1, 1)
 
-
-@dataclass(frozen=True, kw_only=True)
-class ScoreOptions(ExternalOptions):
-    """What `score` is asked for: `bench.score` describes it, under the same names; `overrides` as in `RunOptions`."""
-
-    paths: Sequence[str] = ()
-    prompts: str | Sequence[str] = ""
-    manifest: str = ""
-    names: str = ""
-    score_prompt: str | Sequence[str] = ""
-    timing: str = ""
-    imports: Sequence[str] = ()
-    out: str = ""
-    profile: str | None = None
-    overrides: Sequence[str] = ()
-    device: str | None = None
-    metrics: Sequence[str] = ()
-    flow: str = ""
-    flow_weights: str = ""
-    cache: bool = True
-    redo: str = ""
-    shard: str = ""
-    reference: str = ""
+    @property
+    def part(self) -> Grid:
+        """The grid with the cells of this command alone."""
+        return part_of(self.grid, self.shard)
 
 
 @uncollected()
 def prepare_run(options: RunOptions) -> PreparedWork:
     """Returns the grid of methods, prompts and seeds; videos that an earlier release made for it are found again."""
-    metrics, out, redo = options.metrics, options.out, options.redo
+    metrics, out, redo, shard = options.metrics, options.out, options.redo, shard_of(options.shard)
     chosen = [override("video.num_frames", options.frames)] if options.frames is not None else []
     chosen += [override("run.metrics", list(metrics))] if metrics else []
     files = _resolved(options.plugins)
@@ -121,13 +86,14 @@ def prepare_run(options: RunOptions) -> PreparedWork:
     beside = finished_beside(grid, store) if not out and redo != "all" else ()
     for note in (*notes, *nothing_new(grid, catalog), *earlier, *changed, *beside):
         say(f"note: {note}")
-    return PreparedWork(replace(grid, named_metrics=catalog.named_metrics(metrics)), catalog, store)
+    return PreparedWork(replace(grid, named_metrics=catalog.named_metrics(metrics)), catalog, store, redo, shard)
 
 
 @uncollected()
 def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions) -> PreparedWork:
     """Returns the grid of external videos, which join what the folder holds."""
     metrics, profile, files = options.metrics, options.profile, _resolved(options.plugins)
+    shard = shard_of(options.shard)
     store, catalog = open_store(options.out), find_plugins(files)
     run = store.known() if any(map(_is_result, store.outlines())) else None
     chosen = [override("run.metrics", list(metrics))] if metrics else []
@@ -136,12 +102,13 @@ def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions) -> Prep
     settings, left_out = with_plugin_metrics(settings, catalog, named=bool(metrics))
     settings = with_flow(catalog, settings, options.flow, options.flow_weights, options.overrides)
     settings = with_fidelity(settings, catalog, options.reference)
-    options = replace(options, feature_cache=cache_folder() if options.cache else "", plugins=files)
-    grid, notes = plan_external(catalog, settings, videos, options, store)
+    grid, notes = plan_external(catalog, settings, videos, replace(options, plugins=files), store)
     for note in (*absent, *left_out, *notes, *changed_files(store, grid)):
         say(f"note: {note}")
     grid = replace(grid, reference=reference_of_videos(grid, store.known(), options.reference))
-    return PreparedWork(replace(grid, named_metrics=catalog.named_metrics(metrics)), catalog, store)
+    return PreparedWork(
+        replace(grid, named_metrics=catalog.named_metrics(metrics)), catalog, store, options.redo, shard
+    )
 
 
 def _is_result(record: Record) -> bool:

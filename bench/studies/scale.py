@@ -23,7 +23,8 @@ import numpy as np
 from bench.analysis.judging.judgements import JUDGEMENT_FORMAT
 from bench.config.prompt import stored_text
 from bench.grid.grid import run_info
-from bench.grid.prepare import ScoreOptions, prepare_scoring
+from bench.grid.options import ScoreOptions
+from bench.grid.prepare import prepare_scoring
 from bench.rendering.text_table import text_table
 from bench.store.external import digest_of
 from bench.store.records import Record, write_record

@@ -11,47 +11,14 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from bench.config.messages import composed, printable, some_of
-from bench.config.prompt import Prompt
+from bench.config.messages import printable, some_of
+from bench.config.prompt import Prompt, comparable
 from bench.errors import ConfigError
 from bench.store.run_info import RunInfo
 from bench.videos.manifest import VideoEntry
 from generators.api import TextChange
 from generators.seeds import LARGEST_SEED, stated_seed
 from metrics.decoding.sources import absolute
-
-
-@dataclass(frozen=True)
-class ExternalOptions:
-    """Options of a command that hold for all of its videos.
-
-    Attributes:
-        method: name of the row; empty for those of the manifest or the folder.
-        title: its name in tables; empty for the name itself.
-        num_frames: score no more than this many frames from the start; None for all.
-        seams: first frame of every chunk but the first, the same for every video; empty if unknown.
-        feature_cache: folder where their features are kept; empty for none.
-        max_damaged: damaged frames that a video may have; None to count them only.
-        plugins: plugin files with metrics.
-        fps: frames per second of videos whose manifest states none; 0 for those of the files.
-        switch_every: how long each text of a changing prompt is shown, such as "10s"; empty for what the list says.
-        width: to which frames are brought as they are read, pixels; 0 for that of the files.
-        height: likewise.
-        rate: frames per second that are picked of each video; 0 for all.
-    """
-
-    method: str = ""
-    title: str = ""
-    num_frames: int | None = None
-    seams: Sequence[int] = ()
-    feature_cache: str = ""
-    max_damaged: int | None = None
-    plugins: Sequence[str] = ()
-    fps: float = 0.0
-    switch_every: str = ""
-    width: int = 0
-    height: int = 0
-    rate: float = 0.0
 
 
 @dataclass(frozen=True)
@@ -70,14 +37,14 @@ def place_in_run(named: Iterable[tuple[VideoEntry, str]], run: RunInfo) -> tuple
     A prompt is found by its id, or by its text, spacing aside; several that begin with the same text, by their ids
     alone. Seeds that are not stated are taken in order.
     """
-    texts = Counter(_spaced(prompt.text) for prompt in run.prompts)
-    by_text = {_spaced(prompt.text): prompt for prompt in run.prompts if texts[_spaced(prompt.text)] == 1}
+    texts = Counter(comparable(prompt.text) for prompt in run.prompts)
+    by_text = {comparable(prompt.text): prompt for prompt in run.prompts if texts[comparable(prompt.text)] == 1}
     by_id = {prompt.id: prompt for prompt in run.prompts}
     places, left_out = [], []
     taken: dict[tuple[str, str], int] = {}
     for video, row in named:
-        prompt = by_id.get(video.prompt.strip()) or by_text.get(_spaced(video.prompt))
-        prompt = prompt or by_text.get(_spaced(video.score_prompt or video.prompt))
+        prompt = by_id.get(video.prompt.strip()) or by_text.get(comparable(video.prompt))
+        prompt = prompt or by_text.get(comparable(video.score_prompt or video.prompt))
         if prompt is not None and video.score_prompt:
             prompt = replace(_prompt_of(video), id=prompt.id)
         seed = None
@@ -180,7 +147,3 @@ def refuse_duplicates(places: Sequence[Placement]) -> None:
                 f"seed {place.seed}: give them different seeds, or rows of their own"
             )
         seen[where] = path
-
-
-def _spaced(text: str) -> str:
-    return composed(" ".join(text.split()))

@@ -210,7 +210,7 @@ def _from_text(text: str, name: str, columns: Columns, ending: str) -> Table:
     elif separator not in (stated, USUAL[ending]):
         said = [f"as separated by {SEPARATORS[separator]}"]
     left_out = sum(bool(line.strip(f"{BLANKS}{RULES},;|")) for line in lines[bool(stated) : number])
-    said += [f"without {counted(left_out, 'line')} above the head"] if left_out else []
+    said += [f"without {left_out} line{'s' * (left_out > 1)} above the head"] if left_out else []
     below = text[sum(map(len, lines[:number])) :]
     table = _from_sheets({"": cells_of(below, separator, name, number + 1 - bool(stated))}, name, columns)
     return replace(table, said=[*said, *table.said])
@@ -369,11 +369,6 @@ def _filled_down(cells: Sequence[str], column: str) -> list[str]:
     if begins[:1] != [0] or len(begins) == len(cells) or (column == "prompt" and (len(begins) < 2 or len(sizes) > 1)):
         return []
     return [cells[max(begin for begin in begins if begin <= i)] for i in range(len(cells))]
-
-
-def counted(number: int, word: str) -> str:
-    """Returns a number of things, such as "2 columns"."""
-    return f"{number} {word}{'s' * (number != 1)}"
 
 
 def row_of(where: str, columns: Mapping[str, Any], assigned: Mapping[str, str]) -> Row:

@@ -25,6 +25,7 @@ from bench.execution.executors.ray import check_node, connect, fits
 from bench.execution.run import execute
 from bench.execution.summary import RunSummary
 from bench.grid.grid import Grid, plan, run_info
+from bench.grid.prepare import PreparedWork
 from bench.store.ffv1 import file_digest
 from bench.store.store import Store
 from generators.api import Start
@@ -106,7 +107,7 @@ def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 def ran(out: str, *overrides: str, seeds: int = 1) -> RunSummary:
     """Runs the grid in this process, as the command does."""
-    return execute(lay_starts(out, *overrides, seeds=seeds), find_plugins(plugins()), Store(out))
+    return execute(PreparedWork(lay_starts(out, *overrides, seeds=seeds), find_plugins(plugins()), Store(out)))
 
 
 def plugins() -> list[str]:

@@ -19,7 +19,7 @@ from bench.cli import main
 from bench.config.catalog import load_file
 from bench.errors import LONGEST, ConfigError, MethodFailure, MetricFailure, interruptible, sanitized, wrap_errors
 from bench.execution.contracts import checked_score
-from bench.execution.isolation import contained, own_settings
+from bench.execution.isolation import contained, plugin_step
 from metrics.api import Score
 
 
@@ -176,10 +176,10 @@ def test_what_is_printed_goes_to_standard_error(capfd: pytest.CaptureFixture[str
 
 def test_a_generator_finds_its_settings_again_and_others_do_not() -> None:
     theirs: dict[str, Any] = {}
-    with own_settings(theirs):
+    with plugin_step(theirs):
         torch.set_grad_enabled(False)
     assert torch.is_grad_enabled()
-    with own_settings(theirs):
+    with plugin_step(theirs):
         assert not torch.is_grad_enabled()
         torch.set_grad_enabled(True)
     assert theirs == {}
@@ -188,22 +188,22 @@ def test_a_generator_finds_its_settings_again_and_others_do_not() -> None:
 @pytest.mark.parametrize("level", ["high", "medium"])
 def test_precision_set_by_the_older_functions_of_torch_can_be_read_by_them_at_the_next_step(level: str) -> None:
     theirs: dict[str, Any] = {}
-    with own_settings(theirs):
+    with plugin_step(theirs):
         torch.set_float32_matmul_precision(level)
     assert torch.get_float32_matmul_precision() == "highest"
-    with own_settings(theirs):
+    with plugin_step(theirs):
         assert torch.get_float32_matmul_precision() == level
 
 
 def test_precision_set_by_the_newer_interface_of_torch_breaks_nobody() -> None:
     theirs: dict[str, Any] = {}
-    with own_settings(theirs):
+    with plugin_step(theirs):
         torch.backends.cuda.matmul.fp32_precision = "tf32"
         torch.backends.cudnn.conv.fp32_precision = "ieee"
         with pytest.raises(RuntimeError):  # why we never ask the older getters
             torch.get_float32_matmul_precision()
     assert (torch.get_float32_matmul_precision(), torch.backends.cudnn.allow_tf32) == ("highest", True)
-    with own_settings(theirs):
+    with plugin_step(theirs):
         assert torch.backends.cuda.matmul.fp32_precision == "tf32"
         assert torch.backends.cudnn.conv.fp32_precision == "ieee"
 

@@ -8,7 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from bench.grid.prepare import PreparedWork, RunOptions, prepare_run, program_files
+from bench.grid.options import RunOptions
+from bench.grid.prepare import PreparedWork, prepare_run, program_files
 from tests.stores import info, record
 
 PROFILE = """

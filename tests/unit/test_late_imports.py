@@ -16,12 +16,12 @@ HEAVY = ("torch", "open_clip", "transformers", "diffusers", "matplotlib")
 
 LATE = """
 import json, sys
-from bench.execution.isolation import contained, own_settings
+from bench.execution.isolation import contained, plugin_step
 found = []
 for cell in range(2):
     with contained(seed=3, threads=1) as traces:
         assert cell or "torch" not in sys.modules
-        with own_settings() as changed:
+        with plugin_step() as changed:
             import torch
             found.append([torch.get_num_threads(), torch.initial_seed(), float(torch.rand(()))])
             torch.set_default_dtype(torch.float64)
