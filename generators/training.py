@@ -132,7 +132,7 @@ def train(task: Task, folder: Path, weights: Path, until: int | None = None) -> 
     torch.manual_seed(zlib.crc32(task.name.encode()) + recipe.seed)
     network = task.build().to(device)
     chosen = trained(network)
-    average, progress = EMAModel(chosen, recipe.ema_decay, foreach=True), Progress()
+    average, progress = Average(chosen, recipe.ema_decay, foreach=True), Progress()
     accelerator.register_for_checkpointing(average, progress)
     optimiser = torch.optim.AdamW(task.groups(network), recipe.learning_rate, weight_decay=recipe.weight_decay)
     module, optimiser = accelerator.prepare(network, optimiser)
@@ -168,6 +168,16 @@ def train(task: Task, folder: Path, weights: Path, until: int | None = None) -> 
         yield progress.step, loss
     if progress.step == recipe.steps:
         export()
+
+
+class Average(EMAModel):  # type: ignore[misc]
+    """The moving average of the trained parameters."""
+
+    def load_state_dict(self, state: dict[str, Any]) -> None:
+        """Reads the names of release 0.2.0, too: diffusers would pass them over, and keep the untrained weights."""
+        if "averages" in state:
+            state = {"optimization_step": state["steps"], "shadow_params": state["averages"]}
+        super().load_state_dict(state)
 
 
 class Progress:
@@ -259,13 +269,22 @@ def _same_run(folder: Path, task: Task) -> None:
     file = folder / "run.json"
     if latest_checkpoint(folder) is not None and file.is_file():
         known = json.loads(file.read_text(encoding="utf-8"))
-        asked = json.loads(json.dumps(asked))
-        other = sorted(name for name, value in asked.items() if known.get(name, value) != value)
-        if other:
+        if other := _differences(known, json.loads(json.dumps(asked))):
             raise ValueError(
                 f"{folder} holds a run with other {', '.join(other)}: continue it as it began, or name another"
             )
     file.write_text(json.dumps(asked, indent=1) + "\n", encoding="utf-8")
+
+
+def _differences(known: Mapping[str, Any], asked: Mapping[str, Any]) -> list[str]:
+    """Returns the names, at any depth, of which both have a value and not the same: releases add and drop settings."""
+    other = []
+    for name in sorted(known.keys() & asked.keys()):
+        if isinstance(known[name], dict) and isinstance(asked[name], dict):
+            other += _differences(known[name], asked[name])
+        elif known[name] != asked[name]:
+            other.append(name)
+    return other
 
 
 def _forget_later(folder: Path, step: int) -> None:

@@ -22,7 +22,7 @@ from generators.streaming_t2v.denoising import (
     parameter_table,
     warm_up_frame_encoder,
 )
-from generators.streaming_t2v.loading import new_network, read_network
+from generators.streaming_t2v.loading import FIXED_SIZES, new_network, read_network
 from generators.streaming_t2v.network import NetworkConfig, ShortTerm, StreamingNetwork
 from generators.streaming_t2v.train import chosen_sizes, load_function, parser
 from generators.streaming_t2v.unet import VideoUNetConfig
@@ -274,6 +274,24 @@ def test_a_run_is_not_continued_as_another(tmp_path: Path) -> None:
     with pytest.raises(ValueError, match="holds a run with other learning_rate, seed"):
         run(tmp_path, seed=1, learning_rate=1e-3)
     run(tmp_path, steps=5, stop_after=2)  # a run may become longer
+
+
+@pytest.mark.parametrize("stop_after", [2, None])
+def test_a_run_of_release_0_2_0_goes_on(tmp_path: Path, stop_after: int | None) -> None:
+    run(tmp_path / "whole")
+    run(old := tmp_path / "old", stop_after)
+    settings = json.loads((old / "run.json").read_text())
+    del settings["weight_decay"]
+    settings["sizes"]["unet"] |= FIXED_SIZES
+    (old / "run.json").write_text(json.dumps(settings))
+    average = torch.load(file := old / "checkpoint" / "custom_checkpoint_0.pkl")
+    torch.save({"steps": average["optimization_step"], "averages": average["shadow_params"]}, file)
+    run(old)
+    assert_same_network(tmp_path / "whole", old)
+    settings["sizes"]["unet"]["attention_head_dim"] += 1
+    (old / "run.json").write_text(json.dumps(settings))
+    with pytest.raises(ValueError, match="holds a run with other attention_head_dim"):
+        run(old)
 
 
 def test_what_is_saved_is_the_average(tmp_path: Path) -> None:
