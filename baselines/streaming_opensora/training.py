@@ -8,7 +8,7 @@ network learns to continue imperfect frames without adding to their errors.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -80,10 +80,12 @@ class StreamingOpenSoraTask(Task):
     name = "streaming_opensora"
     recipe = Recipe(steps=3000, batch=64, learning_rate=1e-3, warmup=60, ema_decay=0.998)
 
-    def __init__(self) -> None:
-        base = load_stdit3(WEIGHTS / "opensora" / "transformer", "cpu", torch.float32)
-        self.base, self.config = base.state_dict(), miniature_sizes(base.config)
-        self.data = load_windows(self.config, CACHE, WEIGHTS)
+    def __init__(
+        self, known_latents: int = MemoryConfig.known_latents, cache: Path = CACHE, weights: Path = WEIGHTS
+    ) -> None:
+        base = load_stdit3(weights / "opensora" / "transformer", "cpu", torch.float32)
+        self.base, self.config = base.state_dict(), replace(miniature_sizes(base.config), known_latents=known_latents)
+        self.data = load_windows(self.config, cache, weights)
         self.empty = self.base["y_embedder.y_embedding"].to(torch.get_default_device())
 
     def build(self) -> nn.Module:

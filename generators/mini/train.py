@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import argparse
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import replace
 from importlib import import_module
 from pathlib import Path
@@ -30,31 +30,41 @@ def tasks_of(package: ModuleType, ending: str = "") -> dict[str, type[Task]]:
     return tasks
 
 
-def train_named(known: Mapping[str, type[Task]], program: str, description: str) -> None:
-    """Trains the task that the command line names, or the only one that there is."""
+def command_line(program: str, description: str) -> argparse.ArgumentParser:
+    """Returns the options that the training of every miniature network has."""
     parser = argparse.ArgumentParser(prog=program, description=description)
     add = parser.add_argument
-    add("name", choices=known, nargs="?" if len(known) == 1 else None, default=next(iter(known)))
     add("--steps", type=int, help="optimiser steps, if not the task's own number")
     add("--batch", type=int, help="samples in a step, likewise")
+    add("--learning-rate", type=float, help="likewise")
     add("--seed", type=int, default=0)
     add("--device", default="cpu")
     add("--threads", type=int, default=torch.get_num_threads())
     add("--until", type=int, help="stop after this many steps in all")
     add("--cache", type=Path, default=HERE / "cache", help="checkpoints and logs")
     add("--weights", type=Path, default=HERE / "weights", help="where finished networks go")
-    options = parser.parse_args()
+    return parser
+
+
+def train_as_asked(make_task: Callable[[], Task], options: argparse.Namespace) -> None:
+    """Trains a task with the options of `command_line`, printing the loss; it is made on their device."""
     torch.set_num_threads(options.threads)
     torch.set_default_device(options.device)
     torch.set_float32_matmul_precision("high")  # TF32 on GPUs that have it
-    task = known[options.name]()
-    recipe = task.recipe
-    task.recipe = replace(
-        recipe, steps=options.steps or recipe.steps, batch=options.batch or recipe.batch, seed=options.seed
-    )
-    for step, loss in train(task, options.cache / options.name, options.weights, options.until):
+    task = make_task()
+    asked = {name: value for name in ("steps", "batch", "learning_rate", "seed") if (value := vars(options)[name])}
+    task.recipe = replace(task.recipe, **asked)
+    for step, loss in train(task, options.cache / task.name, options.weights, options.until):
         if step % 20 == 0 or step == task.recipe.steps:
             print(f"step {step}: loss {loss:.4f}", flush=True)
+
+
+def train_named(known: Mapping[str, type[Task]], program: str, description: str) -> None:
+    """Trains the task that the command line names."""
+    parser = command_line(program, description)
+    parser.add_argument("name", choices=known)
+    options = parser.parse_args()
+    train_as_asked(known[options.name], options)
 
 
 if __name__ == "__main__":

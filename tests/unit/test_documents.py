@@ -41,8 +41,8 @@ def unknown_words(module: str, words: list[str]) -> list[str]:
     if found is None or found.origin is None:
         return [module]
     source = Path(found.origin).read_text(encoding="utf-8")
-    if "train_named(" in source:
-        source = (ROOT / "generators/mini/train.py").read_text(encoding="utf-8")
+    if "from generators.mini.train import" in source:
+        source += (ROOT / "generators/mini/train.py").read_text(encoding="utf-8")
     return [word for word in words if word.startswith("--") and f'"{word}"' not in source]
 
 

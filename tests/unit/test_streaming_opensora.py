@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import json
+import shutil
 from dataclasses import replace
 from pathlib import Path
+from runpy import run_module
 from typing import Any
+from unittest.mock import Mock
 
 import numpy as np
 import pytest
@@ -294,6 +297,21 @@ def test_it_learns_is_exported_and_makes_a_video(task: StreamingOpenSoraTask, tm
     chunks = made(adapter)
     assert [len(chunk) for chunk in chunks] == [25, 19]  # 34 frames, of which 9 are given, and the rest
     assert all(np.array_equal(a, b) for a, b in zip(chunks, made(adapter), strict=True))
+
+
+def test_the_command_takes_the_options_of_release_0_2_0(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    shutil.copytree(WEIGHTS / "opensora" / "transformer", tmp_path / "weights" / "opensora" / "transformer")
+    seen: list[Any] = []
+    monkeypatch.setattr("baselines.streaming_opensora.training.load_windows", lambda *given: seen.extend(given))
+    monkeypatch.setattr("generators.mini.train.train", lambda task, *_: seen.append(task.recipe) or ())
+    monkeypatch.setattr("generators.mini.train.torch", Mock())  # its switches are those of the whole process
+    line = "train --steps 5 --batch 2 --learning-rate 0.5 --known-latents 5 --seed 7 --cache cache --weights weights"
+    monkeypatch.setattr("sys.argv", line.split())
+    monkeypatch.chdir(tmp_path)
+    run_module("baselines.streaming_opensora.train", run_name="__main__")
+    sizes, cache, weights, recipe = seen
+    assert (sizes.known_latents, cache, weights) == (5, Path("cache"), Path("weights"))
+    assert (recipe.steps, recipe.batch, recipe.learning_rate, recipe.seed) == (5, 2, 0.5, 7)
 
 
 def test_given_latents_are_shown_as_they_are_given(task: StreamingOpenSoraTask) -> None:

@@ -1,1 +1,1 @@
-"""Training tasks of the miniature networks, one file per network, run by `generators.mini.training`."""
+"""Training tasks of the miniature networks, one file per network, run by `generators.mini.train`."""
