@@ -12,7 +12,7 @@ from typing import Self
 from bench.config.catalog import Catalog
 from bench.config.messages import listed_words
 from bench.config.profile import Profile, Settings
-from bench.config.released_weights import chosen_by_name
+from bench.config.released_weights import chosen_by_name, models_of, placed
 from bench.config.settings import OFFLOAD, locations
 from bench.errors import BenchError
 from bench.grid.grid import Grid, plan
@@ -101,7 +101,10 @@ def missing_weights(
         if setting.removeprefix(f"{name}.") not in optional:
             revision = settings.get("revision", "") if setting == f"{name}.weights" else ""
             try:
-                resolve_weights(location, weights_dir, revision)
+                if (model := setting.removeprefix(f"{name}.")) in models_of(settings):
+                    placed(name, settings, model, weights_dir)  # knows the `fetch` that brings no more than it needs
+                else:
+                    resolve_weights(location, weights_dir, revision)
             except MissingWeightsError as missing:
                 yield setting, missing
             yield from ((setting, missing) for missing in _missing_companions(location))

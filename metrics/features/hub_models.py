@@ -46,7 +46,8 @@ def refusal(config: Mapping[str, object]) -> str:
     kind = config.get("model_type")
     if kind in MODEL_TYPES:
         return ""
-    return f"is a model of the type {kind!r}, which does not score texts here: name one of {', '.join(MODEL_TYPES)}"
+    what = f"is a model of the type {kind!r}, which" if kind else "is not in transformers' format, and"
+    return f"{what} does not score texts here: name a model of one of the types {', '.join(MODEL_TYPES)}"
 
 
 def needed_files(names: Sequence[str]) -> tuple[str, ...]:

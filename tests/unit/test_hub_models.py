@@ -109,6 +109,7 @@ def test_fetch_brings_a_model_of_the_hub_and_refuses_others_before_their_weights
         {
             "owner/siglip": {**held, "pytorch_model.bin": b"pickled", "onnx/model.onnx": b"other"},
             "owner/vit": {"config.json": b'{"model_type": "vit"}', "model.safetensors": b"large"},
+            "owner/timm": {"config.json": b'{"architecture": "resnet18"}', "model.safetensors": b"large"},
             "owner/old": {"config.json": held["config.json"], "pytorch_model.bin": b"large"},
             "owner/open": {"open_clip_config.json": b"{}", "open_clip_model.safetensors": b"large"},
         }
@@ -117,7 +118,12 @@ def test_fetch_brings_a_model_of_the_hub_and_refuses_others_before_their_weights
     with hub_of(hub, tmp_path):
         with pytest.raises(WeightsError, match=r"not on this machine: run `python -m bench fetch clip --set"):
             ClipScore(model="hub:owner/siglip").begin(PROMPT, 10.0)
-        for name, why in (("vit", "type 'vit'"), ("old", "no weights in safetensors"), ("open", "holds open_clip_con")):
+        for name, why in (
+            ("vit", "type 'vit'"),
+            ("timm", "not in transformers' format"),
+            ("old", "no weights in safetensors"),
+            ("open", "holds open_clip_con"),
+        ):
             code, text = said(capsys, "fetch", "clip", choose[0], choose[1].format(name))
             assert code != 0
             assert why in text
@@ -127,4 +133,4 @@ def test_fetch_brings_a_model_of_the_hub_and_refuses_others_before_their_weights
         assert set(hub.sent) == set(held)
         assert ClipScore(model="hub:owner/siglip").begin(PROMPT, 10.0)
         _, doctor = said(capsys, "doctor", "--profile", "paper", *(word.format("siglip2") for word in choose))
-        assert "no score by clip: no owner/siglip2" in doctor
+        assert "no score by clip: no owner/siglip2 on this machine: run `python -m bench fetch clip --set" in doctor
