@@ -137,11 +137,11 @@ def _flows(frames: Frames) -> dict[int, np.ndarray]:
     import torch
 
     from metrics.flow.raft import load_raft
-    from metrics.flow.raft_streaming import StreamingRaft
+    from metrics.flow.raft_streaming import RaftFlow
     from metrics.flow.resizing import resize_frames
 
     model, updates = load_raft(resolve_weights(RAFT))
-    network = StreamingRaft(model, updates)
+    network = RaftFlow(model, updates=updates)
     pictures = resize_frames(frames, FLOW_SIZE).float() / 127.5 - 1
     flows = {}
     with torch.inference_mode():

@@ -41,31 +41,16 @@ PAIRS_PER_BATCH = 8
 SMALL_FRAME = 128 * 128
 """Largest frame, in pixels, whose pairs are batched on a CPU: there, calling an operator costs more than its work."""
 
-BEGINNINGS = 8
-"""First batches of small frames whose flow is remembered: all videos of one prompt begin alike."""
-
 
 class RaftFlow:
-    """A RAFT network as a flow estimator."""
+    """A RAFT network as a flow estimator: its parts, called in an order that does no work twice."""
 
     def __init__(self, model: RAFT, device: str = "cpu", precision: str = "float32", updates: int = 12) -> None:
         """Takes any RAFT of torchvision; `updates` is how often the flow of a pair is updated."""
         if precision not in PRECISIONS:
             raise SettingError(f"no flow precision is called {precision!r}: choose one of {', '.join(PRECISIONS)}")
         self.device, self._precision = device, precision
-        self._network = StreamingRaft(model.to(device).eval(), updates)
-        self.smallest_side = self._network.smallest_side
-
-    def stream(self) -> _RaftStream:
-        return _RaftStream(self._network, self._precision)
-
-
-class StreamingRaft:
-    """The parts of a RAFT, called in an order that does no work twice."""
-
-    def __init__(self, model: RAFT, updates: int = 12) -> None:
-        self._model, self._updates = model, updates
-        self.beginnings: dict[tuple[torch.Size, bytes], tuple[Tensor, Tensor]] = {}
+        self._model, self._updates = model.to(device).eval(), updates
         self.smallest_side = 8 * 2**model.corr_block.num_levels  # in pixels: the coarsest level keeps 2 x 2 cells
         block = model.update_block
         context = block.recurrent_block.convgru1.convz.in_channels - block.hidden_state_size
@@ -74,6 +59,9 @@ class StreamingRaft:
         if isinstance(block.recurrent_block.convgru2, nn.Module):
             grus.append(block.recurrent_block.convgru2)
         self._grus = [_ContextFreeGru(gru, block.hidden_state_size, context) for gru in grus]
+
+    def stream(self) -> _RaftStream:
+        return _RaftStream(self, self._precision)
 
     def encode(self, frames: Tensor) -> Tensor:
         """Returns the features [N, C, H/8, W/8] that are correlated, of frames [N, 3, H, W] in -1..1."""
@@ -206,7 +194,7 @@ def upsample(flow: Tensor, mask: Tensor | None) -> Tensor:
 class _RaftStream:
     """Flow of one video: every frame is encoded once, pairs go through the network in fixed batches."""
 
-    def __init__(self, network: StreamingRaft, precision: str) -> None:
+    def __init__(self, network: RaftFlow, precision: str) -> None:
         self._network, self._precision = network, precision
         self._batch = 0  # pairs, known when the first frame is
         self._frames: list[Tensor] = []
@@ -246,7 +234,7 @@ class _RaftStream:
     def _pairs(self, held: Tensor) -> Iterator[FlowPairs]:
         """Yields all pairs of these frames, halving the batch for as long as the device runs out of memory."""
         try:
-            flow, self._features = self._known(held) if self._features is None else self._flow(held)
+            flow, self._features = self._flow(held)
         except torch.OutOfMemoryError:
             if len(held) == 2:
                 raise
@@ -259,17 +247,6 @@ class _RaftStream:
         for first in range(0, len(held) - 1, size):
             yield from self._pairs(held[first : first + size + 1])
 
-    def _known(self, held: Tensor) -> tuple[Tensor, Tensor]:
-        """Returns `_flow` of the first frames of a video, or what it has returned for the same ones."""
-        if held.device.type != "cpu" or held[0, 0].numel() > SMALL_FRAME:
-            return self._flow(held)
-        known, frames = self._network.beginnings, (held.shape, held.numpy().tobytes())
-        if frames not in known:
-            known[frames] = self._flow(held)
-            if len(known) > BEGINNINGS:
-                del known[next(iter(known))]
-        return known[frames]
-
     def _flow(self, held: Tensor) -> tuple[Tensor, Tensor]:
         """Returns the flow of every pair of the held frames, and the features of the last frame."""
         pictures = held.float().div_(127.5).sub_(1)
@@ -280,7 +257,7 @@ class _RaftStream:
         return flow, features[-1:]
 
 
-def _check_size(frames: Tensor, network: StreamingRaft) -> None:
+def _check_size(frames: Tensor, network: RaftFlow) -> None:
     height, width = frames.shape[-2:]
     if height % 8 or width % 8 or min(height, width) < network.smallest_side:
         raise SettingError(

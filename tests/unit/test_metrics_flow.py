@@ -12,7 +12,7 @@ from torchvision.models.optical_flow import raft_small
 from metrics.errors import SettingError, WeightsError
 from metrics.flow.estimators import load_estimator, weights_identity
 from metrics.flow.raft import RAFT_MINI, build_raft, load_raft, save_raft
-from metrics.flow.raft_streaming import RaftFlow, StreamingRaft
+from metrics.flow.raft_streaming import RaftFlow
 from metrics.flow.resizing import resize_frames
 
 PRECISIONS_TRIED = ("float32", "bfloat16")
@@ -57,7 +57,7 @@ def test_streaming_gives_torchvisions_flow(build):
 
 def test_half_precision_is_the_networks_alone():
     model = seeded(lambda: build_raft(RAFT_MINI))
-    network = StreamingRaft(model, updates=1)
+    network = RaftFlow(model, updates=1)
     with torch.inference_mode(), torch.autocast("cpu", torch.bfloat16):
         features = network.encode(torch.rand(2, 3, 64, 64))
         network._correlate(features[:1], features[1:])
@@ -82,19 +82,6 @@ def test_neither_cuts_nor_the_end_of_a_video_change_the_flow_of_a_pair(cuts):
     pieces += stream.flush()
     assert torch.equal(torch.cat([pairs.flow for pairs in pieces]), whole[:12])
     assert torch.equal(torch.cat([pairs.right for pairs in pieces]), frames[1:13])
-
-
-def test_a_beginning_that_comes_again_costs_nothing_and_gives_the_same_flow(monkeypatch):
-    model, draw = seeded(lambda: build_raft(RAFT_MINI)), torch.Generator().manual_seed(0)
-    start, *ends = torch.randint(0, 256, (3, 12, 3, 64, 64), dtype=torch.uint8, generator=draw)
-    videos = [torch.cat([start, end]) for end in ends]
-    fresh = [flow_of(RaftFlow(model, updates=1), video) for video in videos]
-    raft, calls = RaftFlow(model, updates=1), []
-    encode = raft._network.encode
-    monkeypatch.setattr(raft._network, "encode", lambda frames: calls.append(len(frames)) or encode(frames))
-    again = [flow_of(raft, video) for video in videos]
-    assert all(torch.equal(one, other) for one, other in zip(fresh, again, strict=True))
-    assert calls == [9, 8, 8, 8, 8]
 
 
 def test_a_video_of_one_frame_has_no_pairs():
@@ -123,14 +110,14 @@ def test_running_out_of_memory_halves_the_batch_and_changes_nothing(monkeypatch)
     frames = resize_frames(moving(7, 64), 0)
     expected = flow_of(RaftFlow(model), frames)
     monkeypatch.setattr("metrics.flow.raft_streaming._pairs_per_batch", lambda frames: 6)
-    sanitized = StreamingRaft.flow
+    sanitized = RaftFlow.flow
 
     def tight(self, pictures, *rest):
         if len(pictures) > 2:
             raise torch.OutOfMemoryError("no memory")
         return sanitized(self, pictures, *rest)
 
-    monkeypatch.setattr(StreamingRaft, "flow", tight)
+    monkeypatch.setattr(RaftFlow, "flow", tight)
     torch.testing.assert_close(flow_of(RaftFlow(model), frames), expected, atol=1e-4, rtol=0)
 
 
