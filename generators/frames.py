@@ -35,11 +35,11 @@ def resize(frames: Frames, height: int, width: int) -> Frames:
     return np.stack([np.asarray(Image.fromarray(frame).resize((width, height), bicubic)) for frame in frames])
 
 
-def to_tensor(frames: Frames) -> torch.Tensor:
-    """Returns frames as networks read them: [T, 3, H, W] in -1..1, float32, channels last in memory."""
+def to_tensor(frames: Frames | torch.Tensor) -> torch.Tensor:
+    """Returns frames as networks read them: [..., 3, H, W] in -1..1, float32, channels last in memory."""
     import torch
 
-    return torch.tensor(frames).movedim(-1, -3).float() / 127.5 - 1
+    return torch.asarray(frames, copy=True).movedim(-1, -3).float() / 127.5 - 1
 
 
 def to_frames(video: torch.Tensor) -> Frames:

@@ -1,7 +1,6 @@
 """Training of the miniature transformers, each together with its T5 text encoder.
 
-Every word of the grammar is one token; other text is split
-into letters.
+Every word of the grammar is one token; other text is split into letters.
 """
 
 from __future__ import annotations
@@ -91,10 +90,5 @@ class TransformerTask(Task):
     def export(self, network: Any, weights: Path) -> None:
         folder = weights / self.folder
         write_checkpoint(folder / "transformer", self.config, network["transformer"].state_dict())
-        export_text(network["text"], self.tokenizer, folder / "text_encoder")
-
-
-def export_text(encoder: Any, tokenizer: T5Tokenizer, folder: Path) -> None:
-    """Writes encoder, in half precision, and tokenizer into one folder."""
-    save_halved(encoder, folder)
-    tokenizer.save_pretrained(folder)
+        save_halved(network["text"], folder / "text_encoder")
+        self.tokenizer.save_pretrained(folder / "text_encoder")

@@ -31,7 +31,7 @@ from baselines.opensora_plan.transformer import (
     given_frames_mask,
 )
 from baselines.opensora_plan.vae import CausalVAE, CausalVAEConfig
-from generators.mini.data import as_pixels
+from generators.frames import to_tensor
 from generators.mini.denoising import CACHE, WEIGHTS, Numbers, consecutive_frames, left_out, levels
 from generators.mini.latents import SHARED, kept
 from generators.mini.rendered import CLIPS as CLIPS_RENDERED
@@ -105,10 +105,10 @@ class OpenSoraPlanVaeTask(Task):
         """Returns `count` random clips [count, 3, frames, 64, 64] in -1..1; single frames are of many more scenes."""
         if frames == 1:
             rows = rng.integers(len(self.rendered.stills), size=count)
-            return as_pixels(self.rendered.stills[torch.as_tensor(rows)])[:, :, None]
+            return to_tensor(self.rendered.stills[torch.as_tensor(rows)])[:, :, None]
         rows = rng.integers(len(self.rendered.clips), size=count)
         starts = rng.integers(self.rendered.clips.shape[1] - frames + 1, size=count)
-        return as_pixels(consecutive_frames(self.rendered.clips, rows, starts, frames)).transpose(1, 2).contiguous()
+        return to_tensor(consecutive_frames(self.rendered.clips, rows, starts, frames)).transpose(1, 2).contiguous()
 
     @torch.no_grad()
     def export(self, network: Any, weights: Path) -> None:
@@ -256,10 +256,10 @@ def _make_latents(folder: Path, cache: Path) -> dict[str, Tensor]:
 
     chunks, masked = [], []
     for frames in torch.split(rendered.clips[:CLIPS, :NUM_FRAMES], 10):
-        video = as_pixels(frames).transpose(1, 2).contiguous()
+        video = to_tensor(frames).transpose(1, 2).contiguous()
         grey = torch.zeros_like(video)
         chunks.append(encoded(video))
         masked.append(encoded(torch.cat([video[:, :, :1], grey[:, :, 1:]], dim=2)))
-    stills = [encoded(as_pixels(frames)[:, :, None]) for frames in torch.split(rendered.stills, 500)]
+    stills = [encoded(to_tensor(frames)[:, :, None]) for frames in torch.split(rendered.stills, 500)]
     latents = {"stills": torch.cat(stills), "chunks": torch.cat(chunks), "masked": torch.cat(masked)}
     return latents | {"grey_still": encoded(grey[:1, :, :1]), "grey_chunk": encoded(grey[:1])}

@@ -199,11 +199,6 @@ class StreamingSTDiT3(StoredNetwork):
             for _ in range(2 * sizes.depth)
         )
 
-    @classmethod
-    def from_base(cls, config: MemoryConfig, state: Mapping[str, Tensor]) -> StreamingSTDiT3:
-        """Returns a network at initialisation, which computes exactly what the base model of this state computes."""
-        return cls(config).begin(state)
-
     def inherited(self, base: Mapping[str, Tensor]) -> dict[str, Tensor]:
         """Returns the transformer's tensors, and for CAM those of what it copies."""
         copied = {

@@ -26,7 +26,7 @@ from baselines.opensora.training import FPS, NUM_FRAMES, SIZE
 from baselines.opensora.vae import STRETCH_FRAMES, OpenSoraVAE
 from baselines.streaming_opensora.network import MemoryConfig, StreamingSTDiT3, Text, VideoFormat, known_frames
 from generators.api import Frames
-from generators.mini.data import as_pixels
+from generators.frames import to_tensor
 from generators.mini.denoising import CACHE, WEIGHTS
 from generators.mini.latents import SHARED, kept, load_library
 from generators.mini.rendered import by_all_cores, scene_of
@@ -89,7 +89,7 @@ class StreamingOpenSoraTask(Task):
         self.empty = self.base["y_embedder.y_embedding"].to(torch.get_default_device())
 
     def build(self) -> nn.Module:
-        network = StreamingSTDiT3.from_base(self.config, self.base)
+        network = StreamingSTDiT3(self.config).begin(self.base)
         choose_memories(network)
         return VelocityPredictor(network)
 
@@ -212,7 +212,7 @@ def _make(weights: Path, clips: Tensor, before: int) -> dict[str, Tensor]:
 def encode_before(vae: OpenSoraVAE, frames: Tensor) -> Tensor:
     """Returns image latents [B, 4, T, 8, 8], as in the library, of uint8 frames [B, T, 64, 64, 3]; all at once."""
     half = vae.spatial_vae
-    mean: Tensor = half.module.encode(as_pixels(frames).flatten(0, 1)).latent_dist.mean
+    mean: Tensor = half.module.encode(to_tensor(frames).flatten(0, 1)).latent_dist.mean
     return torch.unflatten(mean * half.module.config.scaling_factor, 0, frames.shape[:2]).transpose(1, 2)
 
 

@@ -22,9 +22,8 @@ from generators.api import Frames, Request
 from generators.first_chunk import FirstChunk
 from generators.frames import to_frames, to_tensor
 from generators.mini import grammar
-from generators.mini.data import random_clip
 from generators.mini.grammar import Scene, caption, random_scene
-from generators.mini.world import FPS, SIZE, Clip
+from generators.mini.world import FPS, SIZE, Clip, random_clip
 from generators.pipelines import PipelineSettings
 from generators.streaming_t2v.encoders import LatentCodec
 from generators.streaming_t2v.loading import load_codec

@@ -14,8 +14,8 @@ from torch import Tensor, nn
 from torch.nn.functional import interpolate
 
 from generators.frames import to_tensor
-from generators.mini.data import random_clip
 from generators.mini.train import train_named
+from generators.mini.world import random_clip
 from generators.training import Recipe, StepRandom, Task
 from metrics.flow.raft import RAFT_MINI, build_raft, save_raft
 

@@ -17,7 +17,7 @@ from safetensors.torch import load_file, save_file
 from torch import Tensor
 from torch.nn.functional import interpolate
 
-from generators.mini.data import as_pixels
+from generators.frames import to_tensor
 from generators.mini.rendered import CLIPS, STILLS, load_captions, load_rendered
 from generators.pipelines import PipelineSettings
 from generators.streaming_t2v.encoders import clip_pixels
@@ -96,10 +96,10 @@ def _make(cache: Path, weights: Path) -> dict[str, Tensor]:
     rendered = load_rendered(cache)
     clips, looks = [], []
     for part in torch.split(rendered.clips, 4):
-        frames = as_pixels(part)
+        frames = to_tensor(part)
         clips.append(torch.unflatten(codec.encode(frames.flatten(0, 1)).half(), 0, frames.shape[:2]))
         seen = frames[:, ::LOOK_EVERY]
         large = interpolate(seen.flatten(0, 1), size=(224, 224), mode="bicubic", antialias=True)
         looks.append(encoder(clip_pixels(large, 224)).image_embeds.half().unflatten(0, seen.shape[:2]))
-    stills = [codec.encode(as_pixels(part)).half() for part in torch.split(rendered.stills, 200)]
+    stills = [codec.encode(to_tensor(part)).half() for part in torch.split(rendered.stills, 200)]
     return {"clips": torch.cat(clips), "looks": torch.cat(looks), "stills": torch.cat(stills)}

@@ -7,7 +7,6 @@ latents.
 
 from __future__ import annotations
 
-import math
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -15,14 +14,15 @@ from pathlib import Path
 import numpy as np
 import torch
 from torch import Tensor
-from torch.nn.functional import conv2d, interpolate, pad
+from torch.nn.functional import interpolate
+from torchvision.transforms.functional import gaussian_blur
 
 from generators.api import Frames
 from generators.frames import to_tensor
-from generators.mini.data import random_clip
 from generators.mini.latents import LIGHT, frozen, kept
 from generators.mini.rendered import map_by_all_cores
 from generators.mini.windows import spoil_latents
+from generators.mini.world import random_clip
 from generators.streaming_t2v.encoders import LatentCodec
 from generators.streaming_t2v.loading import load_codec
 from generators.training import StepRandom
@@ -35,6 +35,9 @@ FRAMES = 24
 
 BLUR, GRAIN = 1.2, 0.1
 """Largest standard deviation of the blur, in pixels of a small frame, and of its grain, in units of -1..1."""
+
+BLUR_KERNEL = 11
+"""Side of its kernel in pixels: four times the largest deviation to either side."""
 
 
 @dataclass(frozen=True)
@@ -69,23 +72,10 @@ def render_both(number: int) -> tuple[Frames, Frames]:
 def worsened(frames: Tensor, codec: LatentCodec, random: StepRandom) -> Tensor:
     """Returns small frames [T, 3, h, w] in -1..1 as a generator would draw them; most are spoilt a little only."""
     blur, grain = np.array([BLUR, GRAIN]) * random.scenes.random(2) ** 2
-    frames = blurred(frames, float(blur))
+    frames = gaussian_blur(frames, BLUR_KERNEL, max(float(blur), 1e-3))
     frames = frames + float(grain) * torch.randn(frames.shape, generator=random.noise, device=random.noise.device)
     decoded = codec.decode(spoil_latents(codec.encode(frames.clamp(-1, 1)), random.noise))
     return ((decoded + 1) * 127.5).round() / 127.5 - 1
-
-
-def blurred(frames: Tensor, sigma: float) -> Tensor:
-    """Returns frames [T, C, H, W] under a Gaussian of standard deviation `sigma` pixels."""
-    reach = max(1, math.ceil(4 * sigma))
-    places = torch.arange(-reach, reach + 1, device=frames.device, dtype=frames.dtype)
-    kernel = torch.exp(-places.square() / (2 * max(sigma, 1e-3) ** 2))
-    kernel = (kernel / kernel.sum()).expand(frames.shape[1], 1, 1, -1)
-    for shape in (kernel, kernel.transpose(2, 3)):
-        rows, columns = shape.shape[2] // 2, shape.shape[3] // 2
-        wide = pad(frames, (columns, columns, rows, rows), mode="replicate")
-        frames = conv2d(wide, shape, groups=frames.shape[1])
-    return frames
 
 
 def enlarged_clip(frames: Tensor, random: StepRandom) -> Tensor:

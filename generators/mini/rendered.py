@@ -20,8 +20,7 @@ import numpy as np
 import torch
 from torch import Tensor
 
-from generators.mini.data import random_clip
-from generators.mini.world import SIZE, Clip
+from generators.mini.world import SIZE, Clip, random_clip
 from generators.training import StepRandom
 
 S = TypeVar("S")

@@ -14,7 +14,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from generators.api import Frames
-from generators.mini.grammar import Scene, Thing
+from generators.mini.grammar import Scene, Thing, caption, random_scene
 
 Float = NDArray[np.float32]
 
@@ -303,3 +303,9 @@ class _Body:
             stripe = np.clip(np.float32(0.5) + np.float32(1.6) * np.sin(u * np.float32(2 * np.pi / 9.0)), 0, 1)
             shade = shade * (1 - np.float32(0.55) * stripe)
         return np.asarray(shade[..., None] * self.colour, np.float32)
+
+
+def random_clip(rng: np.random.Generator, two_things: float = 0.2) -> tuple[Clip, str]:
+    """Returns a random clip and its caption."""
+    scene = random_scene(rng, two_things)
+    return Clip(scene, int(rng.integers(2**31))), caption(scene)

@@ -31,13 +31,11 @@ class StreamState:
     """State of the video between two windows.
 
     Attributes:
-        windows: windows made so far.
         frames: the last conditioning frames [K, 3, H, W] in -1..1.
         anchor: the anchor frame [1, 3, H, W] in -1..1.
         generator: state of the noise generator.
     """
 
-    windows: int
     frames: Tensor
     anchor: Tensor
     generator: Tensor
@@ -90,7 +88,7 @@ class StreamingStage:
                 f"the first chunk is {width}x{height} pixels; both sides must be multiples of {multiple} here"
             )
         generator = torch.Generator().manual_seed(seed).get_state()
-        return StreamState(0, start[-config.conditioning_frames :], start[:1], generator)
+        return StreamState(start[-config.conditioning_frames :], start[:1], generator)
 
     def stream(self, prompt: str, state: StreamState, new_frames: int) -> Iterator[Window]:
         """Yields windows until there are `new_frames` new frames; the last window gives fewer where it must.
@@ -131,7 +129,7 @@ class StreamingStage:
         latents = self.denoise(conditioning, shape, lambda size: torch.randn(size, generator=generator))
         new = self.codec.decode(latents[0].transpose(0, 1)[-config.new_frames :]).float()
         last = torch.cat([state.frames.to(new, non_blocking=True), new])[-config.conditioning_frames :]
-        return Window((new + 1) / 2, StreamState(state.windows + 1, last, state.anchor, generator.get_state()))
+        return Window((new + 1) / 2, StreamState(last, state.anchor, generator.get_state()))
 
     @torch.no_grad()
     def denoise(self, conditioning: Conditioning, shape: tuple[int, ...], draw: Draw) -> Tensor:

@@ -11,11 +11,11 @@ from torch import Tensor
 
 from generators.frames import to_tensor
 from generators.mini import pairs as pairs_module
-from generators.mini.data import random_clip
 from generators.mini.latents import LIGHT
-from generators.mini.pairs import FRAMES, LARGE, Pairs, blurred, enlarged_clip, load_pairs, render_both, worsened
+from generators.mini.pairs import FRAMES, LARGE, Pairs, enlarged_clip, load_pairs, render_both, worsened
 from generators.mini.tasks import refiner as module
 from generators.mini.tasks.refiner import RefinerTask, seen_by_solver
+from generators.mini.world import random_clip
 from generators.pipelines import PipelineSettings
 from generators.streaming_t2v.blending import LatentChunk
 from generators.streaming_t2v.encoders import LatentCodec
@@ -52,16 +52,6 @@ def test_an_outline_is_one_pixel_soft_at_either_size() -> None:
     merge_run_info = enlarged_clip(to_tensor(small[:1]), StepRandom.of("test", 0))
     steepest = [float(frame.diff(dim=-1).abs().amax()) for frame in (to_tensor(large[:1]), merge_run_info)]
     assert steepest[0] > 1.2 * steepest[1]
-
-
-def test_blur_keeps_the_mean_and_spreads_as_far_as_it_says() -> None:
-    point = torch.zeros(1, 2, 31, 31)
-    point[..., 15, 15] = 1
-    soft = blurred(point, 1.5)
-    assert soft.sum(dim=(2, 3)).flatten().tolist() == pytest.approx([1, 1])
-    rows = soft[0, 0].sum(dim=1)
-    assert float((rows * (torch.arange(31) - 15) ** 2).sum()) == pytest.approx(1.5**2, rel=0.02)
-    assert torch.equal(blurred(point, 0.0), point)
 
 
 def test_a_worsened_clip_has_eight_bits_and_depends_on_the_seed_only() -> None:

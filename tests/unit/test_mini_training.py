@@ -10,11 +10,11 @@ from transformers import CLIPTextModel, CLIPTokenizer
 
 from bench.studies.raft_training import flow_batch
 from generators.frames import to_tensor
-from generators.mini.data import random_clip
 from generators.mini.denoising import WEIGHTS, FrozenText
 from generators.mini.grammar import COLOURS, MOTIONS, PHRASES, SHAPES
 from generators.mini.tasks.clip import SIBLINGS, family, spoil_frames
 from generators.mini.tokenizer import build_tokenizer
+from generators.mini.world import random_clip
 from generators.pipelines import clip_token_ids
 from generators.training import Recipe, StepRandom, Task, learning_rate
 from tests.training import trained_by

@@ -25,12 +25,12 @@ from baselines.opensora_plan.method import OpenSoraPlan
 from baselines.opensora_plan.vae import CausalVAE, CausalVAEConfig
 from baselines.train import TASKS
 from generators.api import Request, Start
-from generators.mini.data import as_pixels
+from generators.frames import to_tensor
 from generators.mini.denoising import WEIGHTS
 from generators.mini.grammar import caption, random_scene
 from generators.mini.latents import SHARED, Library
 from generators.mini.rendered import Rendered, scene_of
-from generators.training import StepRandom
+from generators.training import StepRandom, save_halved
 from tests.training import trained_by
 
 PLAN = opensora_plan_training.CONFIG["in_channels"]
@@ -194,7 +194,7 @@ def test_the_causal_autoencoder_is_trained_and_exported(tmp_path: Path, monkeypa
     monkeypatch.setattr(opensora_plan_training.OpenSoraPlanVaeTask, "measured", 4)
     assert trained("opensora_plan_vae", tmp_path, steps=3) == []
     vae = load_causal_vae(tmp_path / "opensora_plan" / "vae", "cpu", torch.float32)
-    video = as_pixels(pixels(4, 9)).transpose(1, 2)
+    video = to_tensor(pixels(4, 9)).transpose(1, 2)
     latents = vae.encode(video)[0] * vae.config.scaling_factor
     assert latents.shape == (4, PLAN, 3, 8, 8)
     assert 0.7 < latents.std() < 1.4
@@ -206,7 +206,7 @@ def test_the_causal_autoencoder_starts_as_that_of_single_frames() -> None:
     factor = image.config.scaling_factor
     causal = CausalVAE(CausalVAEConfig.from_json(opensora_plan_training.VAE)).eval()
     opensora_plan_training.start_from_images(causal, image.state_dict(), factor)
-    frames = as_pixels(pixels(2, 5))
+    frames = to_tensor(pixels(2, 5))
     with torch.no_grad():
         known = image.encode(frames[:, 0]).latent_dist
         mean, log_variance = causal.encode(frames[:, :1].transpose(1, 2))
@@ -222,7 +222,7 @@ def test_the_causal_autoencoder_starts_as_that_of_single_frames() -> None:
 
 def test_both_autoencoders_show_the_world() -> None:
     """Weights of the repository on clips they have not seen: well above what a blurred frame gives."""
-    video = as_pixels(pixels(4, 17)).transpose(1, 2)
+    video = to_tensor(pixels(4, 17)).transpose(1, 2)
     frame_vae = WEIGHTS / SHARED
     sora = load_opensora_vae(WEIGHTS / "opensora" / "vae", "cpu", torch.float32, frame_vae)
     plan = load_causal_vae(WEIGHTS / "opensora_plan" / "vae", "cpu", torch.float32)
@@ -261,7 +261,8 @@ def test_every_caption_fits_the_text_encoder(tmp_path: Path) -> None:
     assert max(tokenizer.get_vocab().values()) < miniature_t5.build_t5_encoder().config.vocab_size
     encoder = miniature_t5.build_t5_encoder()
     tokens, mask = miniature_t5.encode_captions(encoder, tokenizer, ["a red circle on grass"])
-    miniature_t5.export_text(encoder, tokenizer, tmp_path)
+    save_halved(encoder, tmp_path)
+    tokenizer.save_pretrained(tmp_path)
     (read,) = encode_texts(tmp_path, ["a red circle on grass"], miniature_t5.T5_TOKENS, "float32", "cpu")
     assert torch.equal(read.mask, mask)
     torch.testing.assert_close(read.tokens, tokens, atol=2e-2, rtol=0)

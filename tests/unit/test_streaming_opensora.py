@@ -66,7 +66,7 @@ def base() -> STDiT3:
 
 def fresh(sizes: MemoryConfig = SIZES) -> StreamingSTDiT3:
     """A network at initialisation."""
-    return StreamingSTDiT3.from_base(sizes, base().state_dict()).eval()
+    return StreamingSTDiT3(sizes).begin(base().state_dict()).eval()
 
 
 def woken(sizes: MemoryConfig = SIZES) -> StreamingSTDiT3:
@@ -204,7 +204,7 @@ def miniature(sizes: MemoryConfig | None = None) -> tuple[StreamingSTDiT3, dict[
     transformer = load_stdit3(WEIGHTS / "opensora" / "transformer", "cpu", torch.float32)
     state = transformer.state_dict()
     torch.manual_seed(0)
-    return StreamingSTDiT3.from_base(sizes or miniature_sizes(transformer.config), state), state
+    return StreamingSTDiT3(sizes or miniature_sizes(transformer.config)).begin(state), state
 
 
 SETTINGS: dict[str, Any] = {

@@ -152,9 +152,9 @@ def test_a_stopped_stream_goes_on_from_its_last_state(weights: Path) -> None:
     begun = stage.begin(to_tensor(start().base), seed=7)
     whole = list(stage.stream("a red ball", begun, 24))
     stored = whole[0].state
-    again = StreamState(stored.windows, stored.frames.clone(), stored.anchor.clone(), stored.generator.clone())
+    again = StreamState(stored.frames.clone(), stored.anchor.clone(), stored.generator.clone())
     rest = list(stage.stream("a red ball", again, 16))
-    assert [window.state.windows for window in whole] == [1, 2, 3]
+    assert len(whole) == 3
     assert torch.equal(torch.cat([w.frames for w in rest]), torch.cat([w.frames for w in whole[1:]]))
 
 

@@ -15,7 +15,7 @@ import torch
 from diffusers import AutoencoderKL
 from torch import Tensor, nn
 
-from generators.mini.data import as_pixels
+from generators.frames import to_tensor
 from generators.mini.denoising import CACHE, WEIGHTS
 from generators.mini.latents import LIGHT, SHARED, load_library
 from generators.mini.rendered import load_rendered
@@ -55,7 +55,7 @@ class AutoencoderTask(Task):
     def loss(self, network: Any, random: StepRandom) -> tuple[Tensor, dict[str, Tensor]]:
         """Returns the reconstruction loss of one batch and its PSNR in dB."""
         rows = torch.as_tensor(random.scenes.integers(len(self.stills), size=self.recipe.batch))
-        frames = as_pixels(self.stills[rows]).contiguous(memory_format=torch.channels_last)
+        frames = to_tensor(self.stills[rows]).contiguous(memory_format=torch.channels_last)
         posterior = network.encode(frames).latent_dist
         latents = posterior.sample(generator=random.noise)
         error = network.decode(latents).sample.float() - frames
@@ -67,7 +67,7 @@ class AutoencoderTask(Task):
     def export(self, network: Any, weights: Path) -> None:
         """Writes the network's folder, with the scaling factor that gives latents unit variance."""
         with torch.no_grad():
-            parts = [network.encode(as_pixels(part)).latent_dist.mean for part in torch.split(self.stills[:2048], 64)]
+            parts = [network.encode(to_tensor(part)).latent_dist.mean for part in torch.split(self.stills[:2048], 64)]
         latents = torch.cat(parts)
         network.register_to_config(scaling_factor=round(1 / latents.std().item(), 5))
         save_halved(network, weights / self.folder)
@@ -114,7 +114,7 @@ class NarrowAutoencoderTask(Task):
             self.library.clips.shape[1],
         )
         rows = (torch.as_tensor(clips), torch.as_tensor(times))
-        frames = as_pixels(self.frames[rows]).contiguous(memory_format=torch.channels_last)
+        frames = to_tensor(self.frames[rows]).contiguous(memory_format=torch.channels_last)
         wanted = self.library.clips[rows].float()
         latents = network.encode(frames).latent_dist.mean * self.library.scaling_factor
         amount, draw = (torch.rand(len(frames), 1, 1, 1, generator=random.noise) for _ in range(2))
