@@ -6,15 +6,19 @@ Checkpoints are untrusted input: from pickles only tensors are read, and no code
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Any, Self
+from typing import Any, Self, TypeVar
 
+import torch
 from safetensors.torch import load_file, save_file
-from torch import Tensor
+from torch import Tensor, nn
 
 from generators.pickles import open_pickle
+from generators.streaming_t2v.storage import load_exactly
 from generators.weights import MissingWeightsError
+
+N = TypeVar("N", bound=nn.Module)
 
 PICKLES = ("*.ckpt", "*.pt", "*.pth", "*.bin")
 """File names of checkpoints that are not safetensors."""
@@ -50,6 +54,20 @@ def read_released_config(folder: Path) -> dict[str, Any]:
     if not isinstance(values, dict):
         raise ValueError(f"{file} must hold a JSON object, not {type(values).__name__}: fetch it again")
     return values
+
+
+def load_released(
+    build: Callable[[Mapping[str, Any]], N],
+    folder: Path,
+    tensors: Mapping[str, Tensor],
+    device: str,
+    dtype: torch.dtype,
+) -> N:
+    """Returns the network that `build` makes of a folder's `config.json`, with exactly these tensors, ready to run."""
+    with torch.device("meta"):
+        network = build(read_released_config(folder))
+    load_exactly(network, tensors, str(folder))
+    return network.to(device, dtype).eval().requires_grad_(False)
 
 
 class ReleasedSizes:

@@ -8,6 +8,7 @@ miniature weights. Pickles are read as data only, so a file cannot run code.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -21,6 +22,8 @@ from baselines.dynamicrafter_xl.resampler import Resampler, convert_resampler_ke
 from baselines.networks.videocrafter import VideoCrafterUNet, convert_videocrafter_keys
 from baselines.seine.network import SeineUNet, convert_seine_keys
 from generators.pickles import named_tensors, open_pickle
+from generators.streaming_t2v.checkpoint import AUTOENCODER
+from generators.streaming_t2v.storage import load_exactly
 from generators.weights import MissingWeightsError
 
 UNET, VAE, IMAGE_PROJECTION = "model.diffusion_model.", "first_stage_model.", "image_proj_model."
@@ -32,15 +35,6 @@ UNUSED_PARTS = {
 """Parts of lvdm checkpoints that are not converted, with the reason; names without a dot are noise schedule tables."""
 
 DEEPSPEED_PREFIX = "_forward_module."
-
-AUTOENCODER = {
-    "block_out_channels": (128, 256, 512, 512),
-    "down_block_types": ("DownEncoderBlock2D",) * 4,
-    "up_block_types": ("UpDecoderBlock2D",) * 4,
-    "layers_per_block": 2,
-    "scaling_factor": 0.18215,
-}
-"""Stable Diffusion's autoencoder. Source: DynamiCrafter configs/inference_1024_v1.0.yaml (first_stage_config)."""
 
 
 def write_videocrafter(checkpoint: Path, folder: Path) -> None:
@@ -94,13 +88,11 @@ def write_network(network_class: Any, state_dict: Mapping[str, Tensor], folder: 
     """Saves a network at its released size; the state dict must match it exactly."""
     with torch.device("meta"):
         network = network_class()
-    network.load_state_dict(state_dict, assign=True)
+    load_exactly(network, state_dict, f"the released checkpoint ({folder.name})")
     network.save_pretrained(folder)
 
 
 def write_autoencoder(state_dict: Mapping[str, Tensor], folder: Path) -> None:
     """Saves the autoencoder of an lvdm checkpoint, its prefix removed, in diffusers' names."""
-    with torch.device("meta"):
-        network = AutoencoderKL(**AUTOENCODER)
-    network.load_state_dict(convert_ldm_vae_checkpoint(dict(state_dict), AUTOENCODER), assign=True)
-    network.save_pretrained(folder)
+    tensors = convert_ldm_vae_checkpoint(dict(state_dict), AUTOENCODER)
+    write_network(partial(AutoencoderKL, **AUTOENCODER), tensors, folder)

@@ -13,10 +13,10 @@ import numpy as np
 import torch
 from torch import Tensor
 
-from baselines.networks.checkpoint_files import read_checkpoint, read_released_config
+from baselines.networks.checkpoint_files import load_released, read_checkpoint, read_released_config
 from baselines.networks.text_embeddings import TextEmbedding
 from baselines.opensora.rectified_flow import Velocity, guided_velocity, sample, transformed_timesteps
-from baselines.opensora.stdit3 import STDiT3, STDiT3Config, load_released_stdit3
+from baselines.opensora.stdit3 import STDiT3, STDiT3Config, without_repeats
 from baselines.opensora.vae import STRETCH_FRAMES, STRETCH_LATENTS, OpenSoraVAE, latent_frames
 from generators.api import Frames
 from generators.frames import to_frames
@@ -27,10 +27,8 @@ if TYPE_CHECKING:
 
 def load_stdit3(folder: Path, device: str, dtype: torch.dtype) -> STDiT3:
     """Returns the transformer stored in a folder (config.json and safetensors), ready to run."""
-    with torch.device("meta"):
-        network = STDiT3(STDiT3Config.from_json(read_released_config(folder)))
-    load_released_stdit3(network, read_checkpoint(folder), assign=True)
-    return network.to(device, dtype).eval().requires_grad_(False)
+    tensors = without_repeats(read_checkpoint(folder))
+    return load_released(lambda sizes: STDiT3(STDiT3Config.from_json(sizes)), folder, tensors, device, dtype)
 
 
 def load_opensora_vae(folder: Path, device: str, dtype: torch.dtype, frame_vae: Path | None = None) -> OpenSoraVAE:
@@ -81,12 +79,8 @@ def continue_frames(
         out: Tensor = network(latents, t, y, keep, rates, height, width, x_mask=live)
         return out
 
-    finished = draw_latents(predict, given, settings, (height, width), generator)
-    known = given.shape[2]
-    whole = known // STRETCH_LATENTS  # stretches decode apart, and whoever gave these frames has them already
-    fresh = finished[:, :, whole * STRETCH_LATENTS :].to(weight.dtype)
-    video = vae.decode(fresh, settings.num_frames - whole * STRETCH_FRAMES)
-    return np.concatenate([conditioning[: whole * STRETCH_FRAMES], as_frames(video)])
+    made = draw_frames(predict, vae, given, settings, (height, width), generator)
+    return np.concatenate([conditioning[: settings.num_frames - len(made)], made])
 
 
 def beside_empty_text(network: STDiT3, text: TextEmbedding) -> tuple[Tensor, Tensor]:
@@ -99,10 +93,17 @@ def beside_empty_text(network: STDiT3, text: TextEmbedding) -> tuple[Tensor, Ten
     return torch.cat([text.tokens.to(weight), empty])[:, None], text.mask.to(weight.device).repeat(2, 1)
 
 
-def draw_latents(
-    predict: Velocity, given: Tensor, settings: VideoTransformer, size: tuple[int, int], generator: torch.Generator
-) -> Tensor:
-    """Returns the latents of a chunk, [1, C, T', h, w], float32, whose first ones are the given latents.
+def draw_frames(
+    predict: Velocity,
+    vae: OpenSoraVAE,
+    given: Tensor,
+    settings: VideoTransformer,
+    size: tuple[int, int],
+    generator: torch.Generator,
+) -> Frames:
+    """Returns the frames of a chunk that begins with given latents, but for whole stretches of these.
+
+    Stretches decode apart, and whoever gave their frames has them already.
 
     Args:
         predict: the network; it sees every latent twice, with the prompt and with the empty text.
@@ -122,11 +123,10 @@ def draw_latents(
     steps = transformed_timesteps(
         settings.num_inference_steps, height=size[0], width=size[1], num_frames=settings.num_frames
     )
-    return sample(guided_velocity(predict, settings.guidance_scale), z, mask, steps, draw_noise)
-
-
-def as_frames(video: Tensor) -> Frames:
-    """Returns frames [T, H, W, 3] of a video [1, 3, T, H, W] in about -1..1."""
+    latents = sample(guided_velocity(predict, settings.guidance_scale), z, mask, steps, draw_noise)
+    whole = known // STRETCH_LATENTS
+    fresh = latents[:, :, whole * STRETCH_LATENTS :].to(vae.scale.dtype)
+    video = vae.decode(fresh, settings.num_frames - whole * STRETCH_FRAMES)
     return to_frames(video[0].transpose(0, 1).float() / 2 + 0.5)
 
 

@@ -355,14 +355,10 @@ def kept_tokens(mask: Tensor) -> Tensor:
     return mask.reshape(mask.shape[0], -1) != 0
 
 
-def load_released_stdit3(network: STDiT3, state: Mapping[str, Tensor], *, assign: bool = False) -> None:
-    """Loads a released state dict by name, every tensor of it; `assign` takes the tensors instead of copying them.
-
-    Some writers repeat `rope.freqs` under each temporal block because the blocks hold the same module; the repeats
-    are the one thing left out, after checking that they are repeats.
-    """
+def without_repeats(state: Mapping[str, Tensor]) -> dict[str, Tensor]:
+    """Returns released tensors without the copies of `rope.freqs` that some writers put under each temporal block."""
     repeats = {name for name in state if name.startswith("temporal_blocks.") and name.endswith(".freqs")}
     for name in sorted(repeats):
         if not torch.equal(state[name], state["rope.freqs"]):
             raise ValueError(f"{name} differs from rope.freqs; this is not an Open-Sora 1.2 checkpoint")
-    network.load_state_dict({name: value for name, value in state.items() if name not in repeats}, assign=assign)
+    return {name: value for name, value in state.items() if name not in repeats}

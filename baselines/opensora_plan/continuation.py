@@ -13,7 +13,7 @@ import torch
 from diffusers import PNDMScheduler
 from torch import Tensor
 
-from baselines.networks.checkpoint_files import read_checkpoint, read_released_config
+from baselines.networks.checkpoint_files import load_released, read_checkpoint
 from baselines.networks.text_embeddings import TextEmbedding
 from baselines.opensora.continuation import as_video
 from baselines.opensora.vae import drawn
@@ -28,19 +28,13 @@ if TYPE_CHECKING:
 
 def load_inpaint_transformer(folder: Path, device: str, dtype: torch.dtype) -> InpaintTransformer:
     """Returns the transformer stored in a folder (config.json and safetensors), ready to run."""
-    with torch.device("meta"):
-        network = InpaintTransformer.from_json(read_released_config(folder))
-    network.load_state_dict(read_checkpoint(folder), assign=True)
-    network.to(device, dtype).eval().requires_grad_(False)
-    return network
+    return load_released(InpaintTransformer.from_json, folder, read_checkpoint(folder), device, dtype)
 
 
 def load_causal_vae(folder: Path, device: str, dtype: torch.dtype) -> CausalVAE:
     """Returns the autoencoder stored in a folder (config.json and a checkpoint), ready to run."""
-    with torch.device("meta"):
-        vae = CausalVAE(CausalVAEConfig.from_json(read_released_config(folder)))
-    vae.load_state_dict(unwrapped(read_checkpoint(folder)), assign=True)
-    return vae.to(device, dtype).eval().requires_grad_(False)
+    tensors = unwrapped(read_checkpoint(folder))
+    return load_released(lambda sizes: CausalVAE(CausalVAEConfig.from_json(sizes)), folder, tensors, device, dtype)
 
 
 @torch.no_grad()

@@ -18,15 +18,14 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-import numpy as np
 import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
 from baselines.networks.text_embeddings import TextEmbedding
-from baselines.opensora.continuation import as_frames, as_video, beside_empty_text, draw_latents
+from baselines.opensora.continuation import as_video, beside_empty_text, draw_frames
 from baselines.opensora.stdit3 import FrameRotary, PatchEmbedder, STDiT3, STDiT3Config, STDiTBlock, kept_tokens
-from baselines.opensora.vae import STRETCH_FRAMES, STRETCH_LATENTS, OpenSoraVAE
+from baselines.opensora.vae import OpenSoraVAE
 from generators.api import Frames
 from generators.streaming_t2v.apm import AnchoredCrossAttention, AnchorTokens
 from generators.streaming_t2v.cam import LOGIT_AT_START
@@ -320,8 +319,5 @@ def continue_history(
         out: Tensor = network(latents, t, memory, live)
         return out
 
-    finished = draw_latents(predict, given, settings, (height, width), generator)
-    whole = given.shape[2] // STRETCH_LATENTS
-    fresh = finished[:, :, whole * STRETCH_LATENTS :].to(weight.dtype)
-    drawn = as_frames(vae.decode(fresh, settings.num_frames - whole * STRETCH_FRAMES))
-    return np.ascontiguousarray(drawn[known_frames(sizes.known_latents) - settings.num_frames :])
+    made = draw_frames(predict, vae, given, settings, (height, width), generator)
+    return made[len(known) - settings.num_frames :]

@@ -25,7 +25,7 @@ from transformers import CLIPTextConfig, CLIPTextModel, CLIPVisionConfig, CLIPVi
 from generators.pickles import named_tensors, open_pickle
 from generators.streaming_t2v.lvdm_keys import convert_lvdm_keys
 from generators.streaming_t2v.network import NetworkConfig, StreamingNetwork
-from generators.streaming_t2v.storage import CheckpointError, check_fit
+from generators.streaming_t2v.storage import CheckpointError, load_exactly
 
 UNUSED = {
     r"image_encoder\.model\.(positional_embedding|token_embedding\.weight|ln_final\.(weight|bias)|text_projection)":
@@ -64,6 +64,15 @@ RENAMED = (
     (rf"{_LAYER}\.attn", rf"{_VISION}.encoder.layers.\1.self_attn"),
 )
 """What released names begin with, and our names, which begin with the network's folder; the first that fits counts."""
+
+AUTOENCODER = {
+    "block_out_channels": (128, 256, 512, 512),
+    "down_block_types": ("DownEncoderBlock2D",) * 4,
+    "up_block_types": ("UpDecoderBlock2D",) * 4,
+    "layers_per_block": 2,
+    "scaling_factor": 0.18215,
+}
+"""Stable Diffusion's autoencoder. Source: ali-vilab/text-to-video-ms-1.7b, vae/config.json."""
 
 Parts = dict[str, Tensor]
 
@@ -115,15 +124,7 @@ def released_modules() -> dict[str, nn.Module]:
     with torch.device("meta"):
         return {
             "network": StreamingNetwork(NetworkConfig()),
-            "vae": AutoencoderKL(
-                block_out_channels=(128, 256, 512, 512),
-                down_block_types=("DownEncoderBlock2D",) * 4,
-                up_block_types=("UpDecoderBlock2D",) * 4,
-                layers_per_block=2,
-                latent_channels=4,
-                sample_size=256,
-                scaling_factor=0.18215,
-            ),
+            "vae": AutoencoderKL(**AUTOENCODER, sample_size=256),
             "text_encoder": CLIPTextModel(text),
             "image_encoder": CLIPVisionModelWithProjection(vision),
         }
@@ -165,9 +166,8 @@ def convert_streaming(path: Path, out: Path, sha256: str = "") -> Path:
     released = map_checkpoint(read_pickle(path, sha256))
     modules = released_modules()
     for name, module in modules.items():
-        check_fit(module.state_dict(), released[name], f"{path} ({name})")
+        load_exactly(module, released[name], f"{path} ({name})")
     for name, module in modules.items():
-        module.load_state_dict(released[name], strict=True, assign=True)
         if isinstance(module, StreamingNetwork):
             module.save(out / name)
         else:
@@ -187,8 +187,7 @@ def convert_refiner(path: Path, out: Path, sha256: str = "") -> Path:
     except ValueError as error:
         raise CheckpointError(f"{path}: {error}") from error
     unet = refiner_module()
-    check_fit(unet.state_dict(), converted, str(path))
-    unet.load_state_dict(converted, strict=True, assign=True)
+    load_exactly(unet, converted, str(path))
     unet.save_pretrained(out / "unet")
     return out
 

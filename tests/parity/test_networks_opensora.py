@@ -10,7 +10,7 @@ from safetensors.torch import load_file
 from torch import Tensor
 
 from baselines.opensora.rectified_flow import guided_velocity, sample, transform_timesteps, transformed_timesteps
-from baselines.opensora.stdit3 import STDiT3, STDiT3Config, load_released_stdit3
+from baselines.opensora.stdit3 import STDiT3, STDiT3Config, without_repeats
 from baselines.opensora.vae import TemporalVAE, TemporalVAEConfig
 from tests.parity.goldens import Golden, assert_near, captured
 
@@ -19,7 +19,7 @@ from tests.parity.goldens import Golden, assert_near, captured
 def transformer() -> STDiT3:
     golden = Golden("opensora12_stdit3")
     network = STDiT3(STDiT3Config.from_json(golden.constructor)).eval()
-    load_released_stdit3(network, golden.weights())
+    network.load_state_dict(without_repeats(golden.weights()))
     assert sum(value.numel() for value in network.state_dict().values()) == golden.config["parameters"]
     return network
 

@@ -6,6 +6,7 @@ import json
 import math
 import os
 import pickle
+from dataclasses import asdict
 from pathlib import Path
 
 import pytest
@@ -15,9 +16,10 @@ from hypothesis import strategies as st
 from safetensors.torch import save_file
 from torch import Tensor
 
-from baselines.networks.checkpoint_files import read_checkpoint, read_released_config
+from baselines.networks.checkpoint_files import read_checkpoint, read_released_config, write_checkpoint
+from baselines.opensora.continuation import load_stdit3
 from baselines.opensora.rectified_flow import guided_velocity, sample, transform_timesteps, transformed_timesteps
-from baselines.opensora.stdit3 import STDiT3, STDiT3Config, load_released_stdit3
+from baselines.opensora.stdit3 import STDiT3, STDiT3Config
 from baselines.opensora.vae import OpenSoraVAE, TemporalVAE, TemporalVAEConfig, latent_frames
 from baselines.opensora_plan.continuation import denoise
 from baselines.opensora_plan.transformer import InpaintTransformer, fold_mask, given_frames_mask
@@ -28,6 +30,7 @@ from baselines.opensora_plan.vae import (
     in_tiles,
     unwrapped,
 )
+from generators.streaming_t2v.storage import CheckpointError
 from generators.weights import MissingWeightsError
 from tests.conftest import handed
 
@@ -88,18 +91,21 @@ def tiny_stdit3() -> STDiT3:
     return STDiT3(config).eval()
 
 
-def test_repeats_of_rotary_frequencies_are_the_only_tensors_left_out() -> None:
+def test_repeats_of_rotary_frequencies_are_the_only_tensors_left_out(tmp_path: Path) -> None:
     network = tiny_stdit3()
     state = dict(network.state_dict())
-    load_released_stdit3(network, state | {"temporal_blocks.0.rope.freqs": state["rope.freqs"].clone()})
+
+    def load(tensors: dict[str, torch.Tensor]) -> STDiT3:
+        write_checkpoint(tmp_path, asdict(network.config), tensors)
+        return load_stdit3(tmp_path, "cpu", torch.float32)
+
+    assert load(state | {"temporal_blocks.0.rope.freqs": state["rope.freqs"]}).state_dict().keys() == state.keys()
     with pytest.raises(ValueError, match=r"temporal_blocks\.0\.rope\.freqs"):
-        load_released_stdit3(network, state | {"temporal_blocks.0.rope.freqs": state["rope.freqs"] + 1})
-    with pytest.raises(RuntimeError, match="mystery"):
-        load_released_stdit3(network, state | {"mystery": torch.ones(1)})
-    with pytest.raises(RuntimeError, match=r"final_layer\.linear\.bias"):
-        load_released_stdit3(
-            network, {name: value for name, value in state.items() if name != "final_layer.linear.bias"}
-        )
+        load(state | {"temporal_blocks.0.rope.freqs": state["rope.freqs"] + 1})
+    with pytest.raises(CheckpointError, match=f"{tmp_path} does not fit the network: 1 extra: mystery"):
+        load(state | {"mystery": torch.ones(1)})
+    with pytest.raises(CheckpointError, match=r"1 missing: final_layer\.linear\.bias"):
+        load({name: value for name, value in state.items() if name != "final_layer.linear.bias"})
 
 
 def test_stdit3_reads_text_only_where_the_mask_keeps_it_and_every_condition() -> None:
