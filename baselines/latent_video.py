@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from generators.api import Frames
 from generators.frames import to_frames
-from generators.load_times import loading_weights
+from generators.load_times import importing, loading_weights
 from generators.pipelines import TEXT_FILLS, PipelineSettings, check_option, load_network, place
 from generators.weights import resolve_weights
 
@@ -142,7 +142,8 @@ class VideoCrafterModel(LatentVideoModel):
         check_option("text_fill", self.text_fill, TEXT_FILLS)
 
     def encode(self, texts: Sequence[str]) -> Tensor:
-        from generators.streaming_t2v.loading import load_text_encoder
+        with importing():
+            from generators.streaming_t2v.loading import load_text_encoder
 
         encoder = load_text_encoder([resolve_weights(self.encoders, self.weights_dir)], self)
         return encoder(texts, self.text_fill, penultimate=True)

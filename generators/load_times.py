@@ -10,6 +10,7 @@ Example:
 
 from __future__ import annotations
 
+import sys
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -32,6 +33,15 @@ def loading_weights() -> Iterator[None]:
         _listener.reset(outer)
         if listener is not None:
             listener.append(time.perf_counter() - began)
+
+
+@contextmanager
+def importing() -> Iterator[None]:
+    """Counts a block of imports as loading, if it is their first time: those of networks take seconds."""
+    listener, began, known = _listener.get(), time.perf_counter(), len(sys.modules)
+    yield
+    if listener is not None and len(sys.modules) > known:
+        listener.append(time.perf_counter() - began)
 
 
 @contextmanager

@@ -233,6 +233,7 @@ class DiffusersVideo(ImageVaeSettings):
         return sent | given | self.arguments
 
     @cached_property
+    @loading_weights()  # the first import of its class
     def _parameters(self) -> frozenset[str]:
         """Names of what the pipeline may be called with; the settings are checked against them, once."""
         return check_arguments(self.pipeline, self.facts, self.arguments, bool(self.negative_prompt))

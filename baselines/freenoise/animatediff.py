@@ -18,7 +18,7 @@ from baselines.freenoise.method import FreeNoiseSettings, covering
 from baselines.padding import unletterbox
 from generators.api import Frames, Request, Start, method
 from generators.frames import to_frames
-from generators.load_times import loading_weights
+from generators.load_times import importing, loading_weights
 from generators.pipelines import cpu_generator, place, silenced
 from generators.seeds import chunk_seed
 
@@ -49,7 +49,8 @@ class FreeNoiseAnimateDiff(FreeNoiseSettings, AnimateDiffSettings):
     decode_chunk_size: int = 16
 
     def generate(self, request: Request, start: Start) -> Iterator[Frames]:
-        from baselines.freenoise.windows import long_noise
+        with importing():
+            from baselines.freenoise.windows import long_noise
 
         height, width = self.height or request.height, self.width or request.width
         generator = cpu_generator(chunk_seed(request.seed, request.prompt, 1))

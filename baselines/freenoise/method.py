@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any
 from baselines.latent_video import VideoCrafterModel
 from baselines.padding import unletterbox
 from generators.api import Frames, Request, Start, method
+from generators.load_times import importing
 from generators.pipelines import PipelineSettings, check_option, check_sides, check_steps, cpu_generator
 from generators.seeds import chunk_seed
 
@@ -107,7 +108,8 @@ class FreeNoise(FreeNoiseSettings, VideoCrafterModel):
             )
 
     def generate(self, request: Request, start: Start) -> Iterator[Frames]:
-        from baselines.freenoise.windows import long_noise
+        with importing():
+            from baselines.freenoise.windows import long_noise
 
         height, width = self.height or request.height, self.width or request.width
         check_sides((height, width), self.size_multiple)

@@ -20,6 +20,7 @@ import numpy as np
 from baselines.autoregressive import Extend
 from baselines.video_transformer import VideoTransformer
 from generators.api import Frames, Request, Start, method
+from generators.load_times import importing
 from generators.pipelines import cpu_generator, torch_dtype
 from generators.weights import resolve_weights
 
@@ -89,7 +90,8 @@ class OpenSora(VideoTransformer):
         return replace(request, num_frames=request.num_frames + repeats, changes=later), frames
 
     def _read(self, prompt: str) -> TextEmbedding:
-        from baselines.networks.prompt_cleaning import clean_prompt
+        with importing():
+            from baselines.networks.prompt_cleaning import clean_prompt
 
         (text,) = self.embed(clean_prompt(prompt + self.prompt_suffix))
         return text

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from baselines.autoregressive import Extend
 from baselines.video_transformer import VideoTransformer
 from generators.api import Frames, method
+from generators.load_times import importing
 from generators.pipelines import cpu_generator, torch_dtype
 from generators.weights import resolve_weights
 
@@ -81,7 +82,8 @@ class OpenSoraPlan(VideoTransformer):
             raise ValueError(f'prompt_template = "{self.prompt_template}" lacks "{{}}", where the prompt goes')
 
     def begin(self, prompt: str) -> Extend:
-        from baselines.networks.prompt_cleaning import clean_prompt
+        with importing():
+            from baselines.networks.prompt_cleaning import clean_prompt
 
         texts = [self.negative_prompt, self.prompt_template.replace("{}", prompt)]
         negative, wanted = self.embed(*(clean_prompt(text, keep_chinese=True) for text in texts))

@@ -18,6 +18,7 @@ from baselines.autoregressive import ChunkModel, Extend
 from baselines.latent_video import LatentVideoModel
 from generators.api import Frames, method
 from generators.frames import to_tensor
+from generators.load_times import importing
 from generators.pipelines import check_option, cpu_generator
 from generators.weights import resolve_weights
 
@@ -103,7 +104,8 @@ class Seine(LatentVideoModel, ChunkModel):
         return mask, given
 
     def encode(self, texts: Sequence[str]) -> torch.Tensor:
-        from generators.streaming_t2v.loading import load_text_encoder
+        with importing():
+            from generators.streaming_t2v.loading import load_text_encoder
 
         return load_text_encoder([resolve_weights(self.base, self.weights_dir)], self)(texts)
 

@@ -1,0 +1,49 @@
+"""What a method does once, importing its libraries, is no part of the time of its first video."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from importlib import import_module
+from pathlib import Path
+
+import pytest
+
+from generators.load_times import importing, load_times
+
+FIRST_CHUNK = """
+import sys, time, types
+import numpy as np
+import generators.load_times as times
+from bench.config.catalog import find_plugins
+from bench.config.profile import load_profile
+from bench.grid.grid import plan
+from generators.api import Request, Start
+
+times.time = types.SimpleNamespace(perf_counter=lambda: float("diffusers.models" in sys.modules))
+catalog, name, loading = find_plugins(), sys.argv[1], []
+method = catalog.methods[name].cls(**plan(catalog, load_profile("mini"), methods=name).methods[name])
+frames = np.zeros((16, 64, 64, 3), np.uint8)
+with times.load_times(loading):
+    next(method.generate(Request("a red circle", 0, 17, 64, 64, 10.0), Start(frames, frames)))
+print(sum(loading))
+"""
+"""Prints the seconds of loading by a clock on which importing diffusers' networks takes one, and all else none."""
+
+
+def test_only_a_first_import_is_loading(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "slow_to_import.py").touch()
+    monkeypatch.syspath_prepend(tmp_path)
+    loading: list[float] = []
+    for _ in range(2):
+        with load_times(loading), importing():
+            import_module("slow_to_import")
+    del sys.modules["slow_to_import"]
+    assert len(loading) == 1
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["freenoise", "freenoise_animatediff", "opensora", "opensora_plan", "seine", "svd"])
+def test_importing_diffusers_counts_as_loading(name: str) -> None:
+    done = subprocess.run([sys.executable, "-c", FIRST_CHUNK, name], capture_output=True, text=True, check=True)
+    assert float(done.stdout) == 1
