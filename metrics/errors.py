@@ -13,6 +13,8 @@ from contextlib import contextmanager
 NETWORK_PACKAGES = frozenset({"accelerate", "diffusers", "open_clip", "torch", "torchvision", "transformers"})
 """Packages that the light installation leaves out: only networks need them."""
 
+INSTALL_ALL = "`pip install -c constraints.txt .` in a clone installs everything"
+
 
 class MetricError(Exception):
     """A score cannot be computed: the text says what is wrong, where, and what to do."""
@@ -56,7 +58,4 @@ def left_out(error: BaseException) -> str:
     package = (error.name or "").partition(".")[0] if isinstance(error, ModuleNotFoundError) else ""
     if package not in NETWORK_PACKAGES:
         return ""
-    return (
-        f"needs {package}, which the light installation leaves out: `pip install -c constraints.txt .` in a clone "
-        "installs everything"
-    )
+    return f"needs {package}, which the light installation leaves out: {INSTALL_ALL}"

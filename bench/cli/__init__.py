@@ -62,6 +62,13 @@ def main(arguments: Sequence[str] | None = None) -> None:
     except _metric_errors() as error:
         say(f"error: {error}")
         sys.exit(ConfigError.exit_code)
+    except ModuleNotFoundError as error:
+        from metrics.errors import left_out
+
+        if not left_out(error):
+            raise
+        say(f"error: this command {left_out(error)}")
+        sys.exit(ConfigError.exit_code)
 
 
 def _without_comment(words: Sequence[str]) -> list[str]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from importlib.util import find_spec
 
 from bench.config.catalog import Catalog, find_plugins
 from bench.config.profile import Profile
@@ -15,6 +16,7 @@ from generators.weights import (
     how_to_get,
     weights_table,
 )
+from metrics.errors import INSTALL_ALL
 
 
 def examine(profile: Profile) -> Iterator[str]:
@@ -45,6 +47,8 @@ def examine_methods(catalog: Catalog, profile: Profile, names: Sequence[str] = (
 
 
 def _gpu() -> str:
+    if not find_spec("torch"):
+        return f"no torch, so no network runs: {INSTALL_ALL}"
     import torch
 
     if not torch.cuda.is_available():

@@ -138,9 +138,8 @@ class LoadedMethods:
 
 def is_out_of_memory(error: BaseException | None) -> bool:
     """Returns whether an error says that memory ran out, on the GPU or in the process."""
-    import torch
-
-    return isinstance(error, MemoryError | torch.OutOfMemoryError)
+    torch = sys.modules.get("torch")  # the light installation has none
+    return isinstance(error, MemoryError) or (torch is not None and isinstance(error, torch.OutOfMemoryError))
 
 
 def next_offload(settings: Settings, who: str) -> Settings:

@@ -27,7 +27,7 @@ from generators.api import Frames
 from generators.weights import MissingWeightsError
 from metrics.api import Metric
 from metrics.decoding import prepare_ahead
-from metrics.errors import WeightsError
+from metrics.errors import WeightsError, networks_for
 from metrics.features.cache import KeptFeatures
 from metrics.scoring import VideoScorer
 
@@ -110,8 +110,10 @@ class ScoredVideo(VideoScorer):
     def add(self, name: str, metric: Metric) -> None:
         """Adds a metric, and what the cache knows of the features it reads."""
         if self._features is not None:
-            self.tables |= self._features.find({name: metric})
-        super().add(name, metric)
+            with self.step(name), networks_for(name):
+                self.tables |= self._features.find({name: metric})
+        if name not in self.failed:
+            super().add(name, metric)
 
     def read(self, chunks: Iterator[Frames]) -> int:
         """Takes all frames of a video, which are prepared in other threads; returns how many there were."""
