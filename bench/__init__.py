@@ -296,6 +296,7 @@ def compare(
     margin: str | Mapping[str, float | str] = "",
     fail_if_worse: bool | None = None,
     allow_missing: bool = False,
+    reference: bool = False,
 ) -> VersionComparison:
     """Returns whether a new version of a model is worse than the old one, by videos of the same prompts and seeds.
 
@@ -308,10 +309,12 @@ def compare(
         margin: largest accepted loss by metric, such as {"mawe": "5%", "clip": 0.5}.
         fail_if_worse: whether metrics without a margin decide, too; None for yes unless there are margins.
         allow_missing: let missing and failed scores pass.
+        reference: compare the videos themselves, frame by frame; a margin is then what has to be reached: {"psnr": 30}.
 
     Raises:
         BenchError: a run cannot be read, has no such row or metric, or no video pairs.
     """
+    from bench.analysis.fidelity import compare_videos
     from bench.analysis.sides import open_sides
     from bench.analysis.versions import CompareOptions, compare_versions, margins_of
 
@@ -322,6 +325,8 @@ def compare(
         fail_if_worse=fail_if_worse,
         allow_missing=allow_missing,
     )
+    if reference:
+        return compare_videos(str(old), str(new), options)
     return compare_versions(*open_sides(str(old), str(new)), options)
 
 

@@ -120,6 +120,22 @@ def side(info: RunInfo, records: Sequence[Record], row: str, name: str, notes: t
     return Side(without_backticks(name), info.metrics, places, max(0, planned - len(own)), notes)
 
 
+def shared_places(old: Side, new: Side) -> list[Place]:
+    """Returns the places at which both sides have a video.
+
+    Raises:
+        ConfigError: there is none.
+    """
+    if places := sorted(old.records.keys() & new.records.keys()):
+        return places
+    have = "; ".join(
+        f"{one.name} has {len({text for text, _ in one.records})} prompts with the seeds "
+        f"{', '.join(map(str, sorted({seed for _, seed in one.records}))) or '(none)'}"
+        for one in (old, new)
+    )
+    raise ConfigError(f"no video of one prompt and seed is on both sides: {have}. Make or score both for the same ones")
+
+
 def _place(record: Record) -> Place:
     return record.prompt_key, record.seed
 

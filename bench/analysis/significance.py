@@ -23,6 +23,7 @@ from numpy.typing import NDArray
 
 from bench.analysis.statistics import (
     BLOCK,
+    DECIBELS_PER_SHARE,
     Array,
     Interval,
     cluster_codes,
@@ -50,11 +51,8 @@ FLIPS_PER_TEST = 40
 ROUNDING = 1e-9
 """Share of the spread below which a mean difference is the rounding of a sum: equal scores."""
 
-DECIBELS_PER_SHARE = 10 / math.log(10)
-"""Decibels that an error changes by if it changes by a small share of itself, per that share."""
-
-SMALLEST_ERROR = 1e-20
-"""Share of another error below which one is none: 200 dB."""
+NO_ERROR = 1e-20
+"""The error that stands for none, that of identical videos: 200 dB."""
 
 AT_ONCE = 50
 """Tests whose flips are in memory together."""
@@ -139,17 +137,23 @@ def _tests(first: Array, second: Array, prompts: Sequence[Hashable]) -> list[Pai
 
 
 def _in_decibels(test: PairedTest, first: Array, second: Array, prompts: Sequence[Hashable]) -> PairedTest:
-    """Returns the test of two rows of errors, [videos] each, its numbers in decibels; the spread to first order."""
+    """Returns the test of two rows of errors, [videos] each, its numbers in decibels; the spread to first order.
+
+    Decibels are a ratio, so against a row without any error there is neither an interval nor a spread.
+    """
     if test.difference is None:
         return test
-    both = np.isfinite(first) & np.isfinite(second)
-    usual = float(np.nanmean(per_prompt(np.where(both, second, np.nan)[None], cluster_codes(prompts))))
+    both = np.where(np.isfinite(first) & np.isfinite(second), [first, second], np.nan)
+    own, usual = np.nanmean(per_prompt(both, cluster_codes(prompts)), axis=1).tolist()
+    test = replace(test, difference=level_of(own / usual) if test.difference else 0.0)
+    if min(own, usual) < 2 * NO_ERROR:
+        return replace(test, low=None, high=None, std=None)
 
     def level(difference: float | None) -> float | None:
-        return None if difference is None else level_of(max(1 + difference / usual, SMALLEST_ERROR))
+        return None if difference is None else level_of(max(usual + difference, NO_ERROR) / usual)
 
     std = None if test.std is None else DECIBELS_PER_SHARE * test.std / usual
-    return replace(test, difference=level(test.difference), low=level(test.high), high=level(test.low), std=std)
+    return replace(test, low=level(test.high), high=level(test.low), std=std)
 
 
 def per_prompt(values: Array, codes: NDArray[np.int64]) -> Array:

@@ -39,6 +39,9 @@ ENOUGH_CLUSTERS = 10
 DECIBELS = "dB"
 """Unit of metrics on a logarithmic scale: 10 dB more are a tenth of the error."""
 
+DECIBELS_PER_SHARE = 10 / math.log(10)
+"""Decibels that an error changes by if it changes by a small share of itself, per that share."""
+
 FAR = 0.5
 """Share of a mean from which on the median lies far from it."""
 
@@ -149,7 +152,7 @@ def level_of(error: float | None) -> float | None:
 
 
 def summarise_levels(levels: Array, clusters: Sequence[Hashable], *, intervals: bool = True) -> list[Summary]:
-    """Returns one summary per row of a table in dB: the mean is that of the errors behind the decibels.
+    """Returns one summary per row of a table in dB: that of the errors behind the decibels, its spread to first order.
 
     So one video without any error does not hide those that have some. Arguments as for `summarise_rows`.
 
@@ -157,11 +160,16 @@ def summarise_levels(levels: Array, clusters: Sequence[Hashable], *, intervals: 
         >>> round(summarise_levels(np.array([[10.0, 30.0]]), "ab")[0].mean, 2)
         12.97
     """
-    plain = summarise_rows(levels, clusters, intervals=False)
-    errors = summarise_rows(errors_of(levels), clusters, intervals=intervals)
     return [
-        replace(own, mean=level_of(error.mean), low=level_of(error.high), high=level_of(error.low))
-        for own, error in zip(plain, errors, strict=True)
+        replace(
+            errors,
+            mean=level_of(errors.mean),
+            median=level_of(errors.median),
+            std=None if errors.std is None or not errors.mean else DECIBELS_PER_SHARE * errors.std / errors.mean,
+            low=level_of(errors.high),
+            high=level_of(errors.low),
+        )
+        for errors in summarise_rows(errors_of(levels), clusters, intervals=intervals)
     ]
 
 

@@ -10,16 +10,15 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Literal
+from typing import Any, Literal, NamedTuple
 
 import numpy as np
 import pandas as pd
 
 from bench.analysis.flags import still_flag
 from bench.analysis.over_time.derived import BLUR, NOISE, PICTURE
-from bench.analysis.sides import Side, gaps, obstacle, undefined_throughout, with_derived
+from bench.analysis.sides import Side, gaps, obstacle, shared_places, undefined_throughout, with_derived
 from bench.analysis.significance import (
-    DECIBELS_PER_SHARE,
     SIGNIFICANT,
     PairedTest,
     fewest_prompts,
@@ -30,6 +29,7 @@ from bench.analysis.significance import (
 )
 from bench.analysis.statistics import (
     DECIBELS,
+    DECIBELS_PER_SHARE,
     Array,
     cluster_codes,
     errors_of,
@@ -104,6 +104,39 @@ class CompareOptions:
         return metric in self.margins or (not self.margins if self.fail_if_worse is None else self.fail_if_worse)
 
 
+class Change(NamedTuple):
+    """A row of `VersionComparison.table`: one metric, over the videos for which both versions have a value.
+
+    Attributes:
+        old, new: means.
+        difference, low, high, p, p_holm: the paired test of new minus old.
+        smallest: difference that these prompts would probably have shown.
+        margin: in the metric's unit.
+        failures: why the gate fails on this metric.
+        lacks: why scores cannot be compared or are missing.
+    """
+
+    metric: str
+    verdict: Verdict
+    old: float | None
+    new: float | None
+    difference: float | None = None
+    low: float | None = None
+    high: float | None = None
+    p: float | None = None
+    p_holm: float | None = None
+    smallest: float | None = None
+    prompts: int = 0
+    videos: int = 0
+    margin: float | None = None
+    margin_kept: bool | None = None
+    failures: tuple[str, ...] = ()
+    lacks: tuple[str, ...] = ()
+    title: str = ""
+    unit: str = ""
+    better: str = ""
+
+
 @dataclass(frozen=True)
 class VersionComparison:
     """Two versions of a model on the same prompts and seeds.
@@ -111,9 +144,7 @@ class VersionComparison:
     Attributes:
         old: name of the old version.
         new: name of the new one.
-        table: a row per metric, over the videos for which both have a value: means, the paired test of new minus old,
-            what these prompts would probably have shown (`smallest`), `margin` in the metric's unit, why the gate
-            fails on it (`failures`), and why scores cannot be compared or are missing (`lacks`).
+        table: a `Change` per metric.
         pairs: videos that both have.
         prompts: of these videos.
         only_old: videos that only the old version has.
@@ -155,9 +186,7 @@ def compare_versions(old: Side, new: Side, options: CompareOptions | None = None
     options = options or CompareOptions()
     old, new = with_derived(old, new)
     chosen = chosen_metrics(old, new, options.metrics, options.margins)
-    places = sorted(old.records.keys() & new.records.keys())
-    if not places:
-        raise ConfigError(_no_pair(old, new))
+    places = shared_places(old, new)
     prompts = [prompt for prompt, _ in places]
     obstacles = [obstacle(old, new, metric.name) for metric in chosen]
     values = np.array([side.values([metric.name for metric in chosen], places) for side in (old, new)])
@@ -182,33 +211,43 @@ def compare_versions(old: Side, new: Side, options: CompareOptions | None = None
         allowed = options.allow_missing and not why and paired.any()
         failures = (*(() if allowed else lacks), *([failure] if failure else []))
         rows.append(
-            {
-                "metric": metric.name,
-                "verdict": verdict,
-                "old": means[0],
-                "new": means[1],
-                **{part: getattr(test, part) for part in ("difference", "low", "high", "p", "p_holm")},
-                "smallest": smallest_change(test.std, test.n, number),
-                "prompts": test.n,
-                "videos": int(np.isfinite(was).sum()),
-                "margin": limit or None,
-                "margin_kept": not failure if limit else None,
-                "failures": failures if options.decides(metric.name) else (),
-                "lacks": lacks,
-                "title": metric.title,
-                "unit": metric.unit,
-                "better": metric.better,
-            }
+            Change(
+                metric.name,
+                verdict,
+                old=means[0],
+                new=means[1],
+                difference=test.difference,
+                low=test.low,
+                high=test.high,
+                p=test.p,
+                p_holm=test.p_holm,
+                smallest=_smallest(metric, test, number),
+                prompts=test.n,
+                videos=int(np.isfinite(was).sum()),
+                margin=limit or None,
+                margin_kept=not failure if limit else None,
+                failures=failures if options.decides(metric.name) else (),
+                lacks=lacks,
+                title=metric.title,
+                unit=metric.unit,
+                better=metric.better,
+            )
         )
+    return comparison_of(old, new, rows, [still] if still else [])
+
+
+def comparison_of(old: Side, new: Side, changes: Sequence[Change], notes: Sequence[str]) -> VersionComparison:
+    """Returns the changes between two versions with the videos that they stand on."""
+    places = shared_places(old, new)
     return VersionComparison(
         old.name,
         new.name,
-        pd.DataFrame(rows),
+        pd.DataFrame(changes),
         pairs=len(places),
-        prompts=len(set(prompts)),
+        prompts=len({prompt for prompt, _ in places}),
         only_old=len(old.records) - len(places),
         only_new=len(new.records) - len(places),
-        notes=tuple(dict.fromkeys((*old.notes, *new.notes, *([still] if still else [])))),
+        notes=tuple(dict.fromkeys((*old.notes, *new.notes, *notes))),
     )
 
 
@@ -231,16 +270,6 @@ def chosen_metrics(old: Side, new: Side, names: Sequence[str], margins: Mapping[
             f"{old.name} has no metric that ranks and has a value, so nothing can be worse; score it with some"
         )
     return [known[name] for name in chosen]
-
-
-def _no_pair(old: Side, new: Side) -> str:
-    """Returns a sentence about two sides without a common video."""
-    have = (
-        f"{one.name} has {len({text for text, _ in one.records})} prompts with the seeds "
-        f"{', '.join(map(str, sorted({seed for _, seed in one.records}))) or '(none)'}"
-        for one in (old, new)
-    )
-    return f"no video of one prompt and seed is on both sides: {'; '.join(have)}. Make or score both for the same ones"
 
 
 def _standstill(new: Side) -> str:
@@ -271,6 +300,14 @@ def _mean(metric: MetricInfo, values: Array, prompts: Sequence[str]) -> float | 
     (means,) = per_prompt((errors_of(values) if is_level else values)[None], cluster_codes(prompts))
     mean = mean_defined(means.tolist())
     return level_of(mean) if is_level else mean
+
+
+def _smallest(metric: MetricInfo, test: PairedTest, number: int) -> float | None:
+    """Returns the smallest difference that a test would probably show; in decibels, that of so much more error."""
+    smallest = smallest_change(test.std, test.n, number)
+    if smallest is None or metric.unit != DECIBELS:
+        return smallest
+    return 10 * math.log10(1 + smallest / DECIBELS_PER_SHARE)
 
 
 def _loss(verdict: Verdict, test: PairedTest, number: int) -> str:

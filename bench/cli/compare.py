@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Mapping
 from functools import partial
 from pathlib import Path
-from typing import NoReturn
 
 import click
 
 from bench.config.messages import words
-from bench.errors import BenchError
+from bench.errors import BenchError, ConfigError
 
 STANDARD_OUTPUT = "-"
 """Name of a file that stands for what the command prints."""
@@ -51,7 +49,7 @@ def compare(
     OLD and NEW are run folders, bundles, or single rows of them: results/ours:svd. Without NEW, says how many prompts
     it takes to show a loss of the size in --margin.
     """
-    from bench.analysis.fidelity import FOLLOWS
+    from bench.analysis.fidelity import compare_videos
     from bench.analysis.sides import open_sides
     from bench.analysis.versions import CompareOptions, compare_versions, margins_of, power_of
     from bench.config.messages import answer, say
@@ -59,14 +57,13 @@ def compare(
     from bench.store.files import check_output, replacing
 
     margins = margins_of(margin)
-    if reference:
-        limits = {name: one.size for name, one in margins.items()} or {"psnr": FOLLOWS}
-        _end_with_faithfulness(old, new or old, limits)
     if new is None:
+        if reference:
+            raise ConfigError(f"--reference compares the videos of two versions: name the new one behind {old}")
         side, _ = open_sides(old, old)
         click.echo(version_tables.power_text(side.name, power_of(side, words(metrics), margins)))
         return
-    gate = fail_if_worse or bool(margins)
+    gate = fail_if_worse or reference or bool(margins)
     files = (
         ("--json", json_path, ".json", version_tables.version_json),
         ("--junit", junit, ".xml", version_tables.version_junit),
@@ -78,7 +75,7 @@ def compare(
     options = CompareOptions(
         metrics=words(metrics), margins=margins, fail_if_worse=fail_if_worse or None, allow_missing=allow_missing
     )
-    found = compare_versions(*open_sides(old, new), options)
+    found = compare_videos(old, new, options) if reference else compare_versions(*open_sides(old, new), options)
     printed = False
     for _, name, _, layout in files:
         if name == STANDARD_OUTPUT:
@@ -89,20 +86,3 @@ def compare(
                 temporary.write_text(layout(found), encoding="utf-8")
     (say if printed else answer)(version_tables.version_text(found, gate))
     sys.exit(BenchError.exit_code if gate and found.failures else 0)
-
-
-def _end_with_faithfulness(old: str, new: str, limits: Mapping[str, float]) -> NoReturn:
-    """Prints how far the videos of two versions are apart, and ends with 1 if one limit is not reached."""
-    from bench.analysis.fidelity import faithfulness
-    from bench.config.messages import answer, say
-    from bench.rendering.tables import shown_value
-
-    found = faithfulness(old, new, limits)
-    for one in found:
-        least = "at least" if one.metric.better == "higher" else "at most"
-        value = shown_value(one.value, one.metric.unit)
-        verdict = "passes" if one.passed else "fails"
-        answer(f"{one.metric.title} {value} over {one.pairs} pairs, {least} {one.limit:g} is asked for: {verdict}")
-        for reason in one.reasons:
-            say(f"not compared: {reason}")
-    sys.exit(0 if all(one.passed for one in found) else 1)

@@ -6,7 +6,8 @@ computed again where another video has taken its place.
 
 from __future__ import annotations
 
-from collections.abc import Generator, Iterator, Mapping
+from collections import Counter
+from collections.abc import Generator, Iterable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from contextlib import closing
 from dataclasses import replace
@@ -26,7 +27,8 @@ from bench.store.records import Record, StoredScore
 from bench.store.store import Store
 from generators.api import Frames
 from metrics.api import BESIDE, Score
-from metrics.fidelity import Fidelity, Reference
+from metrics.errors import networks_for
+from metrics.fidelity import NO_REFERENCE, Fidelity, Reference
 
 PIXELS_AT_ONCE = 2**26
 """Pixels of the frames that all threads look at together, two of 8K: LPIPS takes 16 GB for them."""
@@ -39,6 +41,26 @@ def needs_reference(catalog: Catalog, metrics: Mapping[str, Settings]) -> dict[s
 
 def compare_with_reference(grid: Grid, catalog: Catalog, store: Store) -> Iterator[str]:
     """Scores the fidelity of every finished video of a grid that lacks it; yields sentences on what is done."""
+    if not grid.reference:
+        yield NO_REFERENCE
+        return
+    yield from _score_pairs(grid, catalog, store)
+    yield from refusals(filter(None, (store.outline(cell)[0] for cell in grid.cells)), grid.reference)
+
+
+def refusals(records: Iterable[Record], reference: str) -> Iterator[str]:
+    """Yields a sentence for every row and reason why its videos have no fidelity, though they have a reference."""
+    counts = Counter(
+        (record.title, reason)
+        for record in records
+        for reason in {s.reason for s in record.scores.values() if s.reference and s.status == "ok" and s.value is None}
+    )
+    for (title, reason), count in sorted(counts.items()):
+        videos = "1 video is" if count == 1 else f"{count} videos are"
+        yield f"{title}: {videos} not compared with {reference}: {reason}."
+
+
+def _score_pairs(grid: Grid, catalog: Catalog, store: Store) -> Iterator[str]:
     row, chosen = grid.reference, needs_reference(catalog, grid.metrics)
     references = {_place(record): record for record in store.of_rows([row]) if record.status == "ok"}
     wanted, lonely = wanted_scores(catalog, chosen), 0
@@ -60,7 +82,7 @@ def compare_with_reference(grid: Grid, catalog: Catalog, store: Store) -> Iterat
         yield f"{lonely} videos are not compared: {row} has no finished video of the same prompt and seed, or name"
     if not pairs:
         return
-    yield f"comparing {len(pairs)} videos with those of {row}"
+    yield f"comparing with the videos of {row}: {len(pairs)} to do"
     metrics = {name: _ready(name, grid, catalog) for name in wanted}
     largest = max(1, *(record.height * record.width for _, (record, _, _) in pairs))
     with ThreadPoolExecutor(max(1, min(usable_cores(), PIXELS_AT_ONCE // largest))) as threads:
@@ -100,7 +122,8 @@ def _ready(name: str, grid: Grid, catalog: Catalog) -> Fidelity | str:
     try:
         placed = with_local_weights(name, grid.metrics[name], grid.profile.run.weights_dir)
         metric: Fidelity = construct(catalog.metrics[name].cls, placed, name)
-        metric.beside(None, 1.0)
+        with networks_for(name):
+            metric.beside(None, 1.0)
     except MISSING as missing:
         return str(missing)
     return metric

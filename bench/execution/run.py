@@ -79,7 +79,7 @@ def execute(work: PreparedWork, progress: Progress | None = None) -> RunSummary:
                 raise
             outcomes = _run("first chunks", _first_chunks(tasks, store), executor, store, progress)
             outcomes += _run("cells", _with_first_chunk(tasks, outcomes, grid, store), executor, store, progress)
-    if grid.reference:
+    if compared:
         for sentence in compare_with_reference(whole, catalog, store):
             progress.note(sentence)
     store.refresh()

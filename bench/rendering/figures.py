@@ -15,6 +15,7 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
+from functools import partial
 from itertools import accumulate
 from typing import TYPE_CHECKING, Any
 
@@ -25,7 +26,7 @@ from bench.analysis.over_time.windows import LOCAL_FRAMES, LOCAL_STEP
 from bench.analysis.types import TABLE_1, ReportData, TableRow
 from bench.config.messages import one_line
 from bench.rendering.folder import ReportFolder
-from bench.rendering.tables import head
+from bench.rendering.tables import head, is_identical
 from bench.store.records import Record
 from metrics.api import MetricInfo
 
@@ -132,11 +133,13 @@ Lines = Mapping[str, "pd.DataFrame"]
 
 
 def _lines(data: ReportData, reading: str) -> dict[str, Lines]:
-    """Returns the lines of one reading by metric, those of Table 1 first."""
+    """Returns the lines of one reading by metric, those of Table 1 first; identical frames have no point."""
     found: dict[str, dict[str, pd.DataFrame]] = {}
     rows = data.summary[data.summary["reading"] == reading]
     for (metric, method), line in rows.groupby(["metric", "method"], observed=True):
-        found.setdefault(metric, {})[method] = line
+        unit, numbers = data.by_name[metric].unit, line[["mean", "low", "high"]]
+        drawn = numbers.mask(numbers.map(partial(is_identical, unit=unit)))
+        found.setdefault(metric, {})[method] = line.assign(**drawn)
     return {name: found[name] for name in sorted(found, key=lambda name: name not in TABLE_1)}
 
 

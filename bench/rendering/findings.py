@@ -20,6 +20,7 @@ from bench.analysis.comparisons import compared
 from bench.analysis.judging.judged import Judged, judged
 from bench.analysis.over_time import broken_videos
 from bench.analysis.over_time.broken_videos import VideoBreaks
+from bench.analysis.over_time.derived import yardsticks
 from bench.analysis.over_time.windows import VIDEO, column_name
 from bench.analysis.published.protocol_table import ProtocolTable, protocol_table
 from bench.analysis.report_data import ranked, report_data, with_metrics
@@ -101,7 +102,7 @@ def findings(sources: Sources, options: ReportOptions) -> Findings:
     ]
     breaks = broken_videos.all_breaks(data)
     followed = fidelity.followed(records, classes, info.reference) if info.reference else ()
-    said, breaking = (*followed, *data.headline), broken_videos.sentences(data, breaks)
+    said, breaking = (*followed, *data.headline, *yardsticks(records)), broken_videos.sentences(data, breaks)
     data = replace(
         data,
         caveats=(*_beside_published(protocol), *data.caveats),

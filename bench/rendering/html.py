@@ -63,7 +63,7 @@ def page(found: Findings, figures: Mapping[str, Picture], previews: Previews, li
         figures=figures_by_part(figures),
         told={name for name, tied in tied_by_column(data).items() if tied == {True, False}},
         first_seconds=[]
-        if found.fidelity is None
+        if found.fidelity is None or found.fidelity.empty
         else first_seconds(found.fidelity, {row.method: row.title for row in data.rows}, data.by_name),
         decided={name for name, tied in tied_by_column(data).items() if False in tied},
         prompts=len({record.prompt_key for record in data.paired}),

@@ -21,6 +21,7 @@ from bench.analysis.summary import summarised, summary_of
 from bench.config.messages import listed_words
 from bench.config.provenance import release
 from bench.rendering.plan_table import ENDS, PROMPT_WIDTH, near
+from bench.rendering.tables import is_identical
 from bench.rendering.text_table import text_table
 from bench.store.files import write_json
 from bench.store.records import Record
@@ -45,7 +46,7 @@ def results_table(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> s
             shorten(record.prompt.text, PROMPT_WIDTH, placeholder="…") or "-",
             record.title,
             str(record.num_frames or "-"),
-            *(_shown(_value(record, name)) for name in names),
+            *(_shown(_value(record, metric.name), metric.unit) for metric in metrics),
             "; ".join((_state(record, names), *record.flags)),
         )
         for record in listed
@@ -55,7 +56,7 @@ def results_table(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> s
         (
             row["title"],
             *(str(row[name]) for name in ("videos", "scored", "excluded")),
-            *(_shown(row["mean"][name]) for name in names),
+            *(_shown(row["mean"][metric.name], metric.unit) for metric in metrics),
         )
         for row in mean_rows(records, metrics)
     ]
@@ -156,5 +157,7 @@ def _value(record: Record, metric: str) -> float | None:
     return score.value if score is not None else None
 
 
-def _shown(value: float | None) -> str:
-    return "-" if value is None else f"{value:.4g}"
+def _shown(value: float | None, unit: str) -> str:
+    if value is None:
+        return "-"
+    return "identical" if is_identical(value, unit) else f"{value:.4g}"

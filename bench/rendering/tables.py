@@ -25,8 +25,13 @@ BLOCK_TITLES = {"systems": "Systems", "floors": "Floors", "ceiling": "Ceiling"}
 """What stands over each part of the table below the first."""
 
 
-FINE_UNITS = frozenset({"cosine", "cosine, fused", "0..1", "1 - difference / 255"})
+FINE_UNITS = frozenset({"cosine", "cosine, fused", "0..1", "1 - difference / 255", "1 if equal", "0 if equal"})
 """Units of metrics that end at 1, where systems differ in the third and fourth decimal."""
+
+
+def is_identical(value: float, unit: str) -> bool:
+    """Returns whether a number stands for videos that equal their reference: it is no measurement to print or draw."""
+    return unit == DECIBELS and value > IDENTICAL - 1
 
 
 def shown_value(value: float | None, unit: str = "") -> str:
@@ -38,7 +43,7 @@ def shown_value(value: float | None, unit: str = "") -> str:
     """
     if value is None:
         return "–"
-    if unit == DECIBELS and value > IDENTICAL - 1:
+    if is_identical(value, unit):
         return "identical"
     size = abs(value)
     if unit in FINE_UNITS and (size >= 0.001 or size == 0):

@@ -18,7 +18,7 @@ from bench.analysis.types import ReportData
 from bench.config.prompt import Prompt
 from bench.rendering.figures import look
 from bench.rendering.previews import Previews
-from bench.rendering.tables import name
+from bench.rendering.tables import is_identical, name
 from bench.store.records import Record
 
 MOST_POINTS = 120
@@ -84,7 +84,8 @@ def _lines(data: ReportData, keys: Collection[str]) -> dict[str, dict[str, list[
     columns = (rows[name].tolist() for name in ("video", "metric", "start", "value"))
     for video, metric, start, value in zip(*columns, strict=True):
         points = lines.setdefault(data.records[video].key, {}).setdefault(metric, [])
-        points.append([start + LOCAL_FRAMES // 2, _short(None if math.isnan(value) else value)])
+        gap = math.isnan(value) or is_identical(value, data.by_name[metric].unit)
+        points.append([start + LOCAL_FRAMES // 2, _short(None if gap else value)])
     return {
         video: {metric: points[:: -(-len(points) // MOST_POINTS)] for metric, points in own.items()}
         for video, own in lines.items()

@@ -95,9 +95,9 @@ def pages_of_text(found: Findings) -> dict[str, str]:
             "protocol.md": protocol.markdown(found.protocol),
             "protocol.tex": protocol.latex(found.protocol),
         }
-    if found.fidelity is not None:
+    if found.fidelity is not None and len(found.fidelity):
         titles = {row.method: row.title for row in data.rows}
-        summary.append(text_table(first_seconds(found.fidelity, titles, data.by_name)))
+        summary.insert(0, text_table(first_seconds(found.fidelity, titles, data.by_name)))
     return texts | {terminal.TERMINAL_TABLE: printable_lines("\n\n".join(summary))}
 
 

@@ -58,3 +58,18 @@ def test_breaks_are_listed_and_what_was_not_looked_for(videos: Path) -> None:
 def test_a_metric_with_a_network_says_how_to_install_it(videos: Path) -> None:
     scored = command(videos, "score", "old", "--metrics", "scuts,mawe", "--out", "mawe")
     assert "the light installation leaves out: `pip install -c constraints.txt .`" in scored.stderr
+
+
+def test_the_default_metrics_are_scored_as_far_as_they_need_no_network(videos: Path) -> None:
+    scored = command(videos, "score", "new", "--reference", "old", "--out", "default")
+    assert scored.returncode == 0, scored.stderr
+    assert "2 videos ok, no score by clip" in scored.stdout
+
+
+@pytest.mark.parametrize(
+    "line", ["run --methods still --prompts 1 --executor serial", "doctor", "doctor svd --profile paper"]
+)
+def test_a_command_that_needs_a_network_says_how_to_install_it(videos: Path, line: str) -> None:
+    said = command(videos, *line.split())
+    assert "Traceback" not in said.stderr
+    assert "`pip install -c constraints.txt .`" in said.stdout + said.stderr

@@ -536,6 +536,18 @@ def test_rows_in_decibels_are_compared_by_the_errors_that_these_stand_for() -> N
     assert test.low < test.difference < test.high < 0
 
 
+def test_identical_videos_give_no_numbers_of_their_own() -> None:
+    psnr = MetricInfo("psnr", "PSNR", "dB", "higher", "1")
+    near = [42.0 + 0.01 * i for i in range(12)]
+    data = data_of({"same": [200.0] * 12, "near": near, "half": [200.0, 28.0] * 6}, column=psnr)
+    half = row(data, "half").scores["psnr"]
+    assert half.mean == pytest.approx(half.median) == pytest.approx(28 + 10 * np.log10(2))
+    tests = data.comparisons.set_index(["first", "second"])
+    assert tests.difference["same", "near"] == pytest.approx(200 - row(data, "near").scores["psnr"].mean)
+    assert tests.loc["same", ["low", "high", "std"]].isna().all(axis=None)
+    assert tests.p_holm["same", "near"] < 0.05
+
+
 def test_a_diagnosis_that_rewards_common_faults_ranks_nobody() -> None:
     """By the measured cards: whoever drifts or cuts would win. VBench's dimensions rank as VBench has it."""
     measured = json.loads((REPOSITORY / "docs" / "metric-cards" / "numbers.json").read_text())["answers"]

@@ -7,9 +7,10 @@ Example:
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Sequence
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from statistics import fmean
 
 from bench.analysis.over_time.breaks import breaks_of
 from bench.store.external import stated_rate
@@ -54,6 +55,24 @@ BREAKS = MetricInfo(
 )
 BREAKS_FROM = ("scuts", "stillness", "exposure", "collapse")
 """Metrics whose series show breaks, and need neither weights nor optical flow."""
+
+
+YARDSTICKS = {
+    "color_drift": ("neighbours", 1.0, "Colours kept from one frame to the next, which is the noise of that column"),
+    "motion_drift": ("first_moves", 100.0, "Videos that move at first, as only these can lose their motion"),
+}
+"""By metric: the part of its scores without which it misleads, its factor to percent, and what it is."""
+
+
+def yardsticks(records: Sequence[Record]) -> Iterator[str]:
+    """Yields a sentence with the mean of every row for each metric of `YARDSTICKS` that has values."""
+    for metric, (part, factor, words) in YARDSTICKS.items():
+        by_row = defaultdict[str, list[float]](list)
+        for record in records:
+            if metric in record.scores and isinstance(value := record.scores[metric].parts.get(part), int | float):
+                by_row[record.title].append(factor * value)
+        if by_row:
+            yield f"{words}: {', '.join(f'{title} {fmean(own):.0f} %' for title, own in by_row.items())}."
 
 
 def read_from(metric: str) -> str:

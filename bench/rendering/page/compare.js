@@ -61,7 +61,8 @@ if (shown) {
     const head = make("h3", {}, make("span", { class: "dot", style: `background:${method.colour}` }), make("b", { title: method.title }, method.title));
     const first = [...video.breaks].sort((a, b) => a[0] - b[0])[0];
     const broken = make("b", {}, first ? `${first[1]} at ${(first[0] / video.fps).toFixed(1)} s` : "");
-    const score = make("span", {}, value == null ? "" : `${metric.title} ${Number(value.toPrecision(3))}`);
+    const identical = metric && metric.unit === "dB" && value === 200;
+    const score = make("span", {}, value == null ? "" : `${metric.title} ${identical ? "identical" : Number(value.toPrecision(3))}`);
     return make("div", { class: "player", "data-method": method.name }, head, element, curve(video, at), make("p", {}, broken, score));
   }
 

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Generator
+from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import numpy as np
@@ -10,13 +13,15 @@ import pandas as pd
 import pytest
 from PIL import Image
 
+import bench
 from bench import report, run, score
-from bench.analysis.fidelity import faithfulness
+from bench.analysis.over_time.derived import yardsticks
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.execution.fidelity import compare
-from bench.store.records import Record
-from metrics.fidelity import IDENTICAL, Psnr
+from bench.store.records import Record, StoredScore
+from metrics.fidelity import IDENTICAL, NO_REFERENCE, Psnr
+from tests.tiny_grid import call
 
 TEXTURE = np.random.default_rng(0).integers(0, 200, (32, 48, 3), dtype=np.uint8)
 
@@ -108,11 +113,60 @@ def test_a_method_can_be_the_reference(tmp_path: Path) -> None:
 
 def test_a_gate_reads_both_videos(rows: Path) -> None:
     scored(rows, "bf16", "int4", "same", prompts=["a boat", "a fox"])
-    found = {row: faithfulness(f"{rows}/out:bf16", f"{rows}/out:{row}", {"psnr": 46.0}) for row in ("int4", "same")}
-    assert [one.passed for ones in found.values() for one in ones] == [False, True]
-    assert found["int4"][0].value == pytest.approx(10 * np.log10(255**2 / 2))
-    with pytest.raises(ConfigError, match="compares videos by psnr, ssim, lpips, not by mawe"):
-        faithfulness(f"{rows}/out:bf16", f"{rows}/out:int4", {"mawe": 1.0})
+    old, new, same = (f"{rows}/out:{row}" for row in ("bf16", "int4", "same"))
+    found = bench.compare(old, new, margin={"psnr": 46}, reference=True)
+    assert found.table.new.item() == pytest.approx(10 * np.log10(255**2 / 2))
+    assert found.failures == {"psnr": ("45.12 is beyond the margin of 46",)}
+    assert bench.compare(old, new, margin={"psnr": 45}, reference=True).passed
+    assert bench.compare(old, same, margin="psnr=46,ssim=1", reference=True).table.verdict.tolist() == ["equal"] * 2
+    files = ["--json", f"{rows}/gate.json", "--junit", f"{rows}/gate.xml"]
+    assert call("compare", old, new, "--reference", "--margin", "psnr=46", *files) == 1
+    assert json.loads((rows / "gate.json").read_text())["passed"] is False
+    assert 'failures="1"' in (rows / "gate.xml").read_text()
+
+
+@pytest.mark.parametrize(
+    "words", [["new", "--margin", "mawe=1"], ["new", "--margin", "psnr=5%"], ["new", "--metrics", "ssim"], []]
+)
+def test_a_gate_refuses_what_it_would_pass_unseen(words: list[str], capsys: pytest.CaptureFixture[str]) -> None:
+    assert call("compare", "old", *words, "--reference") == 2
+    assert "--reference compares" in capsys.readouterr().err
+
+
+def test_a_gate_fails_where_a_video_is_missing_or_of_another_make(rows: Path) -> None:
+    video(rows / "half" / "fox")
+    video(rows / "short" / "fox", frames=12)
+    scored(rows, "bf16", "half", "short")
+    gate = partial(bench.compare, f"{rows}/out:bf16", reference=True)
+    assert "videos are missing: 1 of" in gate(f"{rows}/out:half").failures["psnr"][0]
+    assert gate(f"{rows}/out:half", allow_missing=True).passed
+    assert "the reference is longer" in gate(f"{rows}/out:short", allow_missing=True).failures["psnr"][0]
+
+
+def test_the_terminal_says_what_is_identical_and_why_videos_are_refused(
+    rows: Path, capsys: pytest.CaptureFixture[str], blank_figures: None
+) -> None:
+    video(rows / "short" / "fox", frames=12)
+    words = ["score", f"{rows}/same", f"{rows}/short", "--metrics", "psnr", "--out", f"{rows}/out"]
+    assert call(*words) == 1
+    assert NO_REFERENCE in capsys.readouterr().err
+    refused = "short: 1 video is not compared with bf16: the reference is longer"
+    for _ in range(2):  # also where nothing is left to do
+        assert call(*words, "--reference", f"{rows}/bf16") == 0
+        said = capsys.readouterr()
+        assert refused in said.err
+        assert "identical" in said.out
+        assert " 200" not in said.out
+    assert refused in (report(rows / "out").parent / "table1.txt").read_text()
+
+
+def test_a_video_of_less_than_a_second_can_part(tmp_path: Path, blank_figures: None) -> None:
+    video(tmp_path / "bf16" / "fox", frames=12)
+    video(tmp_path / "far" / "fox", added=50, frames=12)
+    scored(tmp_path, "far", reference=tmp_path / "bf16", fps=16)
+    answer = (report(tmp_path / "out").parent / "table1.txt").read_text()
+    assert answer.split()[:4] == ["row", "PSNR", "0–0.8", "s"]
+    assert "far parts from bf16 in the first second" in answer
 
 
 def test_videos_that_cannot_be_compared_are_not_read_to_the_end() -> None:
@@ -128,3 +182,12 @@ def test_videos_that_cannot_be_compared_are_not_read_to_the_end() -> None:
     assert score.value is None
     assert "--size" in score.reason
     assert max(read) < 32
+
+
+def test_drifts_of_colour_and_motion_are_told_with_their_yardsticks(rows: Path, blank_figures: None) -> None:
+    score([rows / "bf16"], metrics="color_drift", out=rows / "out")
+    assert "which is the noise of that column: bf16 100 %." in (report(rows / "out").parent / "table1.txt").read_text()
+    video = Record("key", "row", "Row", Prompt("p", "a fox"), 0, "ok")
+    moved = [StoredScore(100.0, {"first_moves": moves}) for moves in (True, False, False, False)]
+    (sentence,) = yardsticks([replace(video, scores={"motion_drift": one}) for one in moved])
+    assert sentence.endswith("lose their motion: Row 25 %.")
