@@ -200,9 +200,11 @@ def reference_of_videos(grid: Grid, run: RunInfo | None, reference: str) -> str:
 
     `reference` is the folder in which its videos lie, or the name of the row.
     """
+    if not reference:
+        return "" if run is None else run.reference
     place = Path(reference).resolve()
     rows = {cell.method for cell in grid.cells if cell.external and place in Path(cell.external.path).resolve().parents}
-    if reference and len(rows) == 1:
+    if len(rows) == 1:
         return rows.pop()
     earlier = {} if run is None else {name: info.title for name, info in run.method_infos.items()}
-    return reference_row(reference, {**earlier, **grid.titles}) or ("" if run is None else run.reference)
+    return reference_row(reference, {**earlier, **grid.titles})

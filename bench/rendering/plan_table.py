@@ -32,12 +32,13 @@ def plan_table(grid: Grid, videos: Sequence[VideoEntry]) -> str:
         grid: their grid.
         videos: as they were collected.
     """
-    sources = {str(absolute(video.path)): (video.paired_by, video.listed) for video in videos}
+    usual = (videos[0].paired_by, videos[0].listed)
+    others = {str(absolute(v.path)): (v.paired_by, v.listed) for v in videos if (v.paired_by, v.listed) != usual}
     rows = [("row", "videos", "prompts", "first video", "its prompt", "paired by")]
     for method in grid.methods:
         cells = [cell for cell in grid.cells if cell.method == method and cell.external is not None]
         if cells:
-            of_row = dict.fromkeys(sources[_path(cell)] for cell in cells)
+            of_row = dict.fromkeys(others.get(_path(cell), usual) for cell in cells)
             rows.append(
                 (
                     grid.titles[method],

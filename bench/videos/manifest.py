@@ -169,8 +169,8 @@ def _found(stated: Sequence[str], folder: Path, name: str) -> list[str]:
     """
     paths = []
     for own in stated:
-        ways = [str(folder / way) for way in (own, own.strip(BLANKS), own.strip(BLANKS).replace("\\", "/"))]
-        paths.append(next((way for way in ways if _exists(way)), ways[0]))
+        ways = dict.fromkeys([own, own.strip(BLANKS), own.strip(BLANKS).replace("\\", "/")])
+        paths.append(next(filter(_exists, (str(folder / way) for way in ways)), "") or str(folder / own))
     lost = not any(map(_exists, paths))
     here = {own: _beside(folder, own.strip(BLANKS)) for own in stated if lost or _LINK.match(own.strip(BLANKS))}
     if away := next((own for own, file in here.items() if _LINK.match(own.strip(BLANKS)) and not file), ""):

@@ -12,7 +12,8 @@ from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.errors import ConfigError
 from bench.grid.grid import Grid, part_of, plan, shard_of
-from bench.grid.prepare import RunOptions, prepare_run
+from bench.grid.options import RunOptions
+from bench.grid.prepare import prepare_run
 from bench.store.store import Store
 from generators.api import Start
 
