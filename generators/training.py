@@ -144,6 +144,8 @@ def train(task: Task, folder: Path, weights: Path, until: int | None = None) -> 
         average.to(device)
         if accelerator.is_main_process:
             _forget_later(folder, progress.step)
+    elif (file := folder.with_name(f"{folder.name}.ckpt")).is_file():
+        progress.step = _load_single_file(file, network, average, optimiser)
 
     def export() -> None:
         if accelerator.is_main_process:
@@ -239,6 +241,25 @@ def _step(
 def latest_checkpoint(folder: Path) -> Path | None:
     """Returns the newest complete checkpoint, or None."""
     return next((folder / name for name in ("checkpoint", "checkpoint.old") if (folder / name).is_dir()), None)
+
+
+def _load_single_file(file: Path, network: nn.Module, average: Average, optimiser: torch.optim.Optimizer) -> int:
+    """Loads the checkpoint of a miniature network as release 0.2.0 and those before wrote it, and returns its step.
+
+    Raises:
+        ValueError: it is of another network.
+    """
+    state = torch.load(file, map_location=torch.get_default_device(), weights_only=True)
+    try:
+        network.load_state_dict(state["average"])
+        average.load_state_dict({"steps": state["step"], "averages": [p.detach().clone() for p in trained(network)]})
+        network.load_state_dict(state["network"])
+        optimiser.load_state_dict(state["optimiser"])
+    except RuntimeError as cause:
+        raise ValueError(
+            f"{file} is not of this network: finish it with the release that began it, or remove it"
+        ) from cause
+    return int(state["step"])
 
 
 def _save(accelerator: Accelerator, folder: Path) -> None:

@@ -16,7 +16,7 @@ from generators.mini.tasks.clip import SIBLINGS, family, spoil_frames
 from generators.mini.tokenizer import build_tokenizer
 from generators.mini.world import random_clip
 from generators.pipelines import clip_token_ids
-from generators.training import Recipe, StepRandom, Task, learning_rate
+from generators.training import Recipe, StepRandom, Task, learning_rate, train
 from tests.training import trained_by
 
 
@@ -48,6 +48,29 @@ def test_a_run_that_stopped_ends_where_an_unbroken_one_does(tmp_path):
     log = [json.loads(line) for line in (tmp_path / "b" / "log.jsonl").read_text().splitlines()]
     assert [entry["step"] for entry in log] == list(range(1, 61))
     assert log[0].keys() == {"step", "loss", "drawn"}
+
+
+def single_file(path, network, averaged):
+    """Writes what release 0.2.0 kept of a network after 59 steps."""
+    groups = [{"params": [network.weight], "weight_decay": 0.01}, {"params": [], "weight_decay": 0.0}]
+    optimiser = torch.optim.AdamW(groups, lr=1.0, betas=(0.9, 0.99))
+    average = {"weight": torch.full_like(network.weight, averaged)}
+    state = {"network": network.state_dict(), "average": average, "optimiser": optimiser.state_dict()}
+    torch.save(state | {"step": 59, "seconds": 1.0}, path)
+
+
+def test_a_checkpoint_of_release_0_2_0_goes_on_with_its_weights_and_their_average(tmp_path):
+    network = nn.Linear(1, 1, bias=False)
+    nn.init.constant_(network.weight, 10.0)
+    single_file(tmp_path / "line.ckpt", network, averaged=20.0)
+    assert [step for step, _ in train(Line(), tmp_path / "line", tmp_path)] == [60]
+    assert json.loads((tmp_path / "line.json").read_text()) == pytest.approx(19, abs=0.4)
+
+
+def test_such_a_checkpoint_of_another_network_is_refused(tmp_path):
+    single_file(tmp_path / "line.ckpt", nn.Linear(2, 1, bias=False), averaged=0.0)
+    with pytest.raises(ValueError, match=r"line\.ckpt is not of this network"):
+        next(train(Line(), tmp_path / "line", tmp_path))
 
 
 def test_random_numbers_depend_on_task_and_step_only():
