@@ -8,18 +8,18 @@ Example:
 from __future__ import annotations
 
 import math
-from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 import pandas as pd
 
 from bench.analysis.comparisons import family, significant
-from bench.analysis.flags import SAME, close, computed_by_flow, depends_on_rate, standstill
+from bench.analysis.flags import computed_by_flow, depends_on_rate, standstill
 from bench.analysis.over_time.windows import metric_of
 from bench.analysis.significance import SIGNIFICANT, fewest_prompts
 from bench.analysis.types import BLOCKS, TableRow
 from bench.config.messages import listed_words
+from bench.grid.alike import Make, close, common_make, options_that_make_alike
 from bench.store.external import stated_rate
 from bench.store.records import Record
 from metrics.api import MetricInfo
@@ -347,23 +347,11 @@ def _options(made: Sequence[Record]) -> list[str]:
 
     Videos that methods made here are the measure of the others, which `score` can change.
     """
-    given, own = [r for r in made if r.source], [r for r in made if not r.source]
-    sizes = Counter((record.width, record.height) for record in own or given)
-    rates = [rate for record in own or given if (rate := stated_rate(record))]
-    if not sizes:
+    if not made:
         return []
-    width, height = min(sizes, key=lambda size: size[0] * size[1])
-    rate = min(rates, default=0.0)
-    slower = {r.key: rate / r.fps if r.source and rate and r.fps > rate else 1.0 for r in made}
-    frames = min(int(record.num_frames * slower[record.key] + SAME) for record in made)
-    options = []
-    if any((record.width, record.height) != (width, height) for record in given):
-        options.append(f"--size {width}x{height}")
-    if any(stated_rate(record) and not close(stated_rate(record), rate) for record in given):
-        options.append(f"--rate {rate:.6g}")
-    if options or any(record.num_frames != frames for record in given):
-        options.append(f"--frames {frames}")
-    commands = [f"score them with {' '.join(options)}"] if options else []
-    if "--rate" in " ".join(options) and not all(map(stated_rate, given)):
+    given, own = [Make.of(r) for r in made if r.source], [Make.of(r) for r in made if not r.source]
+    options, frames = " ".join(options_that_make_alike(given, own)), common_make(given, own).frames
+    commands = [f"score them with {options}"] if options else []
+    if "--rate" in options and not all(make.rate for make in given):
         commands.append("state the rate of those that have none with --fps")
-    return commands + ([f"run with --frames {frames}"] if any(r.num_frames != frames for r in own) else [])
+    return commands + ([f"run with --frames {frames}"] if any(make.frames != frames for make in own) else [])

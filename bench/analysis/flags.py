@@ -21,6 +21,7 @@ import numpy as np
 from bench.analysis.types import Flag
 from bench.config.messages import listed_words
 from bench.config.settings import STATED_LATER
+from bench.grid.alike import close
 from bench.store.external import ASSUMED_RATE, first_frames, stated_rate
 from bench.store.records import UNNAMED_RELEASES, Record, StoredScore
 from bench.store.run_info import EXTERNAL
@@ -48,15 +49,7 @@ FLOW = "flow"
 BY_NEIGHBOURS = frozenset({"flickering", "motion_smoothness"})
 """Metrics without optical flow that score neighbouring frames: the less time is between these, the better."""
 
-SAME = 0.01
-"""Relative difference below which two frame rates or lengths are one: 23.976 and 24 are a tenth of that apart."""
-
 # -- in what videos of one prompt and seed differ ----------------------------------------------------------------------
-
-
-def close(one: float, other: float) -> bool:
-    """Returns whether two rates or lengths are one."""
-    return abs(one - other) <= SAME * max(one, other)
 
 
 def _as_long(one: tuple[int, float], other: tuple[int, float]) -> bool:

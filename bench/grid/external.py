@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 from collections import Counter, defaultdict
 from collections.abc import Sequence
 from contextlib import suppress
@@ -13,11 +12,12 @@ from bench.config.catalog import Catalog
 from bench.config.messages import one_line, printable
 from bench.config.profile import Profile
 from bench.errors import ConfigError, CorruptFileError, raise_if_passing
+from bench.grid.alike import Make, options_that_make_alike
 from bench.grid.grid import Grid, external_key, metric_settings
 from bench.grid.options import ScoreOptions
 from bench.grid.scoring_settings import cache_folder
 from bench.store.cell import Cell, ExternalVideo
-from bench.store.external import HashedFiles, digest_of, size_on_disk, stated_rate
+from bench.store.external import HashedFiles, digest_of, size_on_disk
 from bench.store.files import find_file, is_there, patient
 from bench.store.records import Record
 from bench.store.run_info import RunInfo, generated_rows
@@ -30,6 +30,9 @@ from bench.videos.timed_texts import EVERY, TimedText, text_changes, unsaid_mome
 from metrics.decoding import FrameFormat, VideoReader
 from metrics.decoding.sources import absolute
 from metrics.errors import VideoError
+
+LOOKED_AT = 8
+"""Videos of a row that a plan decodes to say how rows differ; the report knows all."""
 
 
 def row_places(store: Store, videos: Sequence[VideoEntry]) -> dict[str, set[Path]]:
@@ -127,7 +130,7 @@ def plan_external(
         cells=cells,
         feature_cache=cache_folder() if options.cache else "",
     )
-    alike = _options_that_make_alike(cells, store)
+    alike = _note_on_makes(cells, store)
     return grid, [note for note in (guessed, *notes, *same, alike) if note]
 
 
@@ -201,37 +204,36 @@ def _format(video: VideoEntry, options: ScoreOptions) -> FrameFormat | None:
     return FrameFormat(options.width, options.height, options.rate, stated)
 
 
-def _options_that_make_alike(cells: Sequence[Cell], store: Store) -> str:
-    """Returns a sentence with the options that bring rows to one size, rate and length, by the first video of each."""
-    first = {cell.method: cell for cell in reversed(cells)}
-    makes = [make for cell in first.values() if len(first) > 1 and (make := _make_of(cell, store))]
-    sizes, rates = {size for size, _, _ in makes}, [rate for _, rate, _ in makes if rate]
-    lowest = min(rates, default=0.0)
-    lengths = {int(frames * lowest / rate + 1e-6) if rate > 1.01 * lowest else frames for _, rate, frames in makes}
-    options = []
-    if len(sizes) > 1:
-        options.append("--size {}x{}".format(*min(sizes, key=math.prod)))
-    if any(rate > 1.01 * lowest for rate in rates):
-        options.append(f"--rate {lowest:g}")
-    if len(lengths) > 1:
-        options.append(f"--frames {min(lengths)}")
-    return f"rows differ in make: {' '.join(options)} makes them alike" if options else ""
+def _note_on_makes(cells: Sequence[Cell], store: Store) -> str:
+    """Returns a sentence with the options that make rows alike, where their first videos are not."""
+    rows: dict[str, list[Cell]] = {}
+    for cell in cells:
+        rows.setdefault(cell.method, []).append(cell)
+
+    def makes(start: int, stop: int) -> list[Make]:
+        return [make for row in rows.values() for cell in row[start:stop] if (make := _make_of(cell, store))]
+
+    if len(rows) < 2 or not options_that_make_alike(first := makes(0, 1)):
+        return ""
+    options = " ".join(options_that_make_alike([*first, *makes(1, LOOKED_AT)]))
+    which = f"the first {LOOKED_AT} videos of each" if max(map(len, rows.values())) > LOOKED_AT else "them"
+    return f"rows differ in make: {options} makes {which} alike"
 
 
-def _make_of(cell: Cell, store: Store) -> tuple[tuple[int, int], float, int] | None:
-    """Returns size, rate (0 if unknown) and number of the frames of a video as they are scored; None if it fails."""
+def _make_of(cell: Cell, store: Store) -> Make | None:
+    """Returns the make of a video as it is scored; None if it fails."""
     with suppress(CorruptFileError):
         record, _ = store.outline(cell)
         if record is not None and record.status == "ok":
-            return (record.width, record.height), stated_rate(record), record.num_frames
+            return Make.of(record)
     video = cell.external
     assert video is not None
     with suppress(VideoError, OSError):  # the video fails its own cell, with this reason
         reader, wanted = VideoReader(video.path), video.wanted or FrameFormat()
         facts = reader.probe()
         count = sum(map(len, reader.frames(num_frames=video.num_frames, wanted=video.wanted)))
-        size = (wanted.width or facts.width, wanted.height or facts.height)
-        return size, wanted.rate or video.fps or (facts.fps if facts.fps_known else 0.0), count
+        rate = wanted.rate or video.fps or (facts.fps if facts.fps_known else 0.0)
+        return Make(wanted.width or facts.width, wanted.height or facts.height, rate, count)
     return None
 
 

@@ -84,6 +84,21 @@ def test_what_cannot_be_meant_is_refused(
     assert sentence in capsys.readouterr().err
 
 
+def test_plan_and_report_name_the_same_options(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], blank_figures: None
+) -> None:
+    for name, (side, frames) in {"ours/a": (48, 30), "ours/b": (32, 18), "theirs/a": (40, 24)}.items():
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        with VideoWriter(tmp_path / f"{name}.mkv", 8) as video:
+            video.write(np.zeros((frames, side, side, 3), np.uint8))
+    bench.score([tmp_path / "ours", tmp_path / "theirs"], metrics="scuts", out=tmp_path / "out", cache=False)
+    assert "--size 32x32 --frames 18 makes them alike" in capsys.readouterr().err
+    page = bench.report(tmp_path / "out").read_text(encoding="utf-8")
+    assert "score them with --size 32x32 --frames 18" in page
+    assert "≠ not compared with the other rows" in page
+    assert "no difference is significant" not in page
+
+
 def test_the_plan_names_what_is_left_to_make_rows_alike(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     for name, (side, fps, frames) in {"ours": (48, 16, 48), "theirs": (32, 8, 20)}.items():
         (tmp_path / name).mkdir()
