@@ -146,8 +146,9 @@ def any_score(records: Sequence[Record]) -> bool:
 
 
 def _state(record: Record, metrics: Sequence[str]) -> str:
-    """Returns what became of a video: one that was read and has no value by any metric is not "ok"."""
-    if record.status != "ok" or any(is_defined(_value(record, name)) for name in metrics):
+    """Returns what became of a video: one without a value by any metric is not "ok", unless it is the reference."""
+    values = [record.scores[name].value for name in metrics if name in record.scores]
+    if record.status != "ok" or not values or any(map(is_defined, values)):
         return record.status
     return "no score"
 

@@ -56,6 +56,12 @@ def test_every_row_is_compared_with_the_reference(rows: Path) -> None:
     assert np.isnan(found["bf16"]).all()
 
 
+def test_the_reference_is_not_excluded_for_having_no_score(rows: Path) -> None:
+    words = [rows / "int4", "--reference", rows / "bf16", "--metrics", "psnr", "--out", rows / "out"]
+    call("score", *map(str, [*words, "--json", rows / "scores.json"]))
+    assert [row["excluded"] for row in json.loads((rows / "scores.json").read_text())["rows"]] == [0, 0]
+
+
 def test_the_report_says_how_long_each_row_follows(rows: Path, blank_figures: None) -> None:
     scored(rows, "int4", "same", reference=rows / "bf16", prompts=["a boat", "a fox"])
     folder = report(rows / "out").parent
