@@ -149,6 +149,8 @@ def _curve_figure(data: ReportData, column: MetricInfo, lines: Lines) -> Figure:
         colour = _plot_means(axes, data, method, line["stop"], line)
         if len(lines) <= BANDS:
             axes.fill_between(line["stop"], line["low"], line["high"], color=colour, alpha=0.08, linewidth=0)
+    if not any(line["mean"].any() for line in lines.values()):  # no cut in any video: nothing lies below none
+        axes.set_ylim(-0.05, 1)
     _log_if_wide(axes, lines)
     return figure
 
@@ -204,14 +206,14 @@ def _plot_means(axes: Axes, data: ReportData, method: str, frames: pd.Series, po
 
 
 def _break_figure(data: ReportData, strips: Mapping[str, Lines]) -> Figure:
-    figure = empty_figure(STRIPS_WIDTH, (0.95 + 0.24 * max(map(len, strips.values()))) * len(strips))
+    panel, gap = 0.2 + 0.24 * max(map(len, strips.values())), 0.7  # inches; a gap holds ticks and the next title
+    inches = (panel + gap) * len(strips) + 0.15
+    figure = empty_figure(STRIPS_WIDTH, inches)
     for position, (name, lines) in enumerate(strips.items(), 1):
         _strip_panel(figure, figure.add_subplot(len(strips), 1, position), data, data.by_name[name], lines)
     titles = max(len(label.get_text()) for axes in figure.axes for label in axes.get_yticklabels())
-    inches = figure.get_figheight()
-    figure.subplots_adjust(
-        left=(0.3 + 0.075 * titles) / STRIPS_WIDTH, right=1.0, top=1 - 0.35 / inches, bottom=0.5 / inches, hspace=0.25
-    )
+    left = (0.3 + 0.075 * titles) / STRIPS_WIDTH
+    figure.subplots_adjust(left=left, right=1.0, top=1 - 0.35 / inches, bottom=0.5 / inches, hspace=gap / panel)
     figure.axes[-1].set_xlabel("frame (ticks: seams; hatched: the shared first chunk)")
     return figure
 
@@ -370,6 +372,14 @@ def empty_figure(width: float, height: float) -> Figure:
     figure = Figure(figsize=(width, height))
     FigureCanvasAgg(figure)
     return figure
+
+
+def can_draw(text: str) -> bool:
+    """Returns whether the installed `FONTS` have every letter of a text."""
+    from matplotlib.font_manager import findfont, get_font, get_font_names
+
+    fonts = [get_font(findfont(name)) for name in {*FONTS} & {*get_font_names()}]
+    return all(any(font.get_char_index(ord(letter)) for font in fonts) for letter in one_line(text))
 
 
 def literal(text: str) -> str:

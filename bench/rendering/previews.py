@@ -29,7 +29,7 @@ from bench.analysis.sources import Sources, preview_file
 from bench.analysis.types import ReportData
 from bench.config.cores import usable_cores
 from bench.errors import BenchError, StoreError
-from bench.rendering.figures import empty_figure, house_style, literal
+from bench.rendering.figures import can_draw, empty_figure, house_style, literal
 from bench.rendering.folder import ReportFolder
 from bench.store.ffv1 import pick_frames
 from bench.store.records import Record
@@ -228,12 +228,17 @@ def draw_sheets(data: ReportData, previews: Previews, folder: ReportFolder) -> N
     together = []
     for row in data.rows:
         own = [(r, previews.by_key[r.key]) for r in finished if r.method == row.method and r.key in previews.by_key]
-        if strips := [(record.prompt.text or record.prompt.id, preview) for record, preview in own[:SHEET_VIDEOS]]:
+        if strips := [(_caption(record), preview) for record, preview in own[:SHEET_VIDEOS]]:
             _draw_sheet(strips, f"contact-{quote(row.method, safe='')[:100]}.png", folder)
         first = [one for r, one in own if (r.prompt_key, r.seed) == (finished[0].prompt_key, finished[0].seed)]
         together += [(row.title, preview) for preview in first]
     if len(together) > 1:
         _draw_sheet(together, "together.png", folder)
+
+
+def _caption(record: Record) -> str:
+    """Returns the prompt of a video; where it has none, or no font has its letters, its id or else its key."""
+    return next(text for text in (record.prompt.text, record.prompt.id, record.key) if text and can_draw(text))
 
 
 def _draw_sheet(rows: Sequence[tuple[str, Preview]], name: str, folder: ReportFolder) -> None:

@@ -113,7 +113,7 @@ def test_latex_compiles_without_an_overfull_box(data: ReportData, tmp_path: Path
                 scores={c.name: score for c in columns}, cost=dict.fromkeys(row.cost, 12345.6))
         for row, title in zip(data.rows, TITLES, strict=True)
     )  # fmt: skip
-    wide = replace(data, columns=columns, rows=rows, comparable=True)
+    wide = replace(data, columns=columns, rows=rows)
     (tmp_path / "table1.tex").write_text(latex(wide))
     (tmp_path / "costs.tex").write_text(costs_latex(wide))
     vbench = packaged_protocols()["vbench"]

@@ -16,7 +16,7 @@ from PIL import Image
 
 from bench.analysis.types import Problem
 from bench.rendering import write_report
-from bench.rendering.figures import empty_figure, literal
+from bench.rendering.figures import can_draw, empty_figure, literal
 from bench.rendering.findings import ReportOptions
 from bench.rendering.html import alike_problems
 from bench.rendering.latex import tex
@@ -71,6 +71,8 @@ def test_text_of_others_is_no_formula_and_no_missing_letter() -> None:
     figure.suptitle(literal(r"$\frac{$"))
     assert literal("Ours\n(24 fps)\x1b") == r"Ours (24 fps)\x1b"
     figure.savefig(io.BytesIO())
+    assert can_draw("Škoda, два\nслова")
+    assert not can_draw("a hieroglyph: \U00013000")
 
 
 def test_page_escapes_what_others_wrote(report: Path) -> None:
