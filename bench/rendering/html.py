@@ -20,7 +20,7 @@ from bench.analysis.footnotes import FAR_MEDIAN, NOT_COMPARED, OWN_START, TIED, 
 from bench.analysis.live import costs_of
 from bench.analysis.over_time.breaks import KINDS
 from bench.analysis.over_time.broken_videos import kinds_by_row
-from bench.analysis.types import TABLE_1, Problem, ReportData
+from bench.analysis.types import Problem, ReportData
 from bench.rendering import protocol, tables
 from bench.rendering.break_tables import amount
 from bench.rendering.definitions import definitions
@@ -66,7 +66,8 @@ def page(found: Findings, figures: Mapping[str, Picture], previews: Previews, li
         if found.fidelity is None or found.fidelity.empty
         else first_seconds(found.fidelity, {row.method: row.title for row in data.rows}, data.by_name),
         decided={name for name, tied in tied_by_column(data).items() if False in tied},
-        prompts=len({record.prompt_key for record in data.paired}),
+        prompts=len({record.prompt_key for record in data.records if record.prompt.text}),
+        apart=any(tables.score_cell(row, c).sign == NOT_COMPARED for row in data.rows for c in data.columns),
         titles={row.method: tables.name(row) for row in data.rows},
         previews=previews,
         links=links,
@@ -97,15 +98,14 @@ def page(found: Findings, figures: Mapping[str, Picture], previews: Previews, li
 
 
 def figures_by_part(figures: Mapping[str, Picture]) -> dict[str, list[Picture]]:
-    """Returns the figures by the part of the page that shows them; "over time" stands open, with three curves at least.
+    """Returns the figures by the part of the page that shows them; "over time", the first three curves, stands open.
 
     Example:
         >>> drawn = {name: name for name in ("curve-mawe", "curve-blur", "breaks", "seams", "live-1")}
         >>> figures_by_part(drawn)
-        {'over time': ['curve-mawe'], 'breaks': ['breaks'], 'live': ['live-1'], 'more': ['curve-blur', 'seams']}
+        {'over time': ['curve-mawe', 'curve-blur'], 'breaks': ['breaks'], 'live': ['live-1'], 'more': ['seams']}
     """
-    curves = [name for name in figures if name.startswith("curve-")]
-    first = ["training", *([f"curve-{name}" for name in TABLE_1 if f"curve-{name}" in curves] or curves[:3])]
+    first = ["training", *[name for name in figures if name.startswith("curve-")][:3]]
     parts: dict[str, list[Picture]] = {"over time": [], "breaks": [], "live": [], "more": []}
     for name, picture in figures.items():
         part = "over time" if name in first else name.partition("-")[0]

@@ -25,6 +25,11 @@ const links = [...document.querySelectorAll("a[href]")].map((a) => a.getAttribut
 const pictures = [...document.querySelectorAll("img, source")];
 return [links, pictures.map((i) => i.getAttribute("src") || i.getAttribute("srcset"))];
 """
+MORE_COLUMNS = """
+    const cell = '<td>1234.5<span class="sign">≈</span></td>';
+    document.querySelector("#table-1 tbody tr").insertAdjacentHTML("beforeend", cell.repeat(20));
+"""
+
 LONG_TITLE = """
 const texts = document.createTreeWalker(document.querySelector("main"), NodeFilter.SHOW_TEXT);
 while (texts.nextNode()) {
@@ -175,6 +180,7 @@ def test_nothing_is_wider_than_the_window(browser: Chrome, report: Path, width: 
     ready(page)
     assert page.execute_script("return document.documentElement.scrollWidth") <= width
     page.execute_script(LONG_TITLE)
+    page.execute_script(MORE_COLUMNS)
     assert page.execute_script("return document.documentElement.scrollWidth") <= width
     end = "return document.querySelector('#table-1 tbody td').getBoundingClientRect().right"
     assert page.execute_script(end) <= width, "the titles leave no room for the numbers"
