@@ -11,7 +11,6 @@ Example:
 
 from __future__ import annotations
 
-import re
 from collections import Counter
 from collections.abc import Collection, Generator, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -61,7 +60,7 @@ def preview_file(record: Record) -> str:
     """
     read = f"-{record.num_frames}" if record.source else ""
     if record.wanted is not None:
-        read += "-" + re.sub(r"[^\w.]+", "-", str(record.wanted))
+        read += f"-{record.wanted.identity}"
     return f"videos/{record.video_sha256[:24] or record.key}{read}-{PREVIEW_CODING}.mp4"
 
 

@@ -80,7 +80,7 @@ def _scored(
     facts = reader.probe()
     wanted = external.wanted
     rate = (wanted.rate if wanted is not None else 0.0) or external.fps or facts.fps
-    content = f"{external.content} {wanted}" if wanted is not None else external.content
+    content = f"{external.content} {wanted.identity}" if wanted is not None else external.content
     features = KeptFeatures(cache, content, record.prompt.scored_text) if cache is not None else None
     scored = scorer.begin(metrics, record.prompt.scored_text, rate, features, external.fps)
     if record.status == "ok" and not scored.active:  # weights are missing still: no need to read the video again

@@ -2,7 +2,7 @@
 
 Example:
     >>> options_that_make_alike([Make(832, 480, 16.0, 81), Make(576, 320, 8.0, 43)])
-    ['--size 576x320', '--rate 8', '--frames 40']
+    '--size 576x320 --rate 8 --frames 40'
 """
 
 from __future__ import annotations
@@ -15,6 +15,9 @@ from bench.store.records import Record
 
 SAME = 0.01
 """Relative difference below which two frame rates or lengths are one: 23.976 and 24 are a tenth of that apart."""
+
+RATE_UNKNOWN = " (with a manifest whose column fps has the rate of those that state none)"
+"""Behind options with `--rate`, which needs the rate of every video; `--fps` would replace that of the others, too."""
 
 
 def close(one: float, other: float) -> bool:
@@ -49,14 +52,15 @@ def common_make(given: Sequence[Make], made: Sequence[Make] = ()) -> Make:
     return Make(smallest.width, smallest.height, rate, min(make.frames_at(rate) for make in (*given, *made)))
 
 
-def options_that_make_alike(given: Sequence[Make], made: Sequence[Make] = ()) -> list[str]:
-    """Returns the options that give the `given` videos the common make; none where they have it."""
+def options_that_make_alike(given: Sequence[Make], made: Sequence[Make] = ()) -> str:
+    """Returns the options that give the `given` videos the common make; empty where they have it."""
     if not given:
-        return []
+        return ""
     width, height, rate, frames = common_make(given, made)
     differs = {
         f"--size {width}x{height}": any((make.width, make.height) != (width, height) for make in given),
         f"--rate {rate:.6g}": any(make.rate and not close(make.rate, rate) for make in given),
         f"--frames {frames}": any(make.frames_at(rate) != frames for make in given),
     }
-    return [option for option, needed in differs.items() if needed]
+    options = " ".join(option for option, needed in differs.items() if needed)
+    return options + RATE_UNKNOWN * ("--rate" in options and not all(make.rate for make in given))

@@ -215,7 +215,7 @@ def _note_on_makes(cells: Sequence[Cell], store: Store) -> str:
 
     if len(rows) < 2 or not options_that_make_alike(first := makes(0, 1)):
         return ""
-    options = " ".join(options_that_make_alike([*first, *makes(1, LOOKED_AT)]))
+    options = options_that_make_alike([*first, *makes(1, LOOKED_AT)])
     which = f"the first {LOOKED_AT} videos of each" if max(map(len, rows.values())) > LOOKED_AT else "them"
     return f"rows differ in make: {options} makes {which} alike"
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import astuple, dataclass
 
 import numpy as np
 
@@ -33,6 +33,11 @@ class FrameFormat:
     height: int = 0
     rate: float = 0.0
     stated_fps: float = 0.0
+
+    @property
+    def identity(self) -> str:
+        """Everything that decides which frames are read, as a part of a file name."""
+        return "-".join(map(repr, astuple(self)))
 
     def __str__(self) -> str:
         """Returns what it changes, a few words such as "576x320, 8 fps"."""

@@ -11,6 +11,7 @@ import pytest
 
 import bench
 from bench.cli import main
+from bench.grid.alike import Make, options_that_make_alike
 from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store
 from metrics.decoding import FrameFormat, read_frames
@@ -82,6 +83,21 @@ def test_what_cannot_be_meant_is_refused(
     with pytest.raises(SystemExit, match="2"):
         main(["score", str(tmp_path / "a.mkv"), "--metrics", "scuts", "--out", str(tmp_path / "out"), *options])
     assert sentence in capsys.readouterr().err
+
+
+def test_a_corrected_rate_picks_other_frames_than_those_in_the_cache(tmp_path: Path) -> None:
+    film(tmp_path / "a.mkv", 32, 32, fps=16)
+
+    def exposure(out: str, **options: object) -> float:
+        table = bench.score(tmp_path / "a.mkv", metrics="exposure", rate=8, frames=12, out=tmp_path / out, **options)
+        return table.value.item()
+
+    assert exposure("stated") != exposure("corrected", fps=8) == exposure("uncached", fps=8, cache=False)
+
+
+def test_videos_without_a_rate_are_not_given_that_of_all() -> None:
+    said = options_that_make_alike([Make(32, 32, 16.0, 32), Make(32, 32, 8.0, 16), Make(32, 32, 0.0, 16)])
+    assert said == "--rate 8 (with a manifest whose column fps has the rate of those that state none)"
 
 
 def test_plan_and_report_name_the_same_options(
