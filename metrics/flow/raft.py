@@ -157,7 +157,8 @@ def load_released_raft(network: str, weights: str = "") -> RAFT:
     release = released(network)
     url, size = str(release.url), release.meta["_file_size"]
     name, folder = url.rpartition("/")[2], Path(torch.hub.get_dir()) / "checkpoints"
-    fetch = "" if network == "raft_small" else "run `python -m bench fetch mawe` where there is a network, or "
+    metric = {"raft_large": "mawe", "raft_things": "dynamic_degree"}.get(network)
+    fetch = f"run `python -m bench fetch {metric}` where there is a network, or " if metric else ""
     advice = (
         f"{fetch}get {name} ({size:.1f} MB, SHA-256 starting {Path(name).stem[-8:]}) from {url} and put it into "
         f"{folder}, or name the file as `flow_weights`"

@@ -9,8 +9,9 @@ import pytest
 import torch
 from torchvision.models.optical_flow import raft_small
 
+from generators.weights import needed
 from metrics.errors import SettingError, WeightsError
-from metrics.flow.estimators import load_estimator, weights_identity
+from metrics.flow.estimators import load_estimator, load_vbench_raft, weights_identity
 from metrics.flow.raft import RAFT_MINI, build_raft, load_raft, save_raft
 from metrics.flow.raft_streaming import RaftFlow
 from metrics.flow.resizing import resize_frames
@@ -281,3 +282,10 @@ def test_a_damaged_folder_of_flow_weights_is_named(tmp_path, name, content):
     (tmp_path / name).write_bytes(content)
     with pytest.raises(WeightsError, match=str(tmp_path)):
         load_estimator("mini", str(tmp_path))
+
+
+def test_missing_weights_of_vbenchs_flow_name_the_metric_that_fetches_them(tmp_path):
+    with pytest.raises(WeightsError, match="bench fetch dynamic_degree") as missing:
+        load_vbench_raft("raft_large", str(tmp_path / "none.pth"), "cpu", "float32")
+    (entry,) = needed("dynamic_degree")
+    assert entry.files[0] in str(missing.value)
