@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 import pandas as pd
 
 from bench.analysis.comparisons import family, significant
-from bench.analysis.flags import computed_by_flow, depends_on_rate, standstill
+from bench.analysis.flags import FLOW, computed_by_flow, depends_on_rate, standstill
 from bench.analysis.over_time.windows import metric_of
 from bench.analysis.significance import SIGNIFICANT, fewest_prompts
 from bench.analysis.types import BLOCKS, TableRow
@@ -43,6 +43,9 @@ FROZEN_WINS = frozenset(
 
 MOTION = ("dynamic_degree", "stillness")
 """Metrics that expose a frozen video; the notes name those that the run has scored."""
+
+RAFT, BY_RAFT = "raft_large", ("mawe", "dynamic_degree")
+"""The flow network of published numbers, and the metrics that papers compute with it."""
 
 OTHER = ("other size", "other rate", "other coding")
 """Flags of rows that are not compared on metrics of neighbouring frames."""
@@ -284,6 +287,17 @@ def caveats(rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Se
                 f"Nobody looked whether videos stand still, which scores best on {listed_metrics(won)}: score "
                 "stillness, too."
             )
+    if not small:
+        yield from _other_flows(columns, made)
+
+
+def _other_flows(columns: Sequence[MetricInfo], made: Sequence[Record]) -> Iterator[str]:
+    """Yields which published metrics read another optical flow than papers do: their numbers are others, too."""
+    for column in (column for column in columns if column.name in BY_RAFT):
+        scores = (record.scores[column.name] for record in made if column.name in record.scores)
+        flows = {str(score.settings.get(FLOW, RAFT)) for score in scores if score.value is not None}
+        if others := sorted(flows - {RAFT}):
+            yield f"{column.title} is by the optical flow {listed_words(others)}; papers use {RAFT}."
 
 
 def _named(titles: Sequence[str]) -> str:
@@ -350,8 +364,6 @@ def _options(made: Sequence[Record]) -> list[str]:
     if not made:
         return []
     given, own = [Make.of(r) for r in made if r.source], [Make.of(r) for r in made if not r.source]
-    options, frames = " ".join(options_that_make_alike(given, own)), common_make(given, own).frames
+    options, frames = options_that_make_alike(given, own), common_make(given, own).frames
     commands = [f"score them with {options}"] if options else []
-    if "--rate" in options and not all(make.rate for make in given):
-        commands.append("state the rate of those that have none with --fps")
     return commands + ([f"run with --frames {frames}"] if any(make.frames != frames for make in own) else [])

@@ -114,12 +114,12 @@ def figures_by_part(figures: Mapping[str, Picture]) -> dict[str, list[Picture]]:
 
 
 def tied_by_column(data: ReportData) -> dict[str, set[bool]]:
-    """Returns for each metric whether the systems behind the best are tied with it.
+    """Returns for each metric with a best mean whether the systems behind the best are tied with it.
 
     Where all of them are, nobody has won and no cell is marked; a sign is of use where some are and others not.
     """
     found = {}
-    for column in data.columns:
+    for column in (column for column in data.columns if any(column.name in row.marks for row in data.rows)):
         ranked = [row for row in data.rows if row.ranked and row.scores[column.name].mean is not None]
         found[column.name] = {column.name in row.tied for row in ranked if row.marks.get(column.name) != "best"}
     return found

@@ -28,6 +28,7 @@ from bench.analysis.types import ReportData, TableRow
 from bench.analysis.versions import compare_versions
 from bench.config.catalog import find_plugins
 from bench.config.prompt import Prompt
+from bench.grid.alike import RATE_UNKNOWN
 from bench.rendering.csv_text import frame_csv
 from bench.rendering.data_files import table, tidy
 from bench.rendering.latex import latex
@@ -252,6 +253,15 @@ def test_intervals_of_few_prompts_are_called_too_narrow() -> None:
     scores = {"a": [*map(float, range(12))], "b": [*map(float, range(12))]}
     assert "too narrow" not in " ".join(data_of(scores).notes)
     assert "too narrow with 4 prompts" in " ".join(data_of(scores, without=("b", range(4, 12))).notes)
+
+
+@pytest.mark.parametrize("flow", ["dis", "raft_large"])
+def test_every_table_names_a_flow_that_papers_do_not_use(flow: str) -> None:
+    data = data_of({"a": [1.0, 2.0]})
+    records = [replace(r, scores={"mawe": replace(r.scores["mawe"], settings={"flow": flow})}) for r in data.records]
+    data = report_data(data.info, records)
+    for text in (summary_table(data), markdown(data), latex(data)):
+        assert ("MAWE is by the optical flow" in text) == (flow == "dis")
 
 
 def test_metrics_that_say_the_same_share_a_sentence() -> None:
@@ -597,7 +607,7 @@ def test_nobody_is_best_among_rows_that_cannot_be_compared() -> None:
     longer = {"b": {"num_frames": 58, "fps": 24.0}, "c": {"num_frames": 90, "width": 576, "height": 320}}
     unstated = {"b": {"num_frames": 58, "fps": 24.0}, "c": {"num_frames": 90, "flags": (ASSUMED_RATE,)}}
     for data, why in (
-        (as_given(made, **unstated), "--rate 10 --frames 24, and state the rate of those that have none with --fps."),
+        (as_given(made, **unstated), f"--rate 10 --frames 24{RATE_UNKNOWN}."),
         (as_given(unknown), "they share no prompts; give all the same prompts."),
         (as_given(made, **longer), "score them with --size 96x64 --rate 10 --frames 24."),
     ):
