@@ -210,11 +210,12 @@ def _break_figure(data: ReportData, strips: Mapping[str, Lines]) -> Figure:
     inches = (panel + gap) * len(strips) + 0.15
     figure = empty_figure(STRIPS_WIDTH, inches)
     for position, (name, lines) in enumerate(strips.items(), 1):
-        _strip_panel(figure, figure.add_subplot(len(strips), 1, position), data, data.by_name[name], lines)
+        panel_axes = figure.add_subplot(len(strips), 1, position)
+        _strip_panel(figure, panel_axes, data, data.by_name[name], lines)
     titles = max(len(label.get_text()) for axes in figure.axes for label in axes.get_yticklabels())
     left = (0.3 + 0.075 * titles) / STRIPS_WIDTH
     figure.subplots_adjust(left=left, right=1.0, top=1 - 0.35 / inches, bottom=0.5 / inches, hspace=gap / panel)
-    figure.axes[-1].set_xlabel("frame (ticks: seams; hatched: the shared first chunk)")
+    panel_axes.set_xlabel("frame (ticks: seams; hatched: the shared first chunk)")
     return figure
 
 
