@@ -113,6 +113,16 @@ def test_a_cut_is_no_drift_where_only_a_detector_saw_it() -> None:
     assert kinds(breaks_of(series, 10.0)) == {"cut": 30}
 
 
+@pytest.mark.parametrize(("afresh", "drifts"), [(True, False), (False, True)])
+def test_what_every_chunk_loses_is_a_drift_only_if_the_next_one_goes_on_from_there(afresh: bool, drifts: bool) -> None:
+    frames, seams = np.arange(240), range(16, 240, 16)
+    cosine = 0.9 - 0.003 * (frames % 16 if afresh else frames)
+    difference = [30.0 if frame in seams else 2.0 for frame in frames[1:]]
+    found = breaks_of({"clip": {"cosine": cosine.tolist()}, "stillness": {"difference": difference}}, 10.0, seams)
+    assert "seam" in kinds(found)
+    assert ("text" in kinds(found)) == drifts
+
+
 def test_a_weak_drift_shows_where_the_camera_moves() -> None:
     scene = parse("a red circle sliding left and right at sea, the camera pans left")
     sound, brighter = (

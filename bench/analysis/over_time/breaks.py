@@ -155,7 +155,8 @@ EXPLAINED = 0.75
 """Least share of the variance of a series that a bent line explains where something drifts."""
 
 SHARED = 0.6
-"""Least share of a drift by which the mean of the whole picture has to change, too: white ground cannot brighten."""
+"""Least share of a drift that has to show in the mean of the whole picture, too (white ground cannot brighten), and in
+a series with its steps at several jumps."""
 
 STEADY_SECONDS = 5.0
 """Length from which on a video shows what is lasting. One movement changes as much as a slow drift, and fills a shorter
@@ -305,10 +306,13 @@ def _other_subjects(series: SeriesByMetric, jumps: Sequence[int]) -> Iterator[_F
     gone = _numbers(series, "subject_consistency", "one_way")
     if gone is None or len(gone) < SHORTEST_DRIFT or not np.isfinite(gone).all():
         return
-    level = _without_steps(np.concatenate([gone[:1], gone]), jumps)  # the series begins with the second frame
-    bend, _, explained = bent_line(level, ENDING)
+    seen = np.concatenate([gone[:1], gone])  # the series begins with the second frame
+    level = _without_steps(seen, jumps)
+    bend, change, explained = bent_line(level, ENDING)
     share = explained * float(level.var())
     if share < ONE_WAY or any(abs(bend - jump) <= AROUND for jump in jumps):  # another scene has another subject
+        return
+    if _is_taken_back(bend, change, seen, jumps):
         return
     colours = _numbers(series, "exposure", "palette")
     if colours is not None:
@@ -321,10 +325,13 @@ def _drift(gauge: Gauge, series: SeriesByMetric, fps: float, jumps: Sequence[int
     values = _numbers(series, gauge.metric, gauge.series)
     if values is None or len(values) < SHORTEST_DRIFT or not np.isfinite(values).all():
         return None
-    level = _without_steps(np.log2(values) if gauge.relative else gauge.scale * values, jumps)
+    seen = np.log2(values) if gauge.relative else gauge.scale * values
+    level = _without_steps(seen, jumps)
     bend, change, explained = bent_line(level, ENDING if gauge.kind == "sharpness" else LASTING)
     least = gauge.least * max(1.0, STEADY_SECONDS * (fps or USUAL_RATE) / len(values))
     if abs(change) < least or explained < EXPLAINED or change * gauge.worse < 0:
+        return None
+    if _is_taken_back(bend, change, seen, jumps):
         return None
     if gauge.kind == "identity" and any(abs(bend - jump) <= AROUND for jump in jumps):
         return None  # another scene has another subject
@@ -334,6 +341,14 @@ def _drift(gauge: Gauge, series: SeriesByMetric, fps: float, jumps: Sequence[int
     if mean is not None and change_from(bend, _without_steps(gauge.scale * mean, jumps)) / change < SHARED:
         return None
     return bend, gauge.kind, abs(change) / least, gauge.metric, change, gauge.unit
+
+
+def _is_taken_back(bend: int, change: float, seen: Array, jumps: Sequence[int]) -> bool:
+    """Returns whether a drift is one only without the steps at several jumps.
+
+    Every chunk may lose a little and the next one begin afresh: without the steps, these losses add up.
+    """
+    return len(jumps) > 1 and change_from(bend, seen) / change < SHARED
 
 
 def _without_steps(values: Array, jumps: Sequence[int]) -> Array:
