@@ -12,7 +12,7 @@ Example:
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
 from types import MappingProxyType
@@ -50,11 +50,18 @@ NOISE_BLOCK, CALM = 8, 0.25
 CLIPPED_HIGH, CLIPPED_LOW = 252, 3
 """Largest channel from which on, and up to which, a pixel counts as clipped: codecs blur 255 and 0 by this much."""
 
+TOGETHER, TOGETHER_PIXELS = 4, 2**22
+"""Frames whose grey levels are summed together, and how many pixels these have at most: the C library gives larger
+pieces of memory back to the kernel each time, and clearing new ones takes longer than the sums."""
+
+STRIP = 64
+"""Rows of frames that are converted to luma at once: what belongs to them stays in a core's cache."""
+
 EXPOSURE = ("luma", "saturation", "clipped_high", "clipped_low", "contrast")
-"""What `exposure` measures: mean luma, mean saturation, shares of clipped pixels, standard deviation of luma."""
+"""What `exposures` measures: mean luma, mean saturation, shares of clipped pixels, standard deviation of luma."""
 
 DETAIL = ("edge_width", "noise")
-"""What `detail` measures."""
+"""What `details` measures."""
 
 FRAME_COLUMNS: Mapping[str, tuple[type[np.number[Any]], tuple[int, ...]]] = MappingProxyType(
     {
@@ -115,9 +122,9 @@ class FrameStatisticsPass(PreparingPass):
             "colour": lambda frames: list(map(means, frames)),
             "thumbnail": lambda frames: list(map(thumbnail, frames)),
             "difference": self._differences,
-            "exposure": lambda frames: list(map(exposure, frames)),
+            "exposure": exposures,
             "anchor_distance": lambda frames: list(map(self._anchor_distances, frames)),
-            "detail": lambda frames: list(map(detail, frames)),
+            "detail": details,
         }
         self._measures = {name: measures[name] for name in columns}
         self._rows = {name: FrameRows(FRAME_COLUMNS[name][0]) for name in columns}
@@ -180,46 +187,83 @@ def thumbnail(frame: NDArray[np.uint8]) -> NDArray[np.uint8]:
     return means.astype(np.uint8)
 
 
-def exposure(frame: NDArray[np.uint8]) -> tuple[float, ...]:
-    """Returns one number, 0..1, for every name in `EXPOSURE`.
+def groups(frames: Frames) -> Iterator[Frames]:
+    """Yields a few frames at a time, whose grey levels are then the channels of one picture.
 
-    Saturation is (max - min) / max of the three channels, 0 for black.
+    OpenCV sums the channels of a picture side by side, each as if it were alone: the same bits in half the time.
+    """
+    size = max(1, min(TOGETHER, TOGETHER_PIXELS // frames[:1, :, :, 0].size))
+    for at in range(0, len(frames), size):
+        yield frames[at : at + size]
+
+
+def exposures(frames: Frames) -> list[tuple[float, ...]]:
+    """Returns the exposure of every frame: one number, 0..1, for every name in `EXPOSURE`.
+
+    Saturation is (max - min) / max of the three channels, 0 for black. All sums but the saturation's and the
+    contrast's are of integers, so they are exact.
+
+    Args:
+        frames: uint8 [T, H, W, 3].
 
     Example:
-        >>> [round(number, 6) for number in exposure(np.full((4, 4, 3), 255, np.uint8))]
+        >>> white = np.full((1, 4, 4, 3), 255, np.uint8)
+        >>> [round(number, 6) for number in exposures(white)[0]]
         [1.0, 0.0, 1.0, 0.0, 0.0]
 
     Source: ours; Self-Forcing++ (arXiv:2510.02283), section 3.4, says why quality scores do not replace it.
     """
+    contrasts = (contrast for group in groups(frames) for contrast in _contrasts(group))
+    return [(*_light(frame), contrast) for frame, contrast in zip(frames, contrasts, strict=True)]
+
+
+def _light(frame: NDArray[np.uint8]) -> tuple[float, ...]:
+    """Returns the exposure of a frame without its contrast."""
     import cv2
 
-    red, green, blue = cv2.split(frame)
+    planes = list(np.empty((3, *frame.shape[:2]), np.uint8))
+    cv2.split(frame, planes)  # into arrays that are there, for it copies those it makes
+    red, green, blue = planes
     largest = cv2.max(cv2.max(red, green), blue)
     smallest = cv2.min(cv2.min(red, green), blue)
+    pixels = largest.size
     # A black pixel has no saturation: 0 / 1. Every other one is divided by its own maximum.
     saturation = np.divide(cv2.subtract(largest, smallest), cv2.max(largest, 1), dtype=np.float32)
     high = cv2.countNonZero(cv2.compare(largest, CLIPPED_HIGH, cv2.CMP_GE))
     low = cv2.countNonZero(cv2.compare(largest, CLIPPED_LOW, cv2.CMP_LE))
-    levels = cv2.transform(frame.astype(np.float32), np.array([LUMA], np.float32))
-    mean, contrast = float(np.dot(LUMA, means(frame))), float(cv2.meanStdDev(levels)[1][0, 0])
-    return mean / 255, cv2.mean(saturation)[0], high / largest.size, low / largest.size, contrast / 255
+    return float(np.dot(LUMA, means(frame))) / 255, cv2.mean(saturation)[0], high / pixels, low / pixels
 
 
-def detail(frame: NDArray[np.uint8]) -> tuple[float, float]:
-    """Returns the edge width of a frame in pixels, and its noise in grey levels, both of its `small_grey`."""
-    levels = small_grey(frame)
-    return edge_width(levels), noise(levels)
-
-
-def small_grey(frame: NDArray[np.uint8]) -> NDArray[np.float32]:
-    """Returns the grey levels of a frame, whose shorter side then has `EDGE_SIDE` pixels at most."""
+def _contrasts(group: Frames) -> list[float]:
+    """Returns the standard deviation of the luma of a few frames, 0..1."""
     import cv2
 
-    levels = cv2.cvtColor(frame, cv2.COLOR_RGB2GRAY)
-    if (side := min(levels.shape)) > EDGE_SIDE:
+    weights = np.array([LUMA], np.float32)
+    levels = np.empty((*group.shape[1:3], len(group)), np.float32)
+    for top in range(0, len(levels), STRIP):
+        strips = [cv2.transform(frame[top : top + STRIP].astype(np.float32), weights) for frame in group]
+        cv2.merge(strips, dst=levels[top : top + STRIP])
+    return [float(deviation) / 255 for deviation in cv2.meanStdDev(levels)[1][:, 0]]
+
+
+def details(frames: Frames) -> list[tuple[float, float]]:
+    """Returns the edge width of every frame in pixels, and its noise in grey levels, both of its `small_greys`."""
+    return [(edge_width(levels), noise(levels)) for group in groups(frames) for levels in small_greys(group)]
+
+
+def small_greys(group: Frames) -> list[NDArray[np.float32]]:
+    """Returns the grey levels of up to `TOGETHER` frames, whose shorter side then has `EDGE_SIDE` pixels at most."""
+    import cv2
+
+    greys = [cv2.cvtColor(frame, cv2.COLOR_RGB2GRAY) for frame in group]
+    side = min(greys[0].shape)
+    if side > EDGE_SIDE:
+        # Whole pixels are quick to shrink alone, and halves are rounded otherwise where there are several channels.
+        pictures = [cv2.merge(greys)] if side % EDGE_SIDE else greys
         scale = EDGE_SIDE / side
-        levels = cv2.resize(levels, None, fx=scale, fy=scale, interpolation=cv2.INTER_AREA)
-    return np.asarray(levels, np.float32)
+        shrunk = (cv2.resize(p, None, fx=scale, fy=scale, interpolation=cv2.INTER_AREA) for p in pictures)
+        greys = [levels for picture in shrunk for levels in cv2.split(picture)]
+    return [levels.astype(np.float32) for levels in greys]
 
 
 def edge_width(levels: NDArray[np.float32]) -> float:
@@ -248,7 +292,7 @@ def noise(levels: NDArray[np.float32]) -> float:
 
     Example: noise of ten grey levels in each channel, which is less in their weighted sum.
         >>> grain = np.random.default_rng(0).normal(120, 10, (64, 64, 3)).astype(np.uint8)
-        >>> round(noise(small_grey(grain))), noise(np.full((64, 64), 120, np.float32))
+        >>> round(noise(small_greys(grain[None])[0])), noise(np.full((64, 64), 120, np.float32))
         (6, 0.0)
 
     Source: Immerkær (1996), Fast noise variance estimation, Computer Vision and Image Understanding 64(2).

@@ -83,6 +83,8 @@ def summed(frame: NDArray[np.uint8], places: NDArray[np.int64], height: int, wid
     (down, upper), (across, left) = _neighbours(frame.shape[:2], (height, width))
     pixels, total = frame.reshape(-1), np.zeros(len(places), np.float32)
     for lower, right in ORDER:
+        if not (down[lower].any() and across[right].any()):  # a side keeps its length: its second pixel never weighs
+            continue
         weights = (down[lower].take(rows) * across[right].take(columns)).astype(np.float64)
         values = pixels.take(upper[lower].take(rows) + left[right].take(columns))
         total = (weights * values + total).astype(np.float32)

@@ -4,7 +4,7 @@ import cv2
 import numpy as np
 import pytest
 
-from metrics.features.frame_statistics import LUMA, THUMBNAIL, FrameStatistics, exposure, thumbnail
+from metrics.features.frame_statistics import LUMA, THUMBNAIL, FrameStatistics, exposures, thumbnail
 
 SIZES = [(480, 832), (512, 512), (300, 304), (48, 32), (17, 40)]
 """Height and width, pixels: shrunk by fractions, by whole numbers and not at all."""
@@ -44,7 +44,7 @@ def test_exposure_is_that_of_whole_frames_at_once(size: tuple[int, int]) -> None
         luma = cv2.transform(frame.astype(np.float32), np.array([LUMA], np.float32))
         mean, contrast = np.dot(LUMA, cv2.mean(frame)[:3]), cv2.meanStdDev(luma)[1][0, 0]
         expected = (mean / 255, saturation, (largest >= 252).mean(), (largest <= 3).mean(), contrast / 255)
-        assert exposure(frame) == expected
+        assert exposures(frame[None])[0] == expected
 
 
 def test_fewer_first_frames_are_the_first_columns_of_all() -> None:
