@@ -1,4 +1,4 @@
-"""What `run` and `score` are asked for, by the command line or from Python."""
+"""Options of `run` and `score`, from the command line or from Python."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, kw_only=True)
 class RunOptions:
-    """What `run` is asked for: `bench.run` describes it, under the same names.
+    """Options of `run`: `bench.run` describes them, under the same names.
 
     Settings of the profile are `overrides`, as `bench.config.profile.load_profile` takes them.
     """
@@ -31,7 +31,7 @@ class RunOptions:
 
 @dataclass(frozen=True, kw_only=True)
 class ScoreOptions:
-    """What `score` is asked for: `bench.score` describes it, under the same names.
+    """Options of `score`: `bench.score` describes them, under the same names.
 
     `overrides` are as in `RunOptions`; `width` and `height` are its `size`, and `num_frames` its `frames`. A rate or
     a size of 0 is that of the files.

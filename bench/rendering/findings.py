@@ -38,7 +38,7 @@ from metrics.drift import DRIFTS
 
 @dataclass(frozen=True, kw_only=True)
 class ReportOptions:
-    """What `report` is asked for: `bench.report` describes it, under the same names; names are separated by commas."""
+    """Options of `report`: `bench.report` describes them, under the same names; names are separated by commas."""
 
     methods: str = ""
     metrics: str = ""
