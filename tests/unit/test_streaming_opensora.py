@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import shutil
+import sys
 from dataclasses import replace
 from pathlib import Path
 from runpy import run_module
@@ -308,6 +309,7 @@ def test_the_command_takes_the_options_of_release_0_2_0(tmp_path: Path, monkeypa
     line = "train --steps 5 --batch 2 --learning-rate 0.5 --known-latents 5 --seed 7 --cache cache --weights weights"
     monkeypatch.setattr("sys.argv", line.split())
     monkeypatch.chdir(tmp_path)
+    monkeypatch.delitem(sys.modules, "baselines.streaming_opensora.train", raising=False)  # other tests import it
     run_module("baselines.streaming_opensora.train", run_name="__main__")
     sizes, cache, weights, recipe = seen
     assert (sizes.known_latents, cache, weights) == (5, Path("cache"), Path("weights"))
