@@ -99,7 +99,7 @@ _NO_JSON = re.compile(r'("(?:[^"\\\n]|\\.)*")|//[^\n]*|/\*.*?\*/|,(?=\s*[\]}])',
 """A text, which stays; or else a comment, or a comma behind the last entry."""
 
 _VIDEO_LINK = re.compile(r'(?:=HYPERLINK\(")?([^"]+\.(?:avi|gif|m4v|mkv|mov|mp4|webm))(?:".*)?', re.IGNORECASE)
-"""Where a cell of a workbook leads, or the formula that says it."""
+"""Matches the link of a cell to a video, as an address or as a HYPERLINK formula."""
 
 
 class MissingCommaError(ConfigError):

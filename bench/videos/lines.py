@@ -56,10 +56,10 @@ _ASIDES = {
 """Lines that are no prompts, if others are."""
 
 _INSIDE = re.compile(r"[a-z(]")
-"""How a line begins that does not begin a sentence."""
+"""Matches the start of a line that continues a sentence."""
 
 _FOLLOWING = re.compile(r"(?:It|Its|He|She|They|His|Her|Their|Then|The (?:camera|scene|shot|background|light))\b")
-"""How a sentence begins that follows another one."""
+"""Matches the first words of a sentence that continues a paragraph."""
 
 _FILE = _pattern(r"\S.*\.(?:[a-z]\w|3g)\w{0,3}")
 """The name of a file, which a sentence is not, nor a model such as Wan-1.3B."""
