@@ -39,9 +39,9 @@ from metrics.errors import MetricError, SettingError, VideoError, WeightsError
 from metrics.features.base import FeatureReader, TrackReader
 from metrics.named import BUILT_IN, GROUPS, chosen_metrics
 from metrics.per_frame import PerFrame
-from metrics.renamed import RENAMED
+from metrics.renamed import RenamedModules
 
-sys.meta_path.append(RENAMED)
+sys.meta_path.append(RenamedModules())
 
 
 def score(
@@ -107,18 +107,8 @@ def score_frames(
             an iterable is read once and never held in memory as a whole.
         fps: frames per second, 0.01 to 1000; a `metrics.api.AssumedRate` if it is unknown, so that metrics that count
             seconds give no value.
-        prompt: text the video was made from; CLIP needs it.
-        metrics: as for `score`.
-        seams: first frame of every chunk but the first, if the video was made in chunks.
-        profile: as for `score`.
 
-    Warns:
-        UserWarning: a metric has no value because its weights are missing.
-
-    Raises:
-        VideoError: if these are not frames of one size.
-        SettingError: for an unknown metric or profile, two metrics of one name, or an impossible frame rate.
-        WeightsError: if the weights of all metrics are missing; the text says which file, and where to put it.
+    The other arguments, warnings and errors are those of `score`.
     """
     from metrics.arrays import frame_chunks
     from metrics.decoding import PLAUSIBLE_FPS
@@ -128,7 +118,8 @@ def score_frames(
     if not isinstance(fps, float | int | np.number) or not slowest <= fps <= fastest:
         raise SettingError(f"fps must be a number from {slowest:g} to {fastest:g}, not {fps!r}")
     named = chosen_metrics(metrics, profile)
-    scorer, lacking = VideoScorer.with_weights(named, prompt, fps if isinstance(fps, AssumedRate) else float(fps))
+    scorer = VideoScorer({}, prompt, fps if isinstance(fps, AssumedRate) else float(fps))
+    lacking = scorer.add_all(named)
     for name, score in lacking.items():
         warnings.warn(f"{name} is not scored: {score.reason}", stacklevel=2)
     for chunk in frame_chunks(frames):

@@ -1,12 +1,4 @@
-"""Checks frames from memory, an array or an iterator, and passes them on in chunks.
-
-Example:
-    >>> video = np.zeros((20, 32, 32, 3), np.uint8)
-    >>> [chunk.shape for chunk in frame_chunks(video)]
-    [(16, 32, 32, 3), (4, 32, 32, 3)]
-    >>> [chunk.shape for chunk in frame_chunks(frame for frame in video[:2])]
-    [(1, 32, 32, 3), (1, 32, 32, 3)]
-"""
+"""Checks frames from memory, an array or an iterator, and passes them on in chunks."""
 
 from __future__ import annotations
 

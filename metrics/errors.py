@@ -1,9 +1,4 @@
-"""The errors this package raises on purpose; everything else is a bug.
-
-Example:
-    >>> issubclass(VideoError, MetricError) and issubclass(WeightsError, MetricError)
-    True
-"""
+"""The errors this package raises on purpose; everything else is a bug."""
 
 from __future__ import annotations
 

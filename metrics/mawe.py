@@ -80,27 +80,11 @@ class Mawe(FlowSettings, Windowed, FeatureReader):
             name: listed(pairs[name]) for name in ("warp_error", "motion", "motion_squared", "known")
         }
         value = self.window(series, 0, video.num_frames)
-        parts = self._settings(video) | _counts(pairs) | _readings(pairs, self.coeff)
-        return Score(value, parts, series, "" if value is not None else _why_undefined(pairs))
-
-    def _settings(self, video: VideoFacts) -> dict[str, Part]:
-        flow_pass = self.flow_feature().identity(video.prompt)
         coeff = self.coeff if self.mode == "official" else None
-        return {"mode": self.mode, "coeff": coeff, "flow": self.flow, "size": self.size, "flow_pass": flow_pass}
-
-
-def official_mawe(warp_error: NDArray[np.float64], motion: NDArray[np.float64], coeff: float) -> float | None:
-    """Returns the MAWE of the released script, the mean of W / (coeff * O) over frame pairs.
-
-    None without pairs, or where a ratio is not finite.
-
-    Example:
-        >>> official_mawe(np.array([4.0, 6.0]), np.array([2.0, 2.0]), coeff=1.0)
-        2.5
-    """
-    with np.errstate(divide="ignore", invalid="ignore"):
-        value = np.mean(warp_error / (coeff * motion)) if len(motion) else np.nan
-    return float(value) if np.isfinite(value) else None
+        parts: dict[str, Part] = {"mode": self.mode, "coeff": coeff, "flow": self.flow, "size": self.size}
+        parts["flow_pass"] = self.flow_feature().identity(video.prompt)
+        parts |= _counts(pairs) | _readings(pairs, self.coeff)
+        return Score(value, parts, series, "" if value is not None else _why_undefined(pairs))
 
 
 def _ratio_of_means(above: NDArray[np.float64], below: NDArray[np.float64]) -> float | None:
@@ -131,7 +115,7 @@ def _readings(pairs: Arrays, coeff: float) -> dict[str, Part]:
     worst = int(usable[np.argmax(ratios[usable])]) if len(usable) else None
     finite = np.isfinite(motion)
     return {
-        "official": official_mawe(warp_error, motion, coeff),
+        "official": float(ratios.mean()) if len(ratios) and len(usable) == len(ratios) else None,
         "paper": _ratio_of_means(warp_error, pairs["motion_squared"]),
         "ratio_of_means": _ratio_of_means(warp_error, coeff * motion),
         "mean_warp_error": float(warp_error.mean()) if len(warp_error) else None,

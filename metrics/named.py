@@ -1,11 +1,4 @@
-"""Finds metrics by name: those of this package, and those that other installed packages add.
-
-Example:
-    >>> BUILT_IN["scuts"]
-    'metrics.scuts:SceneCuts'
-    >>> list(metrics_by_name(["scuts"]))
-    ['scuts']
-"""
+"""Finds metrics by name: those of this package, and those that other installed packages add."""
 
 from __future__ import annotations
 
@@ -20,7 +13,6 @@ from metrics.errors import SettingError, WeightsError
 DEFAULT = ("mawe", "scuts")
 """Metrics of `metrics.score` where none are named."""
 
-_TWICE = "two metrics are called {!r}: score them in two calls"
 
 GROUP = "bench.metrics"
 """The entry-point group in which a package announces its metrics; see docs/adding-a-method.md."""
@@ -107,16 +99,15 @@ def chosen_metrics(metrics: Sequence[str | Metric] | None, profile: str = "") ->
         metrics: names, and metric objects; None for those of the profile, or for `DEFAULT` without one.
         profile: gives the metrics that are named their settings; empty for those of their classes.
     """
-    if not profile:
-        return dict(metrics_by_name(DEFAULT if metrics is None else metrics))
     if metrics is None:
-        return _of_profile(profile, ())
+        return _of_profile(profile, ()) if profile else chosen_metrics(DEFAULT)
+    given = [metric if isinstance(metric, str) else metric.info.name for metric in metrics]
+    own = {metric.info.name: metric for metric in metrics if not isinstance(metric, str)}
     names = [metric for metric in metrics if isinstance(metric, str)]
-    own = metrics_by_name([metric for metric in metrics if not isinstance(metric, str)])
-    found = _of_profile(profile, names) if names else {}
-    if twice := [name for name in found if name in own] + [name for name in names if names.count(name) > 1]:
-        raise SettingError(_TWICE.format(twice[0]))
-    return found | own
+    found = _of_profile(profile, names) if profile and names else {}
+    if twice := [name for name in given if given.count(name) > 1] + [name for name in found if name in own]:
+        raise SettingError(f"two metrics are called {twice[0]!r}: score them in two calls")
+    return found | own if profile else {name: own[name] if name in own else _constructed(name) for name in given}
 
 
 def _of_profile(profile: str, names: Sequence[str]) -> dict[str, Metric | WeightsError]:
@@ -126,17 +117,6 @@ def _of_profile(profile: str, names: Sequence[str]) -> dict[str, Metric | Weight
         raise SettingError(f"no installed package knows the profile {profile!r}: install longvideo-bench with pip")
     chosen: dict[str, Metric | WeightsError] = found.load()(profile, names)
     return chosen
-
-
-def metrics_by_name(metrics: Sequence[str | Metric]) -> dict[str, Metric]:
-    """Returns metric objects by name, in the order given; those that are named have their default settings."""
-    named: dict[str, Metric] = {}
-    for metric in metrics:
-        found = _constructed(metric) if isinstance(metric, str) else metric
-        if found.info.name in named:
-            raise SettingError(_TWICE.format(found.info.name))
-        named[found.info.name] = found
-    return named
 
 
 def _constructed(name: str) -> Metric:

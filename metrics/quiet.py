@@ -1,9 +1,4 @@
-"""Keeps what libraries log off the terminal, where it would break into a progress display.
-
-Example:
-    >>> with without_logs():
-    ...     logging.getLogger("a library").warning("an option is not available")
-"""
+"""Keeps what libraries log off the terminal, where it would break into a progress display."""
 
 from __future__ import annotations
 

@@ -1,34 +1,26 @@
-"""Scores a video by several metrics in one pass; features that they share are computed once.
-
-Example:
-    >>> from metrics.scuts import SceneCuts
-    >>> scorer = VideoScorer({"scuts": SceneCuts()}, prompt="", fps=8.0)
-    >>> scorer.update(np.zeros((20, 32, 32, 3), np.uint8))
-    >>> scorer.compute()["scuts"].value
-    0.0
-"""
+"""Scores a video by several metrics in one pass; features that they share are computed once."""
 
 from __future__ import annotations
 
 import time
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
-from types import MappingProxyType
-from typing import TYPE_CHECKING
+from concurrent.futures import Future, ThreadPoolExecutor, wait
+from contextlib import closing, contextmanager
+from typing import Any
 
 import numpy as np
 
 from metrics.api import Accumulator, Frames, Metric, Score
+from metrics.decoding.ahead import read_ahead
 from metrics.errors import WeightsError, networks_for
 from metrics.features.base import Arrays, Feature, FeaturePass, FeatureReader, PreparingPass, VideoFacts
 
-if TYPE_CHECKING:
-    from metrics.decoding import Prepared, Submit
+Prepared = Mapping[Feature, Future[Any]]
+"""Work of other threads on the frames of one chunk, by feature."""
 
-
-NOTHING: Prepared = MappingProxyType({})
-"""What is prepared of frames that come at once."""
+HELPERS = 2
+"""Threads that prepare frames: as many as keep up with one that decodes them."""
 
 
 class VideoScorer:
@@ -37,25 +29,18 @@ class VideoScorer:
     Args:
         metrics: by the name their scores are returned under.
         prompt: text the video was made from; may be empty.
-        kept: arrays of features that were computed from the same frames before; they are not computed again.
 
     Attributes:
         seconds: wall time per metric so far. A shared feature counts for the first metric that reads it; what other
             threads prepare, for as long as it is waited for.
-        tables: the arrays of every shared feature, by feature, once `compute` has run.
+        tables: the arrays of every feature, once `compute` has run; those put here before `add` are not computed.
         failed: metrics that take no further part: those whose errors `step` has caught.
     """
 
-    def __init__(
-        self,
-        metrics: Mapping[str, Metric],
-        prompt: str,
-        fps: float,
-        kept: Mapping[Feature, Arrays] | None = None,
-    ) -> None:
+    def __init__(self, metrics: Mapping[str, Metric], prompt: str, fps: float) -> None:
         self.seconds: dict[str, float] = defaultdict(float)
         self.failed: set[str] = set()
-        self.tables: dict[Feature, Arrays] = dict(kept or {})
+        self.tables: dict[Feature, Arrays] = {}
         self._prompt, self._fps, self._num_frames = prompt, fps, 0
         self._metrics: dict[str, Metric] = {}
         self._accumulators: dict[str, Accumulator] = {}
@@ -77,18 +62,47 @@ class VideoScorer:
                 self._accumulators[name] = metric.begin(self._prompt, self._fps)
             self._metrics[name] = metric
 
-    def prepare(self, frames: Frames, submit: Submit) -> Prepared:
-        """Begins to prepare the next frames for the networks in other threads; see `prepare_ahead`."""
-        passes = ((feature, pass_) for feature, pass_ in self._passes.items() if isinstance(pass_, PreparingPass))
-        return {feature: submit(pass_.prepare, np.ascontiguousarray(frames)) for feature, pass_ in passes}
+    def add_all(self, metrics: Mapping[str, Metric | WeightsError]) -> dict[str, Score]:
+        """Adds the metrics whose weights are here, and returns an undefined score of each other one.
 
-    def update(self, frames: Frames, prepared: Prepared = NOTHING) -> None:
-        """Takes the next frames, with what `prepare` returned for them: for all frames of a video, or for none."""
+        An error stands in place of a metric whose weights are known to be missing; it is raised where all lack theirs.
+        """
+        lacking: dict[str, WeightsError] = {}
+        for name, metric in metrics.items():
+            try:
+                if isinstance(metric, WeightsError):
+                    raise metric
+                self.add(name, metric)
+            except WeightsError as error:
+                lacking[name] = error
+        if lacking and len(lacking) == len(metrics):
+            raise lacking.popitem()[1]
+        return {name: Score(None, reason=str(error)) for name, error in lacking.items()}
+
+    def read(self, chunks: Iterator[Frames]) -> int:
+        """Takes all frames of a video, which other threads decode and prepare a chunk ahead; returns their number."""
+        with closing(read_ahead(self._preparing(chunks))) as ready:
+            for frames, prepared in ready:
+                self.update(frames, prepared)
+        return self._num_frames
+
+    def _preparing(self, chunks: Iterator[Frames]) -> Iterator[tuple[Frames, Prepared]]:
+        """Yields each chunk with what is being prepared of it; that begins once the chunk before is prepared."""
+        passes = {feature: pass_ for feature, pass_ in self._passes.items() if isinstance(pass_, PreparingPass)}
+        begun: Prepared = {}
+        with ThreadPoolExecutor(HELPERS) as helpers:
+            for frames in map(np.ascontiguousarray, chunks):
+                wait(begun.values())
+                begun = {feature: helpers.submit(pass_.prepare, frames) for feature, pass_ in passes.items()}
+                yield frames, begun
+
+    def update(self, frames: Frames, prepared: Prepared | None = None) -> None:
+        """Takes the next frames."""
         self._num_frames += len(frames)
         frames = np.ascontiguousarray(frames)
         for feature, pass_ in self._open_passes():
             with self.step(*self._readers[feature]):
-                if isinstance(pass_, PreparingPass) and feature in prepared:
+                if prepared and isinstance(pass_, PreparingPass):
                     pass_.take(prepared[feature].result())
                 else:
                     pass_.update(frames)
@@ -113,30 +127,6 @@ class VideoScorer:
                 else:
                     scores[name] = self._accumulators[name].compute(seams)
         return scores
-
-    @classmethod
-    def with_weights(
-        cls,
-        metrics: Mapping[str, Metric | WeightsError],
-        prompt: str,
-        fps: float,
-        kept: Mapping[Feature, Arrays] | None = None,
-    ) -> tuple[VideoScorer, dict[str, Score]]:
-        """Returns a scorer of those metrics whose weights are here, and an undefined score of each other one.
-
-        An error stands in place of a metric whose weights are known to be missing; it is raised where all lack theirs.
-        """
-        scorer, lacking = cls({}, prompt, fps, kept), dict[str, WeightsError]()
-        for name, metric in metrics.items():
-            try:
-                if isinstance(metric, WeightsError):
-                    raise metric
-                scorer.add(name, metric)
-            except WeightsError as error:
-                lacking[name] = error
-        if lacking and len(lacking) == len(metrics):
-            raise lacking.popitem()[1]
-        return scorer, {name: Score(None, reason=str(error)) for name, error in lacking.items()}
 
     @contextmanager
     def step(self, *names: str) -> Iterator[None]:

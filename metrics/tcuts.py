@@ -15,7 +15,7 @@ import numpy as np
 from metrics.api import Part, Score, Series, metric
 from metrics.errors import SettingError
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, listed
-from metrics.features.transnet import PACKAGE, ShotBoundaries, package_version
+from metrics.features.networks import TRANSNET_PACKAGE, ShotBoundaries, transnet_version
 
 
 @metric(
@@ -25,7 +25,7 @@ from metrics.features.transnet import PACKAGE, ShotBoundaries, package_version
     better="lower",
     version="2",
     definition="How many shot boundaries TransNetV2, trained on real cuts, finds in the video.",
-    package=PACKAGE,
+    package=TRANSNET_PACKAGE,
     reads="",
 )
 @dataclass
@@ -52,7 +52,7 @@ class TransNetCuts(FeatureReader):
             raise SettingError(f"`threshold` is a probability between 0 and 1, not {self.threshold}")
 
     def features(self) -> tuple[Feature, ...]:
-        return (ShotBoundaries(self.device),)
+        return (ShotBoundaries(device=self.device),)
 
     def window(self, series: Series, start: int, stop: int) -> float | None:
         """Returns the number of shots that begin in frames start <= i < stop, None for fewer than two frames.
@@ -64,12 +64,12 @@ class TransNetCuts(FeatureReader):
         return float(sum(start <= cut < stop for cut in series["cuts"] if cut is not None))
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
-        single = tables[ShotBoundaries(self.device)]["single"]
+        single = tables[ShotBoundaries(device=self.device)]["single"]
         cuts = cut_boundaries(single.tolist(), self.threshold)
         series: dict[str, list[float | None]] = {"cuts": [float(cut) for cut in cuts], "probability": listed(single)}
         parts: dict[str, Part] = {
             "threshold": self.threshold,
-            "package": package_version(),
+            "package": transnet_version(),
             "frames": len(single),
             "first_cut": cuts[0] if cuts else None,
             "highest": float(single.max()) if len(single) else None,

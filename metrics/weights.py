@@ -1,21 +1,17 @@
-"""Files of weights: found, named by their bytes, and read as data, never as code.
-
-Example:
-    >>> read_tensors(Path("nowhere.pth"))  # doctest: +ELLIPSIS
-    Traceback (most recent call last):
-    metrics.errors.WeightsError: nowhere.pth cannot be read as weights: ...
-"""
+"""Files of weights: found, named by their bytes, and read as data, never as code."""
 
 from __future__ import annotations
 
 import hashlib
+import json
 import pickle
 import typing
 from functools import lru_cache
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from metrics.errors import WeightsError
+from metrics.quiet import quiet_transformers
 
 if TYPE_CHECKING:
     from torch import Tensor, nn
@@ -54,6 +50,12 @@ def weights_file(weights: str, network: str, released: str, fetch: str = "vbench
     raise WeightsError(f'no {network} weights at "{weights}": {way}')
 
 
+def stated_config(file: Path) -> dict[str, Any]:
+    """Returns the `config.json` beside a file of weights; empty without one."""
+    beside = file.with_name("config.json")
+    return json.loads(beside.read_text(encoding="utf-8")) if beside.is_file() else {}
+
+
 def released_file(name: str, weights: str, advice: str) -> Path:
     """Returns a file that torchvision released, after checking its bytes; nothing is downloaded.
 
@@ -73,11 +75,7 @@ def released_file(name: str, weights: str, advice: str) -> Path:
 
 
 def load_weights(network: nn.Module, file: Path, name: str, entry: str = "") -> None:
-    """Loads the weights of a file into a network, which takes all of them and no others; `entry` as in `read_tensors`.
-
-    Raises:
-        WeightsError: the file cannot be read, or is of another network.
-    """
+    """Loads the weights of a file into a network, which takes all of them and no others; see `read_tensors`."""
     tensors = read_tensors(file, entry)
     wanted = {key: list(tensor.shape) for key, tensor in network.state_dict().items()}
     found = {key: list(tensor.shape) for key, tensor in tensors.items()}
@@ -90,14 +88,24 @@ def load_weights(network: nn.Module, file: Path, name: str, entry: str = "") -> 
     network.load_state_dict(tensors)
 
 
+def load_pretrained(network_class: Any, folder: Path, **options: object) -> Any:
+    """Returns a network of transformers in evaluation mode; weights that it would draw at random are an error."""
+    try:
+        with quiet_transformers():
+            network, report = network_class.from_pretrained(
+                folder, local_files_only=True, output_loading_info=True, **options
+            )
+    except RuntimeError as error:
+        raise WeightsError(f"{folder} does not hold the network its config.json describes: {error}") from error
+    if missing := {*report["missing_keys"]} - {"embeddings.mask_token"}:  # which DINOv2 reads in training alone
+        raise WeightsError(f"{folder} does not hold the network its config.json describes: no {min(missing)}")
+    return network.eval()
+
+
 def read_tensors(file: Path, entry: str = "") -> dict[str, Tensor]:
     """Returns the tensors of a weights file as float32: safetensors, or a pickle of tensors alone.
 
-    Args:
-        entry: name under which a training checkpoint holds the weights; a file without it holds them at its top.
-
-    Raises:
-        WeightsError: it is neither, or holds more than tensors by name.
+    `entry` is the name under which a training checkpoint holds the weights; a file without it holds them at its top.
     """
     import torch
     from safetensors import SafetensorError

@@ -14,9 +14,9 @@ from metrics import BUILT_IN, GROUPS
 from metrics.api import Metric
 from metrics.clip import ClipScore
 from metrics.exposure import Exposure
-from metrics.features.musiq_network import Musiq
-from metrics.features.transnet import package_version
-from metrics.features.viclip_network import Sizes, ViClip
+from metrics.features.musiq import Musiq
+from metrics.features.networks import transnet_version
+from metrics.features.viclip import Sizes, ViClip
 from metrics.mawe import Mawe
 from metrics.repetition import Repetition, SinkCollapse
 from metrics.scuts import SceneCuts
@@ -60,7 +60,7 @@ def small_metrics(folder: Path) -> Mapping[str, Metric]:
         Flickering(),
         SinkCollapse(),
         Repetition(),
-        *([TransNetCuts()] if package_version() != "missing" else []),
+        *([TransNetCuts()] if transnet_version() != "missing" else []),
         SubjectConsistency(weights=ENCODER),
         SubjectConsistencyLong(weights=ENCODER, long_weights=ENCODER),
         BackgroundConsistency(weights=CLIP),

@@ -12,7 +12,7 @@ Example:
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import closing, contextmanager
+from contextlib import contextmanager
 from dataclasses import replace
 
 from bench.config.catalog import Catalog
@@ -23,10 +23,8 @@ from bench.errors import MetricFailure, traceback_of, wrap_errors
 from bench.execution.contracts import checked_score
 from bench.execution.isolation import plugin_step
 from bench.store.records import StoredScore
-from generators.api import Frames
 from generators.weights import MissingWeightsError
 from metrics.api import Metric
-from metrics.decoding import prepare_ahead
 from metrics.errors import WeightsError, networks_for
 from metrics.features.cache import KeptFeatures
 from metrics.scoring import VideoScorer
@@ -114,15 +112,6 @@ class ScoredVideo(VideoScorer):
                 self.tables |= self._features.find({name: metric})
         if name not in self.failed:
             super().add(name, metric)
-
-    def read(self, chunks: Iterator[Frames]) -> int:
-        """Takes all frames of a video, which are prepared in other threads; returns how many there were."""
-        count = 0
-        with closing(prepare_ahead(chunks, self.prepare)) as ready:
-            for frames, prepared in ready:
-                self.update(frames, prepared)
-                count += len(frames)
-        return count
 
     def scores(self, seams: Sequence[int]) -> dict[str, StoredScore]:
         """Returns the scores of all metrics; called once, after the last `update`."""

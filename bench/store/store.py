@@ -38,7 +38,7 @@ from bench.store.records import Record, read_outline, read_record, with_finished
 from bench.store.run_info import RunInfo, read_info, write_info
 from generators.api import Frames, Start
 from metrics.decoding import read_frames
-from metrics.decoding.names import written_path
+from metrics.decoding.sources import written_path
 from metrics.errors import VideoError
 
 START_FORMAT = 1

@@ -153,7 +153,8 @@ class BlendingStudy:
 
     def _measured(self, prompt: Prompt, name: str) -> Mapping[str, float | None]:
         frames, truth = self.video(prompt, name), self.video(prompt, "truth")
-        scorer, _ = VideoScorer.with_weights(metrics_of("mini", ["seams", "clip"]), prompt.text, FPS)
+        scorer = VideoScorer({}, prompt.text, FPS)
+        scorer.add_all(metrics_of("mini", ["seams", "clip"]))
         scorer.update(frames)
         scores = scorer.compute(self.joins)
         tables = {type(feature): arrays for feature, arrays in scorer.tables.items()}

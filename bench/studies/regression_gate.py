@@ -80,7 +80,8 @@ def scored(task: Task) -> dict[str, StoredScore]:
     frames = FaultyClip(scene, seed, fault, FRAMES).render(0, FRAMES)
     if kind == "noise":
         frames = with_noise(frames, np.full(FRAMES, strength), seed)
-    scorer, _ = VideoScorer.with_weights(metrics_of(PROFILE, ()), caption(scene), FPS)
+    scorer = VideoScorer({}, caption(scene), FPS)
+    scorer.add_all(metrics_of(PROFILE, ()))
     scorer.update(frames)
     scores = {name: StoredScore(score.value, series=score.series) for name, score in scorer.compute().items()}
     video = Record("", "", "", Prompt("", ""), 0, "ok", num_frames=FRAMES, fps=FPS, scores=scores)

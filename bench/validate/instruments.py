@@ -22,7 +22,7 @@ from metrics.clip import ClipScore
 from metrics.colour_drift import ColourDrift
 from metrics.drift import DRIFTS
 from metrics.exposure import Exposure
-from metrics.features.transnet import package_version
+from metrics.features.networks import transnet_version
 from metrics.mawe import Mawe
 from metrics.motion_drift import MotionDrift
 from metrics.repetition import Repetition, SinkCollapse
@@ -159,7 +159,7 @@ def instruments(network: bool = False) -> dict[str, Metric]:
             "moving": MotionDrift(flow="mini", flow_weights=raft),
             "jumps": ChunkDiscontinuity(flow="mini", flow_weights=raft),
         }
-        found |= {"tcuts": TransNetCuts()} if package_version() != "missing" else {}
+        found |= {"tcuts": TransNetCuts()} if transnet_version() != "missing" else {}
     return found
 
 

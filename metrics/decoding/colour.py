@@ -10,7 +10,6 @@ the planes only, which makes them five times as fast. All happens in one filter 
 
 from __future__ import annotations
 
-from itertools import pairwise
 from typing import Any
 
 import numpy as np
@@ -20,7 +19,6 @@ from metrics.decoding.sources import Picture
 
 EXACT = "bicubic+accurate_rnd+full_chroma_int+bitexact"
 """Flags of FFmpeg's filter `scale`."""
-
 
 PLANES = "gbrp"
 """FFmpeg's name of planes of green, blue and red."""
@@ -57,14 +55,11 @@ def _graph(frame: Any) -> Any:
     """Returns a graph that converts frames like this one: to planes where chroma is converted, else to packed RGB."""
     target = "rgb24" if frame.format.is_rgb or len(frame.format.components) < 3 else PLANES
     graph = Graph()
-    steps = [
+    graph.link_nodes(
         graph.add_buffer(width=frame.width, height=frame.height, format=frame.format, time_base=frame.time_base),
         graph.add("setparams", "chroma_location=unspecified"),
         graph.add("scale", f"flags={EXACT}"),
         graph.add("format", f"pix_fmts={target}"),
         graph.add("buffersink"),
-    ]
-    for step, following in pairwise(steps):
-        step.link_to(following)
-    graph.configure()
+    ).configure()
     return graph

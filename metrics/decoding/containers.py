@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-import struct
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -11,13 +10,10 @@ from typing import Any
 
 import av
 import numpy as np
-from av.error import FFmpegError
 from av.format import Flags
-from av.sidedata.sidedata import Type
 from av.stream import Disposition
 
 from metrics.decoding.colour import RgbConverter
-from metrics.decoding.completeness import end_known
 from metrics.decoding.pictures import moving_rate
 from metrics.decoding.sources import DEFAULT_FPS, PLAUSIBLE_FPS, Condition, Picture, refuse_large
 from metrics.errors import VideoError
@@ -25,95 +21,69 @@ from metrics.errors import VideoError
 EVEN = 0.05
 """Largest relative difference of stated and shown rate that is rounding: times of short videos are coarse."""
 
-FEW_COLOURS = frozenset({"gif"})
-"""Codecs that FFmpeg calls lossless, although they keep 256 colours."""
-
 TOLERANCE = 2.0
 """Degrees by which a stated angle may miss a right angle: tools that write angles as decimals round them."""
 
-Axes = tuple[int, int, int, int]
-"""(a, b, c, d), each -1, 0 or 1: the pixel in column x and row y of a frame is shown at (a x + c y, b x + d y).
-Source: ISO/IEC 14496-12, 6.2.2 (matrix values, 16.16 fixed point, row by row: a b u, c d v, x y w)."""
+ALLOWED_LOSS = 2.0
+"""Frames by which a stated end may lie behind the last packet: writers round, and few say how long the last one is."""
 
-UPRIGHT: Axes = (1, 0, 0, 1)
+STATES_ITS_END = frozenset({"mp4", "matroska", "flv", "asf", "ivf"})
+"""Formats whose duration FFmpeg takes from the header; of others it is an estimate from what is there."""
 
 READS_OTHER_FILES = frozenset({"concat", "dash", "hls", "image2", "imf", "sdp"})
-"""Formats, as FFmpeg names them, that lead to other files."""
+"""Formats that lead to other files."""
 
 
 def container_pictures(path: Path, condition: Condition) -> Iterator[Picture]:
-    """Yields the frames of a container upright, in the order they are shown, and notes their condition.
-
-    A packet that the decoder refuses is counted as a damaged frame, and the next one is read.
-
-    Raises:
-        VideoError: frames are missing at the end, or no right angle turns them upright.
-    """
+    """Yields the frames of a container and notes their condition; a packet that cannot be decoded counts as damaged."""
     with _opened(path) as (container, stream):
         codec = stream.codec_context.codec
-        condition.lossy = bool(codec.lossy or codec.name in FEW_COLOURS)
+        condition.lossy = bool(codec.lossy or codec.name == "gif")  # which keeps 256 colours
         rate = condition.rate = _rate(container, stream)
-        frame_seconds = 1 / (rate or DEFAULT_FPS)
-        converter, corrupt = RgbConverter(), set[int | None]()
-        trouble: FFmpegError | None = None
-        shown: list[float] = []  # first and last time, in seconds
-        count, whole, end = 0, 0, 0.0
-        packets = container.demux()
-        while True:
-            try:
-                packet = next(packets, None)
-            except FFmpegError as error:  # the demuxer cannot go on
-                trouble = error
-                break
-            if packet is None:
-                break
-            end = max(end, _end_of(packet, frame_seconds * (packet.stream == stream)))
+        converter, corrupt, times = RgbConverter(), set[int | None](), list[float]()
+        packets, end = 0, 0.0
+        for packet in _packets(container, path):
+            end = max(end, _end_of(packet, (packet.stream == stream) / (rate or DEFAULT_FPS)))
             if packet.stream != stream:
                 continue
-            whole += bool(packet.size) and not packet.is_corrupt
+            packets += bool(packet.size) and not packet.is_corrupt
             if packet.is_corrupt:
                 corrupt.add(packet.pts)
             try:
                 frames = packet.decode()
-            except FFmpegError:
+            except av.FFmpegError:
                 condition.damaged += 1
                 continue
             for frame in frames:
                 condition.damaged += bool(frame.is_corrupt or (frame.pts is not None and frame.pts in corrupt))
-                count += 1
-                shown = [*shown[:1], frame.time] if frame.time is not None else shown
-                condition.seconds = shown[-1] - shown[0] if rate and frame.time is not None else None
+                if rate and frame.time is not None:
+                    times.append(frame.time)
+                    condition.seconds = frame.time - times[0]
                 yield _picture(frame, converter, path)
-        condition.end_known = end_known(path, container, stream, whole, end, frame_seconds)
-        if rate and len(shown) == 2 and shown[1] > shown[0]:
-            average = (count - 1) / (shown[1] - shown[0])
-            condition.uneven = (rate, average) if abs(average / rate - 1) > EVEN else None
-        if trouble is not None:
-            raise VideoError("truncated", f"{path} cannot be read to its end: {trouble}") from trouble
+        condition.end_known = _is_complete(path, container, stream, packets, end, rate or DEFAULT_FPS)
+        if rate and times and times[-1] > times[0]:
+            shown = (len(times) - 1) / (times[-1] - times[0])
+            condition.uneven = (rate, shown) if abs(shown / rate - 1) > EVEN else None
 
 
-def _end_of(packet: Any, usual: float) -> float:
-    """Returns when a packet ends, in seconds, 0 if unknown; `usual` is how long one lasts that says nothing."""
-    shown = packet.pts if packet.pts is not None else packet.dts
-    if shown is None or not packet.size:
-        return 0.0
-    return float(shown * packet.time_base) + (float(packet.duration * packet.time_base) if packet.duration else usual)
-
-
-def _picture(frame: Any, converter: RgbConverter, path: Path) -> Picture:
-    refuse_large(path, frame.width, frame.height)  # which may not be the size in the header
+@contextmanager
+def _opened(path: Path) -> Iterator[tuple[Any, Any]]:
+    """Gives the container and its first video stream that is no cover, nor a single picture beside a longer stream."""
     try:
-        picture = converter.convert(frame)
-    except (FFmpegError, ValueError, MemoryError) as error:
-        raise VideoError("not-a-video", f"{path}: its frames cannot be converted to RGB: {error}") from error
-    matrix = next((bytes(data) for data in frame.side_data if data.type == Type.DISPLAYMATRIX), b"")
-    if not matrix:
-        return picture
-    try:
-        axes = axes_of(matrix)
-    except VideoError as error:
-        raise VideoError(error.reason, f"{path}: {error}") from error
-    return picture if axes == UPRIGHT else upright(picture, axes)
+        container = av.open(str(path), options={"protocol_whitelist": "file"})
+    except (av.FFmpegError, ValueError) as error:
+        raise VideoError("not-a-video", f"{path} cannot be opened as a video: {error}") from error
+    with container:
+        if READS_OTHER_FILES.intersection(container.format.name.split(",")):
+            raise VideoError("not-a-video", f"{path} is a list of other files: give the videos it names")
+        streams = [s for s in container.streams.video if not s.disposition & Disposition.attached_pic]
+        if not streams or streams[0].codec_context is None:
+            raise VideoError("not-a-video", f"{path} holds no video stream for which a decoder is known")
+        longer = [s for s in streams if s.frames > 1]
+        stream = longer[0] if streams[0].frames == 1 and longer else streams[0]
+        refuse_large(path, stream.codec_context.width, stream.codec_context.height)
+        stream.codec_context.thread_count = 1  # threads patch up damaged frames each in their own way
+        yield container, stream
 
 
 def _rate(container: Any, stream: Any) -> float | None:
@@ -125,64 +95,83 @@ def _rate(container: Any, stream: Any) -> float | None:
     return next((rate for rate in rates if PLAUSIBLE_FPS[0] <= rate <= PLAUSIBLE_FPS[1]), None)
 
 
-@contextmanager
-def _opened(path: Path) -> Iterator[tuple[Any, Any]]:
-    """Gives the container and the stream to read."""
+def _packets(container: Any, path: Path) -> Iterator[Any]:
     try:
-        container = av.open(str(path), options={"protocol_whitelist": "file"})
-    except (FFmpegError, ValueError) as error:
-        raise VideoError("not-a-video", f"{path} cannot be opened as a video: {error}") from error
-    with container:
-        if READS_OTHER_FILES & set(container.format.name.split(",")):
-            raise VideoError("not-a-video", f"{path} is a list of other files: give the videos it names")
-        streams = [s for s in container.streams.video if not s.disposition & Disposition.attached_pic]
-        if not streams:
-            raise VideoError("not-a-video", f"{path} holds no video stream")
-        if streams[0].codec_context is None:
-            raise VideoError("not-a-video", f"{path}: no decoder is known for its video stream")
-        longer = [s for s in streams if s.frames > 1]
-        stream = longer[0] if streams[0].frames == 1 and longer else streams[0]
-        refuse_large(path, stream.codec_context.width, stream.codec_context.height)
-        stream.codec_context.thread_count = 1  # threads patch up damaged frames each in their own way
-        yield container, stream
+        yield from container.demux()
+    except av.FFmpegError as error:
+        raise VideoError("truncated", f"{path} cannot be read to its end: {error}") from error
 
 
-def axes_of(matrix: bytes) -> Axes:
-    """Returns the right angle that a display matrix states, as the library gives it: nine native 32-bit integers.
+def _end_of(packet: Any, usual: float) -> float:
+    """Returns when a packet ends, in seconds, 0 if unknown; `usual` is how long one lasts that says nothing."""
+    shown = packet.pts if packet.pts is not None else packet.dts
+    if shown is None or not packet.size:
+        return 0.0
+    return float(shown * packet.time_base) + (float(packet.duration * packet.time_base) if packet.duration else usual)
 
-    Example: a quarter turn clockwise.
-        >>> axes_of(struct.pack("=9i", 0, 65536, 0, -65536, 0, 0, 0, 0, 1 << 30))
-        (0, 1, -1, 0)
+
+def _is_complete(path: Path, container: Any, stream: Any, packets: int, end: float, rate: float) -> bool:
+    """Returns True if no frame is missing, False if that cannot be known; missing frames are a `VideoError`.
+
+    Args:
+        packets: complete ones of the stream.
+        end: of the last packet of any stream, in seconds.
     """
-    a, b, _, c, d, *_ = struct.unpack("=9i", matrix[:36])
-    if not (a or b) or not (c or d):
-        return UPRIGHT  # states no direction: players show it as it is
-    first, second = _nearest(a, b), _nearest(c, d)
-    if first[0] * second[0] + first[1] * second[1]:
-        raise VideoError("rotated", "its display matrix is skewed: re-encode it upright")
-    return (*first, *second)
+    formats = set(container.format.name.split(","))
+    if "mp4" in formats and stream.frames:
+        listed = len(stream.index_entries)  # without those that an edit list leaves out
+        if packets < listed:
+            raise VideoError("truncated", f"{path} is cut off: {packets} of the {listed} frames in its table are there")
+        return bool(packets <= stream.frames)  # a recording in fragments has more than its first table
+    if _has_stated_length(path):
+        return True
+    stated = container.duration / 1e6 if container.duration and formats & STATES_ITS_END else 0.0
+    if (stated - end) * rate > ALLOWED_LOSS:
+        raise VideoError("truncated", f"{path} is cut off: it ends at {end:.2f} s, its header says at {stated:.2f} s")
+    return False
 
 
-def upright(picture: Picture, axes: Axes) -> Picture:
-    """Returns a frame as it is shown.
+def _has_stated_length(path: Path) -> bool:
+    """Returns whether a file ends where it says (AVI, Matroska) or as it should (GIF); a shorter one is a `VideoError`.
 
-    Example:
-        >>> upright(np.array([[1, 2], [3, 4]], np.uint8), (0, 1, -1, 0)).tolist()
-        [[3, 1], [4, 2]]
+    A duration would not do: a long last frame looks like a torn file. Source: RFC 9559, 5.1 (Segment).
     """
-    a, b, c, d = axes
-    if b:
-        picture = np.swapaxes(picture, 0, 1)
-    if a + c < 0:
-        picture = picture[:, ::-1]
-    if b + d < 0:
-        picture = picture[::-1]
-    return np.ascontiguousarray(picture)
+    with path.open("rb") as file:
+        head, size, stated = file.read(1024), path.stat().st_size, 0
+        file.seek(max(0, size - 32))
+        tail = file.read()
+    if head.startswith(b"GIF8"):
+        return tail.endswith(b"\0;")
+    if head.startswith(b"RIFF") and head[4:8] not in (bytes(4), b"\xff" * 4):
+        stated = 8 + int.from_bytes(head[4:8], "little")
+    elif head.startswith(b"\x1aE\xdf\xa3") and (segment := head.partition(b"\x18S\x80g")[2]):
+        digits = 9 - segment[0].bit_length()  # the leading zeros say how many bytes the number has
+        unknown = (1 << 7 * digits) - 1
+        length = int.from_bytes(segment[:digits], "big") & unknown
+        stated = 0 if length == unknown else len(head) - len(segment) + digits + length
+    if stated > size:
+        raise VideoError("truncated", f"{path} is cut off: it is shorter than its first bytes say")
+    return size <= stated + stated % 2 and any(tail)  # a file that was allocated and never finished ends with zeros
 
 
-def _nearest(x: int, y: int) -> tuple[int, int]:
-    degrees = math.degrees(math.atan2(y, x))
-    turns = round(degrees / 90)
-    if abs(degrees - 90 * turns) > TOLERANCE:
-        raise VideoError("rotated", f"it is to be shown turned by {degrees:.0f} degrees: re-encode it upright")
-    return ((1, 0), (0, 1), (-1, 0), (0, -1))[turns % 4]
+def _picture(frame: Any, converter: RgbConverter, path: Path) -> Picture:
+    refuse_large(path, frame.width, frame.height)  # which may not be the size in the header
+    try:
+        picture = converter.convert(frame)
+    except (av.FFmpegError, ValueError, MemoryError) as error:
+        raise VideoError("not-a-video", f"{path}: its frames cannot be converted to RGB: {error}") from error
+    matrix = frame.side_data.get("DISPLAYMATRIX")
+    return picture if matrix is None else _upright(picture, np.frombuffer(bytes(matrix), np.int32).tolist(), path)
+
+
+def _upright(picture: Picture, matrix: list[int], path: Path) -> Picture:
+    """Returns a frame as its display matrix shows it: column x and row y at (a x + c y, b x + d y).
+
+    Source: ISO/IEC 14496-12, 6.2.2. PyAV's `frame.rotation` does not know of mirrors.
+    """
+    a, b, _, c, d = matrix[:5]
+    degrees = math.degrees(math.atan2(b, a))
+    if abs(math.remainder(degrees, 90)) > TOLERANCE:
+        raise VideoError("rotated", f"{path} is to be shown turned by {degrees:.0f} degrees: re-encode it upright")
+    mirrored = a * d < b * c
+    return np.rot90(picture[::-1] if mirrored else picture, -round(degrees / 90))

@@ -4,15 +4,14 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator
-from dataclasses import dataclass, field
+from dataclasses import astuple, dataclass, field
 from itertools import chain, islice
 from pathlib import Path
 
 import numpy as np
 
 from metrics.api import AssumedRate, Frames
-from metrics.decoding.frame_format import FrameFormat, fitted, picked
-from metrics.decoding.pictures import folder_pictures, frame_files, is_lossy, moving_pictures, moving_rate
+from metrics.decoding.pictures import folder_pictures, moving_pictures
 from metrics.decoding.sources import DEFAULT_FPS, Condition, Picture, absolute, source_kind
 from metrics.errors import VideoError
 
@@ -22,18 +21,16 @@ CHUNK_PIXELS = 2**28
 NEARLY = 0.01
 """Share by which a rate may be lower than that to which a video is brought: 23.976 is 24."""
 
+SLACK = 0.001
+"""Seconds by which a frame may come early: Matroska rounds its times to milliseconds."""
+
 READER_VERSION = 2
 """Changes whenever the same file would give other frames."""
 
 
 @dataclass(frozen=True)
 class Probe:
-    """Frame rate and size of a video, from its header and its first upright frame.
-
-    Attributes:
-        fps: frames per second, average; `DEFAULT_FPS`, as an `AssumedRate`, where it is not stated.
-        lossy: whether its format gives other pixels than were saved, as H.264, JPEG and GIF do; None if unknown.
-    """
+    """Frame rate and size of a video; without a stated rate, `fps` is `DEFAULT_FPS` as an `AssumedRate`."""
 
     fps: float
     height: int
@@ -42,44 +39,61 @@ class Probe:
     lossy: bool | None = field(default=None, repr=False, compare=False)
 
 
-class VideoReader:
-    """A video file or a folder of pictures.
+@dataclass(frozen=True)
+class FrameFormat:
+    """Size and rate to which frames are brought as they are read; 0 for those of the file.
 
-    Example: with `max_damaged=0`, the first damaged frame raises a VideoError.
-        >>> import tempfile
-        >>> from PIL import Image
-        >>> folder = Path(tempfile.mkdtemp())
-        >>> for i in range(3):
-        ...     Image.new("RGB", (8, 6)).save(folder / f"{i}.png")
-        >>> reader = VideoReader(folder, max_damaged=0)
-        >>> [frames.shape for frames in reader.frames()], reader.condition.damaged
-        ([(3, 6, 8, 3)], 0)
+    Attributes:
+        width: with `height`, the size that frames are scaled to cover; what is over is cropped on both sides.
+        rate: frames per second; others are left out, and none is made up.
+        stated_fps: frames per second of the file, where it states none or a wrong rate.
+    """
+
+    width: int = 0
+    height: int = 0
+    rate: float = 0.0
+    stated_fps: float = 0.0
+
+    @property
+    def identity(self) -> str:
+        """Everything that decides which frames are read, as a part of a file name."""
+        return "-".join(map(repr, astuple(self)))
+
+    def __str__(self) -> str:
+        """Returns what it changes, a few words such as "576x320, 8 fps"."""
+        size = f"{self.width}x{self.height}" if self.width else ""
+        return ", ".join(filter(None, [size, f"{self.rate:g} fps" if self.rate else ""]))
+
+    def fitted(self, picture: Picture) -> Picture:
+        """Returns a picture in this size."""
+        from PIL import Image, ImageOps
+
+        if not self.width or picture.shape[:2] == (self.height, self.width):
+            return picture
+        return np.asarray(ImageOps.fit(Image.fromarray(picture), (self.width, self.height)))
+
+
+class VideoReader:
+    """A video file or a folder of pictures, which is read once.
 
     Args:
         max_damaged: damaged frames that are accepted, >= 0; one more is an error. None to count them only.
 
     Attributes:
-        condition: of what was read by the last call of `frames`; complete once its last chunk was taken.
+        condition: of what was read; complete once the last chunk was taken.
     """
 
     def __init__(self, path: str | Path, max_damaged: int | None = None) -> None:
-        self._path, self._max_damaged = absolute(path), max_damaged
-        self._kind = source_kind(path)
+        self._path, self._kind, self._max_damaged = absolute(path), source_kind(path), max_damaged
         self.condition = Condition()
-        self._begun: tuple[Condition, Iterator[Picture]] | None = None
+        self._pictures = self._read()
 
     def probe(self) -> Probe:
-        """Returns rate and size, from the header and the first frame; the next call of `frames` goes on from there."""
-        condition, pictures = self._begin()
-        first = next(pictures)
-        self._begun = condition, chain([first], pictures)
+        """Returns rate and size, from the header and the first frame; called before `frames`."""
+        first, rate = next(self._pictures), self.condition.rate
+        self._pictures = chain([first], self._pictures)
         height, width = first.shape[:2]
-        rate, lossy = condition.rate, condition.lossy
-        if self._kind == "animation":
-            rate, lossy = moving_rate(self._path), is_lossy(self._path)
-        elif self._kind == "folder":
-            lossy = any(map(is_lossy, frame_files(self._path)))
-        return Probe(rate or AssumedRate(DEFAULT_FPS), height, width, fps_known=rate is not None, lossy=lossy)
+        return Probe(rate or AssumedRate(DEFAULT_FPS), height, width, rate is not None, self.condition.lossy)
 
     def frames(
         self, chunk: int = 16, num_frames: int | None = None, wanted: FrameFormat | None = None
@@ -91,26 +105,20 @@ class VideoReader:
             num_frames: read no further than this many frames; None for all.
             wanted: size and rate to which they are brought first; None for those of the file.
         """
-        rate = self._rate_for(wanted) if wanted is not None and wanted.rate else 0.0
-        self.condition, pictures = self._begun or self._begin()
-        self._begun = None
-        if wanted is not None:
-            pictures = picked(pictures, self.condition, rate, wanted) if rate else pictures
-            pictures = (fitted(picture, wanted) for picture in pictures)
-        pictures = islice(pictures, num_frames)
-        for opening in pictures:
-            size = max(1, min(chunk, CHUNK_PIXELS // math.prod(opening.shape[:2])))
-            frames, count = np.empty((size, *opening.shape), np.uint8), 0
-            for picture in chain([opening], islice(pictures, size - 1)):
+        wanted = wanted or FrameFormat()
+        pictures = islice(map(wanted.fitted, self._picked(wanted) if wanted.rate else self._pictures), num_frames)
+        for first in pictures:
+            size = max(1, min(chunk, CHUNK_PIXELS // math.prod(first.shape[:2])))
+            frames, count = np.empty((size, *first.shape), np.uint8), 0
+            for picture in chain([first], islice(pictures, size - 1)):  # np.stack would hold every frame twice
                 frames[count] = picture
                 count += 1
             yield frames[:count]
 
-    def _rate_for(self, wanted: FrameFormat) -> float:
-        """Returns the rate of the video, from which frames can be picked."""
-        facts = self.probe() if not wanted.stated_fps else None
-        fps = wanted.stated_fps if facts is None else facts.fps
-        if facts is not None and not facts.fps_known:
+    def _picked(self, wanted: FrameFormat) -> Iterator[Picture]:
+        """Yields the first picture from each moment of the wanted rate on."""
+        fps = wanted.stated_fps or self.probe().fps
+        if isinstance(fps, AssumedRate):
             raise VideoError(
                 "no-rate", f"{self._path} states no frame rate, by which frames are picked: state it (--fps)"
             )
@@ -120,40 +128,37 @@ class VideoReader:
                 f"{self._path} has {fps:.4g} frames a second, fewer than {wanted.rate:g}, and none are made up: give "
                 "the lowest rate of all videos (--rate)",
             )
-        return fps
+        due = 0
+        for number, picture in enumerate(self._pictures):
+            seconds = number / fps if wanted.stated_fps or self.condition.seconds is None else self.condition.seconds
+            if seconds + SLACK >= due / wanted.rate:
+                due = math.floor((seconds + SLACK) * wanted.rate) + 1
+                yield picture
 
-    def _begin(self) -> tuple[Condition, Iterator[Picture]]:
-        condition = Condition()
-        return condition, self._pictures(condition)
-
-    def _pictures(self, condition: Condition) -> Iterator[Picture]:
+    def _read(self) -> Iterator[Picture]:
         """Yields every frame; at least one."""
+        from metrics.decoding.containers import container_pictures
+
+        sources = {"folder": folder_pictures, "animation": moving_pictures, "container": container_pictures}
         size = None
-        for picture in self._source(condition):
-            self._refuse_damage(condition)
+        for picture in sources[self._kind](self._path, self.condition):
+            self._refuse_damage()
             if size not in (None, picture.shape):
                 raise VideoError("resized", f"the frames of {self._path} differ in size: re-encode it at one size")
             size = picture.shape
             yield picture
         if size is None:
             raise VideoError("no-frames", f"{self._path} holds no frames that can be decoded")
-        self._refuse_damage(condition)
+        self._refuse_damage()
 
-    def _source(self, condition: Condition) -> Iterator[Picture]:
-        from metrics.decoding.containers import container_pictures
-
-        sources = {"folder": folder_pictures, "animation": moving_pictures, "container": container_pictures}
-        return sources[self._kind](self._path, condition)
-
-    def _refuse_damage(self, condition: Condition) -> None:
-        if self._max_damaged is not None and condition.damaged > self._max_damaged:
-            raise VideoError(
-                "damaged", f"{self._path} has more damaged frames than the {self._max_damaged} that are allowed"
-            )
+    def _refuse_damage(self) -> None:
+        if self._max_damaged is not None and self.condition.damaged > self._max_damaged:
+            allowed = self._max_damaged
+            raise VideoError("damaged", f"{self._path} has more damaged frames than the {allowed} that are allowed")
 
 
 def probe(path: str | Path) -> Probe:
-    """Returns rate and size of a video; see `VideoReader.probe`."""
+    """Returns rate and size of a video."""
     return VideoReader(path).probe()
 
 

@@ -1,15 +1,10 @@
-"""Checks a path before a library opens it, and chooses the library.
-
-Example:
-    >>> source_kind("/dev/null")
-    Traceback (most recent call last):
-    metrics.errors.VideoError: /dev/null is a device, a pipe or a socket: save the video as a file first
-"""
+"""Paths of videos, checked before a library opens them, and what is found out while one is read."""
 
 from __future__ import annotations
 
 import os
 import stat
+import unicodedata
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
@@ -17,13 +12,10 @@ from typing import Literal
 import numpy as np
 from numpy.typing import NDArray
 
-from metrics.decoding.names import written_path
 from metrics.errors import VideoError
 
 Picture = NDArray[np.uint8]
 """One upright frame, RGB [H, W, 3]."""
-
-Kind = Literal["folder", "animation", "container"]
 
 DEFAULT_FPS = 10.0
 """Frames per second where a container states none. Source: StreamingT2V shows its videos at 10."""
@@ -36,9 +28,6 @@ MOST_PIXELS = 8192 * 8192
 
 _PLAYLISTS = (b"#EXTM3U", b"ffconcat version", b"<MPD", b"v=0\r\n", b"v=0\n", b"[playlist]")
 _STREAMS = (Path("/dev"), Path("/dev/fd"), Path("/proc/self/fd"))
-_BLANKS = b" \t\r\n\xef\xbb\xbf"
-_HEAD_BYTES = 1024
-
 
 UNEVEN = "states"
 """First word of the flag of a video whose frames do not keep the rate that its container states."""
@@ -49,17 +38,15 @@ END_UNKNOWN = "completeness unknown"
 
 @dataclass
 class Condition:
-    """Damage and completeness of a video, found while it is read.
+    """Facts of a video that are found while it is read.
 
     Attributes:
         damaged: frames that the decoder marked as corrupt or patched up, and packets that it could not decode.
-        end_known: whether the container says that no frame is missing; False where it cannot be known; None until the
-            last frame was read (a video of which the first frames only are read is never asked).
-        uneven: the rate that the container states and the average one at which its frames are shown, where these two
-            differ, as they do where frames were dropped or last unequally; known once the last frame was read.
-        rate: frames per second that a container states; None where it states none, and of other videos.
-        lossy: whether the codec of a container gives other pixels than were saved; None of other videos.
-        seconds: when the last frame that was read is shown, counted from the first; None where the file does not say.
+        end_known: whether the file says that no frame is missing; None until the last frame was read.
+        uneven: the stated rate and the average one at which frames are shown, where these differ; known at the end.
+        rate: frames per second; None where none is stated.
+        lossy: whether the format gives other pixels than were saved, as H.264, JPEG and GIF do.
+        seconds: when the latest frame is shown, counted from the first; None where the file does not say.
     """
 
     damaged: int = 0
@@ -85,24 +72,36 @@ class Condition:
 
 
 def absolute(path: str | Path) -> Path:
-    """Returns a path that no library takes for an address: names may hold colons, such as "file:x.mp4".
-
-    A name that is missing is looked for as other systems write it.
-    """
+    """Returns the `written_path` that no library takes for an address: names may hold colons, as "file:x.mp4" does."""
     return written_path(Path(os.path.abspath(path)))  # noqa: PTH100 - Path.absolute keeps "..", resolve() follows links
+
+
+def written_path(path: Path) -> Path:
+    """Returns the path itself if it exists, else the one that differs in the form of letters or slashes only, if any.
+
+    A Mac writes "é" as two characters, other systems as one, and Windows puts backslashes between folders.
+    """
+    spellings = (_on_disk(Path(text)) for text in (str(path), str(path).replace("\\", "/")))
+    return next(filter(os.path.lexists, spellings), path)
+
+
+def _on_disk(path: Path) -> Path:
+    """Returns a path with every name as the disk has it, as far as names are the same in composed letters (NFC)."""
+    if str(path).isascii() or os.path.lexists(path):
+        return path
+    folder, name = _on_disk(path.parent), unicodedata.normalize("NFC", path.name)
+    alike = (there for there in folder.glob("*") if unicodedata.normalize("NFC", there.name) == name)
+    return next(alike, folder / path.name)
 
 
 def refuse_large(path: Path, width: int, height: int) -> None:
     """Raises VideoError if a frame has more than `MOST_PIXELS`."""
     if width * height > MOST_PIXELS:
-        side = round(MOST_PIXELS**0.5)
-        raise VideoError(
-            "too-large",
-            f"{path}: its frames have {width} x {height} pixels, more than {side} x {side}: save it smaller",
-        )
+        sizes = f"{width} x {height} pixels, more than {MOST_PIXELS**0.5:.0f} x {MOST_PIXELS**0.5:.0f}"
+        raise VideoError("too-large", f"{path}: its frames have {sizes}: save it smaller")
 
 
-def source_kind(path: str | Path) -> Kind:
+def source_kind(path: str | Path) -> Literal["folder", "animation", "container"]:
     """Returns the kind of a file by its first bytes: Pillow reads folders and animations, FFmpeg containers.
 
     Others are a `VideoError`, playlists too, which would read other files.
@@ -115,7 +114,7 @@ def source_kind(path: str | Path) -> Kind:
         if not stat.S_ISREG(mode) or path.parent in _STREAMS:
             raise VideoError("not-a-file", f"{path} is a device, a pipe or a socket: save the video as a file first")
         with path.open("rb") as file:
-            head = file.read(_HEAD_BYTES)
+            head = file.read(1024)
     except (FileNotFoundError, NotADirectoryError) as error:
         if path.is_symlink():
             raise VideoError("missing", f"{path} is a link to {path.readlink()}, which is not there") from error
@@ -124,7 +123,7 @@ def source_kind(path: str | Path) -> Kind:
         raise VideoError("unreadable", f"{path} cannot be opened: {error}") from error
     if not head:
         raise VideoError("empty", f"{path} has no bytes in it")
-    text = head.lstrip(_BLANKS)
+    text = head.lstrip(b" \t\r\n\xef\xbb\xbf")
     if text.startswith(_PLAYLISTS) or (text.startswith(b"<?xml") and b"<MPD" in text):
         raise VideoError("not-a-video", f"{path} is a playlist: give the videos it names")
     is_webp = head[:4] == b"RIFF" and head[8:12] == b"WEBP"

@@ -1,47 +1,59 @@
-"""How well every odd frame can be made from its neighbours, by AMT-S: what VBench calls smooth motion."""
+"""AMT-S: makes the frame halfway between two frames.
+
+Two flows per pixel, one to each frame, are estimated from coarse to fine; after each step, correlations of the two
+frames around where the flows point correct them. The finest step gives three pairs of flows, and the new frame is the
+mean of the three pictures they warp together, plus a correction.
+
+Written from facts about the released checkpoint, whose names the modules carry. A level is a power of two: maps of
+level n have a 2^n-th of the picture's sides, and flows there count pixels of that size.
+
+Source: Li et al., AMT (arXiv:2304.09790); checkpoint `amt-s.pth` of MCG-NKU/AMT.
+"""
 
 from __future__ import annotations
 
 import math
-from dataclasses import dataclass
-from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import NamedTuple
 
 import numpy as np
+import torch
+from torch import Tensor, nn
+from torch.nn import functional
+from torch.nn.functional import instance_norm
 
 from metrics.api import Frames
 from metrics.features.base import Arrays, Loaded
 from metrics.features.pictures import padded, uploaded
 from metrics.features.rows import DeviceRows
+from metrics.flow.raft_streaming import cells_of, look_up, window_of
 from metrics.precision import full_float32
-from metrics.weights import identity_of, load_weights, weights_file
+from metrics.weights import load_weights, weights_file
 
-if TYPE_CHECKING:
-    from torch import Tensor
+CONTEXT = (20, 32, 44, 56)
+"""Channels of the context features at levels 1 to 4."""
 
-    from metrics.features.amt_network import AmtS
+MATCHING = 84
+"""Channels of the features that are correlated, at level 3."""
 
-SMALLEST_SIDE = 128
-"""Of padded frames, pixels: below, the coarsest correlations are one cell wide, and the original divides by zero."""
+SIDE = 20
+"""Last channels of a residual block, which have two convolutions of their own."""
+
+CANDIDATES = 3
+"""Pictures that the new frame is the mean of."""
+
+RADIUS, LEVELS = 3, 4
+"""Steps from the middle of a window of correlations to its sides, and sizes at which it is read."""
+
+SMALLEST_SIDE = 113
+"""Pixels, padded to 128: below, the coarsest correlations are one cell wide, and the original divides by zero."""
 
 
-@dataclass(frozen=True)
-class InterpolationErrors:
-    """Settings of the pass: the checkpoint file, and a torch device."""
-
-    weights: str = ""
-    device: str = "cpu"
-
-    def identity(self, prompt: str) -> str:
-        return f"amt 1 {identity_of(Path(self.weights))}"
-
-    def load(self) -> Loaded:
-        from metrics.features.amt_network import AmtS
-
-        network = AmtS()
-        load_weights(network, weights_file(self.weights, "AMT-S", "amt-s.pth"), "AMT-S", entry="state_dict")
-        network = network.eval().to(self.device)
-        return Loaded(lambda prompt: InterpolationPass(network, self.device))
+def load(weights: str, device: str) -> Loaded:
+    """Returns the loaded feature."""
+    network = AmtS()
+    load_weights(network, weights_file(weights, "AMT-S", "amt-s.pth"), "AMT-S", entry="state_dict")
+    network.eval().to(device)
+    return Loaded(lambda prompt: InterpolationPass(network, device))
 
 
 class InterpolationPass:
@@ -50,34 +62,33 @@ class InterpolationPass:
     Arrays:
         error: float64 [P], mean absolute difference between frame 2p + 1 and the one made from frames 2p and 2p + 2,
             in grey levels; P is 0 for frames that are too small.
-        size: int64 [2], height and width of the frames.
+        size: int64 [3], height and width of the frames, and `SMALLEST_SIDE`.
     """
 
     def __init__(self, network: AmtS, device: str) -> None:
         self._network, self._device = network, device
         self._held: list[Frames] = []
-        self._errors = DeviceRows(np.float64)
-        self._size = (0, 0)
+        self._errors, self._size = DeviceRows(np.float64), (0, 0)
 
     def update(self, frames: Frames) -> None:
-        self._size = (int(frames.shape[1]), int(frames.shape[2]))
-        for frame in () if too_small(*self._size) else frames:
+        self._size = frames.shape[1], frames.shape[2]
+        for frame in frames if min(self._size) >= SMALLEST_SIDE else ():
             self._held.append(frame.copy())
             if len(self._held) == 3:
                 before, real, after = self._held
-                self._errors.append(self._error(before, real, after))
+                difference = self.between(before, after) - uploaded(real[None], self._device)[0].permute(1, 2, 0)
+                self._errors.append(difference.abs().sum(dtype=torch.float64)[None])  # of whole numbers: exact
                 self._held = [after]
 
     def arrays(self) -> Arrays:
-        return {"error": self._errors.array((0,)) / (3 * math.prod(self._size)), "size": np.array(self._size)}
+        error = self._errors.array((0,)) / (3 * math.prod(self._size))
+        return {"error": error, "size": np.array([*self._size, SMALLEST_SIDE])}
 
     def between(self, before: Frames, after: Frames) -> Tensor:
         """Returns the frame [H, W, 3] that the network makes between two frames, cut down to whole grey levels.
 
         They are floats, so that what is not finite stays so.
         """
-        import torch
-
         height, width, _ = before.shape
         pictures = padded(uploaded(np.stack([before, after]), self._device), 16).float() / 255
         with torch.inference_mode(), full_float32():
@@ -86,22 +97,298 @@ class InterpolationPass:
         frame: Tensor = (made[:, top : top + height, left : left + width] * 255).floor().permute(1, 2, 0)
         return frame
 
-    def _error(self, before: Frames, real: Frames, after: Frames) -> Tensor:
-        """Returns the sum of absolute differences between a frame and the one made in its place, float64 [1].
 
-        Of whole grey levels, so that the order in which a device sums them does not matter.
-        """
-        import torch
+class AmtS(nn.Module):
+    """Two frames float32 [N, 3, H, W], 0..1, to the one between them; sides are multiples of 16 from 128 on."""
 
-        difference = self.between(before, after) - uploaded(real[None], self._device)[0].permute(1, 2, 0)
-        return difference.abs().sum(dtype=torch.float64)[None]
+    def __init__(self) -> None:
+        super().__init__()
+        self.feat_encoder = _MatchingEncoder()
+        self.encoder = _ContextEncoder()
+        level_1, level_2, level_3, level_4 = CONTEXT
+        self.decoder4 = _Decoder(2 * level_4, 1, level_3)
+        self.decoder3 = _Decoder(3 * level_3, 4, level_2)
+        self.decoder2 = _Decoder(3 * level_2, 4, level_1)
+        self.decoder1 = _LastDecoder(3 * level_1, 4)
+        self.update4 = _Update(level_3, 1)
+        self.update3 = _Update(level_2, 2)
+        self.update2 = _Update(level_1, 4)
+        pictures = 3 * CANDIDATES
+        self.comb_block = nn.Sequential(
+            nn.Conv2d(pictures, 2 * pictures, 3, padding=1),
+            nn.PReLU(2 * pictures),
+            nn.Conv2d(2 * pictures, 3, 3, padding=1),
+        )
+
+    def forward(self, before: Tensor, after: Tensor) -> Tensor:
+        """Returns the frame halfway between, 0..1."""
+        mean = torch.stack([before, after]).mean(dim=(0, 2, 3, 4)).view(-1, 1, 1, 1)
+        before, after = before - mean, after - mean
+        both = torch.cat([before, after])
+        correlation = Correlation(*self.feat_encoder(both).chunk(2))
+        half, quarter, eighth, sixteenth = (maps.chunk(2) for maps in self.encoder(both))
+
+        halfway = torch.full_like(sixteenth[0][:, :1], 0.5)
+        step = self.decoder4(torch.cat([*sixteenth, halfway], dim=1))
+        step = self.update4(step, correlation)
+        step = self.decoder3(_aligned(step, *eighth), step.flows)
+        step = self.update3(step, correlation)
+        step = self.decoder2(_aligned(step, *quarter), step.flows)
+        step = self.update2(step, correlation)
+        parts = self.decoder1(_aligned(step, *half), step.flows)
+
+        pictures = _candidates(parts, before, after) + mean
+        joined = pictures.view(-1, CANDIDATES, 3, *before.shape[-2:]).mean(dim=1)
+        made: Tensor = (joined + self.comb_block(pictures)).clamp(0, 1)
+        return made
 
 
-def too_small(height: int, width: int) -> bool:
-    """Returns whether frames of this size are below what the network can read.
+class Correlation:
+    """How well each cell of one frame fits the cells around a place in the other, by their features [N, C, h, w].
 
-    Example:
-        >>> too_small(113, 128), too_small(112, 400)
-        (False, True)
+    Attributes:
+        forward: by level, [N * cells of the frame before, 1, h, w of the frame after].
+        backward: by level, [N * cells of the frame after, 1, h, w of the frame before].
     """
-    return -(-min(height, width) // 16) * 16 < SMALLEST_SIDE
+
+    def __init__(self, before: Tensor, after: Tensor) -> None:
+        finest = _products(before, after)
+        self.forward = _levels(finest, before, after)
+        self.backward = _levels(finest.transpose(1, 2), after, before)
+
+    def around(self, flows: Tensor) -> Tensor:
+        """Returns the correlations around where flows from the middle [N, 4, h, w] point: forward, then backward.
+
+        A cell halfway between the frames sees the whole way from one to the other, twice its own flow.
+        """
+        places, window = cells_of(flows), window_of(RADIUS, flows.device)
+        both = ((self.forward, flows[:, 2:]), (self.backward, flows[:, :2]))
+        return torch.cat([look_up(levels, places + 2 * flow, window) for levels, flow in both], dim=1)
+
+
+def _levels(finest: Tensor, queries: Tensor, keys: Tensor) -> list[Tensor]:
+    """Returns the tables of all levels. A mean of products is the product with the mean, which is quicker."""
+    tables = [finest.reshape(-1, 1, *keys.shape[-2:])]
+    for _ in range(1, LEVELS):
+        keys = functional.avg_pool2d(keys, 2)
+        tables.append(_products(queries, keys).view(-1, 1, *keys.shape[-2:]))
+    return tables
+
+
+def _products(queries: Tensor, keys: Tensor) -> Tensor:
+    """Returns the scaled products of every cell with every cell, [N, cells of the queries, cells of the keys]."""
+    products: Tensor = (queries / queries.shape[1] ** 0.5).flatten(2).transpose(1, 2) @ keys.flatten(2)
+    return products
+
+
+class Step(NamedTuple):
+    """What is known of the new frame at one level.
+
+    Attributes:
+        flows: [N, 4, h, w], x and y to the frame before, x and y to the frame after.
+        features: [N, C, h, w].
+    """
+
+    flows: Tensor
+    features: Tensor
+
+
+class Parts(NamedTuple):
+    """What the candidates are made of, at the size of the picture.
+
+    Attributes:
+        before: flows to the frame before [N, 6, H, W], x and y of each candidate.
+        after: flows to the frame after, likewise.
+        masks: share of the frame before in each candidate [N, 3, H, W], 0..1.
+        residuals: colours that are added to each [N, 9, H, W].
+    """
+
+    before: Tensor
+    after: Tensor
+    masks: Tensor
+    residuals: Tensor
+
+
+class _MatchingEncoder(nn.Module):
+    def __init__(self) -> None:
+        super().__init__()
+        self.conv1 = nn.Conv2d(3, 32, 7, 2, 3)
+        self.layer1 = nn.Sequential(_Bottleneck(32, 32), _Bottleneck(32, 32))
+        self.layer2 = nn.Sequential(_Bottleneck(32, 64), _Bottleneck(64, 64))
+        self.layer3 = nn.Sequential(_Bottleneck(64, 96), _Bottleneck(96, 96))
+        self.conv2 = nn.Conv2d(96, MATCHING, 1)
+
+    def forward(self, pictures: Tensor) -> Tensor:
+        maps = self.layer3(self.layer2(self.layer1(instance_norm(self.conv1(pictures)).relu())))
+        features: Tensor = self.conv2(maps)
+        return features
+
+
+class _Bottleneck(nn.Module):
+    """A residual block; one that widens its maps also halves their sides."""
+
+    def __init__(self, inputs: int, outputs: int) -> None:
+        super().__init__()
+        inner, stride = outputs // 4, 1 if inputs == outputs else 2
+        self.conv1 = nn.Conv2d(inputs, inner, 1)
+        self.conv2 = nn.Conv2d(inner, inner, 3, stride, 1)
+        self.conv3 = nn.Conv2d(inner, outputs, 1)
+        self.downsample = nn.Sequential(nn.Conv2d(inputs, outputs, 1, stride)) if stride > 1 else None
+
+    def forward(self, maps: Tensor) -> Tensor:
+        straight = maps if self.downsample is None else instance_norm(self.downsample(maps))
+        for convolution in (self.conv1, self.conv2, self.conv3):
+            maps = instance_norm(convolution(maps)).relu()
+        return (straight + maps).relu()
+
+
+class _ContextEncoder(nn.Module):
+    def __init__(self) -> None:
+        super().__init__()
+        self.pyramid1, self.pyramid2, self.pyramid3, self.pyramid4 = (
+            nn.Sequential(_convolved(inputs, outputs, stride=2), _convolved(outputs, outputs))
+            for inputs, outputs in zip((3, *CONTEXT), CONTEXT, strict=False)
+        )
+
+    def forward(self, pictures: Tensor) -> tuple[Tensor, Tensor, Tensor, Tensor]:
+        """Returns the features of levels 1 to 4."""
+        half = self.pyramid1(pictures)
+        quarter = self.pyramid2(half)
+        eighth = self.pyramid3(quarter)
+        return half, quarter, eighth, self.pyramid4(eighth)
+
+
+class _Decoder(nn.Module):
+    """Goes one level down: flows and features of twice the size.
+
+    Args:
+        width: channels of features in the input, and of the layers inside.
+        others: further channels of the input.
+        features: channels of features in the output.
+    """
+
+    def __init__(self, width: int, others: int, features: int) -> None:
+        super().__init__()
+        self.convblock = _decoding(width, others, 4 + features)
+
+    def forward(self, maps: Tensor, flows: Tensor | None = None) -> Step:
+        out = self.convblock(maps)
+        found, features = out[:, :4], out[:, 4:]
+        return Step(found if flows is None else found + _finer(flows), features)
+
+
+class _LastDecoder(nn.Module):
+    def __init__(self, width: int, others: int) -> None:
+        super().__init__()
+        self.convblock = _decoding(width, others, 8 * CANDIDATES)
+
+    def forward(self, maps: Tensor, flows: Tensor) -> Parts:
+        widths = [2 * CANDIDATES, 2 * CANDIDATES, CANDIDATES, 3 * CANDIDATES]
+        before, after, masks, residuals = self.convblock(maps).split(widths, dim=1)
+        finer = _finer(flows)
+        every = [flow.repeat(1, CANDIDATES, 1, 1) for flow in (finer[:, :2], finer[:, 2:])]
+        return Parts(before + every[0], after + every[1], masks.sigmoid(), residuals)
+
+
+class _Residual(nn.Module):
+    def __init__(self, width: int) -> None:
+        super().__init__()
+        self.conv1, self.conv3 = _convolved(width, width), _convolved(width, width)
+        self.conv2, self.conv4 = _convolved(SIDE, SIDE), _convolved(SIDE, SIDE)
+        self.conv5 = nn.Conv2d(width, width, 3, padding=1)
+        self.prelu = nn.PReLU(width)
+
+    def forward(self, maps: Tensor) -> Tensor:
+        inner = maps
+        for whole, side in ((self.conv1, self.conv2), (self.conv3, self.conv4)):
+            inner = whole(inner)
+            inner = torch.cat([inner[:, :-SIDE], side(inner[:, -SIDE:])], dim=1)
+        out: Tensor = self.prelu(maps + self.conv5(inner))
+        return out
+
+
+class _Update(nn.Module):
+    """Corrects flows and features by the correlations where the flows point.
+
+    It works at level 3, whose maps are `factor` times as small as those that it takes.
+    """
+
+    def __init__(self, features: int, factor: int) -> None:
+        super().__init__()
+        self._factor, self._leaky = factor, nn.LeakyReLU(0.1)
+        self.convc1 = nn.Conv2d(2 * LEVELS * (2 * RADIUS + 1) ** 2, 64, 1)
+        self.convf1 = nn.Conv2d(4, 40, 7, padding=3)
+        self.convf2 = nn.Conv2d(40, 20, 3, padding=1)
+        self.conv = nn.Conv2d(84, 68, 3, padding=1)
+        self.gru = _two_layers(68 + 4 + features, 76)
+        self.feat_head = _two_layers(76, features)
+        self.flow_head = _two_layers(76, 4)
+
+    def forward(self, step: Step, correlation: Correlation) -> Step:
+        flows = _resized(step.flows, 1 / self._factor) / self._factor
+        found = self._leaky(self.convc1(correlation.around(flows)))
+        moved = self._leaky(self.convf2(self._leaky(self.convf1(flows))))
+        joined = self._leaky(self.conv(torch.cat([found, moved], dim=1)))
+        state = self.gru(torch.cat([joined, flows, _resized(step.features, 1 / self._factor)], dim=1))
+        return Step(
+            step.flows + self._factor * _resized(self.flow_head(state), self._factor),
+            step.features + _resized(self.feat_head(state), self._factor),
+        )
+
+
+def _convolved(inputs: int, outputs: int, stride: int = 1) -> nn.Sequential:
+    return nn.Sequential(nn.Conv2d(inputs, outputs, 3, stride, 1), nn.PReLU(outputs))
+
+
+def _decoding(width: int, others: int, outputs: int) -> nn.Sequential:
+    return nn.Sequential(
+        _convolved(width + others, width), _Residual(width), nn.ConvTranspose2d(width, outputs, 4, 2, 1)
+    )
+
+
+def _two_layers(inputs: int, outputs: int) -> nn.Sequential:
+    return nn.Sequential(nn.Conv2d(inputs, 76, 3, padding=1), nn.LeakyReLU(0.1), nn.Conv2d(76, outputs, 3, padding=1))
+
+
+def _resized(maps: Tensor, factor: float) -> Tensor:
+    if factor == 1:
+        return maps
+    return functional.interpolate(maps, scale_factor=factor, mode="bilinear", align_corners=False)
+
+
+def _finer(flows: Tensor) -> Tensor:
+    """Returns flows one level down: twice the size, and twice as long in its pixels."""
+    return 2 * _resized(flows, 2)
+
+
+def _aligned(step: Step, first: Tensor, second: Tensor) -> Tensor:
+    """Returns the input of a decoder: what is known, and the context of both frames moved to the new one."""
+    moved = [warped(first, step.flows[:, :2]), warped(second, step.flows[:, 2:])]
+    return torch.cat([step.features, *moved, step.flows], dim=1)
+
+
+def _candidates(parts: Parts, before: Tensor, after: Tensor) -> Tensor:
+    """Returns the candidates [N, 9, H, W], three colours each."""
+    pictures = []
+    for number in range(CANDIDATES):
+        flow, colours = slice(2 * number, 2 * number + 2), slice(3 * number, 3 * number + 3)
+        mask = parts.masks[:, number : number + 1]
+        moved = mask * warped(before, parts.before[:, flow]) + (1 - mask) * warped(after, parts.after[:, flow])
+        pictures.append(moved + parts.residuals[:, colours])
+    return torch.cat(pictures, dim=1)
+
+
+def warped(maps: Tensor, flow: Tensor) -> Tensor:
+    """Returns maps [N, C, H, W] read bilinearly where the flow [N, 2, H, W] points; outside is as the border.
+
+    Example: every pixel shows its right neighbour.
+        >>> warped(torch.tensor([[[[1.0, 2.0, 3.0]]]]), torch.tensor([1.0, 0.0]).view(1, 2, 1, 1).expand(1, 2, 1, 3))
+        tensor([[[[2., 3., 3.]]]])
+    """
+    height, width = maps.shape[-2:]
+    down = torch.arange(height, device=maps.device).view(-1, 1)
+    across = torch.arange(width, device=maps.device)
+    x = (2 * (flow[:, 0] + across) + 1) / width - 1
+    y = (2 * (flow[:, 1] + down) + 1) / height - 1
+    grid = torch.stack([x, y], dim=-1)
+    return functional.grid_sample(maps, grid, mode="bilinear", padding_mode="border", align_corners=False)

@@ -3,13 +3,6 @@
 An entry is named by the content of the video, and by everything else its arrays depend on: network, weights,
 preprocessing, versions. The folder never grows beyond its limit; the least recently used entries are deleted first.
 Entries are data (NumPy arrays, read without pickle) and may be deleted at any time.
-
-Example:
-    >>> import tempfile
-    >>> cache = FeatureCache(Path(tempfile.mkdtemp()), max_bytes=100_000)
-    >>> cache.put("a video", "dis 64", {"motion": np.zeros(3)})
-    >>> cache.get("a video", "dis 64")["motion"].tolist(), cache.get("a video", "dis 128")
-    ([0.0, 0.0, 0.0], None)
 """
 
 from __future__ import annotations

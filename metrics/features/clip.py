@@ -110,16 +110,8 @@ class ClipFeatures(ClipSettings):
 
         if self._of_transformers():
             return clip_network.PretrainedClip(self.model, self.dtype, self.device)
-        preprocess = self.fitted()
-        return clip_network.OpenClip(
-            self.model,
-            self.pretrained,
-            weights=self.weights,
-            dtype=self.dtype,
-            device=self.device,
-            preprocess=preprocess,
-            resize_mode=RESIZE_MODES.get(preprocess),
-        )
+        resize_mode = RESIZE_MODES.get(self.fitted())
+        return clip_network.OpenClip(self.model, self.pretrained, self.weights, self.dtype, self.device, resize_mode)
 
     def _of_transformers(self) -> bool:
         return self.model.startswith(HUB) or (Path(self.model) / "config.json").is_file()

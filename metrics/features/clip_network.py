@@ -22,6 +22,7 @@ from metrics.features.base import Arrays, FramePass
 from metrics.features.hub_models import folder_of, name_of, refusal
 from metrics.features.pictures import normalised, sent, uploaded
 from metrics.quiet import quiet_transformers, without_logs
+from metrics.weights import load_pretrained
 
 FRAMES_PER_BATCH = 16
 """Frames that go through the image tower together, always: batches of one size make scores independent of chunking."""
@@ -69,29 +70,18 @@ class ClipNetwork(ABC):
 
 
 class OpenClip(ClipNetwork):
-    """A model of open_clip.
+    """A model of open_clip; the arguments are the settings of `metrics.features.clip.ClipFeatures`.
 
-    Args:
-        model, pretrained, weights, dtype, device: as in `metrics.features.clip.ClipSettings`.
-        preprocess: as in `metrics.features.clip.ClipFeatures`, not empty.
-        resize_mode: what open_clip calls that; None for "vbench", which it does not know.
+    `resize_mode` is open_clip's name of their preprocessing; None for VBench's, which it does not know.
     """
 
     def __init__(
-        self,
-        model: str,
-        pretrained: str,
-        *,
-        weights: str,
-        dtype: str,
-        device: str,
-        preprocess: str,
-        resize_mode: str | None,
+        self, model: str, pretrained: str, weights: str, dtype: str, device: str, resize_mode: str | None
     ) -> None:
         import open_clip
 
         super().__init__()
-        self._preprocess, self._dtype, self._device = preprocess, dtype, device
+        self._as_vbench, self._dtype, self._device = resize_mode is None, dtype, device
         name = f"local-dir:{weights}" if weights else model
         try:
             with without_logs():
@@ -117,7 +107,7 @@ class OpenClip(ClipNetwork):
 
     def prepare(self, frames: Frames) -> Frames | Tensor:
         """Returns pictures normalised as the model wants them; for "vbench" the frames, which its device resizes."""
-        if self._preprocess == "vbench":
+        if self._as_vbench:
             return frames
         pictures = torch.stack([self._fitted(Image.fromarray(frame)) for frame in frames])
         return pictures.contiguous(memory_format=torch.channels_last)  # in another, convolutions round otherwise
@@ -161,14 +151,10 @@ class PretrainedClip(ClipNetwork):
                 if problem := refusal(config.to_dict()):
                     raise WeightsError(f"{name} {problem}")
                 self._processor = AutoProcessor.from_pretrained(folder, local_files_only=True)
-                network, report = AutoModel.from_pretrained(
-                    folder, local_files_only=True, use_safetensors=True, output_loading_info=True, dtype=dtype
-                )
+            network = load_pretrained(AutoModel, folder, use_safetensors=True, dtype=dtype)
         except (OSError, ValueError, RuntimeError, ImportError) as error:
             raise WeightsError(f"{name} cannot be loaded: {error}. If files are missing, {fetch}") from error
-        if missing := sorted(report["missing_keys"]):  # which would be drawn at random
-            raise WeightsError(f"{name} lacks weights that its config.json describes, such as {missing[0]}")
-        self._network, self._device, self._dtype = network.eval().to(device), device, getattr(torch, dtype)
+        self._network, self._device, self._dtype = network.to(device), device, getattr(torch, dtype)
         self._length = min(self._processor.tokenizer.model_max_length, config.text_config.max_position_embeddings)
         self.activation = str(config.vision_config.hidden_act)
         self.scale = float(network.logit_scale.detach().float().exp())

@@ -1,53 +1,162 @@
-"""DINO and DINOv2 features of every frame, with the preprocessing of the benchmarks that use them."""
+"""DINO and DINOv2 features of every frame; any image encoder of transformers may stand in for them.
+
+Source: Caron et al., DINO (arXiv:2104.14294); Oquab et al., DINOv2 (arXiv:2304.07193).
+"""
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Mapping
+from typing import Any
+
+import torch
+from timm.models import vision_transformer as timm
+from torch import Tensor
+from torch.nn import functional
+from torchvision.transforms.functional import InterpolationMode, center_crop, resize
 
 from metrics.api import Frames
-from metrics.errors import SettingError
+from metrics.errors import WeightsError
 from metrics.features.base import FramePass, Loaded
-from metrics.weights import identity_of, network_file
+from metrics.features.pictures import normalised, uploaded
+from metrics.weights import load_pretrained, network_file, read_tensors, stated_config
 
-if TYPE_CHECKING:
-    from torch import Tensor
+MEAN, STD = (0.485, 0.456, 0.406), (0.229, 0.224, 0.225)
+"""Mean and standard deviation of ImageNet's channels. Source: facebookresearch/dino, `eval_knn.py`."""
+
+HEAD_WIDTH = 64
+"""Width of an attention head in every released size of DINO and DINOv2."""
+
+TABLE_OFFSET = 0.1
+"""Added to the number of patches a side before the position table is scaled to it. It shifts the sampling grid, and the
+released features depend on it. Source: facebookresearch/dino, `vision_transformer.py:174-194`; dinov2 likewise."""
 
 FRAMES_PER_BATCH = 8
 
+Network = Callable[[Tensor], Tensor]
+"""Pictures [N, 3, H, W] in, features [N, D] out."""
 
-@dataclass(frozen=True)
-class DinoFeatures:
-    """`image`, float32 [T, D]: the raw features of every frame.
 
-    Attributes:
-        weights: folder with `model.safetensors` (names as in the released checkpoints), or a `.pth` file.
-        preprocess: "vbench" scales the short side to 224 without antialiasing and crops nothing (DINO); "long" scales
-            it to 256 with antialiasing and crops 224 (DINOv2 in VBench-Long).
-        device: a torch device.
+def load(weights: str, device: str, preprocess: str) -> Loaded:
+    """Returns the loaded feature."""
+    network = load_dino(weights, device)
+
+    def features(frames: Frames) -> Tensor:
+        with torch.inference_mode():
+            return network(pictures(frames, preprocess, device)).float()
+
+    return Loaded(lambda prompt: FramePass("image", features, FRAMES_PER_BATCH, (0, 1)))
+
+
+def pictures(frames: Frames, preprocess: str, device: str) -> Tensor:
+    """Returns frames [T, H, W, 3] as the networks take them, float32 [T, 3, h, w]; resized as floats, never rounded.
+
+    "vbench" scales the short side to 224 without antialiasing and crops nothing (DINO); "long" scales it to 256 with
+    antialiasing and crops 224 (DINOv2 in VBench-Long).
+    """
+    pixels = uploaded(frames, device).float()
+    if preprocess == "vbench":
+        fitted = resize(pixels, [224], InterpolationMode.BILINEAR, antialias=False)
+    else:
+        fitted = center_crop(resize(pixels, [256], InterpolationMode.BICUBIC, antialias=True), [224])
+    return normalised(fitted, MEAN, STD)
+
+
+def load_dino(weights: str, device: str) -> Network:
+    """Returns a network in evaluation mode.
+
+    A folder whose `config.json` says "clip_vision_model" or "dinov2" holds a network of transformers (the miniature
+    image encoder stands in for DINO so); everything else is a transformer under DINO's names.
+    """
+    file = network_file(weights)
+    if not file.is_file():
+        raise WeightsError(
+            f'no DINO weights at "{weights}": run `python -m bench fetch vbench`, or name a folder with '
+            "model.safetensors as `weights`"
+        )
+    import transformers
+
+    described = stated_config(file)
+    if described.get("model_type") == "dinov2":  # it scales the position table in its own way
+        dinov2 = load_pretrained(transformers.Dinov2Model, file.parent).float().to(device)
+        return lambda pictures: dinov2(pixel_values=pictures).pooler_output
+    if described.get("model_type") == "clip_vision_model":
+        clip = load_pretrained(transformers.CLIPVisionModelWithProjection, file.parent).float().to(device)
+        return lambda pictures: clip(pixel_values=pictures, interpolate_pos_encoding=True).image_embeds
+    state = {name: tensor for name, tensor in read_tensors(file).items() if name != "mask_token"}
+    try:
+        network = VisionTransformer(**sizes_of(state, int(described.get("num_heads", 0))))
+        network.load_state_dict(state)
+    except (KeyError, RuntimeError) as error:
+        raise WeightsError(f"{file} does not hold a DINO transformer: {error}") from error
+    placed: Network = network.eval().to(device)
+    return placed
+
+
+def sizes_of(state: Mapping[str, Tensor], heads: int = 0) -> dict[str, Any]:
+    """Returns the sizes of the transformer a checkpoint belongs to; raises KeyError where it is of none.
+
+    Args:
+        heads: of the attention, which shapes do not show; 0 for heads of the released width.
+    """
+    width, _, patch, _ = state["patch_embed.proj.weight"].shape
+    return {
+        "width": width,
+        "depth": 1 + max(int(name.split(".")[1]) for name in state if name.startswith("blocks.")),
+        "heads": heads or width // HEAD_WIDTH,
+        "patch": patch,
+        "table": round((state["pos_embed"].shape[1] - 1) ** 0.5),
+        "mlp": state["blocks.0.mlp.fc1.weight"].shape[0],
+        "scaled": "blocks.0.ls1.gamma" in state,
+    }
+
+
+class VisionTransformer(timm.VisionTransformer):  # type: ignore[misc]
+    """Pictures float32 [N, 3, H, W] to class tokens float32 [N, width], after the last normalisation.
+
+    Args:
+        patch: side of a patch, pixels.
+        table: side of the position table, patches.
+        mlp: width inside of the blocks' second half.
+        scaled: whether each half of a block is scaled by learned factors, as in DINOv2.
     """
 
-    weights: str = ""
-    preprocess: str = "vbench"
-    device: str = "cpu"
+    def __init__(
+        self, width: int, depth: int, heads: int, patch: int, table: int, mlp: int, *, scaled: bool = False
+    ) -> None:
+        super().__init__(
+            img_size=table * patch,
+            patch_size=patch,
+            num_classes=0,
+            embed_dim=width,
+            depth=depth,
+            num_heads=heads,
+            mlp_ratio=mlp / width,
+            init_values=1.0 if scaled else None,
+            weight_init="skip",
+        )
 
-    def __post_init__(self) -> None:
-        if self.preprocess not in ("vbench", "long"):
-            raise SettingError(f"DINO preprocessing is 'vbench' or 'long', not {self.preprocess!r}")
+    def forward(self, pictures: Tensor) -> Tensor:
+        """Returns the class tokens; pixels beyond the last whole patch are not looked at."""
+        patches = self.patch_embed.proj(pictures)
+        positions = position_table(self.pos_embed, *patches.shape[-2:], square=pictures.shape[-2] == pictures.shape[-1])
+        tokens = torch.cat([self.cls_token.expand(len(pictures), -1, -1), patches.flatten(2).transpose(1, 2)], dim=1)
+        token: Tensor = self.norm(self.blocks(tokens + positions)[:, 0])
+        return token
 
-    def identity(self, prompt: str) -> str:
-        file = network_file(self.weights)
-        return f"dino 1 {identity_of(file, file.parent / 'config.json')} {self.preprocess}"
 
-    def load(self) -> Loaded:
-        import torch
+def position_table(table: Tensor, rows: int, columns: int, *, square: bool) -> Tensor:
+    """Returns the position table [1, 1 + rows * columns, width] for a picture of so many patches.
 
-        from metrics.features.dino_network import load_dino, pictures
+    Args:
+        table: [1, 1 + side * side, width], the class token's position first.
+        square: whether the picture is exactly square; only then is a fitting table taken as it is.
 
-        network = load_dino(self.weights, self.device)
-
-        def features(frames: Frames) -> Tensor:
-            with torch.inference_mode():
-                return network(pictures(frames, self.preprocess, self.device)).float()
-
-        return Loaded(lambda prompt: FramePass("image", features, FRAMES_PER_BATCH, (0, 1)))
+    Source: facebookresearch/dino, `vision_transformer.py:174-194`.
+    """
+    side = round((table.shape[1] - 1) ** 0.5)
+    if square and rows == columns == side:
+        return table
+    grid = table[:, 1:].view(1, side, side, -1).permute(0, 3, 1, 2)
+    factors = ((rows + TABLE_OFFSET) / side, (columns + TABLE_OFFSET) / side)
+    scaled = functional.interpolate(grid, scale_factor=factors, mode="bicubic", align_corners=False)
+    return torch.cat([table[:, :1], scaled.flatten(2).transpose(1, 2)], dim=1)

@@ -1,11 +1,4 @@
-"""Per-pair numbers of a video from its optical flow: one pass, from which MAWE, seams and stillness all read.
-
-Example:
-    >>> pass_ = FlowStatistics(flow="dis", size=64).load().begin("")
-    >>> pass_.update(np.zeros((3, 48, 64, 3), np.uint8))
-    >>> pass_.arrays()["motion"].shape
-    (2,)
-"""
+"""Per-pair numbers of a video from its optical flow: one pass, from which MAWE, seams and stillness all read."""
 
 from __future__ import annotations
 

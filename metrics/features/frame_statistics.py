@@ -2,12 +2,6 @@
 
 Seams, stillness, exposure, flickering and repetition read these. All together cost about as much as decoding, and the
 difference alone a fifteenth of that, so every column is a feature of its own.
-
-Example:
-    >>> pass_ = FrameStatistics("difference").load().begin("")
-    >>> pass_.update(np.stack([np.full((32, 32, 3), level, np.uint8) for level in (10, 12, 12)]))
-    >>> {name: column.tolist() for name, column in pass_.arrays().items()}
-    {'difference': [2.0, 0.0]}
 """
 
 from __future__ import annotations

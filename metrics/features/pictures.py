@@ -1,11 +1,4 @@
-"""Frames on their way into a network: sent to its device, padded and normalised.
-
-Example:
-    >>> import numpy as np
-    >>> pixels = uploaded(np.zeros((1, 90, 160, 3), np.uint8), "cpu")
-    >>> tuple(padded(pixels, 8).shape)
-    (1, 3, 96, 160)
-"""
+"""Frames on their way into a network: sent to its device, padded and normalised."""
 
 from __future__ import annotations
 

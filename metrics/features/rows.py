@@ -2,13 +2,6 @@
 
 One small array per frame, between the large temporaries of a network, fragments the memory: the process grows by many
 times what it keeps. Here all rows are copied into one piece.
-
-Example:
-    >>> rows = FrameRows(np.float32)
-    >>> rows.append(np.ones((3, 2)))
-    >>> rows.append(np.zeros((1, 2)))
-    >>> rows.array((0, 2)).sum(axis=1).tolist()
-    [2.0, 2.0, 2.0, 0.0]
 """
 
 from __future__ import annotations

@@ -1,122 +1,141 @@
-"""ViCLIP features of a video and its prompt, with VBench's choice of frames and preprocessing.
+"""ViCLIP: one feature of eight frames, one of a text, which agree where the text says what the video shows.
 
-Example:
-    >>> ViClipFeatures("somewhere").identity("a red ball")
-    "viclip 1 missing missing 'a red ball'"
-    >>> middle_frames(19), middle_frames(5)
-    ([0, 2, 5, 7, 9, 12, 14, 17], [0, 1, 2, 3, 4, 4, 4, 4])
+Written from facts about the released checkpoint, whose names the modules carry. The blocks of both towers and the whole
+text tower are CLIP's, and come from open_clip.
+
+Source: Wang et al., InternVid (arXiv:2307.06942); checkpoint `ViClip-InternVid-10M-FLT.pth` of OpenGVLab.
 """
 
 from __future__ import annotations
 
-import json
 from dataclasses import dataclass, fields
 from functools import cached_property
 from itertools import pairwise
-from pathlib import Path
 from tempfile import SpooledTemporaryFile
-from typing import TYPE_CHECKING, Any
 from weakref import finalize
 
 import numpy as np
+import torch
+from open_clip import OPENAI_DATASET_MEAN, OPENAI_DATASET_STD, SimpleTokenizer
+from open_clip.transformer import QuickGELU, TextTransformer, Transformer
+from torch import Tensor, nn
+from torchvision.transforms.functional import InterpolationMode, center_crop, resize
 
 from metrics.api import Frames
 from metrics.features.base import Arrays
 from metrics.features.pictures import normalised, uploaded
 from metrics.precision import full_float32
-from metrics.weights import identity_of, load_weights, weights_file
+from metrics.weights import load_weights, stated_config, weights_file
 
-if TYPE_CHECKING:
-    from torch import Tensor
+FRAMES, SIDE, PATCH = 8, 224, 14
+"""Pictures that the network takes, their side and that of a patch in pixels."""
 
-    from metrics.features.viclip_network import ViClip
-
-SIDE, FRAMES = 224, 8
-"""Side of the pictures that the network takes, in pixels, and how many it takes."""
+TOKENS = 32
+"""Longest text, with a token for its start and one for its end."""
 
 PICTURE_BYTES = SIDE * SIDE * 3
 
 HELD_FRAMES = 400
 """Pictures that wait on the device and are fetched together; those before them are kept in a file."""
 
-MEAN, STD = (0.48145466, 0.4578275, 0.40821073), (0.26862954, 0.26130258, 0.27577711)
-"""Mean and standard deviation of the channels in CLIP's training. Source: openai/CLIP, `clip/clip.py:79-86`."""
+
+def load(weights: str, device: str) -> ViClip:
+    """Returns the loaded feature."""
+    file = weights_file(weights, "ViCLIP", "ViClip-InternVid-10M-FLT.pth", "overall_consistency")
+    stated = stated_config(file)
+    network = ViClip(Sizes(**{size.name: stated[size.name] for size in fields(Sizes) if size.name in stated}))
+    load_weights(network, file, "ViCLIP", entry="model")
+    return network.eval().to(device)
 
 
 @dataclass(frozen=True)
-class ViClipFeatures:
-    """The network and its pass.
+class Sizes:
+    """Sizes of the video tower and, with "text_", of the text tower; both return as many `features`."""
 
-    Attributes:
-        weights: the checkpoint file; a `config.json` beside it may name other `Sizes` than the released ones.
-        device: a torch device.
-    """
+    width: int = 1024
+    layers: int = 24
+    heads: int = 16
+    text_width: int = 768
+    text_layers: int = 12
+    text_heads: int = 12
+    features: int = 768
 
-    weights: str = ""
-    device: str = "cpu"
 
-    def identity(self, prompt: str) -> str:
-        file = Path(self.weights)
-        return f"viclip 1 {identity_of(file, file.with_name('config.json'))} {prompt!r}"
+class ViClip(nn.Module):
+    """Both towers: `vision_encoder` takes pictures, `text_encoder` tokens [N, 32]."""
 
-    def load(self) -> ViClipFeatures:
-        _ = self._network
-        return self
+    def __init__(self, sizes: Sizes) -> None:
+        super().__init__()
+        self.vision_encoder = VideoTower(sizes)
+        self.text_encoder = TextTransformer(
+            context_length=TOKENS,
+            vocab_size=49408,
+            width=sizes.text_width,
+            heads=sizes.text_heads,
+            layers=sizes.text_layers,
+            output_dim=sizes.features,
+            act_layer=QuickGELU,
+        )
+        self.temp = nn.Parameter(torch.zeros(()))  # of the training; the checkpoint holds it
 
     @cached_property
-    def _network(self) -> ViClip:
-        from metrics.features.viclip_network import Sizes, ViClip
-
-        file = weights_file(self.weights, "ViCLIP", "ViClip-InternVid-10M-FLT.pth", "overall_consistency")
-        beside = file.with_name("config.json")
-        stated = json.loads(beside.read_text(encoding="utf-8")) if beside.is_file() else {}
-        network = ViClip(Sizes(**{size.name: stated[size.name] for size in fields(Sizes) if size.name in stated}))
-        load_weights(network, file, "ViCLIP", entry="model")
-        return network.eval().to(self.device)
+    def _tokenizer(self) -> SimpleTokenizer:
+        return SimpleTokenizer(context_length=TOKENS)
 
     def begin(self, prompt: str) -> ViClipPass:
         return ViClipPass(self, prompt)
 
-    @cached_property
-    def _tokenizer(self) -> Any:
-        from open_clip import SimpleTokenizer
-
-        from metrics.features.viclip_network import TOKENS
-
-        return SimpleTokenizer(context_length=TOKENS)
-
     def crops(self, frames: Frames) -> Tensor:
         """Returns the middles of frames [T, H, W, 3] as the network sees them, uint8 [T, 224, 224, 3] on its device."""
-        import torch
-        from torchvision.transforms.functional import InterpolationMode, center_crop, resize
-
         crops = []
         for number in range(len(frames)):  # one by one: as floats, frames are large
-            pixels = uploaded(frames[number : number + 1], self.device).float()
+            pixels = uploaded(frames[number : number + 1], self.temp.device).float()
             scaled = resize(pixels, [SIDE], InterpolationMode.BICUBIC, antialias=False)
             crops.append(center_crop(scaled, [SIDE]).clamp(0, 255).round().to(torch.uint8))
         return torch.cat(crops).permute(0, 2, 3, 1)
 
     def pictures(self, crops: Frames) -> Tensor:
         """Returns pictures [T, 224, 224, 3] normalised, float32 [T, 3, 224, 224]."""
-        return normalised(uploaded(crops, self.device).float(), MEAN, STD)
+        return normalised(uploaded(crops, self.temp.device).float(), OPENAI_DATASET_MEAN, OPENAI_DATASET_STD)
 
     def video(self, crops: Frames) -> Tensor:
         """Returns the feature [D] of eight pictures [8, 224, 224, 3]; not normalised."""
-        import torch
-
         with torch.inference_mode(), full_float32():
-            feature: Tensor = self._network.vision_encoder(self.pictures(crops)[None])[0]
+            feature: Tensor = self.vision_encoder(self.pictures(crops)[None])[0]
         return feature
 
     def text(self, prompt: str) -> tuple[Tensor, bool]:
         """Returns the feature [D] of a text, not normalised, and whether the text was too long and its end cut off."""
-        import torch
-
         tokens = self._tokenizer([prompt])
         with torch.inference_mode(), full_float32():
-            feature: Tensor = self._network.text_encoder(tokens.to(self.device))[0]
+            feature: Tensor = self.text_encoder(tokens.to(self.temp.device))[0]
         return feature, len(self._tokenizer.encode(prompt)) > tokens.shape[1] - 2
+
+
+class VideoTower(nn.Module):
+    """Normalised pictures float32 [N, 8, 3, 224, 224] to features float32 [N, D]."""
+
+    def __init__(self, sizes: Sizes) -> None:
+        super().__init__()
+        width = sizes.width
+        self.conv1 = nn.Conv3d(3, width, (1, PATCH, PATCH), (1, PATCH, PATCH), bias=False)
+        self.class_embedding = nn.Parameter(torch.zeros(width))
+        self.positional_embedding = nn.Parameter(torch.zeros(1 + (SIDE // PATCH) ** 2, width))
+        self.temporal_positional_embedding = nn.Parameter(torch.zeros(1, FRAMES, width))
+        self.ln_pre = nn.LayerNorm(width)
+        self.transformer = Transformer(width, sizes.layers, sizes.heads, act_layer=QuickGELU)
+        self.ln_post = nn.LayerNorm(width)
+        self.proj = nn.Parameter(torch.zeros(width, sizes.features))
+
+    def forward(self, pictures: Tensor) -> Tensor:
+        """Returns the features; not normalised."""
+        patches = self.conv1(pictures.transpose(1, 2)).flatten(3).permute(0, 3, 2, 1)  # [N, places, frames, width]
+        places, times = self.positional_embedding, self.temporal_positional_embedding
+        tokens = (patches + places[1:, None] + times).flatten(1, 2)
+        summary = (self.class_embedding + places[0]).expand(len(tokens), 1, -1)
+        read = self.transformer(self.ln_pre(torch.cat([summary, tokens], dim=1)))[:, 0]
+        features: Tensor = self.ln_post(read) @ self.proj
+        return features
 
 
 class ViClipPass:
@@ -131,7 +150,7 @@ class ViClipPass:
         truncated: bool [1], whether the prompt was cut off.
     """
 
-    def __init__(self, network: ViClipFeatures, prompt: str) -> None:
+    def __init__(self, network: ViClip, prompt: str) -> None:
         self._network, self._prompt = network, prompt
         self._held: list[Tensor] = []
         self._waiting = SpooledTemporaryFile[bytes](max_size=HELD_FRAMES * PICTURE_BYTES)
@@ -156,8 +175,6 @@ class ViClipPass:
         }
 
     def _fetch(self) -> None:
-        import torch
-
         if self._held:
             self._waiting.write(torch.cat(self._held).cpu().numpy().tobytes())
             self._held.clear()

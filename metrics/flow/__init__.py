@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from metrics.renamed import RENAMED
+from functools import partial
+
+from metrics.renamed import moved
 
 VBENCH_ESTIMATORS = ("raft_large", "mini")
 """Estimators that the dynamic degree and its static filter take; the latter stands in for the network VBench names."""
@@ -23,4 +25,4 @@ def deciding_library(flow: str) -> dict[str, str]:
     return {"opencv": str(cv2.__version__)}
 
 
-__getattr__ = RENAMED.names_of(__name__)
+__getattr__ = partial(moved, __name__)

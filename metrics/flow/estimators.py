@@ -1,13 +1,4 @@
-"""The estimators of optical flow by name: RAFT in three sizes, OpenCV's DIS, and any network of ptlflow.
-
-Example: OpenCV's DIS, which needs no weights.
-    >>> import numpy as np
-    >>> from metrics.flow.resizing import resize_frames
-    >>> stream = load_estimator("dis").stream()
-    >>> still = resize_frames(np.zeros((3, 64, 64, 3), np.uint8), 0)
-    >>> [tuple(pairs.flow.shape) for pairs in stream.push(still)]
-    [(1, 2, 64, 64), (1, 2, 64, 64)]
-"""
+"""The estimators of optical flow by name: RAFT in three sizes, OpenCV's DIS, and any network of ptlflow."""
 
 from __future__ import annotations
 
@@ -63,10 +54,6 @@ def load_estimator(flow: str, weights: str = "", device: str = "cpu", precision:
         weights: weights file of a released network or of ptlflow, or folder of a "mini" one.
         device: a torch device; "dis" always runs on the CPU.
         precision: see `metrics.flow.raft_streaming.PRECISIONS`; only networks of torchvision know more than "float32".
-
-    Raises:
-        SettingError: there is no such estimator.
-        WeightsError: its weights are missing or wrong.
     """
     if flow == "dis":
         return PairwiseFlow(_dis, "cpu")

@@ -1,10 +1,4 @@
-"""RAFT as torchvision builds it: the released networks, and those of any size that a folder describes.
-
-Example:
-    >>> model = build_raft(RAFT_MINI)
-    >>> sum(p.numel() for p in model.parameters()) < 500_000
-    True
-"""
+"""RAFT as torchvision builds it: the released networks, and those of any size that a folder describes."""
 
 from __future__ import annotations
 
@@ -49,16 +43,7 @@ FILES = ("config.json", "model.safetensors")
 
 
 def build_raft(config: Mapping[str, Any]) -> RAFT:
-    """Returns a RAFT with fresh weights, in training mode, drawn from torch's current generator.
-
-    Its `forward(image1, image2, num_flow_updates=12)` takes float images [N, 3, H, W] in -1..1 with sides divisible by
-    8 and returns one flow [N, 2, H, W] in pixels (x, y) per update, from image1 to image2.
-
-    Args:
-        config: the entries of `RAFT_MINI`, all and no others.
-
-    Raises:
-        SettingError: there is no such network.
+    """Returns a RAFT with fresh weights, in training mode; `config` has the entries of `RAFT_MINI`, all and no others.
 
     Source: Teed and Deng, RAFT (arXiv:2003.12039), figure 2 and appendix A.
     """
@@ -100,9 +85,6 @@ def load_raft(folder: str | Path) -> tuple[RAFT, int]:
     """Returns the RAFT that `save_raft` wrote, in evaluation mode, and how often it updates a flow.
 
     Keys of its `config.json` that start with "_" are notes.
-
-    Raises:
-        WeightsError: a file is missing, damaged or of another network.
     """
     config_file, weights = (Path(folder) / name for name in FILES)
     for file in (config_file, weights):

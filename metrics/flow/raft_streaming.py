@@ -5,13 +5,6 @@ eleven are thrown away, and convolves the context, which never changes, in each 
 changes the result, so none of it is done here. Batches lie at fixed places of the video and are always full, so a
 pair's flow depends neither on how the video was cut into pushes nor on where it ends.
 
-Example:
-    >>> from metrics.flow.raft import RAFT_MINI, build_raft
-    >>> stream = RaftFlow(build_raft(RAFT_MINI)).stream()
-    >>> pairs = list(stream.push(torch.zeros(3, 3, 64, 64, dtype=torch.uint8))) + list(stream.flush())
-    >>> sum(len(p.flow) for p in pairs)
-    2
-
 Source: Teed and Deng, RAFT (arXiv:2003.12039), section 3 and appendix B; torchvision `models/optical_flow/raft.py`.
 """
 

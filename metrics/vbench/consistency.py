@@ -24,7 +24,7 @@ from metrics.api import Part, Score, metric, row_means
 from metrics.clip import NO_DIRECTION, unit
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, listed
 from metrics.features.clip import ClipFeatures, ClipSettings
-from metrics.features.dino import DinoFeatures
+from metrics.features.networks import DinoFeatures
 from metrics.one_way import one_way
 from metrics.per_frame import Columns, Windowed
 
@@ -98,7 +98,7 @@ class SubjectConsistency(_Consistency):
     device: str = "cpu"
 
     def _feature(self) -> DinoFeatures:
-        return DinoFeatures(self.weights, "vbench", self.device)
+        return DinoFeatures(self.weights, self.device)
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
         score, features = super().read(tables, video), tables[self._feature()]["image"]

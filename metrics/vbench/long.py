@@ -23,7 +23,7 @@ from metrics.clip import NO_DIRECTION
 from metrics.errors import SettingError
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, listed
 from metrics.features.clip import ClipFeatures, ClipSettings
-from metrics.features.dino import DinoFeatures
+from metrics.features.networks import DinoFeatures
 from metrics.vbench.consistency import consistency, similarities
 from metrics.vbench.dynamic_degree import decision
 from metrics.vbench.long_tables import BACKGROUND, SUBJECT
@@ -145,10 +145,10 @@ class SubjectConsistencyLong(_LongConsistency):
             raise SettingError(f"`between` is 'dinov2' or 'dino', not {self.between!r}")
 
     def _within(self) -> DinoFeatures:
-        return DinoFeatures(self.weights, "vbench", self.device)
+        return DinoFeatures(self.weights, self.device)
 
     def _between(self) -> DinoFeatures:
-        return DinoFeatures(self.long_weights, "long", self.device) if self.between == "dinov2" else self._within()
+        return DinoFeatures(self.long_weights, self.device, "long") if self.between == "dinov2" else self._within()
 
 
 @metric(

@@ -22,7 +22,7 @@ from metrics.clip import NO_DIRECTION, unit
 from metrics.errors import WeightsError
 from metrics.features.base import Arrays, Feature, FeaturePass, FeatureReader, VideoFacts
 from metrics.features.clip import ClipFeatures, ClipSettings
-from metrics.features.musiq import MusiqScores
+from metrics.features.networks import MusiqScores
 from metrics.per_frame import SeriesMean
 
 
@@ -42,7 +42,7 @@ class ImagingQuality(SeriesMean, FeatureReader):
     Series: `score`, one value per frame, 0..100.
 
     Attributes:
-        weights: the checkpoint file; see `metrics.features.musiq.MusiqScores`.
+        weights: the checkpoint file; a `config.json` beside it may name other sizes than the released ones.
         device: a torch device.
 
     Source: VBench 45e79ec, `vbench/imaging_quality.py:11-55`; VBench divides by 100 in its total alone.

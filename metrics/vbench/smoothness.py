@@ -15,8 +15,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from metrics.api import Score, metric
-from metrics.features.amt import SMALLEST_SIDE, InterpolationErrors, too_small
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts
+from metrics.features.networks import InterpolationErrors
 from metrics.per_frame import SeriesMean
 
 
@@ -65,9 +65,9 @@ class MotionSmoothness(SeriesMean, FeatureReader):
 
 
 def _why_undefined(found: Arrays, num_frames: int) -> str:
-    height, width = (int(side) for side in found["size"])
+    height, width, smallest = found["size"]
     if num_frames < 3:
         return f"a frame is guessed from its two neighbours, and the video has {num_frames} frames"
-    if too_small(height, width):
-        return f"frames of {height} x {width} are too small: AMT-S needs {SMALLEST_SIDE - 15} pixels a side"
+    if min(height, width) < smallest:
+        return f"frames of {height} x {width} are too small: AMT-S needs {smallest} pixels a side"
     return "the frames that AMT-S makes are not finite"

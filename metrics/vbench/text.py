@@ -15,7 +15,7 @@ from metrics.api import ChangingText, Part, Score, Series, StyledText, metric
 from metrics.clip import NO_DIRECTION, unit
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, listed
 from metrics.features.clip import ClipSettings
-from metrics.features.viclip import ViClipFeatures
+from metrics.features.networks import ViClipFeatures
 from metrics.per_frame import SeriesMean
 
 

@@ -19,8 +19,8 @@ from bench.execution.check import sample_start
 from generators.api import Frames, Request
 from metrics.features.flow_statistics import FlowStatisticsPass
 from metrics.flow.raft_streaming import RaftFlow
-from metrics.mawe import official_mawe
 from metrics.precision import full_float32
+from tests.parity.goldens import official_mawe
 
 pytestmark = pytest.mark.skipif(not torch.cuda.is_available(), reason="no GPU on this machine")
 
@@ -54,7 +54,7 @@ def released_mawe(network: torch.nn.Module, frames: Frames) -> float | None:
         known[y[inside], x[inside]] = True
         errors.append(np.mean((after[known] - warped[known]) ** 2))
         motions.append(np.mean(np.hypot(*flow)))
-    return official_mawe(np.array(errors), np.array(motions), 9.5)
+    return official_mawe(np.array(errors), np.array(motions))
 
 
 def test_mawe_is_that_of_the_released_script_and_faster() -> None:
@@ -68,7 +68,7 @@ def test_mawe_is_that_of_the_released_script_and_faster() -> None:
         running = FlowStatisticsPass(flow, SIDE)
         running.update(frames)
         found = running.arrays()
-        return official_mawe(found["warp_error"], found["motion"], 9.5)
+        return official_mawe(found["warp_error"], found["motion"])
 
     def seconds(run: Callable[[Frames], float | None]) -> float:
         run(255 - frames)  # the first call chooses kernels, and the flow of known frames is kept

@@ -19,7 +19,7 @@ from bench.config.settings import construct, resolve_settings
 from bench.execution.check import sample_start
 from generators.api import Request
 from metrics.api import Metric, StyledText
-from metrics.features.amt_network import AmtS
+from metrics.features.amt import AmtS
 from metrics.scoring import VideoScorer
 from metrics.vbench.smoothness import MotionSmoothness
 from tests import tiny_modern

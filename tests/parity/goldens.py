@@ -14,6 +14,7 @@ from diffusers.models.transformers.transformer_temporal import TransformerTempor
 from safetensors.torch import load_file
 from torch import Tensor, nn
 
+from metrics.mawe import Mawe
 from tests.conftest import golden
 
 
@@ -102,3 +103,8 @@ def resize_temporal_parts(network: nn.Module, head_dim: int, heads: int, norm_gr
             block.temp_convs = nn.ModuleList(
                 TemporalConvLayer(conv.in_dim, conv.out_dim, 0.1, conv_groups) for conv in block.temp_convs
             )
+
+
+def official_mawe(warp_error, motion):
+    """Returns the MAWE of the released script, given the numbers of frame pairs."""
+    return Mawe().window({"warp_error": warp_error, "motion": motion, "motion_squared": motion}, 0, len(motion) + 1)

@@ -33,8 +33,8 @@ from baselines.seine.network import SeineUNet
 from generators.streaming_t2v.network import NetworkConfig, StreamingNetwork
 from generators.streaming_t2v.refiner import pad_rows_when_downsampling
 from generators.streaming_t2v.unet import VideoUNetConfig
-from metrics.features.amt_network import AmtS
-from metrics.features.viclip_network import Sizes, ViClip
+from metrics.features.amt import AmtS
+from metrics.features.viclip import Sizes, ViClip
 from tests.parity.goldens import block_types, resize_temporal_parts
 
 FILE = Path(__file__).resolve().parents[1] / "golden" / "seeded" / "outputs.safetensors"

@@ -13,9 +13,10 @@ from metrics.features.flow_statistics import FlowStatisticsPass
 from metrics.flow.raft_streaming import RaftFlow
 from metrics.flow.resizing import resize_frames
 from metrics.flow.warping import forward_warp, pair_numbers
-from metrics.mawe import Mawe, official_mawe
+from metrics.mawe import Mawe
 from tests.conftest import golden
 from tests.parity.clips import named, read_clip
+from tests.parity.goldens import official_mawe
 
 GOLDEN = golden("metrics")
 
@@ -158,5 +159,5 @@ def test_seeded_raft_large():
         flow = torch.cat([pairs.flow for pairs in [*stream.push(frames), *stream.flush()]])
         np.testing.assert_allclose(flow.numpy(), data[f"{clip}__flow"], atol=1e-3, rtol=0)
         numbers = pair_numbers(frames[:-1], frames[1:], flow)
-        value = official_mawe(numbers.warp_error.numpy(), numbers.motion.numpy(), 9.5)
+        value = official_mawe(numbers.warp_error.numpy(), numbers.motion.numpy())
         assert value == pytest.approx(float(data[f"{clip}__mawe_official"]), rel=1e-3)

@@ -9,8 +9,8 @@ import torch
 from safetensors.torch import save_file
 
 from metrics.decoding import probe, read_frames
-from metrics.features.dino import DinoFeatures
-from metrics.features.dino_network import VisionTransformer, pictures
+from metrics.features.dino import VisionTransformer, pictures
+from metrics.features.networks import DinoFeatures
 from metrics.scoring import VideoScorer
 from metrics.vbench.consistency import BackgroundConsistency, SubjectConsistency, consistency, similarities
 from metrics.vbench.long import BackgroundConsistencyLong, SubjectConsistencyLong, clip_spans, fused, remapped

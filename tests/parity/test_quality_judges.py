@@ -9,7 +9,7 @@ from safetensors.torch import save_file
 
 from metrics.decoding import read_frames
 from metrics.features import musiq
-from metrics.features.musiq_network import Musiq, patch_tokens
+from metrics.features.musiq import Musiq, patch_tokens
 from metrics.vbench.quality import AestheticQuality, ImagingQuality
 from tests.conftest import golden
 from tests.parity.clips import clip_path, clips_in

@@ -7,8 +7,8 @@ import pytest
 import torch
 from safetensors.torch import load_file
 
-from metrics.features.amt import InterpolationErrors
-from metrics.features.amt_network import Step
+from metrics.features.amt import Step
+from metrics.features.networks import InterpolationErrors
 from metrics.features.pictures import padded
 from metrics.scoring import VideoScorer
 from metrics.vbench.smoothness import MotionSmoothness

@@ -5,11 +5,14 @@ import json
 import numpy as np
 import pytest
 import torch
+from open_clip import OPENAI_DATASET_MEAN as MEAN
+from open_clip import OPENAI_DATASET_STD as STD
 from safetensors.torch import load_file
 
 from metrics.api import StyledText
 from metrics.decoding import read_frames
-from metrics.features.viclip import MEAN, STD, ViClipFeatures, middle_frames
+from metrics.features.networks import ViClipFeatures
+from metrics.features.viclip import ViClip, middle_frames
 from metrics.scoring import VideoScorer
 from metrics.vbench.text import AppearanceStyle, OverallConsistency
 from tests.conftest import golden
@@ -44,7 +47,7 @@ def weights(tmp_path_factory):
 
 
 @pytest.fixture(scope="module")
-def viclip(weights) -> ViClipFeatures:
+def viclip(weights) -> ViClip:
     return ViClipFeatures(weights).load()
 
 
@@ -65,7 +68,7 @@ def test_pixels_and_features(io, viclip, clip):
 def test_texts(io, viclip):
     tokens = viclip._tokenizer(PROMPTS)
     assert torch.equal(tokens, io["text.tokens"])
-    tower = viclip._network.text_encoder
+    tower = viclip.text_encoder
     features, last, out = [], [], {}
     with inputs_and_outputs({"last": tower.ln_final}, out):
         for prompt in PROMPTS:
@@ -80,7 +83,7 @@ def test_texts(io, viclip):
 
 def test_intermediates(io, viclip):
     """Those of the first clip, or of the one whose patches they are."""
-    tower, step = viclip._network.vision_encoder, STEPS["mid.patches"]
+    tower, step = viclip.vision_encoder, STEPS["mid.patches"]
     parts = {"patches": tower.conv1, "tokens": tower.ln_pre, "block0": tower.transformer.resblocks[0]}
     parts["last"] = tower.transformer
     ran = []

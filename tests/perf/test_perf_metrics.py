@@ -14,8 +14,8 @@ from torchvision.models.optical_flow import raft_large
 from metrics.flow.raft_streaming import RaftFlow
 from metrics.flow.resizing import resize_frames
 from metrics.flow.warping import pair_numbers
-from metrics.mawe import official_mawe
 from metrics.scuts import SceneCuts
+from tests.parity.goldens import official_mawe
 from tests.perf.arithmetic import operations
 
 REQUIRED_SPEEDUP = {256: 1.3, 720: 1.45}
@@ -65,7 +65,7 @@ def streaming_flow(estimator, frames):
 
 def mawe_of(frames, flow):
     numbers = pair_numbers(frames[:-1], frames[1:], flow)
-    return official_mawe(numbers.warp_error.cpu().numpy(), numbers.motion.cpu().numpy(), 9.5)
+    return official_mawe(numbers.warp_error.cpu().numpy(), numbers.motion.cpu().numpy())
 
 
 def test_streaming_raft_does_less_and_the_same(model):

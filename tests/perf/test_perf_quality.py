@@ -20,8 +20,8 @@ from torchvision.models.optical_flow import raft_large
 
 from metrics.exposure import Exposure
 from metrics.features.clip import ClipFeatures
-from metrics.features.dino import DinoFeatures
-from metrics.features.dino_network import VisionTransformer
+from metrics.features.dino import VisionTransformer
+from metrics.features.networks import DinoFeatures
 from metrics.flow.estimators import VBENCH_UPDATES
 from metrics.flow.raft_streaming import RaftFlow
 from metrics.repetition import Repetition, SinkCollapse

@@ -19,9 +19,9 @@ import torchvision
 from torch import nn
 from transformers import Dinov2Config, Dinov2Model
 
-from metrics.features import musiq_network, viclip_network
-from metrics.features.amt_network import AmtS
-from metrics.features.dino_network import VisionTransformer
+from metrics.features import musiq, viclip
+from metrics.features.amt import AmtS
+from metrics.features.dino import VisionTransformer
 from metrics.flow.raft import RAFT_MINI, build_raft
 from tests.rehearsal.table1 import UNREAD, Files, pickled, safe
 
@@ -30,11 +30,11 @@ VISION = {"image_size": 32, "layers": 1, "width": 64, "patch_size": 16}
 TEXT = {"context_length": 77, "vocab_size": 49408, "width": 32, "heads": 2, "layers": 1}
 """A CLIP in small: the vocabulary is that of the released ones, and the aesthetic head reads 768 features."""
 
-SmallMusiq = partial(musiq_network.Musiq, width=32, mlp=48, heads=2, depth=1)
+SmallMusiq = partial(musiq.Musiq, width=32, mlp=48, heads=2, depth=1)
 
 
 @dataclass(frozen=True)
-class SmallSizes(viclip_network.Sizes):
+class SmallSizes(viclip.Sizes):
     """Sizes of a ViCLIP in small."""
 
     width: int = 32
@@ -92,7 +92,7 @@ SCORERS: Mapping[str, Callable[[], Files]] = {
     },
     "lalala125/AMT": lambda: {"amt-s.pth": pickled({"state_dict": drawn(AmtS()).state_dict()})},
     "OpenGVLab/VBench_Used_Models": lambda: {
-        "ViClip-InternVid-10M-FLT.pth": pickled({"model": drawn(viclip_network.ViClip(SmallSizes())).state_dict()})
+        "ViClip-InternVid-10M-FLT.pth": pickled({"model": drawn(viclip.ViClip(SmallSizes())).state_dict()})
     },
 }  # fmt: skip
 
@@ -111,8 +111,8 @@ def small_scorers(patch: pytest.MonkeyPatch) -> None:
     """Gives the classes behind the metrics small sizes, and puts small files at the address of torchvision's."""
     for name in ("ViT-B-32-quickgelu", "ViT-L-14-quickgelu"):
         patch.setitem(open_clip.factory._MODEL_CONFIGS, name, {**TOWERS, "vision_cfg": VISION, "text_cfg": TEXT})
-    patch.setattr(musiq_network, "Musiq", SmallMusiq)
-    patch.setattr(viclip_network, "Sizes", SmallSizes)
+    patch.setattr(musiq, "Musiq", SmallMusiq)
+    patch.setattr(viclip, "Sizes", SmallSizes)
     patch.setattr("torchvision.models.optical_flow.raft_large", lambda weights: build_raft(RAFT_MINI))
 
     def download(url: str, file: str, hash_prefix: str, progress: bool) -> None:

@@ -39,13 +39,14 @@ from tests.unit.test_documents import unknown_words
 
 TABLES = (bench.config.renamed, generators.renamed, metrics.renamed)
 MODULES = {old: now for table in TABLES for old, now in table.MODULES.items()}
-NAMES = {(now, old): new for now, names in metrics.renamed.NAMES.items() for old, new in names.items()}
 
 
 @pytest.mark.parametrize("old", sorted(MODULES))
 def test_a_module_answers_under_its_earlier_name(old: str) -> None:
     now = import_module(MODULES[old])
-    renamed = {name: new for (module, name), new in NAMES.items() if module == now.__name__}
+    renamed = {
+        name: new for name, new in metrics.renamed.NAMES.items() if old.startswith("metrics.") and new in vars(now)
+    }
     own = {name: name for name, value in vars(now).items() if getattr(value, "__module__", "") == now.__name__}
     for name, new in {**own, **renamed}.items():
         exec(f"from {old} import {name}", names := dict[str, Any]())

@@ -27,10 +27,10 @@ from generators.streaming_t2v.denoising import parameter_table
 from generators.streaming_t2v.network import NetworkConfig, StreamingNetwork
 from generators.streaming_t2v.refiner import pad_rows_when_downsampling
 from generators.weights.table import weights_table
-from metrics.features.amt_network import AmtS
-from metrics.features.dino_network import VisionTransformer
-from metrics.features.musiq_network import Musiq
-from metrics.features.viclip_network import Sizes, ViClip
+from metrics.features.amt import AmtS
+from metrics.features.dino import VisionTransformer
+from metrics.features.musiq import Musiq
+from metrics.features.viclip import Sizes, ViClip
 
 HEADS = {"cross_attention_dim": 1024, "attention_head_dim": 64}
 IMAGE_VAE = {"block_out_channels": (128, 256, 512, 512), "layers_per_block": 2}

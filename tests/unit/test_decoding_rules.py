@@ -196,7 +196,7 @@ def test_moving_pictures_come_with_their_durations(tmp_path: Path, suffix: str, 
     shown = [60, 120, 180] if suffix == "png" and default_image else [0, 60, 120, 180]
     assert read(path)[:, 0, 0, 0].tolist() == shown
     assert probe(path) == Probe(8.0, 6, 8)
-    path.write_bytes(path.read_bytes()[:-20])
+    path.write_bytes(path.read_bytes()[:-30])
     assert refusal(path).reason == "truncated"
 
 

@@ -15,8 +15,8 @@ from baselines.networks.ddim import ddim_sample, respaced_schedule
 from baselines.opensora_plan.continuation import denoise
 from generators.streaming_t2v.method import StreamingT2VRefined
 from metrics.clip import ClipScore
-from metrics.features.musiq_network import patch_tokens
-from metrics.features.viclip_network import Sizes, ViClip
+from metrics.features.musiq import patch_tokens
+from metrics.features.viclip import Sizes, ViClip
 from metrics.mawe import Mawe
 from metrics.scoring import VideoScorer
 from metrics.stillness import Stillness

@@ -20,8 +20,7 @@ from metrics import Score, SettingError, VideoError, WeightsError, score, score_
 from metrics.api import AssumedRate, ChangingText
 from metrics.clip import ClipScore
 from metrics.features.base import Feature
-from metrics.features.dino import DinoFeatures
-from metrics.features.musiq import MusiqScores
+from metrics.features.networks import DinoFeatures, MusiqScores
 from metrics.mawe import Mawe
 from metrics.named import metric_entry_points
 from metrics.vbench.dynamic_degree import DynamicDegree

@@ -12,8 +12,8 @@ from generators.weights import resolve_weights
 from metrics.drift import DRIFTS, window_of
 from metrics.errors import WeightsError
 from metrics.features.base import VideoFacts
-from metrics.features.dino import DinoFeatures
-from metrics.features.dino_network import VisionTransformer, load_dino, position_table, sizes_of
+from metrics.features.dino import VisionTransformer, load_dino, position_table, sizes_of
+from metrics.features.networks import DinoFeatures
 from metrics.scoring import VideoScorer
 from metrics.vbench.consistency import BackgroundConsistency, SubjectConsistency, consistency, lag_curve, similarities
 from metrics.vbench.long import BackgroundConsistencyLong, SubjectConsistencyLong, clip_spans

@@ -18,9 +18,8 @@ from metrics.api import Score, mean_or_none, metric
 from metrics.clip import ClipScore
 from metrics.errors import SettingError, WeightsError
 from metrics.features.clip import ClipFeatures
-from metrics.features.dino import DinoFeatures
 from metrics.features.frame_statistics import FRAME_COLUMNS, FrameStatistics
-from metrics.features.musiq import MusiqScores
+from metrics.features.networks import DinoFeatures, MusiqScores
 from metrics.flow.raft import RAFT_MINI, build_raft, save_raft
 from metrics.mawe import Mawe
 from metrics.scoring import VideoScorer

@@ -7,8 +7,8 @@ import pytest
 import torch
 
 from metrics.errors import WeightsError
-from metrics.features.amt import InterpolationErrors, InterpolationPass
-from metrics.features.amt_network import AmtS
+from metrics.features.amt import AmtS, InterpolationPass
+from metrics.features.networks import InterpolationErrors
 from metrics.scoring import VideoScorer
 from metrics.vbench.smoothness import MotionSmoothness
 

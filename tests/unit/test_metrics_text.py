@@ -13,8 +13,8 @@ from metrics.api import ChangingText, StyledText
 from metrics.clip import ClipScore
 from metrics.errors import WeightsError
 from metrics.features import viclip
-from metrics.features.viclip import ViClipFeatures, middle_frames
-from metrics.features.viclip_network import Sizes, ViClip
+from metrics.features.networks import ViClipFeatures
+from metrics.features.viclip import Sizes, ViClip, middle_frames
 from metrics.scoring import VideoScorer
 from metrics.vbench.text import AppearanceStyle, OverallConsistency
 from tests.parity.seeded import fill

@@ -22,7 +22,7 @@ from bench.videos.collection import collect
 from bench.videos.manifest import VideoEntry
 from bench.videos.rows import LONGEST, row_name, row_names, row_titles
 from metrics.decoding import probe
-from metrics.decoding.names import written_path
+from metrics.decoding.sources import written_path
 from metrics.errors import VideoError
 from tests.stores import PROMPTS, info, record, run
 

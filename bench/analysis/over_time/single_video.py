@@ -19,7 +19,7 @@ from generators.weights import MissingWeightsError, resolve_weights
 from metrics.api import Accumulator, AssumedRate, Frames, Metric, MetricInfo, Score, Series
 from metrics.errors import WeightsError, networks_for
 from metrics.features.base import listed
-from metrics.features.transnet import package_version
+from metrics.features.networks import transnet_version
 from metrics.files import ScoredFile, score_file
 from metrics.named import chosen_metrics
 from metrics.stillness import Stillness
@@ -63,7 +63,7 @@ def scored_breaks(
     """
     names = [
         *MEASURED,
-        *(["tcuts"] if networks and package_version() != "missing" else []),
+        *(["tcuts"] if networks and transnet_version() != "missing" else []),
         *(["clip"] if prompt else []),
     ]
     metrics = chosen_metrics([Stillness(flow=""), *names], profile)
