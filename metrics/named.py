@@ -107,7 +107,9 @@ def chosen_metrics(metrics: Sequence[str | Metric] | None, profile: str = "") ->
     found = _of_profile(profile, names) if profile and names else {}
     if twice := [name for name in given if given.count(name) > 1] + [name for name in found if name in own]:
         raise SettingError(f"two metrics are called {twice[0]!r}: score them in two calls")
-    return found | own if profile else {name: own[name] if name in own else _constructed(name) for name in given}
+    if profile:
+        return {**found, **own}
+    return {name: own[name] if name in own else _constructed(name) for name in given}
 
 
 def _of_profile(profile: str, names: Sequence[str]) -> dict[str, Metric | WeightsError]:

@@ -109,7 +109,7 @@ def _rgb(picture: Image, file: Path) -> Picture:
     upright = ImageOps.exif_transpose(picture)
     if picture.mode[0] not in "IF":
         return np.asarray(upright.convert("RGB"))
-    return _grey_levels(np.asarray(upright), picture, file).astype(np.uint8)[..., None].repeat(3, axis=2)
+    return _grey_levels(np.asarray(upright), picture, file)[..., None].repeat(3, axis=2)
 
 
 def _grey_levels(values: np.ndarray, picture: Image, file: Path) -> np.ndarray:
@@ -119,7 +119,7 @@ def _grey_levels(values: np.ndarray, picture: Image, file: Path) -> np.ndarray:
     low, high = values.min(), values.max()
     if picture.mode.startswith("I;16"):
         bits = picture.tag_v2[BITSPERSAMPLE][0] if isinstance(picture, TiffImageFile) else 16
-        return np.right_shift(values, bits - 8)
+        return np.asarray(values >> (bits - 8), np.uint8)
     if picture.mode == "F" and low >= 0 and high <= 1:
-        return np.rint(values * 255)
+        return np.asarray(np.rint(values * 255), np.uint8)
     raise VideoError("depth", f"{file} holds numbers from {low:g} to {high:g}, of no known range: save it with 8 bits")
