@@ -264,8 +264,8 @@ def report(
     Raises:
         BenchError: a run cannot be read, there is no such row, or the report cannot be written.
     """
+    from bench.analysis.report import ReportOptions
     from bench.rendering import write_report
-    from bench.rendering.findings import ReportOptions
     from bench.store.bundles import open_runs
 
     options = ReportOptions(
@@ -314,7 +314,7 @@ def compare(
     Raises:
         BenchError: a run cannot be read, has no such row or metric, or no video pairs.
     """
-    from bench.analysis.fidelity import compare_videos
+    from bench.analysis.same_videos import compare_videos
     from bench.analysis.sides import open_sides
     from bench.analysis.versions import CompareOptions, compare_versions, margins_of
 
@@ -327,7 +327,7 @@ def compare(
     )
     if reference:
         return compare_videos(str(old), str(new), options)
-    return compare_versions(*open_sides(str(old), str(new)), options)
+    return compare_versions(open_sides(str(old), str(new), named=options.named), options)
 
 
 @_called_from_python()

@@ -16,8 +16,8 @@ import pandas as pd
 from bench.analysis.comparisons import family, significant
 from bench.analysis.flags import FLOW, computed_by_flow, depends_on_rate, standstill
 from bench.analysis.over_time.windows import metric_of
+from bench.analysis.rows import BLOCKS, TableRow
 from bench.analysis.significance import SIGNIFICANT, fewest_prompts
-from bench.analysis.types import BLOCKS, TableRow
 from bench.config.messages import listed_words
 from bench.grid.alike import Make, close, common_make, options_that_make_alike
 from bench.store.external import stated_rate

@@ -12,13 +12,12 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence, Set
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from operator import eq
 from typing import Any
 
 import numpy as np
 
-from bench.analysis.types import Flag
 from bench.config.messages import listed_words
 from bench.config.settings import STATED_LATER
 from bench.grid.alike import close
@@ -164,6 +163,24 @@ def not_compared(records: Sequence[Record], metrics: Sequence[str]) -> dict[str,
 
 
 # -- flags -------------------------------------------------------------------------------------------------------------
+
+
+@dataclass(frozen=True)
+class Flag:
+    """A warning on a row.
+
+    Attributes:
+        word: for the table.
+        sentence: what is behind it, without the name of the row.
+        unranked: why it takes the row out of ranks and tests, as a clause; empty if it does not.
+        compared: False if its scores may not stand beside those of other rows at all; such a row is not ranked, either.
+    """
+
+    word: str
+    sentence: str
+    unranked: str = ""
+    compared: bool = True
+
 
 OTHERS = "so its means are over other videos; the tests compare those that two rows share."
 

@@ -12,9 +12,9 @@ from bench.analysis.backticks import without_backticks
 from bench.analysis.comparisons import family
 from bench.analysis.flags import settings_labels
 from bench.analysis.over_time.windows import metric_of, reading_of
+from bench.analysis.rows import TableRow
 from bench.analysis.significance import fewest_prompts, smallest_p
 from bench.analysis.statistics import ENOUGH_CLUSTERS, MIN_CLUSTERS
-from bench.analysis.types import TableRow
 from bench.config.messages import listed_words
 from bench.store.records import Record
 from metrics.api import MetricInfo
@@ -26,12 +26,6 @@ column, and of one that is not compared with those of the other rows."""
 
 FAR_MEDIAN = "median where it is not 0 and lies more than half of the mean away"
 """What stands beside some means; see `bench.analysis.statistics.Summary.rests_on_few`."""
-
-
-def profiles(done: Sequence[Record]) -> list[str]:
-    """Returns the names of the profiles that gave the scores of finished videos their settings."""
-    scores = (score for record in done for score in record.scores.values() if score.status == "ok")
-    return [*dict.fromkeys(score.profile for score in scores if score.profile)]
 
 
 def brackets(rows: Sequence[TableRow], records: Sequence[Record]) -> str:

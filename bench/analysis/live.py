@@ -10,19 +10,15 @@ Example:
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 from itertools import accumulate, pairwise
 from statistics import fmean
 
-from bench.store.records import LOADING_IN_TIMES, ChunkTime, Record
+from bench.store.records import ChunkTime
 
 UNSEEN = 0.001
 """Longest wait that is no stall, s: nobody sees it, and rounding makes some."""
-
-UNKNOWN_HARDWARE = "unknown hardware"
-"""Stands where nobody noted what a video was made on."""
 
 
 @dataclass(frozen=True)
@@ -90,64 +86,6 @@ def prompt_latency(chunks: Sequence[ChunkTime], changes: Sequence[int], given: i
         if followed and change > given:
             waits.append(followed[0] - changed)
     return fmean(waits) if waits else None
-
-
-def costs_of(record: Record) -> dict[str, float | None]:
-    """Returns all costs of a video by name: those that were stored, and those that follow from its chunk times.
-
-    The times of an external video stand under the names that they have where the video is made here.
-    """
-    costs = {**record.cost, **asdict(playback(record.chunks, record.fps))}
-    follows = record.follows_prompts or record.source  # given videos are taken for what their prompts say
-    given = max(0, record.num_frames - sum(chunk.frames for chunk in record.chunks))
-    changes = [change.at for change in record.prompt.changes if follows]
-    costs["prompt_latency"] = prompt_latency(record.chunks, changes, given)
-    if record.source and record.chunks:
-        seconds = record.chunks[-1].seconds
-        costs["generation_seconds"] = seconds
-        costs["seconds_to_first_chunk"] = record.chunks[0].seconds
-        costs["seconds_per_frame"] = seconds / sum(chunk.frames for chunk in record.chunks)
-    return costs
-
-
-def holds_loading(record: Record) -> bool:
-    """Returns whether the times of a video hold the loading of weights, as those of a program started for it do.
-
-    What runs in our process has a peak of memory, and such programs have none.
-    """
-    cost = record.cost
-    earlier = record.release.startswith(LOADING_IN_TIMES) and bool(cost.get("loading_seconds"))
-    return bool(cost.get("cold")) and (earlier or cost.get("peak_rss_mb", 0.0) is None)
-
-
-def hardware_of(record: Record) -> str:
-    """Returns the hardware that a video was made on.
-
-    That is the name of the GPU or of the processor. Earlier releases did not note the processor: there, the computer.
-
-    Example:
-        >>> from bench.config.prompt import Prompt
-        >>> record = Record("k", "svd", "SVD", Prompt("p", "a fox"), 0, "ok", machine={"device": "cuda:1 (NVIDIA L4)"})
-        >>> hardware_of(record)
-        'NVIDIA L4'
-    """
-    if record.source:
-        return record.timed_on or UNKNOWN_HARDWARE
-    device, node = record.machine.get("device", ""), record.machine.get("node", "")
-    if device.startswith("cuda"):
-        named = re.search(r"\((.+)\)", device)
-        return named[1] if named else f"GPU of {node}"
-    return record.machine.get("processor") or (f"processor of {node}" if node else UNKNOWN_HARDWARE)
-
-
-def watched(records: Sequence[Record]) -> dict[str, list[Record]]:
-    """Returns, by hardware, one video of every method whose chunk times are known: its first with loaded weights."""
-    found: dict[str, dict[str, Record]] = {}
-    for record in sorted(records, key=lambda record: bool(record.cost.get("cold"))):
-        if record.status == "ok" and record.chunks:
-            found.setdefault(hardware_of(record), {}).setdefault(record.method, record)
-    order = list(dict.fromkeys(record.method for record in records))
-    return {where: sorted(of.values(), key=lambda r: order.index(r.method)) for where, of in sorted(found.items())}
 
 
 def _due(chunks: Sequence[ChunkTime], fps: float) -> list[float]:

@@ -8,15 +8,15 @@ Example:
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Sequence
-from dataclasses import dataclass
+from collections.abc import Sequence
 from itertools import islice
 from typing import TypeVar
 
 from bench.analysis.backticks import without_backticks
+from bench.analysis.report import Report
 from bench.analysis.statistics import is_defined
-from bench.analysis.types import ReportData
 from bench.config.messages import listed_words
+from bench.store.records import Record
 
 MOST = 24
 """Videos of a row that are shown."""
@@ -27,44 +27,33 @@ EACH, SHARED = 2, 5
 T = TypeVar("T")
 
 
-@dataclass(frozen=True)
-class Sample:
-    """Videos to show.
+def sample_videos(report: Report, *, every: bool = False) -> tuple[frozenset[str], str]:
+    """Returns the keys of the videos to show, and how they were chosen, in a sentence; none where all are shown.
 
-    Attributes:
-        keys: of their records.
-        rule: how they were chosen, in a sentence; empty where all are shown.
+    Of a row with more than `MOST`, only videos that are there are chosen, unless there is none.
     """
-
-    keys: frozenset[str]
-    rule: str = ""
-
-
-def sample_videos(data: ReportData, seen: Collection[str], *, every: bool = False) -> Sample:
-    """Returns every video of the rows with `MOST` at most, and some of the longer ones, or of all rows.
-
-    Of longer ones only those in `seen` are chosen, unless there is none.
-    """
-    counts = Counter(record.method for record in data.records)
+    records: Sequence[Record] = report.results.records
+    counts = Counter(record.method for record in records)
     if every or max(counts.values(), default=0) <= MOST:
-        return Sample(frozenset(record.key for record in data.records))
-    records = [r for r in data.paired if r.key in seen or counts[r.method] <= MOST] if seen else data.paired
+        return frozenset(record.key for record in records), ""
+    if seen := report.results.sources.seen:
+        records = [record for record in records if record.key in seen or counts[record.method] <= MOST]
     first_seeds: dict[str, int] = {}
     for record in records:
         first_seeds.setdefault(record.prompt_key, record.seed)
     shared = dict(islice(first_seeds.items(), SHARED))
     keys = {r.key for r in records if counts[r.method] <= MOST or shared.get(r.prompt_key) == r.seed}
     parts = [f"those of the first {len(shared)} prompts"]
-    if ranking := next((column for column in data.columns if column.better != "neither"), None):
+    if ranking := next((column for column in report.columns if column.better != "neither"), None):
         for method in counts:
             own = [record.key for record in records if record.method == method and record.status == "ok"]
-            scored = [(value, key) for key in own if is_defined(value := data.values[key].get(ranking.name))]
+            scored = [(value, key) for key in own if is_defined(value := report.values[key].get(ranking.name))]
             ordered = [key for _, key in sorted(scored, reverse=ranking.better == "higher")]
             keys.update(best_middle_worst(ordered, EACH))
         parts = [*(f"the {EACH} {place}" for place in ("best", "middle", "worst")), *parts]
         parts[2] += f" by {without_backticks(ranking.title)}"
     rule = f"Of a row with more than {MOST} videos the page shows {listed_words(parts)}."
-    return Sample(frozenset(keys), f"{rule} `python -m bench report --all-videos` shows every one.")
+    return frozenset(keys), f"{rule} `python -m bench report --all-videos` shows every one."
 
 
 def best_middle_worst(ordered: Sequence[T], each: int) -> list[T]:

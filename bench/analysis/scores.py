@@ -15,8 +15,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import lru_cache
+from itertools import chain
 from pathlib import Path
-from types import MappingProxyType
 from typing import Any, ClassVar, NamedTuple
 
 import msgspec
@@ -25,6 +25,7 @@ import pandas as pd
 from numpy.typing import NDArray
 
 from bench.analysis.backticks import without_backticks
+from bench.analysis.costs import COSTS
 from bench.analysis.monitor import step_of
 from bench.analysis.over_time.windows import (
     READINGS,
@@ -33,6 +34,7 @@ from bench.analysis.over_time.windows import (
     Layout,
     Window,
     WindowReader,
+    first_seconds,
     is_complete,
     layout_of,
     prefix_lengths,
@@ -41,7 +43,6 @@ from bench.analysis.over_time.windows import (
 )
 from bench.analysis.sources import Sources, gather
 from bench.analysis.statistics import Array
-from bench.analysis.types import COSTS
 from bench.analysis.videos import EXTRA, seed_type, videos_of
 from bench.config.garbage import uncollected
 from bench.errors import PluginError, wrap_errors
@@ -68,8 +69,8 @@ class _Block(NamedTuple):
 def scores_of(
     records: Sequence[Record],
     metrics: Sequence[MetricInfo],
-    classes: Mapping[str, type[Any]] = MappingProxyType({}),
-    shared: Callable[[Record], int] = lambda record: 0,
+    classes: Mapping[str, type[Any]],
+    shared: Callable[[Record], int],
 ) -> tuple[pd.DataFrame, tuple[str, ...]]:
     """Returns the frame of a run, and sentences about metrics that cannot read their own series.
 
@@ -131,19 +132,21 @@ def _windows(
     records: Sequence[Record], metric: str, cls: type[Any], shared: Callable[[Record], int]
 ) -> Iterator[_Block]:
     """Yields every reading of every video whose series this version of the metric reads."""
-    alike: dict[tuple[str, Layout, tuple[int, ...], bool], list[int]] = {}
+    alike: dict[tuple[str, Layout, float, tuple[int, ...], bool], list[int]] = {}
     for number, record in enumerate(records):
         score = record.scores.get(metric)
         if record.status == "ok" and score is not None and score.series and _reads_series(cls.info, score):
             lengths = tuple(map(len, score.series.values()))
-            key = (repr(score.settings), layout_of(record, shared(record)), lengths, is_complete(score.series))
+            layout = layout_of(record, shared(record))
+            key = (repr(score.settings), layout, record.fps, lengths, is_complete(score.series))
             alike.setdefault(key, []).append(number)
     frames = [record.num_frames for record in records if record.status == "ok"]
     prefixes = prefix_lengths(min(frames, default=0), max(frames, default=0))
-    for (_, layout, _, complete), videos in alike.items():
+    for (_, layout, fps, _, complete), videos in alike.items():
         scores = [records[number].scores[metric] for number in videos]
         reader = WindowReader(with_settings_of(scores[0], cls), [score.series for score in scores], together=complete)
-        for reading, windows, values in readings(reader, len(videos), layout, prefixes):
+        beside = first_seconds(reader, layout.num_frames, fps) if cls.info.reads == BESIDE else ()
+        for reading, windows, values in chain(readings(reader, len(videos), layout, prefixes), beside):
             yield _Block(metric, reading, videos, windows, values)
 
 
@@ -225,7 +228,7 @@ class Scores(pd.DataFrame):  # type: ignore[misc]
     """One row per video and metric: who made it, of which prompt and seed, and the score.
 
     Columns: method, title, prompt_id, prompt, seed, metric, value (NaN where undefined), status and reason (why there
-    is no value), frames and fps (none of a video that failed), the cost columns (`bench.analysis.types.COSTS`),
+    is no value), frames and fps (none of a video that failed), the cost columns (`bench.analysis.costs.COSTS`),
     settings_hash (equal where a metric's version and settings are), video (path), record (path of its JSON),
     score_prompt (the text that scored, where it is not the prompt), hardware (that the costs are of), `extra.NAME` for
     further columns of a manifest, and where rows are steps of a training, step as a number.

@@ -12,17 +12,13 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-import msgspec
-
-from bench.analysis.over_time.windows import metric_of
-from bench.analysis.published.protocol_table import ProtocolTable
-from bench.analysis.types import BLOCKS, ReportData
 from bench.config.messages import composed
 from bench.config.prompt import Prompt
-from bench.config.protocol import Column
+from bench.config.protocol import Protocol
 from bench.errors import ConfigError
 from bench.store.records import Record
-from bench.store.run_info import RunInfo
+from bench.store.run_info import RunInfo, settings_of_runs
+from metrics.api import MetricInfo
 
 
 def selected(text: str, known: Mapping[str, str], option: str) -> dict[str, str]:
@@ -46,7 +42,8 @@ def selected(text: str, known: Mapping[str, str], option: str) -> dict[str, str]
 
 def with_rows(info: RunInfo, records: Sequence[Record], text: str) -> tuple[RunInfo, tuple[Record, ...]]:
     """Returns a run with the rows of `--methods`; published rows stay all unless it names some of them, too."""
-    systems = {row[0]: row[0] for table in _published(info.settings) for row in table["rows"]}
+    published = [table for run in settings_of_runs(info) for table in run.get("published", ())]
+    systems = {row[0]: row[0] for table in published for row in table["rows"]}
     known = systems | {record.title: record.method for record in records} | {name: name for name in info.methods}
     chosen = selected(text, known, "--methods")
     rows = {name: title for name, title in chosen.items() if name in info.methods}
@@ -66,12 +63,6 @@ def _named(prompt: Prompt) -> str:
     return prompt.text_hash if prompt.text else prompt.id
 
 
-def _published(settings: Mapping[str, Any]) -> list[Mapping[str, Any]]:
-    """Returns the published tables in the settings of a run, or of several runs by their names."""
-    found = [*settings.get("published", ())]
-    return found + [table for run in settings.values() if isinstance(run, Mapping) for table in _published(run)]
-
-
 def _with_systems(settings: Mapping[str, Any], titles: Mapping[str, str]) -> dict[str, Any]:
     """Returns settings whose published tables hold these systems only, under these titles."""
     found = {name: _with_systems(run, titles) if isinstance(run, Mapping) else run for name, run in settings.items()}
@@ -84,33 +75,19 @@ def _with_systems(settings: Mapping[str, Any], titles: Mapping[str, str]) -> dic
     return found
 
 
-def with_columns(info: RunInfo, table: ProtocolTable | None, text: str) -> tuple[RunInfo, ProtocolTable | None]:
-    """Returns a run and its published table with the columns of `--metrics`; one that has none of them stays whole.
+def with_columns(info: RunInfo, protocol: Protocol | None, text: str) -> tuple[RunInfo, dict[str, str]]:
+    """Returns a run with the metrics of `--metrics`, whole if it has none of them, and the protocol's columns by title.
 
     A metric of the run stands for the columns that it measures, and a column for its metric.
     """
-    columns = table.columns if table is not None else {}
+    columns = protocol.columns if protocol is not None else {}
     metrics = {metric.name: metric for metric in info.metrics}
     named = [*((name, column.title) for name, column in columns.items()), *((m.name, m.title) for m in info.metrics)]
     known = {title: name for name, title in named} | {name: name for name, _ in named}
-    chosen = selected(text, known, "--metrics")
-    scored, printed = [], dict[str, Column]()
-    for name, title in chosen.items():
-        metric = metrics.get(name if name in metrics or name not in columns else columns[name].metric)
-        if metric is not None:
-            scored.append(replace(metric, title=title or metric.title))
+    scored, printed = dict[str, MetricInfo](), dict[str, str]()
+    for name, title in selected(text, known, "--metrics").items():
+        if metric := metrics.get(name if name in metrics else columns[name].metric):
+            scored.setdefault(metric.name, replace(metric, title=title or metric.title))
         for key in [name] if name in columns else [key for key, column in columns.items() if column.metric == name]:
-            printed[key] = msgspec.structs.replace(columns[key], title=title or columns[key].title)
-    info = replace(info, metrics=tuple(scored)) if scored else info
-    return info, replace(table, columns=printed) if table is not None and printed else table
-
-
-def arranged(data: ReportData, *, rows: bool, columns: bool) -> ReportData:
-    """Returns findings with the rows of every block, or the columns, in the order of the run."""
-    if rows:
-        places = {method: place for place, method in enumerate(data.info.methods)}
-        data = replace(data, rows=tuple(sorted(data.rows, key=lambda r: (BLOCKS.index(r.block), places[r.method]))))
-    if columns:
-        names = [metric.name for metric in data.info.metrics]
-        data = replace(data, columns=tuple(sorted(data.columns, key=lambda c: names.index(metric_of(c.name)))))
-    return data
+            printed[key] = title or columns[key].title
+    return replace(info, metrics=tuple(scored.values()) or info.metrics), printed

@@ -1,4 +1,4 @@
-"""The two sides of a comparison: one row of a run folder each, and what keeps their scores from being compared.
+"""Two versions of a model as the rows `OLD` and `NEW` of one table, and what keeps their scores from being compared.
 
 Example:
     >>> row_of("results/ours:svd"), row_of("s3://bucket/run"), row_of("s3://bucket/run:svd")
@@ -7,26 +7,24 @@ Example:
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Collection, Sequence
+from dataclasses import replace
 from pathlib import Path
-
-import numpy as np
 
 from bench.analysis import flags
 from bench.analysis.backticks import without_backticks
 from bench.analysis.over_time import derived
-from bench.analysis.seeds import paired_by_name, with_paired_seeds
+from bench.analysis.results import Results
+from bench.analysis.seeds import paired_by_name
 from bench.analysis.sources import Sources, gather
-from bench.analysis.statistics import Array, is_defined
+from bench.analysis.statistics import is_defined
 from bench.errors import ConfigError
 from bench.store.bundles import open_records
 from bench.store.records import Record
-from bench.store.run_info import RunInfo
-from metrics.api import MetricInfo
+from bench.store.run_info import external_method_info
 
-Place = tuple[str, int]
-"""Text and seed of a video, by which two rows are paired."""
+SIDES = OLD, NEW = "old", "new"
+"""Names of the rows."""
 
 NOT_SEEN = (
     "Noise and blur are not compared: they are read from the scores of `exposure`, which some videos lack or have from "
@@ -44,30 +42,6 @@ ABSENT, UNDEFINED = "no video", "undefined"
 """What may stand in place of a score: nobody made the video, or the metric has no value for it."""
 
 
-@dataclass(frozen=True)
-class Side:
-    """One row of a run.
-
-    Attributes:
-        name: how tables and sentences call it.
-        metrics: of its run.
-        records: its videos by place; those without a text go by their names.
-        unmade: videos of its grid that have not been made yet.
-        notes: sentences about what is damaged or left out in its folder.
-    """
-
-    name: str
-    metrics: tuple[MetricInfo, ...]
-    records: Mapping[Place, Record]
-    unmade: int = 0
-    notes: tuple[str, ...] = ()
-
-    def values(self, metrics: Sequence[str], places: Sequence[Place]) -> Array:
-        """Returns the scores, [metrics, places]; NaN where there is none."""
-        found = [[self.records[place].scores.get(metric) for place in places] for metric in metrics]
-        return np.array([[None if score is None else score.value for score in row] for row in found], dtype=np.float64)
-
-
 def row_of(named: str) -> tuple[str, str]:
     """Returns folder, address or bundle, and the row behind the last colon; an empty row where none is named."""
     where, _, row = named.rpartition(":")
@@ -76,68 +50,81 @@ def row_of(named: str) -> tuple[str, str]:
     return where, row
 
 
-def open_sides(old: str, new: str) -> tuple[Side, Side]:
-    """Returns the rows that two words name: `RUN` or `RUN:ROW`.
+def open_sides(*words: str, named: Collection[str] = ()) -> Sources:
+    """Returns the rows that one word or two name, `RUN` or `RUN:ROW`, as the old version and the new one.
 
     A run with several rows needs one; where only one word names it, the other run's row of the same name is taken.
+    `named` is as for `as_sides`.
 
     Raises:
         ConfigError: a run has several rows, or none of that name.
         StoreError: there is no run, or it cannot be read.
     """
-    words = (old, new)
     places = [row_of(word) for word in words]
     runs = [gather([open_records(where)]) for where, _ in places]
     rows = [_row(run, row, where) for run, (where, row) in zip(runs, places, strict=True)]
-    if places[0][0] != places[1][0]:
+    if places[0][0] != places[-1][0]:
         rows = [rows[0] or rows[1], rows[1] or rows[0]]
-    sides = []
     for run, row, word, (where, _) in zip(runs, rows, words, places, strict=True):
         if not run.info.methods:
             raise ConfigError(" ".join((f"{word}: there is no row to compare.", *run.notes)))
         if row not in run.info.methods:
             rows_there = ", ".join(run.info.methods)
             raise ConfigError(f"{word}: it has the rows {rows_there}; name one, such as {where}:{run.info.methods[0]}")
-        sides.append(side(run.info, run.records, row, word, run.notes))
-    return _with_paired_seeds(sides[0], sides[1])
+    return as_sides(*zip(runs, rows, words, strict=True), named=named)
 
 
-def _with_paired_seeds(old: Side, new: Side) -> tuple[Side, Side]:
-    """Returns the sides with the seeds by which a report pairs their videos, and its note about them."""
-    named = [
-        replace(r, method=str(i), title=one.name) for i, one in enumerate((old, new)) for r in one.records.values()
-    ]
-    paired, notes = with_paired_seeds(named)
-    records = [{_place(r): r for r in paired if r.method == str(i)} for i in range(2)]
-    return replace(old, records=records[0], notes=(*old.notes, *notes)), replace(new, records=records[1])
+def as_sides(*versions: tuple[Sources, str, str], named: Collection[str] = ()) -> Sources:
+    """Returns rows of some runs as `OLD` and `NEW`; each is given as its run, its name there, and its title.
+
+    Videos without a text go by their names. The metrics are those of the old run, and the `named` ones of the new run.
+    """
+    records, places, cells, titles = [], {}, [], {}
+    for side, (run, row, called) in zip(SIDES, versions, strict=False):
+        titles[side] = without_backticks(called)
+        cells += [f"{side}/{key}" for method, key in (cell.split("/", 1) for cell in run.info.cells) if method == row]
+        for record in (record for record in run.records if record.method == row):
+            key = f"{side}-{record.key}"  # two versions of a program make other videos under the same key
+            records.append(replace(paired_by_name(record), key=key, method=side, title=titles[side]))
+            places[key] = run.places[record.key]
+    runs = [run for run, _, _ in versions]
+    old = runs[0].info
+    lacking = {*named} - {metric.name for metric in old.metrics}
+    info = replace(
+        old,
+        methods=tuple(titles),
+        metrics=(*old.metrics, *(metric for metric in runs[-1].info.metrics if metric.name in lacking)),
+        cells=tuple(cells),
+        method_infos={side: external_method_info(side, called) for side, called in titles.items()},
+    )
+    return Sources(info, tuple(records), places, tuple(note for run in runs for note in run.notes))
 
 
-def side(info: RunInfo, records: Sequence[Record], row: str, name: str, notes: tuple[str, ...] = ()) -> Side:
-    """Returns one row of a run as the side of a comparison."""
-    own = [paired_by_name(record) for record in records if record.method == row]
-    planned = sum(cell.partition("/")[0] == row for cell in info.cells)
-    places = {_place(record): record for record in own}
-    return Side(without_backticks(name), info.metrics, places, max(0, planned - len(own)), notes)
+def title(results: Results, side: str) -> str:
+    """Returns how tables and sentences call a side."""
+    return results.method_infos[side].title
 
 
-def shared_places(old: Side, new: Side) -> list[Place]:
-    """Returns the places at which both sides have a video.
+def videos(results: Results, side: str) -> dict[flags.Place, Record]:
+    """Returns the videos of a side by the prompt and seed by which they are paired."""
+    return {(record.prompt_key, record.seed): record for record in results.records if record.method == side}
+
+
+def pairs(results: Results) -> list[tuple[Record, Record]]:
+    """Returns the old and the new video of every prompt and seed that both sides have.
 
     Raises:
         ConfigError: there is none.
     """
-    if places := sorted(old.records.keys() & new.records.keys()):
-        return places
+    old, new = videos(results, OLD), videos(results, NEW)
+    if shared := sorted(old.keys() & new.keys()):
+        return [(old[place], new[place]) for place in shared]
     have = "; ".join(
-        f"{one.name} has {len({text for text, _ in one.records})} prompts with the seeds "
-        f"{', '.join(map(str, sorted({seed for _, seed in one.records}))) or '(none)'}"
-        for one in (old, new)
+        f"{title(results, side)} has {len({text for text, _ in own})} prompts with the seeds "
+        f"{', '.join(map(str, sorted({seed for _, seed in own}))) or '(none)'}"
+        for side, own in ((OLD, old), (NEW, new))
     )
     raise ConfigError(f"no video of one prompt and seed is on both sides: {have}. Make or score both for the same ones")
-
-
-def _place(record: Record) -> Place:
-    return record.prompt_key, record.seed
 
 
 def _row(run: Sources, row: str, where: str) -> str:
@@ -151,59 +138,56 @@ def _row(run: Sources, row: str, where: str) -> str:
     return found
 
 
-def with_derived(old: Side, new: Side) -> tuple[Side, Side]:
+def with_derived(sides: Sources) -> Sources:
     """Returns the sides with noise, blur and breaks among their metrics, where every scored video of both tells them.
 
-    Where only some do, the old side says so: without them, a noisy or frozen version can pass. Where `exposure` was
-    never scored, nobody expects them.
+    Where only some do, a note says so: without them, a noisy or frozen version can pass. Where `exposure` was never
+    scored, nobody expects them.
     """
-    if not any(derived.PICTURE in record.scores for one in (old, new) for record in one.records.values()):
-        return old, new
+    if not any(derived.PICTURE in record.scores for record in sides.records):
+        return sides
     for derive, metrics, note in (
         (derived.with_noise_and_blur, (derived.NOISE, derived.BLUR), NOT_SEEN),
         (derived.with_breaks, (derived.BREAKS,), NO_BREAKS),
     ):
-        sides = [
-            replace(one, metrics=(*one.metrics, *metrics), records={at: derive(r) for at, r in one.records.items()})
-            for one in (old, new)
-        ]
-        finished = [record for one in sides for record in one.records.values() if record.status == "ok"]
-        if all(metrics[0].name in record.scores for record in finished):
-            old, new = sides
+        records = tuple(map(derive, sides.records))
+        if all(metrics[0].name in record.scores for record in records if record.status == "ok"):
+            sides = replace(sides, info=replace(sides.info, metrics=(*sides.info.metrics, *metrics)), records=records)
         else:
-            old = replace(old, notes=(*old.notes, note))
-    return old, new
+            sides = replace(sides, notes=(*sides.notes, note))
+    return sides
 
 
 # -- what keeps two scores from being compared -------------------------------------------------------------------------
 
 
-def gaps(old: Side, new: Side, metric: str) -> tuple[str, ...]:
+def gaps(results: Results, metric: str) -> tuple[str, ...]:
     """Returns a clause for every reason why scores of `metric` are missing, with how many on which side.
 
     A video that only the new side has is no gap, nor is a score that is undefined on both sides. A score that is
     undefined on the new side alone is one: a frozen video must not drop out of the mean.
     """
+    old, new = videos(results, OLD), videos(results, NEW)
     found: dict[tuple[str, str], list[str]] = {}
-    for place in old.records.keys() | new.records.keys():
-        (before, why_before), (now, why_now) = (_state(s.records.get(place), metric) for s in (old, new))
+    for place in old.keys() | new.keys():
+        (before, why_before), (now, why_now) = (_state(own.get(place), metric) for own in (old, new))
         if before not in ("", UNDEFINED, ABSENT):
-            found.setdefault((old.name, before), []).append(why_before)
+            found.setdefault((OLD, before), []).append(why_before)
         if now not in ("", UNDEFINED) or (now == UNDEFINED and not before):
-            found.setdefault((new.name, now), []).append(why_now)
-    for which in (old, new):
-        if which.unmade > len(found.get((which.name, ABSENT), ())):
-            found[which.name, ABSENT] = [""] * which.unmade
+            found.setdefault((NEW, now), []).append(why_now)
+    for side in SIDES:
+        if (unmade := results.unmade(side)) > len(found.get((side, ABSENT), ())):
+            found[side, ABSENT] = [""] * unmade
     counts: dict[str, list[str]] = {}  # both sides often lack the same weights: that is said once
-    for (name, state), reasons in sorted(found.items()):
+    for (side, state), reasons in sorted(found.items(), key=lambda gap: (SIDES.index(gap[0][0]), gap[0][1])):
         why = f"{state} ({reason})" if (reason := max(reasons)) else state
-        counts.setdefault(why, []).append(f"{name}: {len(reasons)} ×")
+        counts.setdefault(why, []).append(f"{title(results, side)}: {len(reasons)} ×")
     return tuple(f"scores are missing: {', '.join(sides)} {why}" for why, sides in counts.items())
 
 
-def undefined_throughout(old: Side, new: Side, metric: str) -> bool:
+def undefined_throughout(results: Results, metric: str) -> bool:
     """Returns whether a metric looked at every video of both sides and has no value for any."""
-    return all(_state(record, metric)[0] == UNDEFINED for one in (old, new) for record in one.records.values())
+    return all(_state(record, metric)[0] == UNDEFINED for record in results.records)
 
 
 def _state(record: Record | None, metric: str) -> tuple[str, str]:
@@ -220,10 +204,8 @@ def _state(record: Record | None, metric: str) -> tuple[str, str]:
     return ("", "") if is_defined(score.value) else (UNDEFINED, score.reason)
 
 
-def obstacle(old: Side, new: Side, metric: str) -> str:
-    """Returns why the scores of both sides mean different things, with what to do; empty if they can be compared."""
-    shared = old.records.keys() & new.records.keys()
-    both = [replace(one.records[at], method=str(i)) for i, one in enumerate((old, new)) for at in shared]
+def obstacle(both: Sequence[Record], metric: str) -> str:
+    """Returns why the scores of paired videos mean different things, with what to do; empty if they can be compared."""
     differ = {what for what in flags.FACTS if flags.unlike_most(both, what)}
     if "start" in differ:
         return "the videos continue different first chunks"

@@ -34,7 +34,7 @@ from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.store.files import is_there
 from bench.store.records import Record
-from bench.store.run_info import RunInfo, column_order, external_method_info, generated_rows
+from bench.store.run_info import RunInfo, column_order, external_method_info, generated_rows, settings_of_runs
 from bench.store.store import Store
 from bench.videos.known_lists import known_label
 from generators.api import Frames
@@ -304,8 +304,7 @@ def _same_rows(first: Sources, other: Sources) -> dict[str, str]:
 
 def _making(info: RunInfo, method: str) -> Sequence[object] | None:
     """Returns everything in a run's settings that decides the videos of a method; None where nothing says it."""
-    runs = [info.settings, *(run for run in info.settings.values() if isinstance(run, Mapping) and "methods" in run)]
-    own = next((run for run in runs if method in run.get("methods", {})), None)
+    own = next((run for run in settings_of_runs(info) if method in run.get("methods", {})), None)
     return None if own is None else (own["methods"][method], own.get("video"), own.get("first_chunk"))
 
 

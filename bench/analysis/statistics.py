@@ -257,11 +257,6 @@ def mean_defined(values: Sequence[float | None]) -> float | None:
     return float(np.mean(defined)) if defined else None
 
 
-def largest_defined(values: Sequence[float | None]) -> float | None:
-    """Returns the largest of the defined values, or None if there is none; for peaks such as memory."""
-    return max((v for v in values if is_defined(v)), default=None)
-
-
 def _acceleration(jackknife: Array) -> float:
     """Returns BCa's acceleration from the leave-one-cluster-out means."""
     deviations = jackknife.mean() - jackknife

@@ -8,14 +8,12 @@ reading), start, stop, and the parts of `bench.analysis.statistics.Summary`, NaN
 from __future__ import annotations
 
 import dataclasses
-import math
-from collections.abc import Sequence
-from typing import Any
+from collections.abc import Collection, Sequence
 
 import numpy as np
 import pandas as pd
 
-from bench.analysis.over_time.windows import DIFFERENCES, READINGS
+from bench.analysis.over_time.windows import DIFFERENCES, READINGS, column_name
 from bench.analysis.statistics import DECIBELS, Summary, summarise_levels, summarise_rows
 from metrics.api import MetricInfo
 
@@ -25,8 +23,8 @@ PLACE = ["metric", "method", "reading", "window", "start", "stop"]
 PARTS = [field.name for field in dataclasses.fields(Summary)]
 """Columns of the summary itself."""
 
-WITHOUT_INTERVALS = "sliding"
-"""A reading of so many windows that their intervals would take most of the time."""
+WITHOUT_INTERVALS = ("sliding", "second")
+"""Readings of so many windows that their intervals would take most of the time."""
 
 
 def summarised(scores: pd.DataFrame, metrics: Sequence[MetricInfo], *, intervals: bool = True) -> pd.DataFrame:
@@ -50,11 +48,11 @@ def summarised(scores: pd.DataFrame, metrics: Sequence[MetricInfo], *, intervals
         table[place, video] = columns["value"][rows]
         prompts, kinds = columns["prompt"][rows][at].tolist(), reading[rows][first]
         levels = ~np.isin(kinds, differences) & (metric in in_decibels)
-        bare = (kinds == READINGS.index(WITHOUT_INTERVALS)) | (not intervals)
+        bare = np.isin(kinds, [*map(READINGS.index, WITHOUT_INTERVALS)]) | (not intervals)
         found = np.empty(len(first), dtype=object)
-        for summaries, alike in ((summarise_levels, levels), (summarise_rows, ~levels)):
+        for summarise, alike in ((summarise_levels, levels), (summarise_rows, ~levels)):
             for some, whole in ((alike & ~bare, True), (alike & bare, False)):
-                found[some] = summaries(table[some], prompts, intervals=whole)
+                found[some] = summarise(table[some], prompts, intervals=whole)
         points += found.tolist()
         firsts.append(rows[first])
         present.append(count)
@@ -67,8 +65,11 @@ def summarised(scores: pd.DataFrame, metrics: Sequence[MetricInfo], *, intervals
     return pd.concat([table, parts], axis=1)
 
 
-def summary_of(row: Any) -> Summary:
-    """Returns the summary in a row of the frame, as `itertuples` gives it."""
-    values: list[Any] = [getattr(row, name) for name in PARTS]
-    known: list[Any] = [None if isinstance(value, float) and math.isnan(value) else value for value in values]
-    return Summary(*known)
+def summaries(summary: pd.DataFrame, readings: Collection[str]) -> dict[tuple[str, str, int], Summary]:
+    """Returns some readings of the frame by column (`windows.column_name`), method and window."""
+    rows = summary[summary["reading"].isin(readings)]
+    parts = rows[PARTS].astype(object).where(rows[PARTS].notna(), None)
+    return {
+        (column_name(row.metric, row.reading), row.method, row.window): Summary(*values)
+        for row, values in zip(rows.itertuples(), parts.to_numpy(), strict=True)
+    }

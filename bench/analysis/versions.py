@@ -10,23 +10,27 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import chain
 from typing import Any, Literal, NamedTuple
 
 import numpy as np
 import pandas as pd
 
+from bench.analysis import sides
+from bench.analysis.comparisons import by_place, compared, prompts_of
 from bench.analysis.flags import still_flag
 from bench.analysis.over_time.derived import BLUR, NOISE, PICTURE
-from bench.analysis.sides import Side, gaps, obstacle, shared_places, undefined_throughout, with_derived
+from bench.analysis.results import Results
+from bench.analysis.sides import NEW, OLD
 from bench.analysis.significance import (
     SIGNIFICANT,
-    PairedTest,
     fewest_prompts,
     paired_tests,
     per_prompt,
     prompts_needed,
     smallest_change,
 )
+from bench.analysis.sources import Sources
 from bench.analysis.statistics import (
     DECIBELS,
     DECIBELS_PER_SHARE,
@@ -86,10 +90,6 @@ def margins_of(text: str, option: str = "--margin") -> dict[str, Margin]:
     return margins
 
 
-LOSSES = (Margin(5.0, relative=True), Margin(10.0, relative=True), Margin(20.0, relative=True))
-"""Sizes of a loss that are asked about where nobody names one."""
-
-
 @dataclass(frozen=True, kw_only=True)
 class CompareOptions:
     """What `compare` is asked for: `bench.compare` describes it."""
@@ -98,6 +98,11 @@ class CompareOptions:
     margins: Mapping[str, Margin] = field(default_factory=dict)
     fail_if_worse: bool | None = None
     allow_missing: bool = False
+
+    @property
+    def named(self) -> tuple[str, ...]:
+        """The metrics that were asked for, with a margin or without."""
+        return tuple(dict.fromkeys((*self.metrics, *self.margins)))
 
     def decides(self, metric: str) -> bool:
         """Returns whether the gate looks at a metric."""
@@ -164,7 +169,7 @@ class VersionComparison:
     @property
     def rows(self) -> list[Any]:
         """The rows of the table as named tuples, with None where there is no value."""
-        return list(self.table.astype(object).where(self.table.notna(), None).itertuples(index=False))
+        return _rows(self.table)
 
     @property
     def failures(self) -> dict[str, tuple[str, ...]]:
@@ -177,110 +182,117 @@ class VersionComparison:
         return not self.failures
 
 
-def compare_versions(old: Side, new: Side, options: CompareOptions | None = None) -> VersionComparison:
-    """Returns what changed from one version to the next, metric by metric.
+def compare_versions(versions: Sources, options: CompareOptions) -> VersionComparison:
+    """Returns what changed from one version to the next, metric by metric; `sides.open_sides` gives both.
 
     Raises:
         ConfigError: no video pairs, or a metric is unknown or ranks nothing.
     """
-    options = options or CompareOptions()
-    old, new = with_derived(old, new)
-    chosen = chosen_metrics(old, new, options.metrics, options.margins)
-    places = shared_places(old, new)
-    prompts = [prompt for prompt, _ in places]
-    obstacles = [obstacle(old, new, metric.name) for metric in chosen]
-    values = np.array([side.values([metric.name for metric in chosen], places) for side in (old, new)])
-    paired = np.isfinite(values).all(axis=0) & np.array([[not why] for why in obstacles])
-    before, after = np.where(paired, values, np.nan)
-    levels = [metric.unit == DECIBELS for metric in chosen]
-    tests, still = paired_tests(after, before, prompts, levels), _standstill(new)
-    number = max(1, sum(test.n > 0 for test in tests))
-    rows = []
-    for metric, was, now, test, why in zip(chosen, before, after, tests, obstacles, strict=True):
-        means = [_mean(metric, own, prompts) for own in (was, now)]
-        verdict = _verdict(metric, test, bool(still))
-        margin = options.margins.get(metric.name)
-        limit = margin.of(means[0] or 0.0) if margin else 0.0  # a share of nothing is no margin
-        if margin and limit:
-            failure = _beyond(metric, was, now, prompts, limit, f"{limit:.3g}" + f" ({margin})" * margin.relative)
-        else:
-            failure = _loss(verdict, test, number)
-        lacks = (f"cannot be compared: {why}",) if why else gaps(old, new, metric.name)
-        if not test.n and not lacks:
+    results = Results(sides.with_derived(versions))
+    chosen, both = chosen_metrics(results, options), [*chain(*zip(*sides.pairs(results), strict=True))]
+    obstacles = {metric.name: sides.obstacle(both, metric.name) for metric in chosen}
+    tested = compared({name: () if why else (NEW, OLD) for name, why in obstacles.items()}, chosen, results.scores)
+    tests = _rows(tested.set_index("metric").reindex([*obstacles]).fillna({"prompts": 0}).astype({"prompts": int}))
+    number, still = max(1, sum(test.prompts > 0 for test in tests)), _standstill(results)
+    changes = []
+    for metric, test, why in zip(chosen, tests, obstacles.values(), strict=True):
+        change = _change(results, metric, test, number, options.margins.get(metric.name), still=bool(still))
+        lacks = (f"cannot be compared: {why}",) if why else sides.gaps(results, metric.name)
+        if not test.prompts and not lacks:
             lacks = ("scores are missing: none is defined on both sides",)
-        allowed = options.allow_missing and not why and paired.any()
-        failures = (*(() if allowed else lacks), *([failure] if failure else []))
-        rows.append(
-            Change(
-                metric.name,
-                verdict,
-                old=means[0],
-                new=means[1],
-                difference=test.difference,
-                low=test.low,
-                high=test.high,
-                p=test.p,
-                p_holm=test.p_holm,
-                smallest=_smallest(metric, test, number),
-                prompts=test.n,
-                videos=int(np.isfinite(was).sum()),
-                margin=limit or None,
-                margin_kept=not failure if limit else None,
-                failures=failures if options.decides(metric.name) else (),
-                lacks=lacks,
-                title=metric.title,
-                unit=metric.unit,
-                better=metric.better,
-            )
-        )
-    return comparison_of(old, new, rows, [still] if still else [])
+        allowed = options.allow_missing and not why and tested["prompts"].any()
+        failures = (*(() if allowed else lacks), *change.failures)
+        changes.append(change._replace(failures=failures if options.decides(metric.name) else (), lacks=lacks))
+    return comparison_of(results, changes, [still] if still else [])
 
 
-def comparison_of(old: Side, new: Side, changes: Sequence[Change], notes: Sequence[str]) -> VersionComparison:
-    """Returns the changes between two versions with the videos that they stand on."""
-    places = shared_places(old, new)
-    return VersionComparison(
-        old.name,
-        new.name,
-        pd.DataFrame(changes),
-        pairs=len(places),
-        prompts=len({prompt for prompt, _ in places}),
-        only_old=len(old.records) - len(places),
-        only_new=len(new.records) - len(places),
-        notes=tuple(dict.fromkeys((*old.notes, *new.notes, *notes))),
+def _change(
+    results: Results, metric: MetricInfo, test: Any, number: int, margin: Margin | None, *, still: bool
+) -> Change:
+    """Returns the row of a metric from its row in the frame `comparisons`, which is one of `number` tests."""
+    values, prompts = by_place(results.scores, metric.name, sides.SIDES), prompts_of(results.scores)
+    was, now = np.where(np.isfinite(values).all(axis=0) & (test.prompts > 0), values, np.nan)
+    old, verdict = _mean(metric, was, prompts), _verdict(metric, test, still)
+    limit = margin.of(old or 0.0) if margin else 0.0  # a share of nothing is no margin
+    if margin and limit:
+        failure = _beyond(metric, was, now, prompts, limit, f"{limit:.3g}" + f" ({margin})" * margin.relative)
+    else:
+        failure = _loss(verdict, test, number)
+    return Change(
+        metric.name,
+        verdict,
+        old=old,
+        new=_mean(metric, now, prompts),
+        difference=test.difference,
+        low=test.low,
+        high=test.high,
+        p=test.p,
+        p_holm=test.p_holm,
+        smallest=_smallest(metric, test, number),
+        prompts=test.prompts,
+        videos=int(np.isfinite(was).sum()),
+        margin=limit or None,
+        margin_kept=not failure if limit else None,
+        failures=(failure,) if failure else (),
+        title=metric.title,
+        unit=metric.unit,
+        better=metric.better,
     )
 
 
-def chosen_metrics(old: Side, new: Side, names: Sequence[str], margins: Mapping[str, Margin]) -> list[MetricInfo]:
+def comparison_of(results: Results, changes: Sequence[Change], notes: Sequence[str]) -> VersionComparison:
+    """Returns the changes between two versions with the videos that they stand on."""
+    pairs = sides.pairs(results)
+    return VersionComparison(
+        sides.title(results, OLD),
+        sides.title(results, NEW),
+        pd.DataFrame(changes),
+        pairs=len(pairs),
+        prompts=len({old.prompt_key for old, _ in pairs}),
+        only_old=len(sides.videos(results, OLD)) - len(pairs),
+        only_new=len(sides.videos(results, NEW)) - len(pairs),
+        notes=tuple(dict.fromkeys((*results.sources.notes, *results.notes, *notes))),
+    )
+
+
+def chosen_metrics(results: Results, options: CompareOptions) -> list[MetricInfo]:
     """Returns the metrics to compare.
 
     By default these are all that rank in the old run, so that none gets lost on the way, but those that are undefined
     for every video of both: seams where nobody declared any.
     """
-    known = {metric.name: metric for one in (new, old) for metric in one.metrics}
-    ranking = [m.name for m in old.metrics if m.better != "neither" and not undefined_throughout(old, new, m.name)]
-    chosen = list(dict.fromkeys((*(names or ranking), *margins)))
+    known = {metric.name: metric for metric in results.info.metrics}
+    ranking = [
+        name for name, m in known.items() if m.better != "neither" and not sides.undefined_throughout(results, name)
+    ]
+    chosen = list(dict.fromkeys((*(options.metrics or ranking), *options.margins)))
     for name in chosen:
         if name not in known:
             raise ConfigError(f"no metric {name!r} in either run: there are {', '.join(known) or 'none'}")
         if known[name].better == "neither":
             raise ConfigError(f"{name} is a diagnosis that ranks nothing: neither direction is worse")
     if not chosen:
+        old = sides.title(results, OLD)
         raise ConfigError(
-            f"{old.name} has no metric that ranks and has a value, so nothing can be worse; score it with some"
+            f"{old} has no metric that ranks and has a value, so nothing can be worse; score it with some"
         )
     return [known[name] for name in chosen]
 
 
-def _standstill(new: Side) -> str:
-    """Returns a note if a version is better in nothing, since so many of its videos stand still; as in a report."""
-    flag = still_flag([record for record in new.records.values() if record.status == "ok"])
+def _rows(table: pd.DataFrame) -> list[Any]:
+    return list(table.astype(object).where(table.notna(), None).itertuples(index=False))
+
+
+def _standstill(results: Results) -> str:
+    """Returns a note if the new version is better in nothing, since so many of its videos stand still."""
+    flag = still_flag(results.finished(NEW))
     if flag is None or not flag.unranked:
         return ""
-    return f"{new.name}: {flag.unranked}. It counts as better in nothing: a picture that stands still has few faults."
+    new = sides.title(results, NEW)
+    return f"{new}: {flag.unranked}. It counts as better in nothing: a picture that stands still has few faults."
 
 
-def _verdict(metric: MetricInfo, test: PairedTest, still: bool) -> Verdict:
+def _verdict(metric: MetricInfo, test: Any, still: bool) -> Verdict:
     """Returns the new version in words; `still` says that its videos stand still."""
     if test.difference is None:
         return "not compared"
@@ -294,7 +306,7 @@ def _verdict(metric: MetricInfo, test: PairedTest, still: bool) -> Verdict:
     return "not worse" if still or metric.name in NO_GAIN else "better"
 
 
-def _mean(metric: MetricInfo, values: Array, prompts: Sequence[str]) -> float | None:
+def _mean(metric: MetricInfo, values: Array, prompts: Sequence[int]) -> float | None:
     """Returns the mean over prompts of one value per video; in decibels, that of the errors behind them."""
     is_level = metric.unit == DECIBELS
     (means,) = per_prompt((errors_of(values) if is_level else values)[None], cluster_codes(prompts))
@@ -302,25 +314,25 @@ def _mean(metric: MetricInfo, values: Array, prompts: Sequence[str]) -> float | 
     return level_of(mean) if is_level else mean
 
 
-def _smallest(metric: MetricInfo, test: PairedTest, number: int) -> float | None:
+def _smallest(metric: MetricInfo, test: Any, number: int) -> float | None:
     """Returns the smallest difference that a test would probably show; in decibels, that of so much more error."""
-    smallest = smallest_change(test.std, test.n, number)
+    smallest = smallest_change(test.std, test.prompts, number)
     if smallest is None or metric.unit != DECIBELS:
         return smallest
     return 10 * math.log10(1 + smallest / DECIBELS_PER_SHARE)
 
 
-def _loss(verdict: Verdict, test: PairedTest, number: int) -> str:
+def _loss(verdict: Verdict, test: Any, number: int) -> str:
     """Returns why a metric without a margin fails the gate, if it does; `number` tests were made."""
     if verdict == "worse":
         return f"worse by {abs(test.difference or 0.0):.3g}, p = {test.p_holm:.2g}"
     needed = fewest_prompts(number)
-    if verdict in ("equal", "not compared") or test.n >= needed:
+    if verdict in ("equal", "not compared") or test.prompts >= needed:
         return ""
-    return f"{test.n} prompts cannot show a loss, however large: it takes {needed}"
+    return f"{test.prompts} prompts cannot show a loss, however large: it takes {needed}"
 
 
-def _beyond(metric: MetricInfo, old: Array, new: Array, prompts: Sequence[str], limit: float, shown: str) -> str:
+def _beyond(metric: MetricInfo, old: Array, new: Array, prompts: Sequence[int], limit: float, shown: str) -> str:
     """Returns why a loss is not shown to be smaller than a margin, if it is not; `shown` is the margin as text.
 
     Every margin has to be kept, so none needs a correction for the others.
@@ -339,56 +351,3 @@ def _beyond(metric: MetricInfo, old: Array, new: Array, prompts: Sequence[str], 
     if needed is None:
         return clause
     return f"{clause}: that would take about {max(needed, beyond.n + 1)} prompts, and there are {beyond.n}"
-
-
-# -- before there is a new version -------------------------------------------------------------------------------------
-
-
-@dataclass(frozen=True)
-class Power:
-    """How many prompts losses on one metric take.
-
-    Attributes:
-        metric: the metric.
-        mean: of the version that is there.
-        prompts: by size of the loss; None where the mean is 0, so that a share of it is nothing.
-        several_seeds: whether the spread is that of seeds; else it is that of prompts, which is larger.
-    """
-
-    metric: MetricInfo
-    mean: float
-    prompts: Mapping[Margin, int | None]
-    several_seeds: bool
-
-
-def power_of(old: Side, names: Sequence[str], margins: Mapping[str, Margin]) -> list[Power]:
-    """Returns how many prompts a loss takes to be shown four times out of five, metric by metric.
-
-    Equal versions differ as two seeds of one do. Where the old version has one video of each prompt, the spread between
-    prompts stands for that, and the numbers are the most it can take.
-
-    Args:
-        old: the version that is there.
-        names: of the metrics to compare; empty for all that rank.
-        margins: sizes of a loss, by the metrics that are asked about; empty for all of them and `LOSSES`.
-
-    Raises:
-        ConfigError: a metric is unknown or ranks nothing.
-    """
-    old, _ = with_derived(old, old)
-    metrics, places, found = chosen_metrics(old, old, names, margins), list(old.records), []
-    for metric in (one for one in metrics if not margins or one.name in margins):
-        scores = old.values([metric.name], places)[0]
-        scores = errors_of(scores) if metric.unit == DECIBELS else scores
-        by_prompt = pd.Series(scores, index=[prompt for prompt, _ in places]).dropna().groupby(level=0)
-        means, several = by_prompt.mean(), by_prompt.var().dropna()
-        if means.empty:
-            continue
-        variance = several.mean() if len(several) else means.var() if len(means) > 1 else 0.0
-        mean, spread = float(means.mean()), math.sqrt(2 * variance)
-        if metric.unit == DECIBELS:
-            mean, spread = float(-10 * np.log10(mean)), DECIBELS_PER_SHARE * spread / mean
-        sizes = [margins[metric.name]] if margins else LOSSES
-        prompts = {size: prompts_needed(size.of(mean), spread, len(metrics)) for size in sizes}
-        found.append(Power(metric, mean, prompts, len(several) > 0))
-    return found

@@ -1,9 +1,10 @@
 """The frame `videos`: one row per video that a run has or has tried to make, with what it cost and where it is.
 
 Columns: key (of its record), method, title, prompt_id, prompt, seed, status, reason, frames and fps (none of a video
-that failed), the cost columns (`bench.analysis.types.COSTS`) and the hardware that they are of, video (path), file (its
-path below the folder of its run; the whole path of a given video), record (path of its JSON), score_prompt (the text
-that scored, where it is not the prompt), and `extra.NAME` for further columns of a manifest.
+that failed); the cost columns (`bench.analysis.costs.COSTS`), cold (weights were loaded for it), with_loading (its
+times hold that), hardware and release that made it; video (path), file (its path below the folder of its run; the whole
+path of a given video), record (path of its JSON), score_prompt (the text that scored, where it is not the prompt), and
+`extra.NAME` for further columns of a manifest.
 """
 
 from __future__ import annotations
@@ -13,9 +14,8 @@ from typing import Any, Literal
 
 import pandas as pd
 
-from bench.analysis.live import costs_of, hardware_of
+from bench.analysis.costs import COSTS, costs_of, hardware_of, holds_loading
 from bench.analysis.sources import Sources
-from bench.analysis.types import COSTS
 from bench.config.messages import printable
 from bench.store.records import LARGEST, Record
 from bench.store.run_info import column_order
@@ -31,7 +31,8 @@ TYPES = {
     "frames": "Int64",
     "fps": "float64",
     **dict.fromkeys(COSTS, "float64"),
-    **dict.fromkeys(("hardware", "video", "file", "record", "score_prompt"), "str"),
+    **dict.fromkeys(("cold", "with_loading"), "bool"),
+    **dict.fromkeys(("hardware", "release", "video", "file", "record", "score_prompt"), "str"),
 }
 """Type of every column, in order; numbers that are undefined are NaN, unknown frames <NA>; see `seed_type`."""
 
@@ -72,7 +73,10 @@ def _row(record: Record, store: Store, there: Record) -> dict[str, Any]:
         "frames": record.num_frames or None,
         "fps": record.fps or None,
         **{name: costs.get(name) for name in COSTS},
+        "cold": bool(record.cost.get("cold")),
+        "with_loading": holds_loading(record),
         "hardware": hardware_of(record) if path is not None else "",
+        "release": record.release,
         "video": f"{store.location.rstrip('/')}/{file}" if address and file else printable(str(path or "")),
         "file": file,
         "record": str(store.record_path(there).absolute()),

@@ -49,19 +49,22 @@ def compare(
     OLD and NEW are run folders, bundles, or single rows of them: results/ours:svd. Without NEW, says how many prompts
     it takes to show a loss of the size in --margin.
     """
-    from bench.analysis.fidelity import compare_videos
+    from bench.analysis.power import power_of
+    from bench.analysis.same_videos import compare_videos
     from bench.analysis.sides import open_sides
-    from bench.analysis.versions import CompareOptions, compare_versions, margins_of, power_of
+    from bench.analysis.versions import CompareOptions, compare_versions, margins_of
     from bench.config.messages import answer, say
     from bench.rendering import version_tables
     from bench.store.files import check_output, replacing
 
     margins = margins_of(margin)
+    options = CompareOptions(
+        metrics=words(metrics), margins=margins, fail_if_worse=fail_if_worse or None, allow_missing=allow_missing
+    )
     if new is None:
         if reference:
             raise ConfigError(f"--reference compares the videos of two versions: name the new one behind {old}")
-        side, _ = open_sides(old, old)
-        click.echo(version_tables.power_text(side.name, power_of(side, words(metrics), margins)))
+        click.echo(version_tables.power_text(old, power_of(open_sides(old), options)))
         return
     gate = fail_if_worse or reference or bool(margins)
     files = (
@@ -72,10 +75,10 @@ def compare(
     for option, name, ending, _ in files:
         if name is not None and name != STANDARD_OUTPUT:
             check_output(Path(name), option, ending, made=Path())
-    options = CompareOptions(
-        metrics=words(metrics), margins=margins, fail_if_worse=fail_if_worse or None, allow_missing=allow_missing
-    )
-    found = compare_videos(old, new, options) if reference else compare_versions(*open_sides(old, new), options)
+    if reference:
+        found = compare_videos(old, new, options)
+    else:
+        found = compare_versions(open_sides(old, new, named=options.named), options)
     printed = False
     for _, name, _, layout in files:
         if name == STANDARD_OUTPUT:

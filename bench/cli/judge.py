@@ -26,7 +26,8 @@ def judge(files: tuple[Path, ...], out: tuple[Path, ...], remove: bool) -> None:
     """
     from bench.analysis.judging.judged import judged, judged_lines
     from bench.analysis.judging.judgements import keep_judgements, read_judgements, remove_judgements
-    from bench.analysis.report_data import report_data
+    from bench.analysis.report import short_report
+    from bench.analysis.results import Results
     from bench.analysis.sources import gather
     from bench.cli.progress import waiting
     from bench.config.messages import printable
@@ -43,10 +44,10 @@ def judge(files: tuple[Path, ...], out: tuple[Path, ...], remove: bool) -> None:
             click.echo(f"{removed} judgements of {printable(str(file))} removed")
         else:
             keep_judgements(file, stores[0].path)
-    data = report_data(sources.info, sources.records)
-    found = judged(sources, data)
+    report = short_report(Results(sources))
+    found = judged(report)
     if found is not None:
-        titles = {row.method: row.title for row in data.rows} | {c.name: c.title for c in data.columns}
+        titles = {row.method: row.title for row in report.rows} | {c.name: c.title for c in report.columns}
         answer("\n".join(judged_lines(found, titles)))
     if len(stores) > 1:
         runs = " ".join(shlex.quote(str(store)) for store in stores)

@@ -35,9 +35,9 @@ from bench.config.messages import answer
 @click.option("--quiet", is_flag=True, help="Print no table, only where the page is.")
 def report(runs: tuple[str, ...], out: str | None, quiet: bool, **chosen: Any) -> None:
     """Write tables, curves, frames and one page that shows them all; several RUNS share one table."""
+    from bench.analysis.report import ReportOptions
     from bench.cli.progress import waiting
     from bench.rendering import write_report
-    from bench.rendering.findings import ReportOptions
     from bench.rendering.terminal import TERMINAL_TABLE
     from bench.store.bundles import open_runs
 

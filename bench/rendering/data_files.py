@@ -13,14 +13,15 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 
+from bench.analysis.costs import COSTS, costs_of
 from bench.analysis.flags import settings_labels
-from bench.analysis.live import costs_of
-from bench.analysis.over_time.broken_videos import VideoBreaks, cuts_of
-from bench.analysis.over_time.windows import metric_of
+from bench.analysis.over_time.all_breaks import FIELDS, cuts_of
+from bench.analysis.over_time.windows import column_name, metric_of
+from bench.analysis.report import Report
+from bench.analysis.results import Results
 from bench.analysis.scores import settings_hash
-from bench.analysis.statistics import NO_SUMMARY, Summary
-from bench.analysis.summary import PARTS, summary_of
-from bench.analysis.types import COSTS, ReportData
+from bench.analysis.statistics import NO_SUMMARY
+from bench.analysis.summary import PARTS, summaries
 from bench.config.garbage import uncollected
 from bench.config.prompt import Prompt
 from bench.store.records import Record
@@ -51,10 +52,10 @@ SUMMARIES: Mapping[str, tuple[Collection[str], Mapping[str, str]]] = {
 """Selections of the frame `summary` by name of their files: readings, and the head of every column, in order."""
 
 
-def summary_table(data: ReportData, name: str) -> pd.DataFrame:
+def summary_table(report: Report, name: str) -> pd.DataFrame:
     """Returns one of `SUMMARIES`, sorted by what its first columns name."""
     readings, heads = SUMMARIES[name]
-    rows = data.summary[data.summary["reading"].isin(readings)]
+    rows = report.summary[report.summary["reading"].isin(readings)]
     order = [column for column in heads if column in ("metric", "method", "reading")]
     return rows.sort_values([*order, "window"])[[*heads]].rename(columns=heads)
 
@@ -84,19 +85,19 @@ def drift_tests(tests: pd.DataFrame) -> pd.DataFrame:
 # -- rows of the table -------------------------------------------------------------------------------------------------
 
 
-def table(data: ReportData) -> pd.DataFrame:
+def table(report: Report) -> pd.DataFrame:
     """Returns Table 1 at full precision, one row per method.
 
     `METRIC_compared` is false where the score may not stand beside those of the other rows; `METRIC_own_mean` are the
     means without the shared first chunk, `METRIC_own_n` the videos behind them.
     """
-    own, lines = _own_frames(data), []
-    for row in data.rows:
+    own, lines = summaries(report.summary, ["own"]), []
+    for row in report.rows:
         names = ("method", "title", "block", "group", "own_start", "planned", "ok", "failed", "skipped", "pending")
         line = {name: getattr(row, name) for name in (*names, "ranked")}
         line["flags"] = "; ".join(flag.word for flag in row.flags)
-        for name in (column.name for column in data.columns):
-            without = own.get((name, row.method), NO_SUMMARY)
+        for name in (column.name for column in report.columns):
+            without = own.get((column_name(name, "own"), row.method, 0), NO_SUMMARY)
             parts = dataclasses.asdict(row.scores[name]) | {
                 "own_mean": without.mean,
                 "own_n": without.n,
@@ -110,40 +111,36 @@ def table(data: ReportData) -> pd.DataFrame:
     return pd.DataFrame(lines, dtype=object)
 
 
-def tidy(data: ReportData) -> pd.DataFrame:
+def tidy(report: Report) -> pd.DataFrame:
     """Returns every mean in tidy form: one row per method, metric and stretch of frames.
 
     `frames` is "all", or "own" for the video without the shared first chunk; `compared` is false where the score may
     not stand beside those of the other rows; `settings` are those the row's scores were computed with.
     """
-    info, own, lines = data.info, _own_frames(data), []
-    for row in data.rows:
-        made = [record for record in data.records if record.method == row.method]
+    info, own, lines = report.info, summaries(report.summary, ["own"]), []
+    for row in report.rows:
+        made = report.results.finished(row.method)
         run = {"run": info.name, "profile": row.profile or info.profile, "prompt_set": info.prompt_set}
         run |= {name: getattr(row, name) for name in ("method", "title", "block", "group")}
-        for column in data.columns:
+        for column in report.columns:
             about: dict[str, object] = {"metric": column.name, "unit": column.unit, "better": column.better}
             about["compared"] = row.stands_beside(column.name)
             about["settings"] = " | ".join(settings_labels(made, metric_of(column.name)))
-            for frames, summary in (("all", row.scores[column.name]), ("own", own.get((column.name, row.method)))):
+            without = own.get((column_name(column.name, "own"), row.method, 0))
+            for frames, summary in (("all", row.scores[column.name]), ("own", without)):
                 if summary is not None:
                     lines.append({**run, **about, "frames": frames, **dataclasses.asdict(summary)})
     return pd.DataFrame(lines, dtype=object)
 
 
-def training(data: ReportData) -> pd.DataFrame:
+def training(report: Report) -> pd.DataFrame:
     """Returns the mean scores of every training step, one row per metric and step."""
     lines = [
         {"metric": column.name, "step": step, **dataclasses.asdict(row.scores[column.name])}
-        for column in data.columns
-        for step, row in data.steps.items()
+        for column in report.columns
+        for step, row in report.steps.items()
     ]
     return pd.DataFrame(lines, dtype=object)
-
-
-def _own_frames(data: ReportData) -> dict[tuple[str, str], Summary]:
-    rows = data.summary[data.summary["reading"] == "own"]
-    return {(row.metric, row.method): summary_of(row) for row in rows.itertuples()}
 
 
 # -- what there is to say of single videos -----------------------------------------------------------------------------
@@ -154,62 +151,61 @@ NAMES = {"prompt_id": "prompt", "prompt": "prompt_text", "file": "video"}
 KEY = ("key", "video", "prompt_text")
 
 
-def beside(videos: pd.DataFrame, found: pd.DataFrame, columns: Sequence[str]) -> pd.DataFrame:
-    """Returns columns of rows about single videos, whose positions are in `at`, and of the frame `videos`."""
-    named = videos.drop(columns="video").rename(columns=NAMES).iloc[found["at"].astype(int)].reset_index(drop=True)
-    own = found.reset_index(drop=True)
-    return pd.concat([named.drop(columns=named.columns.intersection(own.columns)), own], axis=1)[[*columns]]
+def beside(results: Results, found: pd.DataFrame, columns: Sequence[str]) -> pd.DataFrame:
+    """Returns columns of rows about single videos, whose positions are in `video`, and of the frame `videos`."""
+    named = results.videos.drop(columns="video").rename(columns=NAMES)
+    own = found.drop(columns="prompt", errors="ignore").rename(columns={"video": "at"}).astype({"at": int})
+    return own.join(named[named.columns.difference(own.columns)], on="at")[[*columns]]
 
 
-def cuts(records: Sequence[Record], videos: pd.DataFrame) -> pd.DataFrame:
+def cuts(results: Results) -> pd.DataFrame:
     """Returns every cut of every video, with who sees it; `frame` is the first one after the cut."""
-    rows = [(at, *cut) for at, record in enumerate(records) for cut in cuts_of(record)]
-    found = pd.DataFrame(rows, columns=["at", "frame", "seen_by"])
-    return beside(videos, found, ["method", "prompt", "seed", "frame", "seen_by", *KEY])
+    rows = [(video, *cut) for video, record in enumerate(results.records) for cut in cuts_of(record)]
+    found = pd.DataFrame(rows, columns=["video", "frame", "seen_by"])
+    return beside(results, found, ["method", "prompt", "seed", "frame", "seen_by", *KEY])
 
 
-def chunks(records: Sequence[Record], videos: pd.DataFrame) -> pd.DataFrame:
+def chunks(results: Results) -> pd.DataFrame:
     """Returns when every chunk of every video was ready."""
-    rows = [(at, chunk.seconds, chunk.frames) for at, record in enumerate(records) for chunk in record.chunks]
-    found = pd.DataFrame(rows, columns=["at", "seconds", "frames"])
-    return beside(videos, found, ["method", "prompt", "seed", "seconds", "frames", "fps", "hardware", *KEY])
+    rows = [(video, one.seconds, one.frames) for video, record in enumerate(results.records) for one in record.chunks]
+    found = pd.DataFrame(rows, columns=["video", "seconds", "frames"])
+    return beside(results, found, ["method", "prompt", "seed", "seconds", "frames", "fps", "hardware", *KEY])
 
 
-def breaks(found: Sequence[VideoBreaks], videos: pd.DataFrame) -> pd.DataFrame:
+def breaks(results: Results) -> pd.DataFrame:
     """Returns every break of every video, the surest of a video first."""
-    places = {key: at for at, key in enumerate(videos["key"])}
-    rows = [{"at": places[record.key], **dataclasses.asdict(one)} for record, own in found for one in own]
-    columns = ["frame", "seconds", "kind", "certainty", "metric", "size", "unit"]
-    return beside(videos, pd.DataFrame(rows, columns=["at", *columns]), ["method", "prompt", "seed", *columns, *KEY])
+    return beside(results, results.breaks, ["method", "prompt", "seed", *FIELDS, *KEY])
 
 
-def worst(data: ReportData, videos: pd.DataFrame) -> pd.DataFrame:
+def worst(report: Report) -> pd.DataFrame:
     """Returns the worst window of each metric that ranks, in every row: a mean hides the second of a collapse.
 
     The shared first chunk, which is no work of the method, does not count.
     """
-    shared = np.array([data.shared_frames(record) for record in data.records], dtype=int)
-    windows = data.scores[(data.scores["reading"] == "sliding") & data.scores["value"].notna()]
+    results = report.results
+    shared = np.array([results.shared_frames(record) for record in results.records], dtype=int)
+    windows = results.scores[(results.scores["reading"] == "sliding") & results.scores["value"].notna()]
     windows = windows[windows["start"] >= shared[windows["video"]]]
     found = [windows[:0]]
-    for metric in data.by_name.values():
+    for metric in report.by_name.values():
         by_row = windows[windows["metric"] == metric.name].groupby("method", observed=True, sort=False)["value"]
         if metric.better != "neither" and len(by_row):
             found.append(windows.loc[by_row.idxmin() if metric.better == "higher" else by_row.idxmax()])
-    chosen = pd.concat(found).rename(columns={"video": "at"}).drop(columns="prompt")
-    chosen["seconds"] = chosen["start"] / videos["fps"].to_numpy()[chosen["at"]]
+    chosen = pd.concat(found)
+    chosen["seconds"] = chosen["start"] / results.videos["fps"].to_numpy()[chosen["video"]]
     names = ["method", "metric", "value", "start", "stop", "seconds", "seed", "video", "prompt_text"]
-    return beside(videos, chosen, names)
+    return beside(results, chosen, names)
 
 
-def segments(data: ReportData, videos: pd.DataFrame) -> pd.DataFrame:
+def segments(report: Report) -> pd.DataFrame:
     """Returns the score of every segment of every video, in table order; segments are numbered from 1."""
-    found = data.in_order(data.scores[data.scores["reading"] == "segment"], ["metric", "method", "video", "window"])
-    prompts = [data.records[video].prompt for video in found["video"]]
+    results = report.results
+    found = results.scores[results.scores["reading"] == "segment"]
+    found = report.in_order(found, ["metric", "method", "video", "window"])
+    prompts = [results.sources.records[video].prompt for video in found["video"]]
     texts = [text_of_segment(prompt, number) for prompt, number in zip(prompts, found["window"], strict=True)]
-    found = found.assign(segment=found["window"] + 1, text=texts).drop(columns="prompt").rename(columns={"video": "at"})
     names = ["metric", "method", "prompt", "seed", "segment", "start", "stop", "text", "value"]
-    return beside(videos, found, names)
+    return beside(results, found.assign(segment=found["window"] + 1, text=texts), names)
 
 
 def text_of_segment(prompt: Prompt, number: int) -> str:
@@ -228,7 +224,7 @@ def video_scores(scores: pd.DataFrame) -> pd.DataFrame:
 
 
 @uncollected()
-def write_parquet(data: ReportData, videos: pd.DataFrame, path: Path) -> None:
+def write_parquet(report: Report, path: Path) -> None:
     """Writes every number of every video in long form: one row per video, metric and named value.
 
     The score itself has the name "value"; numeric parts have their own names; costs have the metric "cost".
@@ -237,6 +233,7 @@ def write_parquet(data: ReportData, videos: pd.DataFrame, path: Path) -> None:
     import pyarrow as pa
     import pyarrow.parquet as pq
 
+    records, videos = report.results.sources.records, report.results.videos
     schema = pa.schema(
         [(name, pa.string()) for name in ("method", "title", "prompt_id", "prompt")]
         + [("tags", pa.list_(pa.string())), ("seed", pa.type_for_alias(str(videos["seed"].dtype)))]
@@ -247,13 +244,13 @@ def write_parquet(data: ReportData, videos: pd.DataFrame, path: Path) -> None:
     )
     files = videos["file"].tolist()
     with pq.ParquetWriter(path, schema) as file:
-        for first in range(0, len(data.records) or 1, AT_ONCE):
-            some = zip(data.records[first : first + AT_ONCE], files[first : first + AT_ONCE], strict=True)
-            rows = [row for record, where in some for row in _numbers(record, data, where)]
+        for first in range(0, len(records) or 1, AT_ONCE):
+            some = zip(records[first : first + AT_ONCE], files[first : first + AT_ONCE], strict=True)
+            rows = [row for record, where in some for row in _numbers(record, report, where)]
             file.write_table(pa.Table.from_pylist(rows, schema=schema))
 
 
-def _numbers(record: Record, data: ReportData, where: str) -> Iterator[dict[str, object]]:
+def _numbers(record: Record, report: Report, where: str) -> Iterator[dict[str, object]]:
     video: dict[str, object] = {
         "method": record.method,
         "title": record.title,
@@ -271,8 +268,8 @@ def _numbers(record: Record, data: ReportData, where: str) -> Iterator[dict[str,
     if record.status != "ok":
         yield {**video, "reason": record.reason}
         return
-    columns: Mapping[str, MetricInfo] = data.by_name
-    for name, value in data.values[record.key].items():
+    columns: Mapping[str, MetricInfo] = report.by_name
+    for name, value in report.values[record.key].items():
         score, column = record.scores[metric_of(name)], columns.get(name)
         made = {
             **video,

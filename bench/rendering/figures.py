@@ -4,7 +4,7 @@ matplotlib's object interface only: no pyplot, no state left behind. The same da
 fixed salt for the ids in SVG).
 
 Example:
-    >>> draw_figures(data, ReportFolder(Path("report")))   # doctest: +SKIP
+    >>> draw_figures(report, ReportFolder(Path("report")))   # doctest: +SKIP
     {'curve-mawe': Picture(file='curve-mawe.svg', …), …}
 """
 
@@ -21,9 +21,11 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from bench.analysis.live import watched
+from bench.analysis.costs import watched
 from bench.analysis.over_time.windows import LOCAL_FRAMES, LOCAL_STEP
-from bench.analysis.types import TABLE_1, ReportData, TableRow
+from bench.analysis.published.table_1 import TABLE_1
+from bench.analysis.report import Report
+from bench.analysis.rows import TableRow
 from bench.config.messages import one_line
 from bench.rendering.folder import ReportFolder
 from bench.rendering.tables import head, is_identical
@@ -86,11 +88,11 @@ UNNAMED = re.compile(r"_child\d+$")
 """Labels that matplotlib gives to lines without one."""
 
 
-def draw_figures(data: ReportData, folder: ReportFolder) -> dict[str, Picture]:
+def draw_figures(report: Report, folder: ReportFolder) -> dict[str, Picture]:
     """Returns the figures that it wrote by name, those that the page shows first before the others.
 
     Args:
-        data: rows and columns, and their scores over time.
+        report: rows and columns, and their scores over time.
         folder: of the report.
     """
     found: dict[str, Picture] = {}
@@ -99,32 +101,35 @@ def draw_figures(data: ReportData, folder: ReportFolder) -> dict[str, Picture]:
         found[stem] = saved(figure, stem, text, table, folder)
 
     with house_style():
-        if data.steps:
-            save(_training_figure(data), "training", "Scores over training steps, a panel per metric", "training.csv")
-        for name, lines in _lines(data, "prefix").items():
+        if report.steps:
+            save(_training_figure(report), "training", "Scores over training steps, a panel per metric", "training.csv")
+        for name, lines in _lines(report, "prefix").items():
             if any(line["mean"].count() > 1 for line in lines.values()):
-                column = data.by_name[name]
+                column = report.by_name[name]
                 text = f"{column.title} on the first n frames, a line per method"
-                figure = _curve_figure(data, column, lines)
+                figure = _curve_figure(report, column, lines)
                 save(figure, f"curve-{name}", text, "curves.csv")
                 with folder.replacing(f"curve-{name}.png") as temporary:
                     figure.savefig(temporary, dpi=150, metadata={"Software": None}, bbox_inches="tight")
-        if strips := _lines(data, "sliding"):
+        if strips := _lines(report, "sliding"):
             strips = {name: strips[name] for name in TABLE_1 if name in strips} or strips
             save(
-                _break_figure(data, strips), "breaks", "Scores in sliding windows, a strip per method", "timelines.csv"
+                _break_figure(report, strips),
+                "breaks",
+                "Scores in sliding windows, a strip per method",
+                "timelines.csv",
             )
-        for profiles in _lines(data, "seam").values():
-            save(_seam_figure(data, profiles), "seams", "Contrast at each seam, a line per method", "seams.csv")
-        for number, (hardware, videos) in enumerate(watched(data.records).items(), 1):
+        for profiles in _lines(report, "seam").values():
+            save(_seam_figure(report, profiles), "seams", "Contrast at each seam, a line per method", "seams.csv")
+        for number, (hardware, videos) in enumerate(watched(report.results.records).items(), 1):
             text = f"Seconds of video that are ready against time, a line per method, on {hardware}"
-            save(_live_figure(data, videos), f"live-{number}", text, "chunks.csv")
+            save(_live_figure(report, videos), f"live-{number}", text, "chunks.csv")
     return found
 
 
-def look(data: ReportData, method: str) -> tuple[str, str]:
+def look(report: Report, method: str) -> tuple[str, str]:
     """Returns the colour and marker of a method, the same in every figure and beside every video."""
-    index = data.info.methods.index(method)
+    index = report.info.methods.index(method)
     return COLOURS[index % len(COLOURS)], MARKERS[index % len(MARKERS)]
 
 
@@ -132,21 +137,22 @@ Lines = Mapping[str, "pd.DataFrame"]
 """Points of a line by method, as rows of the frame `summary`."""
 
 
-def _lines(data: ReportData, reading: str) -> dict[str, Lines]:
+def _lines(report: Report, reading: str) -> dict[str, Lines]:
     """Returns the lines of one reading by metric, those of Table 1 first; identical frames have no point."""
     found: dict[str, dict[str, pd.DataFrame]] = {}
-    rows = data.summary[data.summary["reading"] == reading]
+    rows = report.summary[report.summary["reading"] == reading]
+    units = {metric.name: metric.unit for metric in report.info.metrics}  # seams are read of any run that has them
     for (metric, method), line in rows.groupby(["metric", "method"], observed=True):
-        unit, numbers = data.by_name[metric].unit, line[["mean", "low", "high"]]
+        unit, numbers = units.get(metric, ""), line[["mean", "low", "high"]]
         drawn = numbers.mask(numbers.map(partial(is_identical, unit=unit)))
         found.setdefault(metric, {})[method] = line.assign(**drawn)
     return {name: found[name] for name in sorted(found, key=lambda name: name not in TABLE_1)}
 
 
-def _curve_figure(data: ReportData, column: MetricInfo, lines: Lines) -> Figure:
+def _curve_figure(report: Report, column: MetricInfo, lines: Lines) -> Figure:
     figure, axes = _plot(f"{literal(head(column))} on the first n frames", literal(column.unit), "n")
     for method, line in lines.items():
-        colour = _plot_means(axes, data, method, line["stop"], line)
+        colour = _plot_means(axes, report, method, line["stop"], line)
         if len(lines) <= BANDS:
             axes.fill_between(line["stop"], line["low"], line["high"], color=colour, alpha=0.08, linewidth=0)
     if not any(line["mean"].any() for line in lines.values()):  # no cut in any video: nothing lies below none
@@ -155,22 +161,22 @@ def _curve_figure(data: ReportData, column: MetricInfo, lines: Lines) -> Figure:
     return figure
 
 
-def _seam_figure(data: ReportData, profiles: Lines) -> Figure:
+def _seam_figure(report: Report, profiles: Lines) -> Figure:
     figure, axes = _plot("Contrast at seams (1: unseen)", "contrast", "first frame after the seam")
     for method, profile in profiles.items():
-        _plot_means(axes, data, method, profile["start"], profile)
+        _plot_means(axes, report, method, profile["start"], profile)
     axes.axhline(1.0, color="#64748b", linewidth=0.9, linestyle="--")
     _log_if_wide(axes, profiles)
     return figure
 
 
-def _live_figure(data: ReportData, videos: Sequence[Record]) -> Figure:
+def _live_figure(report: Report, videos: Sequence[Record]) -> Figure:
     """Draws how much of each video is ready at every moment, and how much is played if playback begins at once."""
     figure, axes = _plot("Video ready while it is made (dashed: playback)", "s of video", "s since the method began")
     for video in videos:
-        colour, marker = look(data, video.method)
+        colour, marker = look(report, video.method)
         ready = accumulate((chunk.frames / video.fps for chunk in video.chunks), initial=0.0)
-        seconds, label = [0.0, *(chunk.seconds for chunk in video.chunks)], _label(_row(data, video.method))
+        seconds, label = [0.0, *(chunk.seconds for chunk in video.chunks)], _label(_row(report, video.method))
         axes.step(seconds, list(ready), where="post", marker=marker, markersize=3.5, color=colour, label=label)
     axes.axline((0, 0), slope=1, color="#64748b", linewidth=0.9, linestyle="--")
     axes.set_xlim(left=0)
@@ -190,10 +196,10 @@ def _plot(title: str, unit: str, across: str) -> tuple[Figure, Axes]:
     return figure, axes
 
 
-def _plot_means(axes: Axes, data: ReportData, method: str, frames: pd.Series, points: pd.DataFrame) -> str:
+def _plot_means(axes: Axes, report: Report, method: str, frames: pd.Series, points: pd.DataFrame) -> str:
     """Returns the colour in which it plotted the means of one method, hollow where they are not over all its videos."""
-    colour, marker = look(data, method)
-    row, counts = _row(data, method), points["n"]
+    colour, marker = look(report, method)
+    row, counts = _row(report, method), points["n"]
     axes.plot(
         frames, points["mean"], marker=marker, markersize=3.5, linewidth=1.4, color=colour, label=_label(row, counts)
     )
@@ -205,13 +211,13 @@ def _plot_means(axes: Axes, data: ReportData, method: str, frames: pd.Series, po
     return colour
 
 
-def _break_figure(data: ReportData, strips: Mapping[str, Lines]) -> Figure:
+def _break_figure(report: Report, strips: Mapping[str, Lines]) -> Figure:
     panel, gap = 0.2 + 0.24 * max(map(len, strips.values())), 0.7  # inches; a gap holds ticks and the next title
     inches = (panel + gap) * len(strips) + 0.15
     figure = empty_figure(STRIPS_WIDTH, inches)
     for position, (name, lines) in enumerate(strips.items(), 1):
         panel_axes = figure.add_subplot(len(strips), 1, position)
-        _strip_panel(figure, panel_axes, data, data.by_name[name], lines)
+        _strip_panel(figure, panel_axes, report, report.by_name[name], lines)
     titles = max(len(label.get_text()) for axes in figure.axes for label in axes.get_yticklabels())
     left = (0.3 + 0.075 * titles) / STRIPS_WIDTH
     figure.subplots_adjust(left=left, right=1.0, top=1 - 0.35 / inches, bottom=0.5 / inches, hspace=gap / panel)
@@ -219,7 +225,7 @@ def _break_figure(data: ReportData, strips: Mapping[str, Lines]) -> Figure:
     return figure
 
 
-def _strip_panel(figure: Figure, axes: Axes, data: ReportData, column: MetricInfo, lines: Lines) -> None:
+def _strip_panel(figure: Figure, axes: Axes, report: Report, column: MetricInfo, lines: Lines) -> None:
     """Draws one metric: a strip per method, the stronger coloured the worse it scores, with a tick under every seam."""
     from matplotlib.colors import LogNorm, Normalize
 
@@ -234,11 +240,11 @@ def _strip_panel(figure: Figure, axes: Axes, data: ReportData, column: MetricInf
         edges = np.concatenate([starts[:1], centres[1:] - LOCAL_STEP / 2, [starts[-1] + LOCAL_FRAMES]])
         strip = line[["mean"]].to_numpy().T
         mesh = axes.pcolormesh(edges, [place - 0.36, place + 0.30], strip, cmap=colours, norm=norm, rasterized=True)
-        own = [record for record in data.records if record.method == method and record.status == "ok"]
+        own = report.results.finished(method)
         axes.vlines(own[0].seams if own else (), place + 0.33, place + 0.46, color="#334155", linewidth=0.8)
-        if shared := max(map(data.shared_frames, own), default=0):
+        if shared := max(map(report.results.shared_frames, own), default=0):
             axes.broken_barh([(0, shared)], (place - 0.36, 0.66), **SHARED)
-        labels.append(_label(_row(data, method), line["n"]))
+        labels.append(_label(_row(report, method), line["n"]))
     axes.set_xlim(0, max(line["start"].max() for line in lines.values()) + LOCAL_FRAMES)
     axes.set_ylim(len(lines) - 0.4, -0.6)
     axes.set_yticks(range(len(lines)), labels)
@@ -248,10 +254,10 @@ def _strip_panel(figure: Figure, axes: Axes, data: ReportData, column: MetricInf
     figure.colorbar(mesh, ax=axes, pad=0.01, aspect=12).outline.set_visible(False)
 
 
-def _training_figure(data: ReportData) -> Figure:
+def _training_figure(report: Report) -> Figure:
     """Draws the means of every metric over the steps of a training, with their intervals as a band."""
-    steps = data.steps
-    columns = [c for c in data.columns if any(row.scores[c.name].mean is not None for row in steps.values())]
+    steps = report.steps
+    columns = [c for c in report.columns if any(row.scores[c.name].mean is not None for row in steps.values())]
     inches = 2.4 * max(1, len(columns))
     figure = empty_figure(WIDTH, inches)
     figure.subplots_adjust(left=0.15, right=0.98, top=1 - 0.3 / inches, bottom=0.5 / inches, hspace=0.35)
@@ -280,8 +286,8 @@ def _log_if_wide(axes: Axes, lines: Lines) -> None:
         axes.yaxis.set_major_formatter("{x:g}")
 
 
-def _row(data: ReportData, method: str) -> TableRow:
-    return next(row for row in data.rows if row.method == method)
+def _row(report: Report, method: str) -> TableRow:
+    return next(row for row in report.rows if row.method == method)
 
 
 def _label(row: TableRow, counts: pd.Series | None = None) -> str:

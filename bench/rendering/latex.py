@@ -9,13 +9,15 @@ Example:
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
+from bench.analysis.costs import LIVE_COSTS, MAKING_COSTS, UNKNOWN_HARDWARE
 from bench.analysis.footnotes import NOT_COMPARED, OWN_START, TIED
-from bench.analysis.live import UNKNOWN_HARDWARE
-from bench.analysis.types import LIVE_COSTS, MAKING_COSTS, ReportData, TableRow
+from bench.analysis.report import Report
+from bench.analysis.rows import TableRow
 from bench.config.messages import one_line, printable
+from bench.rendering.first_seconds import CAPTION, first_seconds
 from bench.rendering.tables import (
     BLOCK_TITLES,
     Cell,
@@ -105,36 +107,43 @@ def tex_tables(tables: Sequence[TexTable]) -> str:
     return templates.get_template("tables.tex.j2").render(tables=tables)
 
 
-def latex(data: ReportData) -> str:
+def latex(report: Report) -> str:
     """Returns Table 1; metrics that no row has a value of are left out, unless none has any."""
-    columns = [c for c in data.columns if any(row.scores[c.name].mean is not None for row in data.rows)] or data.columns
-    counted = len({f"{row.ok}/{row.planned}" for row in data.rows}) > 1
+    columns = [
+        c for c in report.columns if any(row.scores[c.name].mean is not None for row in report.rows)
+    ] or report.columns
+    counted = len({f"{row.ok}/{row.planned}" for row in report.rows}) > 1
     heads = [*map(head, columns), *(["n"] if counted else [])]
     groups = []
-    for block, rows in blocks(data.rows):
+    for block, rows in blocks(report.rows):
         lines: list[Line] = []
         for row in rows:
-            lines += _lines(row, columns, counted, len(data.rows) <= MOST_WITH_INTERVALS)
+            lines += _lines(row, columns, counted, len(report.rows) <= MOST_WITH_INTERVALS)
         groups.append(("" if block == "systems" else BLOCK_TITLES[block], lines))
-    about = f"Profile {data.profile}; seeds {', '.join(map(str, data.seeds))}."
-    return tex_tables([TexTable(_caption(data), heads, groups, (about, *data.notes))])
+    about = f"Profile {report.profile}; seeds {', '.join(map(str, report.results.seeds))}."
+    return tex_tables([TexTable(_caption(report), heads, groups, (about, *report.notes)), *_first_seconds(report)])
 
 
-def costs_latex(data: ReportData) -> str:
+def _first_seconds(report: Report) -> Iterator[TexTable]:
+    if table := first_seconds(report):
+        yield TexTable(f"{CAPTION}.", table[0][1:], [("", [[*map(tex, cells)] for cells in table[1:]])])
+
+
+def costs_latex(report: Report) -> str:
     """Returns the costs, and the speed at which videos can be watched while they are made."""
-    making = _costs_table(data, MAKING_COSTS, "Cost: means over videos, memory the largest of any video.")
-    return tex_tables([*making, *_costs_table(data, LIVE_COSTS, "Watched while it is made: means over videos.")])
+    making = _costs_table(report, MAKING_COSTS, "Cost: means over videos, memory the largest of any video.")
+    return tex_tables([*making, *_costs_table(report, LIVE_COSTS, "Watched while it is made: means over videos.")])
 
 
-def _costs_table(data: ReportData, costs: Mapping[str, str], caption: str) -> list[TexTable]:
+def _costs_table(report: Report, costs: Mapping[str, str], caption: str) -> list[TexTable]:
     """Returns one table, or none where no cost is known."""
-    heads = cost_heads(data.rows, costs)
+    heads = cost_heads(report.rows, costs)
     groups = [
         (
             "" if hardware == UNKNOWN_HARDWARE else f"Made on {hardware}",
             [[tex(costly(row)), *(tex(shown_cost(row.cost[key])) for key in heads)] for row in rows],
         )
-        for hardware, rows in by_hardware(data.rows)
+        for hardware, rows in by_hardware(report.rows)
     ]
     return [TexTable(caption, list(heads.values()), groups)] if heads else []
 
@@ -162,16 +171,18 @@ def _mean(cell: Cell) -> str:
     return marked.get(cell.mark, number) + tex(cell.sign)
 
 
-def _caption(data: ReportData) -> str:
+def _caption(report: Report) -> str:
     """Returns what was measured on what, and the notes on every mark in the table."""
-    prompts = f"{len(data.info.prompts)} prompt{'s' * (len(data.info.prompts) != 1)} ({tex(data.info.prompt_set)})"
-    videos = {row.ok for row in data.rows}
+    prompts = (
+        f"{len(report.info.prompts)} prompt{'s' * (len(report.info.prompts) != 1)} ({tex(report.info.prompt_set)})"
+    )
+    videos = {row.ok for row in report.rows}
     number = f"$n={videos.pop()}$" if len(videos) == 1 else "$n$"
-    seeds = f", {len(data.seeds)} seeds" if len(data.seeds) > 1 else ""
+    seeds = f", {len(report.results.seeds)} seeds" if len(report.results.seeds) > 1 else ""
     found = [
-        *map(tex, data.caveats),
+        *map(tex, report.caveats),
         f"Mean over {number} videos of a method: {prompts}{seeds}.",
-        *([r"Best \textbf{bold}, second \underline{underlined}."] if any(row.marks for row in data.rows) else []),
-        *(tex(note.replace("`", "")) for note in data.notes if note.startswith(MARKS)),
+        *([r"Best \textbf{bold}, second \underline{underlined}."] if any(row.marks for row in report.rows) else []),
+        *(tex(note.replace("`", "")) for note in report.notes if note.startswith(MARKS)),
     ]
     return " ".join(found)

@@ -24,9 +24,8 @@ from urllib.parse import quote
 
 import numpy as np
 
-from bench.analysis.sample import Sample
+from bench.analysis.report import Report
 from bench.analysis.sources import Sources, preview_file
-from bench.analysis.types import ReportData
 from bench.config.cores import usable_cores
 from bench.errors import BenchError, StoreError
 from bench.rendering.figures import can_draw, empty_figure, house_style, literal
@@ -98,15 +97,15 @@ def frames_over_time(num_frames: int) -> tuple[int, ...]:
     return tuple(int(index) for index in np.round(spaced))
 
 
-def make_previews(sources: Sources, shown: Sample, folder: ReportFolder) -> Previews:
+def make_previews(sources: Sources, shown: Collection[str], folder: ReportFolder) -> Previews:
     """Returns the previews of finished videos, made where they are missing.
 
     Args:
         sources: records and where their videos are.
-        shown: the videos to make them of.
+        shown: keys of the videos to make them of.
         folder: of the report; previews go into `videos/` in it.
     """
-    records = [record for record in sources.records if record.status == "ok" and record.key in shown.keys]
+    records = [record for record in sources.records if record.status == "ok" and record.key in shown]
     found = {record.key: _preview_of(record) for record in records}
     # Videos of the same content share a preview, which is made once: two writers would tear it.
     missing = {
@@ -222,11 +221,11 @@ DPI, PITCH, MARGIN, TEXT_WIDTH, LINE = 100, STRIP_HEIGHT + 4, 14, 190, 26
 """Pixels: of an inch, from row to row, around the picture, of the titles, and letters of one of their lines."""
 
 
-def draw_sheets(data: ReportData, previews: Previews, folder: ReportFolder) -> None:
+def draw_sheets(report: Report, previews: Previews, folder: ReportFolder) -> None:
     """Writes a contact sheet of every row, and `together.png` where several rows have a video of the first prompt."""
-    finished = [record for record in data.paired if record.status == "ok"]
+    finished = [record for record in report.results.records if record.status == "ok"]
     together = []
-    for row in data.rows:
+    for row in report.rows:
         own = [(r, previews.by_key[r.key]) for r in finished if r.method == row.method and r.key in previews.by_key]
         if strips := [(_caption(record), preview) for record, preview in own[:SHEET_VIDEOS]]:
             _draw_sheet(strips, f"contact-{quote(row.method, safe='')[:100]}.png", folder)

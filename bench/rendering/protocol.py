@@ -1,7 +1,7 @@
 """The table of a protocol as text, Markdown, LaTeX and CSV: published rows, ours below them, and every deviation.
 
 Example:
-    >>> print(terminal_text(protocol_table(data)))   # doctest: +SKIP
+    >>> print(terminal_text(protocol_table(report)))   # doctest: +SKIP
     Reward Forcing, 60 s
     system       Total  Subject Consistency  …
     SkyReels-V2  75.94  96.43                …

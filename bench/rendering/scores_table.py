@@ -17,7 +17,7 @@ from typing import Any
 from bench.analysis.over_time.windows import VIDEO
 from bench.analysis.scores import scores_of
 from bench.analysis.statistics import NO_SUMMARY, is_defined
-from bench.analysis.summary import summarised, summary_of
+from bench.analysis.summary import summaries, summarised
 from bench.config.messages import listed_words
 from bench.config.provenance import release
 from bench.rendering.plan_table import ENDS, PROMPT_WIDTH, near
@@ -68,14 +68,14 @@ def results_table(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> s
 
 def mean_rows(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> list[dict[str, Any]]:
     """Returns one entry per row, as `score --json` writes it: counts of videos, and mean and gaps by metric."""
-    summary = summarised(scores_of(records, metrics)[0], metrics, intervals=False)
-    of_row = {(row.method, row.metric): summary_of(row) for row in summary[summary["reading"] == VIDEO].itertuples()}
+    summary = summarised(scores_of(records, metrics, {}, lambda record: 0)[0], metrics, intervals=False)
+    of_row = summaries(summary, [VIDEO])
     names, entries = [metric.name for metric in metrics], []
     for method in dict.fromkeys(record.method for record in records):
         own = [record for record in records if record.method == method]
         done = sum(_state(record, names) == "ok" for record in own)
         counts = {"videos": len(own), "scored": done, "excluded": len(own) - done}
-        found = {name: of_row.get((method, name), NO_SUMMARY) for name in names}
+        found = {name: of_row.get((name, method, 0), NO_SUMMARY) for name in names}
         means = {name: summary.mean for name, summary in found.items()}
         undefined = {name: summary.undefined for name, summary in found.items()}
         entries.append({"method": method, "title": own[0].title, **counts, "mean": means, "undefined": undefined})

@@ -10,18 +10,20 @@ from __future__ import annotations
 from functools import cache
 from typing import Any
 
-import pandas as pd
 from jinja2 import Environment, PackageLoader, StrictUndefined, Template
 from markupsafe import Markup
 
 from bench.analysis.backticks import split_code, without_backticks
-from bench.analysis.live import UNKNOWN_HARDWARE
+from bench.analysis.costs import LIVE_COSTS, MAKING_COSTS, UNKNOWN_HARDWARE
+from bench.analysis.over_time.windows import column_name
+from bench.analysis.report import Report
+from bench.analysis.rows import TableRow
 from bench.analysis.significance import SIGNIFICANT
 from bench.analysis.statistics import NO_SUMMARY, Summary
-from bench.analysis.summary import summary_of
-from bench.analysis.types import LIVE_COSTS, MAKING_COSTS, ReportData, TableRow
+from bench.analysis.summary import summaries
 from bench.config.messages import one_line, printable
 from bench.rendering import tables
+from bench.rendering.first_seconds import first_seconds
 from metrics.api import MetricInfo
 from metrics.drift import DRIFTS, SEGMENT_SECONDS
 
@@ -84,9 +86,9 @@ def _as_markdown(value: object) -> Markup:
     return value if isinstance(value, Markup) else Markdown(markdown_text(str(value)))
 
 
-def markdown(data: ReportData) -> str:
+def markdown(report: Report) -> str:
     """Returns Table 1 as Markdown: the main results, scores, costs, then the notes."""
-    return markdown_template("table1.md.j2").render(data=data, score=_score)
+    return markdown_template("table1.md.j2").render(report=report, score=_score, first_seconds=first_seconds(report))
 
 
 def _score(row: TableRow, column: MetricInfo) -> Markdown:
@@ -95,22 +97,22 @@ def _score(row: TableRow, column: MetricInfo) -> Markdown:
     return Markdown(" ".join(filter(None, (number, cell.sign, cell.beside))))
 
 
-def drift_markdown(data: ReportData, tests: pd.DataFrame) -> str:
+def drift_markdown(report: Report) -> str:
     """Returns the drifts and segments as Markdown: one table per metric, and the blind spots of each definition."""
-    read = data.summary[data.summary["reading"].isin(["segment", *DRIFTS])]
-    means = {(row.metric, row.method, row.reading, row.window): summary_of(row) for row in read.itertuples()}
-    known = tests.dropna(subset=["p_holm"])
+    read = report.summary[report.summary["reading"].isin(["segment", *DRIFTS])]
+    known = report.drift_tests.dropna(subset=["p_holm"])
     tested = {column: (own["p_holm"] < SIGNIFICANT).tolist() for column, own in known.groupby("metric")}
     named = read.groupby("reading", observed=True)["metric"].unique()
     return markdown_template("drift.md.j2").render(
-        data=data,
-        means=means,
+        report=report,
+        means=summaries(read, ["segment", *DRIFTS]),
+        column_name=column_name,
         tested=tested,
-        drifting=[data.by_name[name] for name in dict.fromkeys(read["metric"])],
+        drifting=[report.by_name[name] for name in dict.fromkeys(read["metric"])],
         definitions=DRIFTS,
-        segmented=[data.by_name[name] for name in named.get("segment", ())],
-        most_segments=max((window + 1 for *_, reading, window in means if reading == "segment"), default=0),
-        changing=any(record.prompt.changes for record in data.records),
+        segmented=[report.by_name[name] for name in named.get("segment", ())],
+        most_segments=max(read["window"][read["reading"] == "segment"] + 1, default=0),
+        changing=any(record.prompt.changes for record in report.results.records),
         seconds=SEGMENT_SECONDS,
         shown_mean=shown_mean,
     )

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from bench.analysis.footnotes import FAR_MEDIAN, NOT_COMPARED, OWN_START, TIED
-from bench.analysis.report_data import report_data
+from bench.analysis.report import Report, short_report
+from bench.analysis.results import Results
+from bench.analysis.rows import TableRow
 from bench.analysis.sources import gather
-from bench.analysis.types import ReportData, TableRow
 from bench.rendering.tables import head, name, score_cell
 from bench.rendering.text_table import text_table
 from bench.store.store import Store
@@ -38,39 +39,38 @@ LEGEND = {
 
 def run_table(store: Store) -> str:
     """Returns the table of everything in a run folder."""
-    sources = gather([store])
-    return summary_table(report_data(sources.info, sources.records))
+    return summary_table(short_report(Results(gather([store]))))
 
 
-def summary_table(data: ReportData) -> str:
+def summary_table(report: Report) -> str:
     """Returns the table, the meaning of its marks and the main results; empty without a metric or a video.
 
     `n` counts the videos of a row, where rows have different numbers; `excluded` those that failed or were skipped.
     """
-    columns = _columns(data.columns)
-    if not columns or not any(row.ok for row in data.rows):
+    columns = _columns(report.columns)
+    if not columns or not any(row.ok for row in report.rows):
         return ""
     shown = columns[:MOST_COLUMNS]
     counts = {
-        "n": [row.ok for row in data.rows],
-        "excluded": [row.failed + row.skipped for row in data.rows],
-        "not made yet": [row.pending for row in data.rows],
+        "n": [row.ok for row in report.rows],
+        "excluded": [row.failed + row.skipped for row in report.rows],
+        "not made yet": [row.pending for row in report.rows],
     }
     counts = {what: of for what, of in counts.items() if (len(set(of)) > 1 if what == "n" else any(of))}
-    why = [f"not ranked: {row.unranked}" if row.unranked and row.ok else "" for row in data.rows]
+    why = [f"not ranked: {row.unranked}" if row.unranked and row.ok else "" for row in report.rows]
     heads = ("method", *(head(column) for column in shown), *counts, *([""] if any(why) else []))
     rows = [
         (
             *(name(row), *(_score(row, column) for column in shown), *(str(of[place]) for of in counts.values())),
             *([why[place]] if any(why) else []),
         )
-        for place, row in enumerate(data.rows)
+        for place, row in enumerate(report.rows)
     ]
-    lines = [*data.caveats, text_table([heads, *rows])]
+    lines = [*report.caveats, text_table([heads, *rows])]
     used = [f"{mark} {text}" for mark, text in LEGEND.items() if any(mark in cell.split() for r in rows for cell in r)]
     lines += ["; ".join(used)] if used else []
     lines += [f"{len(columns) - len(shown)} more metrics are in the report."] if len(shown) < len(columns) else []
-    return "\n".join([*lines, *data.headline])
+    return "\n".join([*lines, *report.headline])
 
 
 def _columns(columns: Sequence[MetricInfo]) -> list[MetricInfo]:

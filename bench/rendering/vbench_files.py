@@ -9,11 +9,10 @@ Example:
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
 
-from bench.analysis.published.imports import Imported
-from bench.analysis.published.protocol_table import rows_of
-from bench.analysis.types import ReportData
+from bench.analysis.published.protocol_table import protocol_row
+from bench.analysis.report import Report
+from bench.analysis.results import Results
 from bench.config.messages import say
 from bench.config.profile import load_profile
 from bench.config.protocol import protocol_of
@@ -22,13 +21,10 @@ from bench.store.records import StoredScore
 from metrics.vbench.totals import DIMENSIONS
 
 
-def vbench_files(data: ReportData, imported: Imported | None, videos: Mapping[str, str]) -> dict[str, str]:
+def vbench_files(report: Report) -> dict[str, str]:
     """Returns the texts of the files by name; says which dimensions a row lacks, which VBench's script counts as 0.
 
-    Args:
-        data: of the run.
-        imported: results of others, which are written, too.
-        videos: path of every video by key.
+    Imported results of others are written, too.
 
     Raises:
         ConfigError: no row has a dimension of VBench.
@@ -36,12 +32,13 @@ def vbench_files(data: ReportData, imported: Imported | None, videos: Mapping[st
     protocol = protocol_of(load_profile("vbench"))
     assert protocol is not None
     texts = {}
-    for method, row in rows_of(data, protocol, imported).items():
+    for own in (own for own in report.rows if own.ok):
+        method, row = own.method, protocol_row(protocol, report.results, own)
         found = {name: row.values[name] / protocol.full for name in DIMENSIONS if name in row.values}
         if not found:
             continue
         metrics = {name: protocol.columns[name].metric or name for name in found}
-        content = {name: [mean, _videos(data, method, metrics[name], videos)] for name, mean in found.items()}
+        content = {name: [mean, _videos(report.results, method, metrics[name])] for name, mean in found.items()}
         texts[f"vbench/{method}_eval_results.json"] = json.dumps(content, indent=1, ensure_ascii=False, allow_nan=False)
         if lacking := [name for name in DIMENSIONS if name not in found]:
             say(f"note: {row.title} lacks {', '.join(lacking)}, which VBench's script counts as 0")
@@ -50,11 +47,15 @@ def vbench_files(data: ReportData, imported: Imported | None, videos: Mapping[st
     return texts
 
 
-def _videos(data: ReportData, method: str, metric: str, paths: Mapping[str, str]) -> list[dict[str, object]]:
+def _videos(results: Results, method: str, metric: str) -> list[dict[str, object]]:
     """Returns the values of single videos as VBench lists them."""
-    own = (record for record in data.records if record.method == method and metric in record.scores)
-    results = ((record.key, video_result(metric, record.scores[metric])) for record in own)
-    return [{"video_path": paths[key], "video_results": result} for key, result in results if result is not None]
+    videos = zip(results.records, results.videos["file"], strict=True)
+    own = (
+        (file, video_result(metric, r.scores[metric]))
+        for r, file in videos
+        if r.method == method and metric in r.scores
+    )
+    return [{"video_path": file, "video_results": result} for file, result in own if result is not None]
 
 
 def video_result(metric: str, score: StoredScore) -> float | bool | None:

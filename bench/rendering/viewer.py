@@ -9,12 +9,11 @@ from __future__ import annotations
 
 import json
 import math
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Mapping
 from typing import Any
 
-from bench.analysis.over_time.broken_videos import VideoBreaks
 from bench.analysis.over_time.windows import LOCAL_FRAMES
-from bench.analysis.types import ReportData
+from bench.analysis.report import Report
 from bench.config.prompt import Prompt
 from bench.rendering.figures import look
 from bench.rendering.previews import Previews
@@ -28,27 +27,29 @@ FIGURES = 5
 """Significant figures of the numbers in the page; files hold all of them."""
 
 
-def viewer_data(data: ReportData, previews: Previews, found: Sequence[VideoBreaks] = ()) -> dict[str, Any]:
+def viewer_data(report: Report, previews: Previews) -> dict[str, Any]:
     """Returns what the players need, by short names: methods, metrics and prompts in the order of the tables.
 
     Videos refer to methods and prompts by position. `lines` holds, per metric, the values of sliding windows,
     placed at their middle frames; `drawn` are the metrics that have any. `breaks` holds frame and kind of every break.
     """
-    breaks = {record.key: [[one.frame, one.kind] for one in own] for record, own in found}
-    shown = [record for record in data.paired if record.key in previews.by_key]
-    methods = {row.method: place for place, row in enumerate(data.rows)}
+    breaks: dict[str, list[tuple[int, str]]] = {}
+    for one in report.results.breaks.itertuples():
+        breaks.setdefault(report.results.records[one.video].key, []).append((one.frame, one.kind))
+    shown = [record for record in report.results.records if record.key in previews.by_key]
+    methods = {row.method: place for place, row in enumerate(report.rows)}
     prompts = {record.prompt_key: record.prompt for record in shown}
     places = {key: place for place, key in enumerate(prompts)}
-    lines = _lines(data, previews.by_key)
+    lines = _lines(report, previews.by_key)
     return {
-        "run": data.info.name,
-        "created": data.info.created,
+        "run": report.info.name,
+        "created": report.info.created,
         "methods": [
-            {"name": row.method, "title": name(row), "block": row.block, "colour": look(data, row.method)[0]}
-            for row in data.rows
+            {"name": row.method, "title": name(row), "block": row.block, "colour": look(report, row.method)[0]}
+            for row in report.rows
         ],
         "metrics": [
-            {"name": c.name, "title": c.title, "unit": c.unit, "better": c.better} for c in data.by_name.values()
+            {"name": c.name, "title": c.title, "unit": c.unit, "better": c.better} for c in report.by_name.values()
         ],
         "drawn": sorted(
             {m for own in lines.values() for m, points in own.items() if any(v is not None for _, v in points)}
@@ -58,7 +59,7 @@ def viewer_data(data: ReportData, previews: Previews, found: Sequence[VideoBreak
             {
                 "method": methods[record.method],
                 "prompt": places[record.prompt_key],
-                **_video(record, data, previews),
+                **_video(record, report, previews),
                 "lines": lines.get(record.key, {}),
                 "breaks": breaks.get(record.key, []),
             }
@@ -75,16 +76,16 @@ def as_script(content: Mapping[str, Any]) -> str:
     return text
 
 
-def _lines(data: ReportData, keys: Collection[str]) -> dict[str, dict[str, list[list[float | None]]]]:
+def _lines(report: Report, keys: Collection[str]) -> dict[str, dict[str, list[list[float | None]]]]:
     """Returns the scores of sliding windows by record and metric, each with the middle frame of the window."""
     lines: dict[str, dict[str, list[list[float | None]]]] = {}
-    shown = [number for number, record in enumerate(data.records) if record.key in keys]
-    rows = data.scores[data.scores["reading"] == "sliding"]
+    shown = [number for number, record in enumerate(report.results.records) if record.key in keys]
+    rows = report.results.scores[report.results.scores["reading"] == "sliding"]
     rows = rows[rows["video"].isin(shown)].sort_values(["video", "metric", "start"])
     columns = (rows[name].tolist() for name in ("video", "metric", "start", "value"))
     for video, metric, start, value in zip(*columns, strict=True):
-        points = lines.setdefault(data.records[video].key, {}).setdefault(metric, [])
-        gap = math.isnan(value) or is_identical(value, data.by_name[metric].unit)
+        points = lines.setdefault(report.results.records[video].key, {}).setdefault(metric, [])
+        gap = math.isnan(value) or is_identical(value, report.by_name[metric].unit)
         points.append([start + LOCAL_FRAMES // 2, _short(None if gap else value)])
     return {
         video: {metric: points[:: -(-len(points) // MOST_POINTS)] for metric, points in own.items()}
@@ -97,7 +98,7 @@ def _said(prompt: Prompt) -> str:
     return f"{prompt.text} (scored by: {prompt.score_prompt})" if prompt.score_prompt else prompt.text
 
 
-def _video(record: Record, data: ReportData, previews: Previews) -> dict[str, Any]:
+def _video(record: Record, report: Report, previews: Previews) -> dict[str, Any]:
     preview = previews.by_key[record.key]
     return {
         "key": record.key,
@@ -107,9 +108,9 @@ def _video(record: Record, data: ReportData, previews: Previews) -> dict[str, An
         "height": preview.height,
         "frames": record.num_frames,
         "fps": record.fps,
-        "shared": data.shared_frames(record),
+        "shared": report.results.shared_frames(record),
         "seams": list(record.seams),
-        "scores": {column: _short(value) for column, value in data.values[record.key].items()},
+        "scores": {column: _short(value) for column, value in report.values[record.key].items()},
     }
 
 

@@ -4,19 +4,21 @@ from __future__ import annotations
 
 import os
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from urllib.parse import quote
 
 import pandas as pd
 
+from bench.analysis.fidelity import fidelity_table
+from bench.analysis.report import Report, ReportOptions, whole_report
+from bench.analysis.sample import sample_videos
 from bench.analysis.scores import tidy
 from bench.analysis.sources import Sources
-from bench.analysis.types import ReportData
 from bench.config.messages import printable_lines
 from bench.rendering import bundle, data_files, latex, protocol, terminal, vbench_files, workbook
 from bench.rendering.csv_text import frame_csv
 from bench.rendering.figures import draw_figures
-from bench.rendering.findings import Findings, ReportOptions, findings
 from bench.rendering.first_seconds import first_seconds
 from bench.rendering.folder import ReportFolder
 from bench.rendering.html import page
@@ -31,80 +33,80 @@ SHEETS = {"Table 1": "table1.csv", "Scores": "scores.csv", "Tests": "comparisons
 
 def write(sources: Sources, path: Path, options: ReportOptions) -> Path:
     """Returns the path of the page it wrote into the folder `path`; see `bench.rendering.write_report`."""
-    found, folder = findings(sources, options), ReportFolder(path)
-    frames = tables(found)
-    texts = {name: frame_csv(frame) for name, frame in frames.items()} | pages_of_text(found)
+    report, folder = whole_report(sources, options), ReportFolder(path)
+    frames = tables(report, sources)
+    texts = {name: frame_csv(frame) for name, frame in frames.items()} | pages_of_text(report)
     if options.export:
-        texts |= vbench_files.vbench_files(found.data, sources.imported, dict(found.videos[["key", "file"]].to_numpy()))
+        texts |= vbench_files.vbench_files(report)
     for name, text in texts.items():
         folder.write_text(name, text)
     with folder.replacing("scores.parquet") as temporary:
-        data_files.write_parquet(found.data, found.videos, temporary)
+        data_files.write_parquet(report, temporary)
     if options.xlsx:
         with folder.replacing(workbook.WORKBOOK) as temporary:
             workbook.write_workbook({sheet: frames[name] for sheet, name in SHEETS.items()}, temporary)
-    pictured = with_picture_titles(found.data)
+    pictured = with_picture_titles(report)
     figures = draw_figures(pictured, folder)
-    previews = make_previews(sources, found.shown, folder)
+    shown, rule = sample_videos(report, every=options.all_videos)
+    previews = make_previews(sources, shown, folder)
     draw_sheets(pictured, previews, folder)
-    folder.write_text("index.html", page(found, figures, previews, links(sources, path)))
+    linked = partial(page, report, figures, previews, (shown, rule))
+    folder.write_text("index.html", linked(links(sources, path)))
     folder.drop_others()
     if options.bundle is not None:
-        bundle.pack(sources, folder, page(found, figures, previews, {}), options.bundle)
+        bundle.pack(sources, folder, linked({}), options.bundle)
     return path / "index.html"
 
 
-def tables(found: Findings) -> dict[str, pd.DataFrame]:
-    """Returns the tables for programs by the names of their files."""
-    data, records, videos = found.data, found.sources.records, found.videos
+def tables(report: Report, sources: Sources) -> dict[str, pd.DataFrame]:
+    """Returns the tables for programs by the names of their files; `videos.csv` has every metric of `sources`."""
+    results = report.results
     frames = {
-        "table1.csv": data_files.table(data),
-        "scores.csv": data_files.tidy(data),
-        "videos.csv": data_files.video_scores(tidy(found.sources)),
-        "comparisons.csv": data.comparisons,
-        "drift-tests.csv": data_files.drift_tests(found.drift_tests),
-        "segments.csv": data_files.segments(data, videos),
-        **{name: data_files.summary_table(data, name) for name in data_files.SUMMARIES},
-        "breaks.csv": data_files.breaks(found.breaks, videos),
-        "worst.csv": data_files.worst(data, videos),
-        "cuts.csv": data_files.cuts(records, videos),
-        "chunks.csv": data_files.chunks(records, videos),
+        "table1.csv": data_files.table(report),
+        "scores.csv": data_files.tidy(report),
+        "videos.csv": data_files.video_scores(tidy(sources)),
+        "comparisons.csv": report.comparisons,
+        "drift-tests.csv": data_files.drift_tests(report.drift_tests),
+        "segments.csv": data_files.segments(report),
+        **{name: data_files.summary_table(report, name) for name in data_files.SUMMARIES},
+        "breaks.csv": data_files.breaks(results),
+        "worst.csv": data_files.worst(report),
+        "cuts.csv": data_files.cuts(results),
+        "chunks.csv": data_files.chunks(results),
     }
-    if found.fidelity is not None:
-        frames["fidelity.csv"] = found.fidelity
-    if found.protocol is not None:
-        frames["protocol.csv"] = protocol.frame(found.protocol)
-    if data.steps:
-        frames["training.csv"] = data_files.training(data)
+    if report.info.reference:
+        frames["fidelity.csv"] = fidelity_table(results)
+    if report.protocol is not None:
+        frames["protocol.csv"] = protocol.frame(report.protocol)
+    if report.steps:
+        frames["training.csv"] = data_files.training(report)
     return frames
 
 
-def pages_of_text(found: Findings) -> dict[str, str]:
+def pages_of_text(report: Report) -> dict[str, str]:
     """Returns the tables for people by the names of their files: for a terminal, in Markdown and in LaTeX."""
-    data = found.data
-    summary = [terminal.summary_table(data)]
+    summary = [terminal.summary_table(report)]
     texts = {
-        "table1.md": markdown(data),
-        "table1.tex": latex.latex(data),
-        "costs.tex": latex.costs_latex(data),
-        "drift.md": drift_markdown(data, found.drift_tests),
+        "table1.md": markdown(report),
+        "table1.tex": latex.latex(report),
+        "costs.tex": latex.costs_latex(report),
+        "drift.md": drift_markdown(report),
     }
-    if found.protocol is not None:
-        summary.append(protocol.terminal_text(found.protocol))
+    if report.protocol is not None:
+        summary.append(protocol.terminal_text(report.protocol))
         texts |= {
-            "protocol.md": protocol.markdown(found.protocol),
-            "protocol.tex": protocol.latex(found.protocol),
+            "protocol.md": protocol.markdown(report.protocol),
+            "protocol.tex": protocol.latex(report.protocol),
         }
-    if found.fidelity is not None and len(found.fidelity):
-        titles = {row.method: row.title for row in data.rows}
-        summary.insert(0, text_table(first_seconds(found.fidelity, titles, data.by_name)))
+    if table := first_seconds(report):
+        summary.insert(0, text_table(table))
     return texts | {terminal.TERMINAL_TABLE: printable_lines("\n\n".join(summary))}
 
 
-def with_picture_titles(data: ReportData) -> ReportData:
-    """Returns data with the titles that pictures need, which travel without our sentences: "mini SVD" is not SVD."""
-    rows = (replace(row, title=f"mini {row.title}") if row.is_miniature else row for row in data.rows)
-    return replace(data, rows=tuple(rows))
+def with_picture_titles(report: Report) -> Report:
+    """Returns a report with the titles for pictures, which travel without our sentences: "mini SVD" is not SVD."""
+    rows = (replace(row, title=f"mini {row.title}") if row.is_miniature else row for row in report.rows)
+    return replace(report, rows=tuple(rows))
 
 
 def links(sources: Sources, folder: Path) -> dict[str, str]:

@@ -91,6 +91,12 @@ def generated_rows(info: RunInfo) -> tuple[str, ...]:
     return tuple(name for name in info.methods if name not in external)
 
 
+def settings_of_runs(info: RunInfo) -> list[Settings]:
+    """Returns the settings of a run; of several in one table or bundle, each of which stands under its name, all."""
+    parts = [part for part in info.settings.values() if isinstance(part, Mapping) and {"methods", "metrics"} & {*part}]
+    return parts if parts and " + " in info.name else [info.settings]
+
+
 def merge_run_info(old: RunInfo, new: RunInfo) -> RunInfo:
     """Returns the run.json of a folder after a command: the command's rows and those of earlier commands.
 

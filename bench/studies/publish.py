@@ -13,7 +13,6 @@ from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from bench.analysis.sample import Sample
 from bench.analysis.sources import Sources, gather
 from bench.rendering.bundle import content, zipped
 from bench.rendering.folder import ReportFolder
@@ -60,7 +59,7 @@ def publish(run: str, prompts: int, target: Path) -> None:
     files |= {f"cells/{r.method}/{r.key}.json": content(short.record(without_times(r))) for r in sources.records}
     with TemporaryDirectory() as scratch:
         folder = ReportFolder(Path(scratch))
-        made = make_previews(sources, Sample(frozenset(shown_videos(sources, prompts))), folder)
+        made = make_previews(sources, shown_videos(sources, prompts), folder)
         for preview in made.by_key.values():
             files[f"report/{preview.file}"] = (folder.path / preview.file).read_bytes()
     zipped(files, sources.info.name, target, zipfile.ZIP_LZMA)

@@ -18,13 +18,15 @@ from functools import partial
 import numpy as np
 
 from bench.analysis.over_time.derived import with_breaks, with_noise_and_blur
-from bench.analysis.sides import Side
-from bench.analysis.versions import compare_versions
+from bench.analysis.sides import SIDES
+from bench.analysis.sources import Sources
+from bench.analysis.versions import CompareOptions, VersionComparison, compare_versions
 from bench.config.catalog import find_plugins
 from bench.config.cores import usable_cores
 from bench.config.prompt import Prompt
 from bench.grid.scoring_settings import metrics_of
 from bench.store.records import Record, StoredScore
+from bench.store.run_info import SCHEMA, RunInfo, external_method_info
 from bench.validate.doses import STRENGTHS
 from bench.validate.measuring import on_cores
 from generators.mini.faults import UNITS, Fault, FaultyClip, with_noise
@@ -89,15 +91,20 @@ def scored(task: Task) -> dict[str, StoredScore]:
     return {name: replace(score, series={}) for name, score in whole.items()}
 
 
-def version(name: str, videos: Sequence[Task], scores: Mapping[Task, Mapping[str, StoredScore]]) -> Side:
-    """Returns videos as a side of a comparison; each counts as the same seed of its prompt."""
-    records = {}
-    for task in videos:
-        prompt = Prompt(f"p{task.scene}", f"prompt {task.scene}")
-        video = Record(prompt.id, name, name, prompt, 0, "ok", num_frames=FRAMES, fps=FPS, scores=scores[task])
-        records[video.prompt_key, 0] = video
-    metrics = find_plugins().metrics
-    return Side(name, tuple(metrics[metric].info for metric in metrics_of(PROFILE, ())), records)
+def compared(
+    old: Sequence[Task], new: Sequence[Task], scores: Mapping[Task, Mapping[str, StoredScore]]
+) -> VersionComparison:
+    """Returns what the gate says of the videos of two versions; each counts as the same seed of its prompt."""
+    records = []
+    for side, videos in zip(SIDES, (old, new), strict=True):
+        for task in videos:
+            prompt = Prompt(f"p{task.scene}", f"prompt {task.scene}")
+            video = Record(f"{side}-{prompt.id}", side, side, prompt, 0, "ok", num_frames=FRAMES, fps=FPS)
+            records.append(replace(video, scores=scores[task]))
+    metrics = tuple(find_plugins().metrics[metric].info for metric in metrics_of(PROFILE, ()))
+    rows = {side: external_method_info(side, side) for side in SIDES}
+    info = RunInfo(SCHEMA, PROFILE, "", "", SIDES, metrics, (), (0,), PROFILE, {}, {}, method_infos=rows)
+    return compare_versions(Sources(info, tuple(records), {}), CompareOptions())
 
 
 def failures(
@@ -111,12 +118,12 @@ def failures(
     for _ in range(times):
         scenes = rng.permutation(SCENES)[:prompts].tolist()
         seeds = [rng.permutation(SEEDS)[:2].tolist() for _ in scenes]
-        old = version("old", [Task(scene, first) for scene, (first, _) in zip(scenes, seeds, strict=True)], scores)
+        old = [Task(scene, first) for scene, (first, _) in zip(scenes, seeds, strict=True)]
         later = [
             Task(scene, second) if fault == SOUND else Task(scene, SEEDS, fault)
             for scene, (_, second) in zip(scenes, seeds, strict=True)
         ]
-        failed = compare_versions(old, version("new", later, scores)).failures
+        failed = compared(old, later, scores).failures
         found.update(["", *failed] if failed else [])
     return found
 

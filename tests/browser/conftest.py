@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING
 import numpy as np
 import pytest
 
+from bench.analysis.report import ReportOptions
 from bench.config.prompt import Prompt
 from bench.rendering import write_report
-from bench.rendering.findings import ReportOptions
 from bench.store.ffv1 import VideoWriter, file_digest
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import SCHEMA, RunInfo

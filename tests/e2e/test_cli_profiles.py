@@ -7,11 +7,11 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from bench.analysis.report_data import report_data
+from bench.analysis.report import Report
 from bench.analysis.sources import gather
-from bench.analysis.types import ReportData
 from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store
+from tests.reports import report_of
 from tests.tiny_grid import BRIGHTNESS, call
 
 pytestmark = pytest.mark.usefixtures("blank_figures")
@@ -48,10 +48,10 @@ def stored() -> dict[str, tuple[str, object]]:
     return {name: (score.profile, score.settings["rule"]) for name, score in scores.items()}
 
 
-def findings() -> ReportData:
+def findings() -> Report:
     """Returns what a report says."""
     found = gather([Store("out")])
-    return report_data(found.info, found.records)
+    return report_of(found.info, found.records)
 
 
 def test_a_folder_keeps_its_profile_until_another_is_named(here: Path) -> None:

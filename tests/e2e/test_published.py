@@ -4,13 +4,13 @@ import numpy as np
 import pytest
 
 from bench.analysis.comparisons import by_place, significant
-from bench.analysis.report_data import report_data
 from bench.analysis.sources import gather
 from bench.analysis.statistics import summarise_rows
 from bench.rendering.templates import markdown
 from bench.store.bundles import unpack
 from bench.studies.readme import short_table
 from tests.conftest import REPOSITORY
+from tests.reports import report_of
 
 BUNDLE = REPOSITORY / "results/published/mini-50.zip"
 
@@ -22,7 +22,7 @@ def sources(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def data(sources):
-    return report_data(sources.info, sources.records)
+    return report_of(sources.info, sources.records)
 
 
 def test_the_published_table_has_every_score_and_the_videos_of_four_prompts(sources, data):
@@ -49,7 +49,7 @@ def test_every_metric_that_ranks_tells_systems_apart_but_stillness(data):
 @pytest.mark.parametrize("metric", ["mawe", "scuts", "clip", "seams"])
 def test_intervals_hold_the_mean_with_fifty_prompts_and_too_rarely_with_four(data, metric):
     """Draws tables from the fifty videos of every system; `pytest -s` prints how often intervals hold its mean."""
-    systems = by_place(data.scores, metric, [row.method for row in data.rows if row.ranked])
+    systems = by_place(data.results.scores, metric, [row.method for row in data.rows if row.ranked])
     rng, shares = np.random.default_rng(0), {}
     for prompts in (4, 10, 50):
         held = [

@@ -7,13 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from bench.analysis.report_data import report_data
-from bench.analysis.types import ReportData
+from bench.analysis.report import Report
 from bench.config.catalog import find_plugins
 from bench.rendering import write_report
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from tests.report.sample import NUM_FRAMES, PLUGIN, PROMPTS, film, record, run_info
+from tests.reports import report_of
 
 
 @pytest.fixture(scope="module")
@@ -44,5 +44,5 @@ def report(store: Store) -> Path:
 
 
 @pytest.fixture(scope="module")
-def data(store: Store) -> ReportData:
-    return report_data(store.info(), store.records())
+def data(store: Store) -> Report:
+    return report_of(store.info(), store.records())

@@ -8,7 +8,8 @@ from pathlib import Path
 
 import numpy as np
 
-from bench.analysis.types import ReportData, TableRow
+from bench.analysis.report import Report
+from bench.analysis.rows import TableRow
 from bench.config.prompt import Prompt
 from bench.store.ffv1 import VideoWriter, file_digest
 from bench.store.records import Record, StoredScore
@@ -98,7 +99,7 @@ def film(store: Store, made: Record) -> Record:
     return replace(made, video_bytes=path.stat().st_size, video_sha256=file_digest(path))
 
 
-def row(data: ReportData, method: str) -> TableRow:
+def row(data: Report, method: str) -> TableRow:
     return next(row for row in data.rows if row.method == method)
 
 

@@ -23,11 +23,11 @@ from bench.analysis.judging.judgements import (
     kept_judgements,
     read_judgements,
 )
+from bench.analysis.report import ReportOptions
 from bench.cli import main
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError, StoreError
 from bench.rendering import write_report
-from bench.rendering.findings import ReportOptions
 from bench.rendering.folder import LISTING
 from bench.rendering.previews import PREVIEW_GROUP, encode_preview, preview_size
 from bench.rendering.viewer import as_script

@@ -3,13 +3,11 @@
 import csv
 from dataclasses import replace
 
-import pandas as pd
 import pytest
 
-from bench.analysis.comparisons import compared
-from bench.analysis.over_time.broken_videos import cuts_notes, cuts_of
+from bench.analysis.over_time.all_breaks import cuts_notes, cuts_of
 from bench.analysis.over_time.windows import column_name
-from bench.analysis.report_data import ranked, report_data
+from bench.analysis.problems import problems
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.rendering import data_files
@@ -23,6 +21,7 @@ from metrics.clip import ClipScore
 from metrics.drift import DRIFTS
 from metrics.vbench.consistency import SubjectConsistency
 from metrics.vbench.dynamic_degree import DynamicDegree
+from tests.reports import report_of
 
 PROMPTS = tuple(Prompt(f"p{i}", f"prompt {i}") for i in range(4))
 METHODS = ("steady", "falling")
@@ -62,13 +61,7 @@ def survivors(run):
 
 def read(info, records, cls=ClipScore, reading="video"):
     """Returns the content of a report with scores over time."""
-    return report_data(info, records, classes={"clip": cls}, reading=reading)
-
-
-def videos_of(data):
-    """Returns what tables say of the videos of some data."""
-    named = [(r.method, r.prompt.id, r.prompt.text, r.seed, r.key, "", "") for r in data.records]
-    return pd.DataFrame(named, columns=["method", "prompt_id", "prompt", "seed", "key", "file", "video"])
+    return report_of(info, records, classes={"clip": cls}, reading=reading)
 
 
 def rows_of(frame):
@@ -78,10 +71,7 @@ def rows_of(frame):
 
 def drift_tests(data):
     """Returns the tests of all drifts."""
-    columns = [replace(column, name=column_name(column.name, name)) for column in data.columns for name in DRIFTS]
-    return compared(ranked(data.rows, columns), columns, data.scores, over_metrics=False).assign(
-        reading=lambda tests: tests["metric"].str.partition("@")[2]
-    )
+    return data.drift_tests.assign(reading=lambda tests: tests["metric"].str.partition("@")[2])
 
 
 def without(r, start):
@@ -100,8 +90,8 @@ def test_a_single_pair_is_tested_alone_by_every_definition(run):
 def test_a_rate_that_is_assumed_makes_no_segments(run):
     info, records = run
     assumed = [replace(r, flags=(ASSUMED_RATE,)) for r in records]
-    assert (read(info, records).scores["reading"] == "segment").any()
-    assert not (read(info, assumed).scores["reading"] == "segment").any()
+    assert (read(info, records).results.scores["reading"] == "segment").any()
+    assert not (read(info, assumed).results.scores["reading"] == "segment").any()
 
 
 def test_every_definition_of_every_metric_has_a_row_and_a_test(run):
@@ -147,12 +137,13 @@ def test_drifts_take_the_place_of_scores(run):
 def test_a_drift_without_a_value_says_why(run, definition, change, words):
     info, records = run
     changed = [replace(r, **change) for r in records]
-    found = [one for one in read(info, changed, reading=definition).problems if one.what != "clip"]
-    assert len(found) == len(records)
-    for problem in found:
-        assert (problem.what, problem.status) == (column_name("clip", definition), "undefined")
-        assert f"clip has no drift by {definition}: " in problem.reason
-        assert words in problem.reason
+    missing = problems(read(info, changed, reading=definition))
+    found = {problem: prompts for problem, prompts in missing.items() if problem[1] != "clip"}
+    assert sum(map(len, found.values())) == len(records)
+    for _, what, status, reason in found:
+        assert (what, status) == (column_name("clip", definition), "undefined")
+        assert f"clip has no drift by {definition}: " in reason
+        assert words in reason
 
 
 def test_a_rate_that_was_assumed_leaves_drifts_in_frames_alone(run):
@@ -168,7 +159,7 @@ def test_segments_are_those_of_the_texts_or_ten_seconds(run):
     changing = replace(PROMPTS[0], changes=(TextChange(60, "then this"), TextChange(999, "never")))
     records = [replace(r, prompt=changing) if r.prompt == PROMPTS[0] else r for r in records]
     data = read(info, records)
-    found = data_files.segments(data, videos_of(data))
+    found = data_files.segments(data)
     of = found[(found["method"] == "falling") & (found["prompt"] == changing.id)]
     assert of[["start", "stop", "text"]].values.tolist() == [[0, 60, "prompt 0"], [60, 200, "then this"]]
     first, second = of["value"]
@@ -176,7 +167,7 @@ def test_segments_are_those_of_the_texts_or_ten_seconds(run):
     others = found[found["prompt"] == PROMPTS[1].id]
     assert set(others[["start", "stop"]].itertuples(index=False, name=None)) == {(0, 100), (100, 200)}
     assert len(rows_of(found)) == len(METHODS) * len(PROMPTS) * 2
-    assert "segment 2" in drift_markdown(data, drift_tests(data))
+    assert "segment 2" in drift_markdown(data)
 
 
 def test_table_on_vbenchs_scale(run):
@@ -207,14 +198,14 @@ def test_columns_that_standing_still_wins_name_what_to_read_beside(run):
         ),
         ((SubjectConsistency.info,), "`dynamic_degree` or `stillness`, which this table does not show"),
     ):
-        notes = report_data(replace(info, metrics=metrics), records).notes
+        notes = report_of(replace(info, metrics=metrics), records).notes
         assert any(words in note for note in notes)
-    assert not any("A frozen video scores best" in note for note in report_data(info, records).notes)
+    assert not any("A frozen video scores best" in note for note in report_of(info, records).notes)
 
 
 def test_a_drift_over_fewer_videos_says_over_how_many(survivors):
     data = read(*survivors)
-    steady, falling = markdown_cells(drift_markdown(data, drift_tests(data)))[:2]
+    steady, falling = markdown_cells(drift_markdown(data))[:2]
     drifts = dict(zip(DRIFTS, falling[1:], strict=True))
     assert drifts["start_end_15"] == "8.50 (1 of 4)"
     assert drifts["slope_10s"] == "-5.00"  # all four, through the windows that each has, and all alike
@@ -223,7 +214,7 @@ def test_a_drift_over_fewer_videos_says_over_how_many(survivors):
 
 def test_a_segment_over_fewer_videos_says_over_how_many(survivors):
     data = read(*survivors)
-    steady, falling = markdown_cells(drift_markdown(data, drift_tests(data)))[2:]
+    steady, falling = markdown_cells(drift_markdown(data))[2:]
     assert falling[2].endswith(" (1 of 4)")
     assert not any(" of " in cell for cell in (falling[1], *steady))
 
@@ -238,7 +229,7 @@ def test_a_pair_without_a_test_is_not_counted_among_the_tests(run):
     early = [r.prompt in PROMPTS[:2] for r in records]
     apart = [without(r, 0) if (r.method == "steady") == e else r for r, e in zip(records, early, strict=True)]
     data = read(info, apart)
-    text = drift_markdown(data, drift_tests(data))
+    text = drift_markdown(data)
     assert f"| *significant pairs*{' | 0 of 0' * len(DRIFTS)} |" in text
 
 
@@ -287,13 +278,14 @@ def test_cuts_that_one_detector_alone_sees():
 
 def test_every_cut_and_the_agreement_of_the_detectors_as_csv(run):
     both, one = cut_at(PROMPTS[0], scuts=[20.0], tcuts=[20.0, 60.0]), cut_at(PROMPTS[1], scuts=[5.0])
-    data = report_data(run[0], [both, one])
-    rows = rows_of(data_files.cuts([both, one], videos_of(data).assign(file=["", "v/one.mp4"])))
+    one = replace(one, source="/v/one.mp4")
+    data = report_of(run[0], [both, one])
+    rows = rows_of(data_files.cuts(data.results))
     assert [(row["key"], row["frame"], row["seen_by"]) for row in rows] == [
         (both.key, "20", "both"),
         (both.key, "60", "tcuts"),
         (one.key, "5", "scuts"),
     ]
-    assert (rows[2]["video"], rows[2]["prompt_text"]) == ("v/one.mp4", one.prompt.text)
+    assert (rows[2]["video"], rows[2]["prompt_text"]) == ("/v/one.mp4", one.prompt.text)
     assert "both see 1, SCuts alone 0, TCuts alone 1" in cuts_notes([both, one])[0]
     assert cuts_notes([one]) == ()

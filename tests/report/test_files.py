@@ -16,10 +16,11 @@ import pyarrow.parquet as pq
 import pytest
 
 from bench import load
+from bench.analysis.flags import Flag
 from bench.analysis.footnotes import footnotes
 from bench.analysis.published.protocol_table import ProtocolRow, ProtocolTable
+from bench.analysis.report import Report
 from bench.analysis.statistics import Summary
-from bench.analysis.types import Flag, ReportData
 from bench.config.protocol import packaged_protocols
 from bench.rendering import protocol
 from bench.rendering.csv_text import frame_csv
@@ -30,6 +31,7 @@ from bench.rendering.templates import markdown
 from bench.store.store import Store
 from metrics.api import MetricInfo
 from tests.report.sample import NUM_FRAMES, PROMPTS, read_csv, record, row, run_info
+from tests.reports import report_of
 
 
 def test_a_return_in_a_text_does_not_end_a_row_of_the_videos_file() -> None:
@@ -53,7 +55,7 @@ def test_what_a_row_lacks_of_a_further_column_is_missing_not_the_text_nan(tmp_pa
     assert authors == ["extra.author", "Ada", "Ada", "", ""]
 
 
-def test_csv_holds_full_precision(report: Path, data: ReportData) -> None:
+def test_csv_holds_full_precision(report: Path, data: Report) -> None:
     lines = {line["method"]: line for line in read_csv(report / "table1.csv")}
     assert float(lines["alpha"]["wobble_mean"]) == row(data, "alpha").scores["wobble"].mean
     assert lines["alpha"]["wobble_undefined"] == "1"
@@ -73,9 +75,11 @@ def test_markdown_is_one_table_with_marks_counts_and_notes(report: Path) -> None
     assert len({line.count("|") for line in heads}) == 1
 
 
-def test_latex_is_booktabs_with_everything_escaped(data: ReportData, report: Path) -> None:
+def test_latex_is_booktabs_with_everything_escaped(data: Report, report: Path) -> None:
     info = replace(data.info, prompt_set="a_b & 50%")
-    hostile = replace(data, info=info, rows=tuple(replace(r, title="X_1 & {y}") for r in data.rows))
+    hostile = replace(
+        report_of(info, data.results.records), rows=tuple(replace(r, title="X_1 & {y}") for r in data.rows)
+    )
     text = latex(hostile)
     assert text.count(r"\toprule") == text.count(r"\bottomrule") == 1
     assert r"X\_1 \& \{y\}" in text
@@ -103,7 +107,7 @@ TITLES = (
 
 @pytest.mark.skipif(shutil.which("pdflatex") is None, reason="no pdflatex here (texlive-latex-recommended)")
 @pytest.mark.parametrize("page", [("twocolumn", "margin=1in"), ("onecolumn", "textwidth=5.5in")])
-def test_latex_compiles_without_an_overfull_box(data: ReportData, tmp_path: Path, page: tuple[str, str]) -> None:
+def test_latex_compiles_without_an_overfull_box(data: Report, tmp_path: Path, page: tuple[str, str]) -> None:
     """Eight metrics with wide numbers and intervals, hostile titles and flags, and the widest table of a paper."""
     columns = tuple(MetricInfo(f"m{i}", f"Metric {i}", "px", "lower", "1") for i in range(8))
     score = Summary(6069.7, 6069.7, 1.0, 5123.4, 7123.4, 4, 0)
@@ -130,7 +134,7 @@ def test_latex_compiles_without_an_overfull_box(data: ReportData, tmp_path: Path
     assert "Overfull" not in made.stdout, made.stdout
 
 
-def test_latex_leaves_out_a_metric_that_no_row_has_a_value_of(data: ReportData) -> None:
+def test_latex_leaves_out_a_metric_that_no_row_has_a_value_of(data: Report) -> None:
     empty = Summary(None, None, None, None, None, 0, 3)
     rows = tuple(replace(row, scores={**row.scores, "match": empty}) for row in data.rows)
     text = latex(replace(data, rows=rows))
@@ -138,7 +142,7 @@ def test_latex_leaves_out_a_metric_that_no_row_has_a_value_of(data: ReportData) 
     assert r"& Match" not in text
 
 
-def test_many_rows_fit_on_a_page_without_their_intervals(data: ReportData) -> None:
+def test_many_rows_fit_on_a_page_without_their_intervals(data: Report) -> None:
     rows = tuple(replace(data.rows[0], method=f"m{i}", title=f"M {i}") for i in range(40))
     assert r"\tiny [" in latex(replace(data, rows=rows[:8]))
     assert r"\tiny [" not in latex(replace(data, rows=rows))
@@ -163,10 +167,10 @@ def test_parquet_is_long_and_complete(report: Path) -> None:
     assert any(r["name"] == "frames" and r["value"] == NUM_FRAMES for r in rows)
 
 
-def test_text_of_others_is_no_link_no_entity_and_no_code(data: ReportData) -> None:
+def test_text_of_others_is_no_link_no_entity_and_no_code(data: Report) -> None:
     title = "[Fast](javascript:alert(1)) b &lt;i&gt; \\*x_y `z`"
     rows = [replace(row, title=title, own_start=True) for row in data.rows]
-    notes = [*footnotes(rows, data.columns, data.comparisons, data.records)]
+    notes = [*footnotes(rows, data.columns, data.comparisons, data.results.records)]
     escaped = r"\[Fast\](javascript:alert(1)) b &amp;lt;i&amp;gt; \\\*x\_y"
     assert not any("`z`" in note for note in notes)
     assert all("<code>z" not in code_as_html(note) for note in notes)
@@ -182,7 +186,7 @@ def test_a_note_of_several_lines_stays_a_comment_in_latex() -> None:
     assert [line[0] for line in text.splitlines() if "input" in line or "document" in line] == ["%"]
 
 
-def test_heads_are_text_in_markdown_and_csv(data: ReportData) -> None:
+def test_heads_are_text_in_markdown_and_csv(data: Report) -> None:
     columns = (replace(data.columns[0], title="A | [b](c)", unit="*"), *data.columns[1:])
     text = markdown(replace(data, columns=columns))
     assert r"| A \| \[b\](c) ↓ |" in text

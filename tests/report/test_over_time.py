@@ -11,8 +11,7 @@ import pandas as pd
 import pytest
 
 from bench.analysis.over_time.windows import prefix_lengths
-from bench.analysis.report_data import report_data
-from bench.analysis.types import ReportData
+from bench.analysis.report import Report, ReportOptions
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.rendering import write_report
@@ -24,12 +23,12 @@ from bench.rendering.figures import (
     draw_figures,
     empty_figure,
 )
-from bench.rendering.findings import ReportOptions
 from bench.rendering.folder import ReportFolder
 from bench.store.records import Record, StoredScore
 from bench.store.store import Store
 from metrics.drift import PREFIXES
 from tests.report.sample import NUM_FRAMES, PLUGIN, PROMPTS, read_csv, record, run_info
+from tests.reports import report_of
 
 
 def test_seam_profile_averages_each_seam_over_videos() -> None:
@@ -38,7 +37,7 @@ def test_seam_profile_averages_each_seam_over_videos() -> None:
         return record("a", prompt, 1.0, scores={"seams": StoredScore(2.0, {}, series)})
 
     records = [seamed(PROMPTS[0], [2.0, 5.0]), seamed(PROMPTS[1], [4.0, None])]
-    summary = report_data(run_info(("a",), Path("none")), records).summary
+    summary = report_of(run_info(("a",), Path("none")), records).summary
     profile = summary[summary["reading"] == "seam"]
     assert profile[["start", "mean", "n", "undefined"]].to_numpy().tolist() == [[8, 3.0, 2, 0], [16, 5.0, 1, 1]]
 
@@ -106,7 +105,7 @@ def test_markers_tell_methods_of_one_colour_apart() -> None:
     assert len({(COLOURS[i % len(COLOURS)], MARKERS[i % len(MARKERS)]) for i in range(100)}) == 100
 
 
-def test_points_over_fewer_videos_are_hollow_and_the_legend_counts_them(data: ReportData) -> None:
+def test_points_over_fewer_videos_are_hollow_and_the_legend_counts_them(data: Report) -> None:
     points = pd.DataFrame({"stop": [10, 20, 30], "mean": [1.0, 2.0, np.nan], "n": [3, 2, 0]})
     axes = empty_figure(4.0, 3.0).add_subplot()
     _plot_means(axes, data, "beta", points["stop"], points)
@@ -116,7 +115,7 @@ def test_points_over_fewer_videos_are_hollow_and_the_legend_counts_them(data: Re
     assert [text.get_text() for text in add_legend(axes).get_texts()] == ["Beta (2 of 3)"]
 
 
-def test_a_metric_without_a_course_takes_no_other_curve_along(data: ReportData, tmp_path: Path) -> None:
+def test_a_metric_without_a_course_takes_no_other_curve_along(data: Report, tmp_path: Path) -> None:
     columns = tuple(replace(data.columns[0], name=name) for name in ("match_long", "match"))
     place = {"method": "alpha", "reading": "prefix", "start": 0, "low": np.nan, "high": np.nan}
     lines = [

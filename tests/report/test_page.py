@@ -14,23 +14,30 @@ from pathlib import Path
 import numpy as np
 from PIL import Image
 
-from bench.analysis.types import Problem
+from bench.analysis.problems import problems
+from bench.analysis.report import ReportOptions
+from bench.config.prompt import Prompt
 from bench.rendering import write_report
 from bench.rendering.figures import can_draw, empty_figure, literal
-from bench.rendering.findings import ReportOptions
-from bench.rendering.html import alike_problems
 from bench.rendering.latex import tex
 from bench.rendering.previews import GAP, MARGIN, STRIP_HEIGHT, TEXT_WIDTH, frames_over_time
+from bench.store.records import StoredScore
 from bench.store.store import Store
-from tests.report.sample import NUM_FRAMES, run_info
+from tests.report.sample import NUM_FRAMES, PROMPTS, record, run_info
+from tests.reports import report_of
 
 
 def test_what_lacks_a_result_for_one_reason_is_one_line_of_the_page() -> None:
-    lost = [Problem("alpha", f"p{n}", n % 2, "seams", "undefined", "no seams") for n in range(20)]
-    other = Problem("alpha", "p1", 0, "video", "failed", "no memory")
-    (first, prompts), second = alike_problems([*lost, other])
-    assert (first, len(prompts), prompts[:2]) == (lost[0], 20, ["p0", "p1, seed 1"])
-    assert second == (other, ["p1"])
+    undefined = {"match": StoredScore(None, reason="too short")}
+    lost = [record("alpha", Prompt(f"p{n}", f"text {n}"), 1.0, seed=n % 2, scores=undefined) for n in range(20)]
+    other = record("alpha", PROMPTS[0], 1.0, status="failed", reason="no memory", scores={})
+    (first, prompts), second = problems(report_of(run_info(("alpha",), Path("none")), [*lost, other])).items()
+    assert (first, len(prompts), prompts[:2]) == (
+        ("alpha", "match", "undefined", "too short"),
+        20,
+        ["p0", "p1, seed 1"],
+    )
+    assert second == (("alpha", "video", "failed", "no memory"), ["fox"])
 
 
 def test_a_strip_shows_frames_from_first_to_last(report: Path, store: Store) -> None:

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import matplotlib as mpl
 
-from bench.analysis.types import ReportData
+from bench.analysis.report import Report
 from bench.rendering import write_report
 from bench.rendering.figures import add_legend, empty_figure, house_style, saved
 from bench.rendering.folder import ReportFolder
@@ -57,7 +57,7 @@ def test_a_legend_lists_lines_as_they_end_and_titles_that_begin_with_an_undersco
     assert [text.get_text() for text in add_legend(axes).get_texts()] == ["_v2_final", "mid", "low", "none"]
 
 
-def test_pictures_call_miniature_systems_so(data: ReportData) -> None:
+def test_pictures_call_miniature_systems_so(data: Report) -> None:
     first, *others = data.rows
     pictured = with_picture_titles(replace(data, rows=(replace(first, is_miniature=True), *others)))
     assert [row.title for row in pictured.rows] == ["mini Alpha", "Beta", "Gamma", "Delta"]

@@ -18,14 +18,15 @@ from bench.analysis.comparisons import family
 from bench.analysis.footnotes import NOT_COMPARED
 from bench.analysis.judging.judged import judged
 from bench.analysis.judging.judgements import FOLDER, JUDGEMENT_FORMAT
-from bench.analysis.over_time.broken_videos import all_breaks, kinds_by_row, sentences
-from bench.analysis.report_data import report_data
+from bench.analysis.over_time.all_breaks import kinds_of_breaks
+from bench.analysis.over_time.broken_videos import sentences
+from bench.analysis.report import Report
+from bench.analysis.results import Results
+from bench.analysis.rows import TableRow
 from bench.analysis.selection import with_rows
-from bench.analysis.sides import side
+from bench.analysis.sides import as_sides
 from bench.analysis.significance import paired_tests, prompts_needed, smallest_p
-from bench.analysis.sources import Sources
-from bench.analysis.types import ReportData, TableRow
-from bench.analysis.versions import compare_versions
+from bench.analysis.versions import CompareOptions, compare_versions
 from bench.config.catalog import find_plugins
 from bench.config.prompt import Prompt
 from bench.grid.alike import RATE_UNKNOWN
@@ -37,12 +38,12 @@ from bench.rendering.terminal import summary_table
 from bench.store.external import ASSUMED_RATE
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import SCHEMA, RunInfo
-from bench.store.store import Store
 from bench.validate.instruments import MEASUREMENTS
 from generators.api import MethodInfo
 from metrics.api import MetricInfo, metric
 from metrics.clip import ClipScore
 from tests.conftest import REPOSITORY
+from tests.reports import report_of, sources_of
 
 MAWE = MetricInfo("mawe", "MAWE", "px", "lower", "1")
 CLIP = MetricInfo("clip", "CLIP", "%", "higher", "1")
@@ -54,7 +55,7 @@ def data_of(
     column: MetricInfo = MAWE,
     sort: str = "",
     without: tuple[str, Sequence[int]] = ("", ()),
-) -> ReportData:
+) -> Report:
     """Findings of methods by their values per prompt.
 
     `groups` names the stamp's group of those that are no system, `without` a method and the prompts without its video.
@@ -99,10 +100,10 @@ def data_of(
         cells,
         method_infos,
     )
-    return report_data(info, records, sort=sort)
+    return report_of(info, records, sort=sort)
 
 
-def row(data: ReportData, method: str) -> TableRow:
+def row(data: Report, method: str) -> TableRow:
     return next(row for row in data.rows if row.method == method)
 
 
@@ -192,7 +193,7 @@ def test_the_answer_names_winners_ties_and_floors() -> None:
     assert "No system has a score yet" in next(headline((), (MAWE,), data_of({"a": [1.0]}).comparisons))
 
 
-def with_metrics(data: ReportData, further: dict[str, dict[str, Sequence[float]]]) -> ReportData:
+def with_metrics(data: Report, further: dict[str, dict[str, Sequence[float]]]) -> Report:
     """Findings of the same videos with more ranked metrics, lower is better: values by metric and method."""
     columns = tuple(MetricInfo(name, name.title(), "px", "lower", "1") for name in further)
     records = [
@@ -205,9 +206,9 @@ def with_metrics(data: ReportData, further: dict[str, dict[str, Sequence[float]]
                 },
             },
         )
-        for r in data.records
+        for r in data.results.records
     ]
-    return report_data(replace(data.info, metrics=(*data.columns, *columns)), records)
+    return report_of(replace(data.info, metrics=(*data.columns, *columns)), records)
 
 
 def test_the_answer_begins_with_a_regression_on_any_metric_not_with_a_better_mean() -> None:
@@ -221,7 +222,7 @@ def test_the_answer_begins_with_a_regression_on_any_metric_not_with_a_better_mea
     ]
 
 
-def _led_in_turn(without: tuple[str, Sequence[int]] = ("", ())) -> ReportData:
+def _led_in_turn(without: tuple[str, Sequence[int]] = ("", ())) -> Report:
     """A, B and C each lead one metric; D is as good as A on MAWE, and as B on Flicker."""
     good, bad = [1.0 + i % 2 for i in range(14)], [9.0 + i % 3 for i in range(14)]
     nearly = [value + 0.1 + (-1) ** i for i, value in enumerate(good)]
@@ -242,8 +243,8 @@ def test_a_row_with_fewer_videos_is_not_named_for_being_unbeaten() -> None:
 def test_a_leader_is_not_better_than_all_others_where_some_have_no_score() -> None:
     scores = {name: [10.0 * place + i % 2 for i in range(14)] for place, name in enumerate("abcdef")}
     data = with_metrics(data_of(scores), {"seams": scores})
-    records = [replace(r, scores={"mawe": r.scores["mawe"]}) if r.method == "f" else r for r in data.records]
-    assert report_data(data.info, records).headline == (
+    records = [replace(r, scores={"mawe": r.scores["mawe"]}) if r.method == "f" else r for r in data.results.records]
+    assert report_of(data.info, records).headline == (
         "On MAWE, A is significantly better than all 5 others.",
         "On Seams, A is significantly better than all 4 others with a score.",
     )
@@ -258,8 +259,10 @@ def test_intervals_of_few_prompts_are_called_too_narrow() -> None:
 @pytest.mark.parametrize("flow", ["dis", "raft_large"])
 def test_every_table_names_a_flow_that_papers_do_not_use(flow: str) -> None:
     data = data_of({"a": [1.0, 2.0]})
-    records = [replace(r, scores={"mawe": replace(r.scores["mawe"], settings={"flow": flow})}) for r in data.records]
-    data = report_data(data.info, records)
+    records = [
+        replace(r, scores={"mawe": replace(r.scores["mawe"], settings={"flow": flow})}) for r in data.results.records
+    ]
+    data = report_of(data.info, records)
     for text in (summary_table(data), markdown(data), latex(data)):
         assert ("MAWE is by the optical flow" in text) == (flow == "dis")
 
@@ -292,7 +295,7 @@ def test_rows_that_make_their_own_start_are_marked() -> None:
     data = data_of({"freenoise": [1.0], "svd": [2.0]})
     assert [r.own_start for r in data.rows] == [False, True]
     assert any(note.startswith("† Freenoise makes its own first frames") for note in data.notes)
-    assert [data.shared_frames(record) for record in data.records] == [0, 16]
+    assert [data.results.shared_frames(record) for record in data.results.records] == [0, 16]
 
 
 def test_own_frames_leave_the_shared_start_out() -> None:
@@ -300,9 +303,9 @@ def test_own_frames_leave_the_shared_start_out() -> None:
     data = data_of({"svd": [1.0], "freenoise": [1.0]}, column=CLIP)
     scored = tuple(
         Record(**{**vars(r), "scores": {"clip": StoredScore(1.0, series={"cosine": cosines}, version="1")}})
-        for r in data.records
+        for r in data.results.records
     )
-    summary = report_data(data.info, scored, classes={"clip": ClipScore}).summary
+    summary = report_of(data.info, scored, classes={"clip": ClipScore}).summary
     own = summary[summary["reading"] == "own"].set_index("method")["mean"]
     assert own["svd"] == pytest.approx(50.0)
     assert own["freenoise"] == pytest.approx(100 * sum(cosines) / 40)
@@ -410,18 +413,18 @@ def test_the_only_system_with_a_score_is_no_winner_of_that_metric() -> None:
     data = data_of({"svd": [1.0] * 8, "seine": [2.0] * 8})
     scored = [
         replace(r, scores={**r.scores, "clip": StoredScore(90.0, version="1")}) if r.method == "svd" else r
-        for r in data.records
+        for r in data.results.records
     ]
     info = replace(data.info, metrics=(MAWE, CLIP))
-    said = " ".join(report_data(info, scored).headline)
+    said = " ".join(report_of(info, scored).headline)
     assert "Svd" in said
     assert "CLIP" not in said
 
 
-def other_way(**changes: object) -> ReportData:
+def other_way(**changes: object) -> Report:
     """Three systems and a floor; SEINE and the floor were computed, or made, as `changes` say, and look best."""
     data = data_of({"svd": [5.0] * 8, "opensora": [6.0] * 8, "seine": [0.5] * 8, "pan": [0.1] * 8}, GROUPS)
-    info, records = data.info, list(data.records)
+    info, records = data.info, list(data.results.records)
     settings: dict[str, object] = {"flow": "mini", "mode": "official"}
     score = {r.key: replace(r.scores["mawe"], settings=settings) for r in records}
     records = [replace(r, height=64, width=64, scores={"mawe": score[r.key]}) for r in records]
@@ -430,7 +433,7 @@ def other_way(**changes: object) -> ReportData:
             other = replace(score[r.key], settings={**settings, **{k: v for k, v in changes.items() if k == "mode"}})
             frames = {name: value for name, value in changes.items() if name != "mode"}
             records[number] = replace(r, scores={"mawe": other}, **frames)  # type: ignore[arg-type]
-    return report_data(info, records, sort="mawe")
+    return report_of(info, records, sort="mawe")
 
 
 @pytest.mark.parametrize(
@@ -472,9 +475,9 @@ def test_a_row_of_two_ways_is_compared_with_nobody() -> None:
     data = data_of({"svd": [5.0] * 8, "seine": [6.0] * 8})
     records = [
         replace(r, scores={"mawe": replace(r.scores["mawe"], settings={"mode": "official" if i % 2 else "paper"})})
-        for i, r in enumerate(data.records)
+        for i, r in enumerate(data.results.records)
     ]
-    mixed = report_data(data.info, records)
+    mixed = report_of(data.info, records)
     assert all(r.incomparable == {"mawe"} and not r.marks for r in mixed.rows)
     assert mixed.comparisons.empty
 
@@ -486,16 +489,15 @@ def test_judges_are_held_against_comparable_scores_only(tmp_path: Path, mode: st
     (tmp_path / FOLDER).mkdir()
     answers = [{"id": str(i), "a": f"svd-p{i}", "b": f"seine-p{i}", "answer": "a"} for i in range(8)]
     (tmp_path / FOLDER / "one.json").write_text(json.dumps({"format": JUDGEMENT_FORMAT, "answers": answers}))
-    places = {r.key: (Store(tmp_path), r) for r in data.records}
-    found = judged(Sources(data.info, data.records, places, ()), data)
+    found = judged(replace(data, results=Results(sources_of(data.info, data.results.records, tmp_path))))
     assert found is not None
     assert found.agreements["mawe"] == share
 
 
 def test_a_row_with_videos_that_most_rows_lack_says_so_and_the_answer_counts_shared_prompts() -> None:
     data = data_of({"a": [5.0] * 4 + [1.0] * 6, "b": [4.0] * 10, "c": [4.5] * 10}, without=("b", range(4, 10)))
-    records = [r for r in data.records if r.method != "c" or int(r.prompt.id[1:]) < 4]
-    found = report_data(data.info, records)
+    records = [r for r in data.results.records if r.method != "c" or int(r.prompt.id[1:]) < 4]
+    found = report_of(data.info, records)
     assert [flag.word for flag in row(found, "a").flags] == ["6 more videos"]
     assert not row(found, "b").flags
     assert "With 4 prompts no difference" in " ".join(found.headline)
@@ -570,8 +572,8 @@ def test_a_diagnosis_that_rewards_common_faults_ranks_nobody() -> None:
 def test_flickering_is_not_compared_at_another_rate() -> None:
     column = MetricInfo("flickering", "Flickering", "1 - difference / 255", "higher", "1")
     data = data_of({"a": [0.9] * 8, "b": [0.8] * 8, "c": [0.99] * 8}, column=column)
-    records = [replace(r, fps=24.0) if r.method == "c" else r for r in data.records]
-    found = report_data(data.info, records)
+    records = [replace(r, fps=24.0) if r.method == "c" else r for r in data.results.records]
+    found = report_of(data.info, records)
     assert [row(found, method).marks.get("flickering") for method in "abc"] == ["best", "second", None]
     assert any("C cannot be compared on Flickering: videos have another rate" in s for s in found.caveats)
 
@@ -585,25 +587,25 @@ def test_two_rows_alone_are_corrected_over_their_metrics_as_their_comparison_is(
         True,
         False,
     ]
-    sides = [side(two.info, two.paired, method, method) for method in "ab"]
-    assert two.comparisons["p_holm"].tolist() == compare_versions(*sides).table["p_holm"].tolist()
+    sides = as_sides(*((two.results.sources, method, method) for method in "ab"))
+    assert two.comparisons["p_holm"].tolist() == compare_versions(sides, CompareOptions()).table["p_holm"].tolist()
     assert "Holm-corrected over the 2 metrics" in " ".join(two.notes)
 
 
-def as_given(data: ReportData, **changes: dict[str, object]) -> ReportData:
+def as_given(data: Report, **changes: dict[str, object]) -> Report:
     """Findings of the same scores, of videos that were made elsewhere; `changes` by method."""
     given = {"video_sha256": "0" * 64, "width": 96, "height": 64}
     records = [
         replace(r, source=f"{r.key}.mp4", **{**given, **changes.get(r.method, {})})  # type: ignore[arg-type]
-        for r in data.records
+        for r in data.results.records
     ]
-    return report_data(data.info, records)
+    return report_of(data.info, records)
 
 
 def test_nobody_is_best_among_rows_that_cannot_be_compared() -> None:
     """Three models whose videos have no prompts, or other lengths: no mark, no card, no test, and why at the top."""
     made = data_of({"a": [1.0] * 3, "b": [2.0] * 3, "c": [3.0] * 3})
-    unknown = replace(made, records=tuple(replace(r, prompt=Prompt(r.key, "")) for r in made.records))
+    unknown = report_of(made.info, [replace(r, prompt=Prompt(r.key, "")) for r in made.results.records])
     longer = {"b": {"num_frames": 58, "fps": 24.0}, "c": {"num_frames": 90, "width": 576, "height": 320}}
     unstated = {"b": {"num_frames": 58, "fps": 24.0}, "c": {"num_frames": 90, "flags": (ASSUMED_RATE,)}}
     for data, why in (
@@ -631,10 +633,10 @@ def test_the_best_mean_over_easier_prompts_is_not_called_best() -> None:
 
 def test_the_row_with_mixed_sizes_is_named_and_not_its_neighbour() -> None:
     data = data_of({"ours": [5.0] * 4, "theirs": [6.0] * 4})
-    sizes = {record.key: 96 if record.key in ("ours-p0", "ours-p1") else 90 for record in data.records}
-    flow = replace(data.records[0].scores["mawe"], settings={"flow": "dis"})
-    records = [replace(r, width=160, height=sizes[r.key], scores={"mawe": flow}) for r in data.records]
-    found = report_data(data.info, records)
+    sizes = {record.key: 96 if record.key in ("ours-p0", "ours-p1") else 90 for record in data.results.records}
+    flow = replace(data.results.records[0].scores["mawe"], settings={"flow": "dis"})
+    records = [replace(r, width=160, height=sizes[r.key], scores={"mawe": flow}) for r in data.results.records]
+    found = report_of(data.info, records)
     assert [flag.word for flag in row(found, "ours").flags] == ["other size"]
     assert row(found, "theirs").flags == ()
     assert found.caveats[0].startswith("Ours cannot be compared on MAWE: videos have another size")
@@ -643,25 +645,27 @@ def test_the_row_with_mixed_sizes_is_named_and_not_its_neighbour() -> None:
 def test_a_row_that_is_not_ranked_says_why_where_it_stands() -> None:
     data = data_of({"glide": [1.0] * 3, "svd": [2.0] * 3, "seine": [3.0, 2.0, 4.0]})
     loop = StoredScore(0.0, {"flag": "loop", "period": 12.0, "repeated_share": 0.6}, version="1")
-    records = [replace(r, scores={**r.scores, "stillness": loop}) if r.method == "glide" else r for r in data.records]
-    found = report_data(data.info, records)
+    records = [
+        replace(r, scores={**r.scores, "stillness": loop}) if r.method == "glide" else r for r in data.results.records
+    ]
+    found = report_of(data.info, records)
     assert "Glide is not ranked: all 3 videos loop." in found.headline
     glide = next(line for line in summary_table(found).splitlines() if line.startswith("Glide "))
     assert glide.endswith("not ranked: all 3 videos loop")
-    breaks = [(video.record.method, one.kind, one.frame) for video in all_breaks(found) for one in video.breaks]
+    breaks = [(one.method, one.kind, one.frame) for one in found.results.breaks.itertuples()]
     assert breaks == [("glide", "loop", 12)] * 3
-    (loops,) = kinds_by_row(all_breaks(found))["glide"]
-    assert (loops.kind, loops.videos, loops.surest.frame) == ("loop", 3, 12)
+    (loops,) = kinds_of_breaks(found.results.breaks).itertuples()
+    assert (loops.kind, loops.videos, loops.frame) == ("loop", 3, 12)
 
 
 def test_the_numbers_of_miniature_networks_say_so_above_every_table() -> None:
     data = data_of({"svd": [1.0] * 3, "seine": [2.0] * 3})
     settings = {"methods": {"svd": {"weights": "mini:svd"}, "seine": {"weights": "mini:seine"}}}
-    found = report_data(replace(data.info, settings=settings), data.records)
+    found = report_of(replace(data.info, settings=settings), data.results.records)
     assert summary_table(found).startswith("Miniature networks, not the released systems.\n")
     assert "Miniature networks, not the released systems." in latex(found)
     settings["methods"]["seine"] = {"weights": "hub:seine"}
-    found = report_data(replace(data.info, settings=settings), data.records)
+    found = report_of(replace(data.info, settings=settings), data.results.records)
     assert found.caveats[0] == "Svd: miniature networks, not the released systems."
 
 
@@ -669,26 +673,28 @@ def test_a_cut_that_the_column_of_cuts_does_not_count_is_told_apart() -> None:
     """The card counts the cuts of SCuts; a break that only the change of the picture shows has another name."""
     data = data_of({"a": [0.0] * 4, "b": [0.0] * 4}, column=MetricInfo("scuts", "SCuts", "cuts", "lower", "1"))
     jump = StoredScore(0.0, {}, {"difference": [1.0] * 20 + [60.0] + [1.0] * 18}, "1")
-    records = [replace(r, scores={**r.scores, "stillness": jump}) if r.key == "a-p1" else r for r in data.records]
-    found = report_data(data.info, records)
-    assert [*sentences(found, all_breaks(found))] == ["A: one video has cuts that SCuts misses."]
+    records = [
+        replace(r, scores={**r.scores, "stillness": jump}) if r.key == "a-p1" else r for r in data.results.records
+    ]
+    found = report_of(data.info, records)
+    assert [*sentences(found.results, found.rows)] == ["A: one video has cuts that SCuts misses."]
 
 
 def test_what_most_systems_do_is_said_once() -> None:
     data = data_of({name: [0.0] * 4 for name in "abc"})
     jump = StoredScore(0.0, {}, {"difference": [1.0] * 20 + [60.0] + [1.0] * 18}, "1")
-    found = report_data(data.info, [replace(r, scores={**r.scores, "stillness": jump}) for r in data.records])
-    assert [*sentences(found, all_breaks(found))] == ["3 of 3 systems have cuts in most of their videos."]
+    found = report_of(data.info, [replace(r, scores={**r.scores, "stillness": jump}) for r in data.results.records])
+    assert [*sentences(found.results, found.rows)] == ["3 of 3 systems have cuts in most of their videos."]
 
 
 def test_a_table_of_some_rows_counts_their_prompts_only() -> None:
     data = data_of({"a": [1.0] * 3, "b": [2.0] * 3})
-    records = [replace(r, prompt=Prompt(r.key, f"text {r.key}")) for r in data.records]
+    records = [replace(r, prompt=Prompt(r.key, f"text {r.key}")) for r in data.results.records]
     info = replace(data.info, prompts=tuple(record.prompt for record in records))
     assert [prompt.id for prompt in with_rows(info, records, "a")[0].prompts] == ["a-p0", "a-p1", "a-p2"]
 
 
-def _a_beats_b(data: ReportData) -> bool:
+def _a_beats_b(data: Report) -> bool:
     return "b" in standing(data.rows, MAWE, data.comparisons).beats.get("a", ())
 
 

@@ -9,13 +9,12 @@ from pathlib import Path
 
 import pytest
 
-from bench.analysis.report_data import report_data
+from bench.analysis.report import Report, ReportOptions
+from bench.analysis.rows import TableRow
 from bench.analysis.sources import gather
-from bench.analysis.types import ReportData, TableRow
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.rendering import write_report
-from bench.rendering.findings import ReportOptions
 from bench.store.bundles import unpack
 from bench.store.ffv1 import file_digest
 from bench.store.records import StoredScore
@@ -24,18 +23,19 @@ from bench.store.store import Store
 from generators.api import TextChange
 from metrics.api import MetricInfo
 from metrics.features.cache import content_hash
+from tests.reports import report_of
 from tests.stores import PROMPTS, WOBBLE, film, info, record, run
 
 pytestmark = pytest.mark.usefixtures("blank_figures")
 
 
-def findings(*stores: Store, methods: str = "") -> ReportData:
+def findings(*stores: Store, methods: str = "") -> Report:
     sources = gather(stores, methods)
-    data = report_data(sources.info, sources.records)
+    data = report_of(sources.info, sources.records)
     return replace(data, notes=data.notes + sources.notes)
 
 
-def rows(data: ReportData) -> dict[str, TableRow]:
+def rows(data: Report) -> dict[str, TableRow]:
     return {row.title: row for row in data.rows}
 
 
@@ -246,7 +246,7 @@ def test_a_video_that_failed_in_one_folder_is_the_other_folders(tmp_path: Path) 
     stores[0].save(failed)
     for order in (stores, stores[::-1]):
         sources = gather(order)
-        (row,) = report_data(sources.info, sources.records).rows
+        (row,) = report_of(sources.info, sources.records).rows
         assert (row.ok, row.failed, row.scores["wobble"].mean) == (3, 0, 5.0)
         assert sources.places[f"svd-{PROMPTS[0].id}-24"][0].path == stores[1].path
 

@@ -9,8 +9,8 @@ import numpy as np
 import pytest
 
 from bench.analysis.flags import unlike_most
-from bench.analysis.report_data import report_data
-from bench.analysis.types import ReportData
+from bench.analysis.problems import problems
+from bench.analysis.report import Report
 from bench.rendering import write_report
 from bench.rendering.figures import draw_figures
 from bench.rendering.folder import ReportFolder
@@ -21,27 +21,26 @@ from bench.store.external import ASSUMED_RATE
 from bench.store.records import ChunkTime, Record, StoredScore
 from bench.store.store import Store
 from tests.report.sample import NUM_FRAMES, PROMPTS, record, row, run_info
+from tests.reports import report_of
 
 
-def test_means_leave_out_undefined_values_and_count_them(data: ReportData) -> None:
+def test_means_leave_out_undefined_values_and_count_them(data: Report) -> None:
     wobble = row(data, "alpha").scores["wobble"]
     factor = 2.0 * np.mean([1 + t / NUM_FRAMES for t in range(NUM_FRAMES)])
     assert wobble.mean == pytest.approx(1.5 * factor)
     assert (wobble.n, wobble.undefined) == (2, 1)
-    undefined = [problem for problem in data.problems if problem.status == "undefined"]
-    assert [(p.method, p.prompt, p.what, p.reason) for p in undefined] == [
-        ("alpha", "crane", "wobble", "nothing moves")
-    ]
+    undefined = {problem: prompts for problem, prompts in problems(data).items() if "undefined" in problem}
+    assert undefined == {("alpha", "wobble", "undefined", "nothing moves"): ["crane"]}
 
 
-def test_failed_skipped_and_unmade_videos_are_counted(data: ReportData) -> None:
+def test_failed_skipped_and_unmade_videos_are_counted(data: Report) -> None:
     gamma = row(data, "gamma")
     assert (gamma.planned, gamma.ok, gamma.failed, gamma.skipped, gamma.pending) == (3, 0, 1, 1, 1)
     assert gamma.scores["match"].mean is None
-    assert {problem.status for problem in data.problems if problem.method == "gamma"} == {"failed", "skipped"}
+    assert {status for method, _, status, _ in problems(data) if method == "gamma"} == {"failed", "skipped"}
 
 
-def test_a_row_with_another_start_is_neither_ranked_nor_tested(data: ReportData) -> None:
+def test_a_row_with_another_start_is_neither_ranked_nor_tested(data: Report) -> None:
     delta = row(data, "delta")
     assert delta.scores["wobble"].mean < row(data, "alpha").scores["wobble"].mean
     assert not delta.ranked
@@ -50,7 +49,7 @@ def test_a_row_with_another_start_is_neither_ranked_nor_tested(data: ReportData)
     assert {*data.comparisons["first"], *data.comparisons["second"]} == {"alpha", "beta"}
 
 
-def test_best_and_second_follow_the_direction_of_the_metric(data: ReportData) -> None:
+def test_best_and_second_follow_the_direction_of_the_metric(data: Report) -> None:
     assert row(data, "alpha").marks == {"wobble": "best", "match": "best"}
     assert row(data, "beta").marks == {"wobble": "second", "match": "second"}
     assert row(data, "gamma").marks == {}
@@ -83,7 +82,7 @@ def test_a_column_where_most_rows_share_the_best_value_marks_nobody() -> None:
 def marks_of(levels: dict[str, float]) -> dict[str, str | None]:
     info = run_info(tuple(levels), Path("none"))
     records = [record(method, prompt, level) for method, level in levels.items() for prompt in PROMPTS]
-    return {row.method: row.marks.get("match") for row in report_data(info, records).rows}
+    return {row.method: row.marks.get("match") for row in report_of(info, records).rows}
 
 
 def test_videos_of_another_rate_that_last_as_long_are_of_one_length() -> None:
@@ -112,7 +111,7 @@ def test_the_start_most_methods_had_is_the_shared_one() -> None:
 
 def test_published_rows_stand_beside_measured_ones() -> None:
     info = run_info(("svd",), Path("none"))
-    data = report_data(info, [record("svd", PROMPTS[0], 1.0)])
+    data = report_of(info, [record("svd", PROMPTS[0], 1.0)])
     assert data.rows[0].published == {"mawe": 857.2, "scuts": 1.1, "clip": 23.95}
     assert "857.2 / 1.1 / 23.95" in markdown(data)
     assert data.rows[0].group == "I2V"
@@ -123,7 +122,7 @@ def test_a_row_says_how_many_prompts_a_metric_read_only_in_part() -> None:
     whole = replace(cut, parts={"prompt_truncated": False})
     made = [record("alpha", prompt, 1.0, scores={"match": cut if n else whole}) for n, prompt in enumerate(PROMPTS)]
     others = [record("beta", prompt, 1.0, scores={"match": whole}) for prompt in PROMPTS]
-    data = report_data(run_info(("alpha", "beta"), Path("none")), [*made, *others])
+    data = report_of(run_info(("alpha", "beta"), Path("none")), [*made, *others])
     assert [[flag.word for flag in row.flags] for row in data.rows] == [["text cut 2/3"], []]
     assert any(note.startswith("Alpha: of 2 of its 3 videos `match` read the prompt in part") for note in data.notes)
 
@@ -138,7 +137,7 @@ def test_frozen_videos_are_flagged_and_cannot_win() -> None:
         for level, (method, of_method) in enumerate(flags.items(), start=1)
         for prompt, flag in zip(PROMPTS, of_method, strict=True)
     ]
-    rows = report_data(run_info(tuple(flags), Path("none")), records).rows
+    rows = report_of(run_info(tuple(flags), Path("none")), records).rows
     assert [[flag.word for flag in row.flags] for row in rows] == [["frozen 2/3"], ["frozen 1/3"], []]
     assert [row.ranked for row in rows] == [False, True, True]
     assert [row.marks.get("match") for row in rows] == [None, "best", "second"]
@@ -147,7 +146,7 @@ def test_frozen_videos_are_flagged_and_cannot_win() -> None:
 def test_videos_that_needed_less_memory_are_flagged_and_still_ranked() -> None:
     records = [record(method, prompt, 1.0) for method in ("a", "b") for prompt in PROMPTS]
     records[1] = replace(records[1], memory='offload = "model", because with "none" a raised OutOfMemoryError: x')
-    first, second = report_data(run_info(("a", "b"), Path("none")), records).rows
+    first, second = report_of(run_info(("a", "b"), Path("none")), records).rows
     assert [flag.word for flag in first.flags] == ["offloaded 1/3"]
     assert "because with" in first.flags[0].sentence
     assert (first.ranked, second.flags) == (True, ())
@@ -157,8 +156,8 @@ def test_loading_time_stays_out_of_the_wait_for_the_first_chunk() -> None:
     cold = record("a", PROMPTS[0], 1.0, cost={"seconds_to_first_chunk": 60.0, "cold": 1.0})
     warm = record("a", PROMPTS[1], 1.0, cost={"seconds_to_first_chunk": 2.0, "cold": 0.0})
     info = run_info(("a",), Path("none"))
-    assert report_data(info, [cold, warm]).rows[0].cost["seconds_to_first_chunk"] == 2.0
-    assert report_data(info, [cold]).rows[0].cost["seconds_to_first_chunk"] == 60.0
+    assert report_of(info, [cold, warm]).rows[0].cost["seconds_to_first_chunk"] == 2.0
+    assert report_of(info, [cold]).rows[0].cost["seconds_to_first_chunk"] == 60.0
 
 
 @pytest.mark.parametrize(
@@ -173,7 +172,7 @@ def test_times_that_hold_the_loading_of_weights_say_so(known: dict[str, float | 
         costs = (anew, {**anew, "cold": last})
         made = zip(PROMPTS, costs, strict=False)
         records = [record("a", prompt, 1.0, cost=cost, release=release) for prompt, cost in made]
-        names.append(costly(report_data(info, records).rows[0]))
+        names.append(costly(report_of(info, records).rows[0]))
     assert names == ["A (with loading)", "A"]
 
 
@@ -181,7 +180,7 @@ def test_costs_of_different_hardware_stand_in_tables_of_their_own(tmp_path: Path
     times = (ChunkTime(2.0, 8), ChunkTime(4.0, 8), ChunkTime(5.0, 8))
     fast, slow = {"device": "cuda:0 (NVIDIA H100)"}, {"device": "cpu", "processor": "AMD EPYC"}
     records = [record("a", PROMPTS[0], 1.0, machine=fast, chunks=times), record("b", PROMPTS[0], 2.0, machine=slow)]
-    data = report_data(run_info(("a", "b", "c"), Path("none")), records)
+    data = report_of(run_info(("a", "b", "c"), Path("none")), records)
     assert [(where, [row.method for row in rows]) for where, rows in by_hardware(data.rows)] == [
         ("NVIDIA H100", ["a"]),
         ("AMD EPYC", ["b"]),
@@ -201,7 +200,7 @@ def test_a_mean_is_never_over_different_hardware() -> None:
         record("a", prompt, 1.0, machine={"device": f"cuda ({gpu})"}, cost={"generation_seconds": seconds})
         for prompt, gpu, seconds in zip(PROMPTS, machines, (2.0, 90.0, 4.0), strict=True)
     ]
-    (row,) = report_data(run_info(("a",), Path("none")), records).rows
+    (row,) = report_of(run_info(("a",), Path("none")), records).rows
     assert (row.hardware, row.cost["generation_seconds"]) == ("NVIDIA H100", 3.0)
 
 

@@ -18,7 +18,6 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from bench.analysis.report_data import report_data
 from bench.config.prompt import Prompt
 from bench.errors import StoreError
 from bench.rendering.csv_text import frame_csv
@@ -27,6 +26,7 @@ from bench.store.records import Record, StoredScore, read_record, write_record
 from bench.store.run_info import SCHEMA, RunInfo
 from bench.store.store import Store
 from metrics.api import MetricInfo, mean_or_none
+from tests.reports import report_of
 
 OLD = Path(__file__).with_name("record_of_d6e5b39.json")
 """A record as an earlier version wrote it, every byte of it."""
@@ -269,7 +269,7 @@ def test_every_mean_is_that_of_the_files(
     store = Store(tmp_path_factory.mktemp("run"))
     run_tasks(store, commands, lambda *_: random.choice([None, random.random(), random.random(), random.random()]))
     found = from_json_alone(store.path)
-    data = report_data(store.info(), store.records(), classes={"m": Mean})
+    data = report_of(store.info(), store.records(), classes={"m": Mean})
     for row in csv.DictReader(io.StringIO(frame_csv(table(data)))):
         values = found[row["method"]]
         assert close(number(row["m_mean"]), mean(list(values.values())))
@@ -290,7 +290,7 @@ def test_every_mean_is_that_of_the_files(
 def test_a_moved_list_of_prompts_keeps_every_video_in_the_mean(tmp_path: Path) -> None:
     store = Store(tmp_path)
     run_tasks(store, [(list("ABCD"), [0]), (list("BCDE"), [0])], lambda _, text, __: float(ord(text)))
-    row = report_data(store.info(), store.records()).rows[0]
+    row = report_of(store.info(), store.records()).rows[0]
     assert (row.scores["m"].n, row.scores["m"].mean) == (4, fmean(map(ord, "BCDE")))
     assert [record.prompt.id for record in store.records()[:4]] == ["p001", "p002", "p003", "p004"]
 

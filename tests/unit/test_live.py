@@ -11,8 +11,8 @@ import numpy as np
 import pytest
 
 from bench import score
-from bench.analysis.live import Playback, costs_of, hardware_of, playback, prompt_latency, watched
-from bench.analysis.types import LIVE_COSTS
+from bench.analysis.costs import LIVE_COSTS, costs_of, hardware_of, watched
+from bench.analysis.live import Playback, playback, prompt_latency
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError, CorruptFileError
 from bench.execution.cost import Meter

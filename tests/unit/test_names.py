@@ -10,7 +10,6 @@ import pytest
 from PIL import Image
 
 from bench.analysis.judging.judgements import keep_judgements, kept_judgements
-from bench.analysis.report_data import report_data
 from bench.analysis.sources import gather
 from bench.config.profile import load_profile
 from bench.config.prompt import Prompt
@@ -24,6 +23,7 @@ from bench.videos.rows import LONGEST, row_name, row_names, row_titles
 from metrics.decoding import probe
 from metrics.decoding.sources import written_path
 from metrics.errors import VideoError
+from tests.reports import report_of
 from tests.stores import PROMPTS, info, record, run
 
 LONG = "wan2.1_t2v_14b_480p_steps50_cfg5.0_shift3.0_solver-unipc_teacache_thr0."
@@ -79,7 +79,7 @@ def test_shards_of_two_machines_are_one_row(tmp_path: Path) -> None:
     shards[2].save(record("pan", PROMPTS[0], 1.0))
     for stores in (shards, shards[::-1]):
         sources = gather(stores)
-        rows = report_data(sources.info, sources.records).rows
+        rows = report_of(sources.info, sources.records).rows
         counts = {row.title: (row.ok, row.planned, row.pending) for row in rows}
         assert counts == {"Svd": (3, 3, 0), "Pan": (1, 3, 2)}
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import Path
 
-from bench.analysis.report_data import report_data
 from bench.analysis.scores import load_scores
 from bench.analysis.seeds import paired_seeds, with_paired_seeds
 from bench.analysis.sources import gather
 from bench.store.records import Record
+from tests.reports import report_of
 from tests.stores import PROMPTS, info, record, run
 
 
@@ -44,9 +44,9 @@ def test_a_new_seed_for_every_video_pairs_by_prompt(tmp_path: Path) -> None:
         seeds = {name: [one.seed for one in records if one.method == name] for name in "ab"}
         assert seeds["a"] == seeds["b"]
         assert "seeds differ from prompt to prompt" in notes[0]
-    data = report_data(replace(info("run", ["a", "b"]), seeds=(0, 7, 885440)), [*made("a", 0), *drawn])
+    data = report_of(replace(info("run", ["a", "b"]), seeds=(0, 7, 885440)), [*made("a", 0), *drawn])
     assert data.comparisons["prompts"].tolist() == [len(PROMPTS)]
-    assert data.seeds == (0,)
+    assert data.results.seeds == (0,)
     assert not any(flag for row in data.rows for flag in row.flags)
 
 
@@ -55,8 +55,8 @@ def test_files_and_programs_see_the_seeds_that_people_gave(tmp_path: Path) -> No
     for one in made("b", 42, source="b.mp4"):
         store.save(one)
     sources = gather([store])
-    data = report_data(sources.info, sources.records)
-    assert seeds_of(data.records, "b") == [42]
+    data = report_of(sources.info, sources.records)
+    assert seeds_of(data.results.sources.records, "b") == [42]
     assert data.comparisons["prompts"].tolist() == [len(PROMPTS)]
     assert sorted(load_scores([store.path]).seed.unique()) == [0, 42]
 

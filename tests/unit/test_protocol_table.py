@@ -12,9 +12,8 @@ import pytest
 
 from bench.analysis.published.deviations import _all_videos, _settings, _videos
 from bench.analysis.published.imports import keep_results, load_results
-from bench.analysis.published.protocol_table import ProtocolTable, protocol_table
-from bench.analysis.report_data import report_data
-from bench.analysis.selection import arranged, with_columns
+from bench.analysis.published.protocol_table import ProtocolTable
+from bench.analysis.report import ReportOptions, whole_report
 from bench.analysis.sources import gather
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
@@ -24,7 +23,6 @@ from bench.config.settings import score_settings
 from bench.errors import ConfigError
 from bench.grid.grid import metric_settings
 from bench.rendering import write_report
-from bench.rendering.findings import ReportOptions
 from bench.rendering.protocol import terminal_text
 from bench.store.records import ChunkTime, StoredScore
 from bench.store.store import Store
@@ -63,8 +61,7 @@ def scored(
 
 
 def table(store: Store, *imports: str) -> ProtocolTable:
-    sources = gather([store], imports=imports)
-    found = protocol_table(report_data(sources.info, sources.records), sources.imported)
+    found = whole_report(gather([store], imports=imports), ReportOptions()).protocol
     assert found is not None
     return found
 
@@ -225,19 +222,18 @@ def test_a_protocol_of_ones_own_without_deviations(tmp_path: Path) -> None:
 
 def test_rows_and_columns_stand_as_they_were_chosen(tmp_path: Path) -> None:
     store = scored(tmp_path / "a", "reward-forcing-60s", rows=("ours", "base"))
-    sources = gather([store], methods="LongLive,base,ours=Ours (1.3B)")
-    data = arranged(report_data(sources.info, sources.records), rows=True, columns=False)
-    assert [row.title for row in data.rows] == ["Base", "Ours (1.3B)"]
-    found = protocol_table(data)
+    methods = "LongLive,base,ours=Ours (1.3B)"
+    sources = gather([store], methods=methods)
+    report = whole_report(sources, ReportOptions(methods=methods, metrics="drift,aesthetic_quality=Beauty"))
+    assert [row.title for row in report.rows] == ["Base", "Ours (1.3B)"]
+    assert [column.title for column in report.columns] == ["imaging_quality", "Beauty"]
+    found = report.protocol
     assert found is not None
     assert [list(rows.rows) for rows in found.protocol.published] == [["LongLive"]]
-    info, found = with_columns(sources.info, found, "drift,aesthetic_quality=Beauty")
-    assert [metric.title for metric in info.metrics] == ["imaging_quality", "Beauty"]
-    assert found is not None
     assert [column.title for column in found.columns.values()] == ["Drift", "Beauty"]
     assert "No Total of Base and Ours (1.3B), for lack of " in terminal_text(found)
-    with pytest.raises(ConfigError, match="--metrics beauty: there are drift, aesthetic_quality"):
-        with_columns(sources.info, found, "beauty")
+    with pytest.raises(ConfigError, match="--metrics beauty: there are total, subject_consistency"):
+        whole_report(sources, ReportOptions(metrics="beauty"))
     with pytest.raises(ConfigError, match="--methods LongLive: names no row of the run; there are ours, base"):
         gather([store], methods="LongLive")
 

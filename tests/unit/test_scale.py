@@ -12,11 +12,11 @@ from click.testing import CliRunner
 
 import bench.store.records
 from bench import load
+from bench.analysis.report import ReportOptions
 from bench.analysis.sample import MOST, best_middle_worst
 from bench.cli import cli
 from bench.config.prompt import Prompt
 from bench.rendering import write_report
-from bench.rendering.findings import ReportOptions
 from bench.store.ffv1 import file_digest
 from bench.store.store import Store
 from tests.stores import film, info, run

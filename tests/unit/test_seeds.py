@@ -26,7 +26,7 @@ def store(tmp_path: Path) -> Store:
     store = Store(tmp_path / "run")
     records = [
         replace(record, prompt=data.info.prompts[0], seed=seed, video_bytes=1, height=8, width=8)
-        for record, seed in zip(data.records, SEEDS, strict=True)
+        for record, seed in zip(data.results.sources.records, SEEDS, strict=True)
     ]
     store.open(replace(data.info, seeds=SEEDS))
     for record in records:

@@ -13,7 +13,6 @@ from bench.analysis.statistics import (
     _resample_counts,
     bootstrap_intervals,
     cluster_codes,
-    largest_defined,
     mean_defined,
     products,
     summarise,
@@ -41,7 +40,6 @@ def test_no_defined_value_gives_no_mean() -> None:
     summary = summarise([None, None], ["a", "b"])
     assert (summary.mean, summary.low, summary.n, summary.undefined) == (None, None, 0, 2)
     assert mean_defined([None]) is None
-    assert largest_defined([None, float("nan")]) is None
 
 
 def test_values_and_clusters_must_pair_up() -> None:

@@ -12,11 +12,11 @@ import pandas as pd
 import pytest
 
 from bench import load
+from bench.analysis.report import ReportOptions
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.rendering import write_report
 from bench.rendering.csv_text import frame_csv, printed
-from bench.rendering.findings import ReportOptions
 from bench.rendering.templates import markdown_text
 from bench.store.records import StoredScore
 from bench.store.store import Store
@@ -34,7 +34,7 @@ def store(tmp_path: Path) -> Store:
     score = StoredScore(None, version="1", reason="-nothing \x1b]moves")
     store.save(
         replace(
-            data.records[0], prompt=prompt, title="+Mine", extra={"cfg": "-7.5", "by": "@ada"}, video_bytes=1,
+            data.results.records[0], prompt=prompt, title="+Mine", extra={"cfg": "-7.5", "by": "@ada"}, video_bytes=1,
             height=8, width=8, seed=2**64 - 1, scores={"mawe": score},
         )
     )  # fmt: skip

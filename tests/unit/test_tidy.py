@@ -10,12 +10,12 @@ from pathlib import Path
 import pytest
 
 from bench import load
-from bench.analysis.report_data import report_data
 from bench.analysis.scores import COLUMNS, Scores
 from bench.analysis.sources import gather
 from bench.errors import ConfigError, StoreError
 from bench.store.records import StoredScore
 from bench.store.store import Store
+from tests.reports import report_of
 from tests.stores import PROMPTS, info, record, run
 
 
@@ -63,7 +63,7 @@ def test_further_columns_have_the_order_of_their_manifest(tmp_path: Path) -> Non
 
 def test_means_are_those_of_the_table(store: Store) -> None:
     sources = gather([store])
-    table = {row.method: row for row in report_data(sources.info, sources.records).rows}
+    table = {row.method: row for row in report_of(sources.info, sources.records).rows}
     means = load(store.path).groupby(["method", "metric"])["value"].mean()
     assert means["svd", "wobble"] == table["svd"].scores["wobble"].mean == 5.0
 

@@ -13,16 +13,17 @@ import numpy as np
 import pytest
 
 from bench import compare
-from bench.analysis.report_data import report_data
+from bench.analysis.power import LOSSES, power_of
 from bench.analysis.sides import NO_BREAKS, open_sides
 from bench.analysis.significance import paired_tests, smallest_change
-from bench.analysis.versions import LOSSES, compare_versions, power_of
+from bench.analysis.versions import CompareOptions
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.rendering.version_tables import version_answer, version_junit, version_markdown, version_sentences
 from bench.store.records import StoredScore
 from bench.store.store import Store
-from bench.studies.regression_gate import SOUND, Task, scored, version
+from bench.studies.regression_gate import SOUND, Task, compared, scored
+from tests.reports import report_of
 from tests.stores import info, record
 from tests.tiny_grid import call
 
@@ -112,7 +113,7 @@ def test_decibels_are_compared_as_in_a_report(tmp_path: Path) -> None:
     decibels = replace(store.info().metrics[0], unit="dB", better="higher")
     store.open(replace(store.info(), metrics=(decibels,)))
     (metric,) = compare(f"{run}:old", f"{run}:new").rows
-    report = report_data(Store(run).info(), Store(run).records())
+    report = report_of(Store(run).info(), Store(run).records())
     means = {row.method: row.scores["wobble"].mean for row in report.rows}
     (test,) = report.comparisons.itertuples()
     assert (metric.old, metric.new) == (pytest.approx(means["old"]), pytest.approx(means["new"]))
@@ -207,7 +208,7 @@ def test_a_share_of_nothing_is_no_margin_and_fails_no_equal_run(tmp_path: Path) 
 def test_how_many_prompts_a_loss_takes_is_said_before_there_is_a_new_version(
     old: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    (found,) = power_of(open_sides(str(old), str(old))[0], (), {})
+    (found,) = power_of(open_sides(str(old)), CompareOptions())
     few, many = found.prompts[LOSSES[-1]], found.prompts[LOSSES[0]]
     assert few is not None
     assert many is not None
@@ -248,7 +249,7 @@ def test_the_gate_sees_without_weights_or_flow_what_people_fear(
     old = [Task(scene, 0) for scene in range(10)]
     new = [Task(scene, 1, fault) for scene in range(10)]
     scores = sound | {task: scored(task) for task in new if task not in sound}
-    found = compare_versions(version("old", old, scores), version("new", new, scores))
+    found = compared(old, new, scores)
     assert found.passed == (not seen)
     assert seen in ("", *found.failures)
 
@@ -340,7 +341,7 @@ def test_every_form_says_the_same(old: Path, tmp_path: Path, capsys: pytest.Capt
 
 def test_a_name_with_control_characters_is_text_in_every_form(old: Path, tmp_path: Path) -> None:
     new = rows(tmp_path / "new", {"ours": (12 + SPREAD).tolist()})
-    found = replace(compare_versions(*open_sides(str(old), str(new))), new="\x1b[31m\x00red\ud800 | *new*")
+    found = replace(compare(old, new), new="\x1b[31m\x00red\ud800 | *new*")
     suite = ElementTree.fromstring(version_junit(found))
     assert suite.attrib["name"].startswith(r"\x1b[31m\x00red\ud800")
     assert "\x1b" not in version_markdown(found)

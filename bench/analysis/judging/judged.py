@@ -1,7 +1,7 @@
 """What judges said of a run, beside what the metrics say.
 
 Example:
-    >>> judged(sources, data).agreements["mawe"]   # doctest: +SKIP
+    >>> judged(report).agreements["mawe"]   # doctest: +SKIP
     0.75
 """
 
@@ -12,8 +12,7 @@ from dataclasses import dataclass
 
 from bench.analysis.judging.bradley_terry import Strength, agreement
 from bench.analysis.judging.judgements import judged_strengths, kept_judgements
-from bench.analysis.sources import Sources
-from bench.analysis.types import ReportData
+from bench.analysis.report import Report
 
 
 @dataclass(frozen=True)
@@ -33,11 +32,12 @@ class Judged:
     others: int
 
 
-def judged(sources: Sources, data: ReportData) -> Judged | None:
+def judged(report: Report) -> Judged | None:
     """Returns what the judgements say that the folders keep, or None if they keep none.
 
     Of judgements about videos that the table does not show, nothing but their number.
     """
+    sources = report.results.sources
     folders = dict.fromkeys(store.path for store, _ in sources.places.values())
     found, others = kept_judgements(folders, sources.records)
     if not found and not others:
@@ -45,10 +45,10 @@ def judged(sources: Sources, data: ReportData) -> Judged | None:
     strengths = judged_strengths(found)
     people = {method: strength.value for method, strength in strengths.items()}
     agreements = {}
-    for column in data.columns:
+    for column in report.columns:
         if column.better != "neither":
             sign = 1.0 if column.better == "higher" else -1.0
-            compared = [row for row in data.rows if row.stands_beside(column.name)]
+            compared = [row for row in report.rows if row.stands_beside(column.name)]
             means = {row.method: row.scores[column.name].mean for row in compared}
             known = {method: sign * mean for method, mean in means.items() if mean is not None}
             agreements[column.name] = agreement(people, known)

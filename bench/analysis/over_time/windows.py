@@ -17,6 +17,7 @@ from __future__ import annotations
 import dataclasses
 import math
 from collections.abc import Iterator, Sequence
+from itertools import pairwise
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -37,8 +38,14 @@ LOCAL_STEP = 4
 VIDEO, VBENCH = "video", "vbench"
 """Readings of whole videos: the score, and the score on VBench's final scale."""
 
-READINGS = (VIDEO, VBENCH, "prefix", "sliding", "own", "first", "last", "change", "slope", "segment", "seam", *DRIFTS)
+READINGS = (
+    *(VIDEO, VBENCH, "prefix", "sliding", "own", "first", "last", "change", "slope", "segment", "seam"),
+    *("span", "second", *DRIFTS),
+)
 """All readings, in the order of the table."""
+
+SPANS = ((0.0, 2.0), (2.0, 5.0), (5.0, 10.0))
+"""Windows in seconds in which videos are compared with those of a reference run."""
 
 DIFFERENCES = ("change", "slope", *DRIFTS)
 """Readings that are no level of a metric, but how far it moves."""
@@ -219,6 +226,14 @@ def readings(reader: WindowReader, videos: int, layout: Layout, prefixes: Sequen
     for name, definition in DRIFTS.items():
         drifts = [definition.read(reader.of_video(index), frames, layout.fps) for index in range(videos)]
         yield name, whole, np.array([drifts], dtype=np.float64)
+
+
+def first_seconds(reader: WindowReader, frames: int, fps: float) -> Iterator[Reading]:
+    """Yields the readings of a metric that compares with a reference: "span", each of `SPANS`, and every "second"."""
+    for name, spans in (("span", SPANS), ("second", pairwise(range(math.ceil(frames / fps) + 1)))):
+        edges = ((round(start * fps), min(frames, round(stop * fps))) for start, stop in spans)
+        if windows := [Window(number, start, stop) for number, (start, stop) in enumerate(edges) if start < stop]:
+            yield name, windows, np.array([reader.values(w.start, w.stop) for w in windows])
 
 
 def _ends(reader: WindowReader, layout: Layout, missing: Array) -> Iterator[Reading]:

@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 
-from bench.analysis.live import hardware_of, holds_loading
+from bench.analysis.costs import hardware_of, holds_loading
 from bench.analysis.over_time.derived import read_from
 from bench.config.catalog import find_plugins
 from bench.config.messages import listed_words

@@ -37,7 +37,7 @@ LOWEST_OF_A_VIDEO, PERCENT = -1.0, 100.0
 
 
 @dataclass(frozen=True)
-class Results:
+class ResultsFile:
     """One file of results.
 
     Attributes:
@@ -70,16 +70,16 @@ class Imported:
     full: float = 0.0
 
 
-def read_results(content: Mapping[str, Any], file: str) -> Results:
+def read_results(content: Mapping[str, Any], file: str) -> ResultsFile:
     """Returns the results in a file of VBench, VBench-Long or Helios.
 
     Raises:
         ConfigError: it is none of these.
     """
     if isinstance(content.get("summary"), dict):
-        return Results(file, RATING, {"": _ratings(content["summary"])})
+        return ResultsFile(file, RATING, {"": _ratings(content["summary"])})
     if isinstance(content.get("models"), dict):
-        return Results(file, RATING, {name: _numbers(model) for name, model in content["models"].items()})
+        return ResultsFile(file, RATING, {name: _numbers(model) for name, model in content["models"].items()})
     means: dict[str, float] = {}
     videos: dict[str, dict[str, float]] = {}
     for name, entry in content.items():
@@ -98,7 +98,7 @@ def read_results(content: Mapping[str, Any], file: str) -> Results:
         videos[dimension] = {path: fmean(values) for path, values in found.items()}
     if not means:
         raise ConfigError(f"{file}: holds no results")
-    return Results(file, FRACTION, {"": means}, videos)
+    return ResultsFile(file, FRACTION, {"": means}, videos)
 
 
 def _ratings(summary: Mapping[str, Any]) -> dict[str, float]:
@@ -119,7 +119,7 @@ def named_file(word: str) -> tuple[str, Path]:
     return (row, Path(file)) if equals and not Path(word).exists() else ("", Path(word))
 
 
-def load_results(path: Path) -> Results:
+def load_results(path: Path) -> ResultsFile:
     """Returns the results in a file; raises ConfigError if it cannot be read or holds none."""
     try:
         content = read_json(path)
@@ -137,7 +137,7 @@ def keep_results(word: str, run: Path) -> None:
     write_json(target, {"file": path.name, "row": row, "results": content})
 
 
-def kept_results(run: Path) -> list[tuple[str, Results]]:
+def kept_results(run: Path) -> list[tuple[str, ResultsFile]]:
     """Returns what a run keeps, with the row that each file was given for."""
     found = [read_json(path) for path in sorted((run / FOLDER).glob("*.json"))]
     return [
@@ -145,7 +145,7 @@ def kept_results(run: Path) -> list[tuple[str, Results]]:
     ]
 
 
-def check_scale(results: Results, row: str) -> None:
+def check_scale(results: ResultsFile, row: str) -> None:
     """Raises ConfigError if a value lies outside of its scale: one such number would decide every total.
 
     Args:
@@ -164,7 +164,7 @@ def check_scale(results: Results, row: str) -> None:
                 )
 
 
-def place(run: Imported, row: str, results: Results) -> Imported:
+def place(run: Imported, row: str, results: ResultsFile) -> Imported:
     """Returns a run with further results of others; what the run has scores of itself stays.
 
     Args:
@@ -205,7 +205,7 @@ def _scores(key: str, dimensions: Mapping[str, Mapping[str, float]], file: str) 
     }
 
 
-def _column(dimension: str, results: Results) -> MetricInfo:
+def _column(dimension: str, results: ResultsFile) -> MetricInfo:
     title = dimension.replace("_", " ").capitalize()
     about = f"{title} as {one_line(results.file)} says; not measured here."
     return MetricInfo(dimension, f"{title} (imported)", "imported", "higher", "1", about)
@@ -220,7 +220,7 @@ def _of_row(records: Sequence[Record], row: str, file: str) -> list[Record]:
     return own
 
 
-def _videos(results: Results, records: Sequence[Record]) -> dict[str, dict[str, float]]:
+def _videos(results: ResultsFile, records: Sequence[Record]) -> dict[str, dict[str, float]]:
     """Returns values by key of the record, by dimension.
 
     Videos are known by their name without its ending; where several rows have it, by the folders above, too.
@@ -256,7 +256,9 @@ def _shared(first: Sequence[str], other: Sequence[str]) -> int:
     )
 
 
-def _method(records: Sequence[Record], name: str, found: Mapping[str, Mapping[str, float]], results: Results) -> str:
+def _method(
+    records: Sequence[Record], name: str, found: Mapping[str, Mapping[str, float]], results: ResultsFile
+) -> str:
     """Returns the row that means are about: the named one, that of the videos, or the only one."""
     own = {record.method for record in records if name and name in (record.method, record.title)}
     keys = {key for values in found.values() for key in values}

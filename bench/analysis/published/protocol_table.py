@@ -1,7 +1,7 @@
 """The table of a protocol: our rows under the published ones, with the totals, and every deviation.
 
 Example:
-    >>> table = protocol_table(data)                        # doctest: +SKIP
+    >>> table = whole_report(sources, options).protocol     # doctest: +SKIP
     >>> table.rows[0].values["total"], table.deviations[0]  # doctest: +SKIP
     (78.1, '98 of 128 prompts')
 """
@@ -9,20 +9,20 @@ Example:
 from __future__ import annotations
 
 import math
-import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from functools import cache
-from types import MappingProxyType
-from typing import NamedTuple
+
+from msgspec.structs import replace
 
 from bench.analysis.published.deviations import deviations, names_dimensions
 from bench.analysis.published.imports import RATING, Imported
-from bench.analysis.types import ReportData, TableRow
+from bench.analysis.results import Results
+from bench.analysis.rows import TableRow
+from bench.analysis.sources import Sources
 from bench.config.profile import load_profile
 from bench.config.prompt import DIMENSION
 from bench.config.protocol import Column, Protocol, protocol_of, read_protocol
-from bench.store.run_info import RunInfo
+from bench.store.run_info import settings_of_runs
 from metrics.api import MetricInfo
 from metrics.drift import DRIFTS
 from metrics.helios import THRESHOLDS, rating
@@ -75,69 +75,55 @@ class ProtocolTable:
     deviations: tuple[str, ...]
 
     @property
+    def caveats(self) -> tuple[str, ...]:
+        """Why our rows may not stand beside the published ones, in a sentence; nothing if they may."""
+        if not self.deviations:
+            return ()
+        first, *others = self.deviations
+        more = f", and {len(others)} more differences" if others else ""
+        return (f"Not comparable with the published rows of {self.protocol.title}: {first}{more}.",)
+
+    @property
     def lines(self) -> list[ProtocolRow]:
         """The published rows, then ours."""
         printed = [(title, own, of.source) for of in self.protocol.published for title, own in of.rows.items()]
         return [*(ProtocolRow(title, own, source=source) for title, own, source in printed), *self.rows]
 
 
-def protocol_table(data: ReportData, imported: Imported | None = None) -> ProtocolTable | None:
-    """Returns the table of the protocol that a run was scored by, or of the suite that results were imported from.
+def protocol_for(sources: Sources) -> Protocol | None:
+    """Returns the protocol that all runs were scored by, or that of the suite that results were imported from."""
+    first, *others = settings_of_runs(sources.info)
+    protocol, imported = None, sources.imported
+    if all(run.get("table", {}) == first.get("table", {}) for run in others):
+        protocol = read_protocol(sources.info.profile, first.get("table", {}), first.get("published", ()))
+    if imported is not None and (protocol is None or _stated(protocol, imported) == 0):
+        return protocol_of(load_profile("helios" if imported.full == RATING else "vbench"))
+    return protocol
+
+
+def protocol_table(
+    protocol: Protocol, results: Results, rows: Sequence[TableRow], chosen: Mapping[str, str]
+) -> ProtocolTable:
+    """Returns the table of a protocol.
 
     Args:
-        data: of the run.
-        imported: results of others.
+        protocol: says the columns.
+        results: of all metrics of the run.
+        rows: ours, in order; those with videos stand in it.
+        chosen: titles of the columns to show, by name; empty for all that some row has a value of.
     """
-    protocol = _protocol(data.info)
-    if imported is not None and (protocol is None or _stated(protocol, imported) == 0):
-        protocol = protocol_of(load_profile("helios" if imported.full == RATING else "vbench"))
-    if protocol is None:
-        return None
-    shown = [row for row in data.rows if row.ok]
-    rows = tuple(rows_of(data, protocol, imported).values())
-    filled = {name for row in rows for name in row.values}
+    shown = [row for row in rows if row.ok]
+    ours = tuple(protocol_row(protocol, results, row) for row in shown)
+    filled = {name for row in ours for name in row.values}
     filled |= {name for table in protocol.published for row in table.rows.values() for name in row}
+    columns = {name: column for name, column in protocol.columns.items() if name in filled}
+    columns = {name: replace(columns[name], title=title) for name, title in chosen.items() if name in filled} or columns
     differing: dict[str, list[str]] = {}
-    for row, own in zip(shown, rows, strict=True):
-        records = [record for record in data.records if record.method == row.method and record.status == "ok"]
-        for sentence in deviations(protocol, data.info, records, own.values):
+    for row, own in zip(shown, ours, strict=True):
+        for sentence in deviations(protocol, results.info, results.finished(row.method), own.values):
             differing.setdefault(sentence, []).append(row.title)
-    return ProtocolTable(
-        protocol,
-        {name: column for name, column in protocol.columns.items() if name in filled},
-        _directions(protocol, data.info.metrics),
-        rows,
-        tuple(
-            sentence if len(titles) == len(shown) else f"{', '.join(titles)}: {sentence}"
-            for sentence, titles in differing.items()
-        ),
-    )
-
-
-class PrintedRow(NamedTuple):
-    """A system in StreamingT2V's Table 1: its place from the top, its group, and its values by metric."""
-
-    place: int = 99
-    group: str = ""
-    values: Mapping[str, float] = MappingProxyType({})
-
-
-def printed_row(method: str) -> PrintedRow:
-    """Returns the row of a method, which is called after its title; one of no values for a method without one."""
-    return _table_1().get(_plain(method), PrintedRow())
-
-
-@cache
-def _table_1() -> Mapping[str, PrintedRow]:
-    protocol = protocol_of(load_profile("table1"))
-    assert protocol is not None
-    (table,) = protocol.published
-    groups = {system: group for group, systems in table.groups.items() for system in systems}
-    return {_plain(one): PrintedRow(n, groups[one], own) for n, (one, own) in enumerate(table.rows.items())}
-
-
-def _plain(name: str) -> str:
-    return re.sub(r"[\W_]", "", name).lower()
+    said = (text if len(who) == len(shown) else f"{', '.join(who)}: {text}" for text, who in differing.items())
+    return ProtocolTable(protocol, columns, _directions(protocol, results.info.metrics), ours, tuple(said))
 
 
 def _directions(protocol: Protocol, metrics: Sequence[MetricInfo]) -> dict[str, str]:
@@ -157,40 +143,25 @@ def _directions(protocol: Protocol, metrics: Sequence[MetricInfo]) -> dict[str, 
     return found
 
 
-def rows_of(data: ReportData, protocol: Protocol, imported: Imported | None) -> dict[str, ProtocolRow]:
-    """Returns the rows with videos as a protocol's table shows them, by method."""
-    return {row.method: _row(data, row, protocol, imported) for row in data.rows if row.ok}
-
-
-def _protocol(info: RunInfo) -> Protocol | None:
-    """Returns the protocol in run.json; of several runs that of all, None where they differ."""
-    several = " + " in info.name and "metrics" not in info.settings
-    runs = list(info.settings.values()) if several else [info.settings]
-    if any(run.get("table", {}) != runs[0].get("table", {}) for run in runs):
-        return None
-    return read_protocol(info.profile, runs[0].get("table", {}), runs[0].get("published", ()))
-
-
 def _stated(protocol: Protocol, imported: Imported) -> float:
     """Returns what imported means are multiplied by to stand in a table; 0 for ratings in one of percent, say."""
     return protocol.full / imported.full if (imported.full == RATING) == (protocol.full == RATING) else 0.0
 
 
-def _row(data: ReportData, row: TableRow, protocol: Protocol, imported: Imported | None) -> ProtocolRow:
-    """Returns a row: what was measured here, and of the rest what others state."""
+def protocol_row(protocol: Protocol, results: Results, row: TableRow) -> ProtocolRow:
+    """Returns a row as the table of a protocol has it: what was measured here, and of the rest what others state."""
     columns = {
         name: _speed(row, column.speed)
         if column.speed
-        else _mean(data, row.method, column, _counted(data, row.method, name if protocol.own_prompts else ""))
+        else _mean(results, column, _counted(results, row.method, name if protocol.own_prompts else ""))
         for name, column in protocol.columns.items()
     }
     scaled: dict[str, float] = {}
-    if imported is not None:
-        times, stated = _stated(protocol, imported), imported.means.get(row.method, {})
-        known = [name for name in stated if times and name in columns]
-        lacking = [name for name in known if columns[name] is None or _is_imported(data, row, protocol, name)]
-        scaled = {name: times * stated[name] for name in lacking}
-        columns |= scaled
+    if (imported := results.sources.imported) and (times := _stated(protocol, imported)):
+        for name, mean in imported.means.get(row.method, {}).items():
+            if name in columns and (columns[name] is None or _is_imported(results, row, protocol.columns[name])):
+                scaled[name] = times * mean
+    columns |= scaled
     found = totals(columns, protocol.totals)
     values = {name: value for name, value in columns.items() if value is not None}
     values |= {name: total.value for name, total in found.items() if total.value is not None}
@@ -199,22 +170,18 @@ def _row(data: ReportData, row: TableRow, protocol: Protocol, imported: Imported
     )
 
 
-def _is_imported(data: ReportData, row: TableRow, protocol: Protocol, name: str) -> bool:
+def _is_imported(results: Results, row: TableRow, column: Column) -> bool:
     """Returns whether a column has no score that was measured here."""
-    scores = (
-        record.scores.get(protocol.columns[name].metric) for record in data.records if record.method == row.method
-    )
-    return not any(
-        score is not None and score.value is not None and "imported" not in score.settings for score in scores
-    )
+    scores = (record.scores.get(column.metric) for record in results.finished(row.method))
+    return not any(score and score.value is not None and "imported" not in score.settings for score in scores)
 
 
-def _counted(data: ReportData, method: str, dimension: str) -> list[int]:
+def _counted(results: Results, method: str, dimension: str) -> list[int]:
     """Returns the positions of a row's videos, of a dimension with prompts of its own those of these."""
-    own = [at for at, record in enumerate(data.records) if record.method == method]
-    if not dimension or not any(names_dimensions(data.records[at].prompt) for at in own):
-        return own
-    return [at for at in own if f"{DIMENSION}{dimension}" in data.records[at].prompt.tags]
+    prompts = {at: record.prompt for at, record in enumerate(results.records) if record.method == method}
+    if not dimension or not any(map(names_dimensions, prompts.values())):
+        return [*prompts]
+    return [at for at, prompt in prompts.items() if f"{DIMENSION}{dimension}" in prompt.tags]
 
 
 def _speed(row: TableRow, speed: str) -> float | None:
@@ -225,14 +192,14 @@ def _speed(row: TableRow, speed: str) -> float | None:
     return 1 / seconds if seconds else None
 
 
-def _mean(data: ReportData, method: str, column: Column, counted: Sequence[int]) -> float | None:
+def _mean(results: Results, column: Column, counted: Sequence[int]) -> float | None:
     """Returns the mean of a column over some videos of a row, as the protocol prints it; None without a value."""
     if column.reading == MOVING:
-        scores = (data.records[at].scores.get(column.metric) for at in counted)
+        scores = (results.records[at].scores.get(column.metric) for at in counted)
         moving = [bool(score.parts["dynamic"]) for score in scores if score is not None and "dynamic" in score.parts]
         return column.times * sum(moving) / len(moving) if moving else None
-    table = data.scores[data.scores["reading"] == column.reading]
-    table = table[(table["method"] == method) & (table["metric"] == column.metric) & table["video"].isin(counted)]
+    table = results.scores[results.scores["reading"] == column.reading]
+    table = table[(table["metric"] == column.metric) & table["video"].isin(counted)]
     if column.segment:
         table = table[table["window"] == column.segment - 1]
     mean = float(table["value"].mean())

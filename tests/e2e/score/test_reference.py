@@ -72,6 +72,15 @@ def test_the_report_says_how_long_each_row_follows(rows: Path, blank_figures: No
     assert table["int4", "psnr"] == pytest.approx(10 * np.log10(255**2 / 2))
 
 
+def test_every_table_has_the_first_seconds_of_its_columns(rows: Path, blank_figures: None) -> None:
+    score([rows / "bf16", rows / "int4"], metrics="psnr,ssim,scuts", reference=rows / "bf16", out=rows / "out", fps=8)
+    for metrics, shown in (("psnr", True), ("scuts", False)):
+        folder = Path(report(rows / "out", metrics=metrics)).parent
+        for name in ("index.html", "table1.txt", "table1.md", "table1.tex"):
+            text = (folder / name).read_text().replace("--", "–")
+            assert ("PSNR 0–2 s" in text, "SSIM 0–2 s" in text) == (shown, False), name
+
+
 def test_videos_without_prompts_pair_by_their_names_in_the_report_too(rows: Path, blank_figures: None) -> None:
     scored(rows, "int4", reference=rows / "bf16")
     answer = (report(rows / "out").parent / "table1.txt").read_text()

@@ -1,0 +1,19 @@
+"""Frames and tables of records that lie in no folder."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from bench.analysis.report import Report, short_report
+from bench.analysis.results import Results
+from bench.analysis.sources import Sources
+from bench.store.store import Store
+
+
+def sources_of(info, records, folder=Path("nowhere")) -> Sources:
+    store = Store(folder)
+    return Sources(info, tuple(records), {record.key: (store, record) for record in records})
+
+
+def report_of(info, records, classes=None, **options) -> Report:
+    return short_report(Results(sources_of(info, records), classes or {}), **options)
