@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Sequence
 
 import click
 
@@ -23,38 +22,22 @@ def audit(table: str, profile: str, named: tuple[str, ...]) -> None:
 
     TABLE is a file with CSV, Markdown or LaTeX, or - for what is pasted or piped in.
     """
-    from bench.analysis.published.audit import audit as audit_table
-    from bench.analysis.published.audit import fitting
-    from bench.analysis.published.printed_tables import read_table
+    from bench.analysis.published import audit as auditing
+    from bench.analysis.published.printed_tables import read_cells
     from bench.config.profile import load_profile
     from bench.config.protocol import packaged_protocols, protocol_of
-    from bench.rendering.audit_text import audit_text, few
+    from bench.rendering.text_table import text_table
 
-    protocols = packaged_protocols()
-    protocol = protocol_of(load_profile(profile))
+    protocol, profiles = protocol_of(load_profile(profile)), ", ".join(packaged_protocols())
     if protocol is None:
-        raise ConfigError(f"profile {profile} has no [table]; there are {', '.join(protocols)}")
-    cells = read_table(table)
-    found = audit_table(cells, protocol, _named(named))
-    if not found.checks:
-        lacks = "; ".join(f"{name} lacks {few(columns)}" for name, columns in found.missing.items())
-        if found.unread:
-            lacks = f"{lacks or 'no total was found'}; say what {few(found.unread)} mean with --column 'HEAD=NAME'"
-        other = fitting(cells, protocols.values())
-        hint = f"; it can be checked with --profile {' or '.join(other)}" if other else ""
-        raise ConfigError(
-            f"{table}: no total of {protocol.name} can be computed again ({lacks or 'it prints none'}){hint}"
-        )
-    answer(audit_text(found))
-    sys.exit(BenchError.exit_code if found.wrong else 0)
-
-
-def _named(words: Sequence[str]) -> dict[str, str]:
-    """Returns `--column` as columns by head."""
-    found = {}
-    for word in words:
-        head, equals, name = word.rpartition("=")
-        if not equals or not head.strip() or not name.strip():
-            raise ConfigError(f"--column {word!r}: write it as HEAD=NAME, such as 'Overall=total'")
-        found[head.strip()] = name.strip()
-    return found
+        raise ConfigError(f"profile {profile} has no [table]; there are {profiles}")
+    by_head = {head.strip(): name.strip() for head, _, name in (word.rpartition("=") for word in named)}
+    printed, notes = auditing.by_column(read_cells(table), protocol, by_head)
+    checks = [*auditing.audit(printed, protocol)]
+    if not checks:
+        others = f"Other totals are those of --profile {profiles}."
+        raise ConfigError(" ".join([f"{table}: no total of {profile} can be checked.", *notes, others]))
+    wrong = sum(check.verdict == auditing.WRONG for check in checks)
+    result = f"{wrong} of {len(checks)} totals do not come out." if wrong else f"All {len(checks)} totals come out."
+    answer("\n".join([text_table([auditing.Check._fields, *checks]), "", *notes, result]))
+    sys.exit(BenchError.exit_code if wrong else 0)

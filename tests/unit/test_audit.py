@@ -3,10 +3,11 @@
 import json
 from collections import Counter
 
+import pandas as pd
 import pytest
 
-from bench.analysis.published.audit import audit
-from bench.analysis.published.printed_tables import printed_cells, read_table
+from bench.analysis.published.audit import WRONG, audit, by_column
+from bench.analysis.published.printed_tables import printed_cells, read_cells
 from bench.cli import main
 from bench.config.protocol import packaged_protocols
 from bench.errors import ConfigError
@@ -50,10 +51,18 @@ FORMS = {
 }
 
 
+def checked(cells, profile="vbench", **named):
+    return [*audit(by_column(pd.DataFrame(cells), PROTOCOLS[profile], named)[0], PROTOCOLS[profile])]
+
+
+def wrong_in(cells, profile="vbench"):
+    return [check for check in checked(cells, profile) if check.verdict == WRONG]
+
+
 @pytest.mark.parametrize("form", FORMS)
 def test_a_table_in_any_form_is_read_alike(form):
-    found = audit(printed_cells(FORMS[form]), PROTOCOLS["vbench"])
-    assert [(check.system, check.total, check.verdict) for check in found.checks] == [
+    found = checked(printed_cells(FORMS[form]))
+    assert [(check.system, check.total, check.verdict) for check in found] == [
         ("LTX-Video", "total", "comes out"),
         ("Ours", "total", "comes out"),
     ]
@@ -62,7 +71,7 @@ def test_a_table_in_any_form_is_read_alike(form):
 @pytest.mark.parametrize("form", FORMS)
 def test_a_slip_is_found_in_any_form(form):
     slipped = FORMS[form].replace("84.31", "84.13").replace("84,31", "84,13").replace("0.8431", "0.8413")
-    assert [check.system for check in audit(printed_cells(slipped), PROTOCOLS["vbench"]).wrong] == ["Ours"]
+    assert [check.system for check in wrong_in(printed_cells(slipped))] == ["Ours"]
 
 
 SIX = ["Subject", "Background Cons.", "Motion Smooth.", "Dyn.", "Aesthetic (LAION)", "Image Quality"]
@@ -70,9 +79,11 @@ SIX = ["Subject", "Background Cons.", "Motion Smooth.", "Dyn.", "Aesthetic (LAIO
 
 def test_heads_in_other_words_and_columns_missing():
     cells = [["Model", *SIX, "Total"], ["A", "96.43", "96.59", "98.91", "39.86", "50.76", "58.65", "75.94"]]
-    assert [check.verdict for check in audit(cells, PROTOCOLS["vbench-long"]).checks] == ["comes out"]
+    assert [check.verdict for check in checked(cells, "vbench-long")] == ["comes out"]
     without = [[*row[:3], *row[4:]] for row in cells]
-    assert audit(without, PROTOCOLS["vbench-long"]).missing == {"total": ("motion_smoothness",)}
+    assert checked(without, "vbench-long") == []
+    notes = by_column(pd.DataFrame(without), PROTOCOLS["vbench-long"], {})[1]
+    assert notes[-1] == "Not checked: total, the table lacks motion_smoothness."
 
 
 HEADS = {
@@ -92,9 +103,10 @@ def test_three_totals_of_reward_forcing_do_not_come_out_however_authors_write_th
     rows = protocol.published[0].rows
     names = list(protocol.columns)[:8]
     lines = [",".join([name, *(marked.format(f"{row[column]:.2f}") for column in names)]) for name, row in rows.items()]
-    found = audit(printed_cells("\n".join([HEADS[heads], *lines])), protocol)
-    assert len(found.checks) == len(rows)
-    assert [check.system.partition(" (")[0] for check in found.wrong] == ["CausVid", "LongLive", "Reward Forcing"]
+    found = checked(printed_cells("\n".join([HEADS[heads], *lines])), protocol.name)
+    assert len(found) == len(rows)
+    wrong = [check.system.partition(" (")[0] for check in found if check.verdict == WRONG]
+    assert wrong == ["CausVid", "LongLive", "Reward Forcing"]
 
 
 def test_a_workbook(tmp_path):
@@ -105,34 +117,32 @@ def test_a_workbook(tmp_path):
     for row in (["Model", "Total", "Quality", "Semantic"], ["LTX-Video", 80, 82.3, 70.79]):
         sheet.append(row)
     book.save(tmp_path / "table.xlsx")
-    assert [c.verdict for c in audit(read_table(str(tmp_path / "table.xlsx")), PROTOCOLS["vbench"]).checks] == [
-        "comes out"
-    ]
+    assert [check.verdict for check in checked(read_cells(str(tmp_path / "table.xlsx")))] == ["comes out"]
 
 
 def test_imaging_in_percent_beside_fractions():
     cells = [["Model", *SIX, "Total"], ["A", "0.9643", "0.9659", "0.9891", "0.3986", "0.5076", "58.65", "0.7594"]]
-    assert [check.verdict for check in audit(cells, PROTOCOLS["vbench-long"]).checks] == ["comes out"]
+    assert [check.verdict for check in checked(cells, "vbench-long")] == ["comes out"]
 
 
 def test_a_wrong_total_between_is_found_by_itself():
     protocol = PROTOCOLS["vbench"]
     row = dict(protocol.published[0].rows["Gen-3"]) | {"quality": 85.11}
     cells = [["", *(protocol.columns[name].title for name in row)], ["Gen-3", *map(str, row.values())]]
-    assert [check.total for check in audit(cells, protocol).wrong] == ["quality"]
+    assert [check.total for check in wrong_in(cells)] == ["quality"]
 
 
 def test_a_head_can_be_named():
     cells = [["", "Ours", "Q", "Sem"], ["A", "84.31", "85.07", "81.28"]]
-    found = audit(cells, PROTOCOLS["vbench"], {"Ours": "total", "Q": "quality"})
-    assert len(found.checks) == 1
-    with pytest.raises(ConfigError, match="no such head"):
-        audit(cells, PROTOCOLS["vbench"], {"Theirs": "total"})
-    with pytest.raises(ConfigError, match="has no 'totals'"):
-        audit(cells, PROTOCOLS["vbench"], {"Ours": "totals"})
+    found = checked(cells, Ours="total", Q="quality")
+    assert len(found) == 1
+    with pytest.raises(ConfigError, match="no 'Theirs'; the heads are Ours, Q, Sem"):
+        checked(cells, Theirs="total")
+    with pytest.raises(ConfigError, match="no 'totals'"):
+        checked(cells, Ours="totals")
 
 
-WRONG = {
+SLIPS = {
     "vbench": {"Step-Video-T2V"},
     "vbench-long": {"MAGI-1", "Helios"},
     "reward-forcing-60s": {"CausVid", "LongLive", "Reward Forcing"},
@@ -146,8 +156,8 @@ def test_published_rows(name):
     for table in protocol.published:
         columns = [column for column in protocol.columns if any(column in row for row in table.rows.values())]
         rows = [[system, *(str(row.get(column, "")) for column in columns)] for system, row in table.rows.items()]
-        wrong |= {check.system for check in audit([["", *columns], *rows], protocol).wrong}
-    assert wrong == WRONG.get(name, set())
+        wrong |= {check.system for check in wrong_in([["", *columns], *rows], name)}
+    assert wrong == SLIPS.get(name, set())
 
 
 def test_published_rows_against_the_reference_sheet():
@@ -158,7 +168,7 @@ def test_published_rows_against_the_reference_sheet():
         rows = [
             [row["system"], *(str(row["values"].get(column, "")) for column in names)] for row in sheet[key]["rows"]
         ]
-        counts = Counter(check.verdict for check in audit([["system", *names], *rows], PROTOCOLS[name]).checks)
+        counts = Counter(check.verdict for check in checked([["system", *names], *rows], name))
         recomputed = sheet[key]["recomputed"]
         assert sum(counts.values()) == recomputed["values"]
         assert recomputed["explained_by_rounding"] == counts["comes out"] + counts["within rounding"]
@@ -181,7 +191,7 @@ def test_heads_of_a_table_reach_the_terminal_as_text(tmp_path, capsys):
     assert "\x1b" not in capsys.readouterr().out
 
 
-def test_the_command_names_a_profile_that_fits(tmp_path, capsys):
+def test_the_command_names_other_profiles_where_no_total_can_be_checked(tmp_path, capsys):
     table = tmp_path / "table.csv"
     table.write_text(
         "model,subject,background,motion,dynamic,aesthetic,imaging,total\nA,96.4,96.6,98.9,39.9,50.8,58.7,75.9"

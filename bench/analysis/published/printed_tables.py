@@ -3,10 +3,10 @@ r"""Reads a table as people paste it: Markdown, LaTeX, text with separators, or 
 Marks are taken off the cells (bold, underlines, colours, links), and cells that span several columns are repeated.
 
 Example:
-    >>> printed_cells("| Method | Total ↑ |\n|---|---|\n| Ours | **84.31** |")
-    [['Method', 'Total ↑'], ['Ours', '84.31']]
-    >>> printed_cells(r"Method & Total \\ \midrule Ours & \textbf{84.31} \\")
-    [['Method', 'Total'], ['Ours', '84.31']]
+    >>> numbers_of(printed_cells("| Method | Total ↑ |\n|---|---|\n| Ours | **84.31** |")).to_dict()
+    {'Total ↑': {'Ours': '84.31'}}
+    >>> numbers_of(printed_cells(r"Method & Total \\ \midrule Ours & \textbf{84.31} \\")).to_dict()
+    {'Total': {'Ours': '84.31'}}
 """
 
 from __future__ import annotations
@@ -18,14 +18,17 @@ import sys
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
+import pandas as pd
+
 from bench.errors import ConfigError
 from bench.videos.files import content_of, decoded, sheets_of
 
-Cells = list[list[str]]
-"""Texts of a table, row by row; rows may differ in length."""
-
-WORKBOOK = b"PK"
-"""How a spreadsheet program's file begins."""
+NUMBER = re.compile(
+    r"""[~≈<>*†‡§\s]*                               # marks before it
+    (?P<number>[+-]?(?:\d{1,3}(?:,\d{3})+(?:\.\d+)?|\d+(?:[.,]\d+)?|[.,]\d+))
+    \s*%?\s*(?:[±(\[↑↓▲▼*†‡§¹²³+].*)?               # a deviation, a difference or marks behind it""",
+    re.VERBOSE,
+)
 
 COMMAND = re.compile(
     r"\\([A-Za-z]++)\*?+\s*+(?:\([lr]+\))?+((?:\[[^\]]*\]|\{[^{}]*\})*+)(?!\{)"
@@ -43,24 +46,24 @@ SYMBOLS = {"uparrow": "↑", "downarrow": "↓", "pm": "±", "times": "×", "Del
 """LaTeX commands that print a sign."""
 
 
-def read_table(source: str) -> Cells:
+def read_cells(source: str) -> pd.DataFrame:
     """Returns the cells of the table in a file, of a workbook in its first sheet with one; "-" is the standard input.
 
     Raises:
         ConfigError: the file cannot be read, or holds no table.
     """
     content = sys.stdin.buffer.read() if source == "-" else content_of(Path(source), f"table {source}")
-    if content.startswith(WORKBOOK):
-        sheets = sheets_of(content, source).values()
-        cells = next((found for sheet in sheets if len(found := plain_cells(row for _, row in sheet)) > 1), [])
+    if content.startswith(b"PK"):  # a workbook
+        tables = [plain_cells(row for _, row in sheet) for sheet in sheets_of(content, source).values()]
     else:
-        cells = printed_cells(decoded(content, source)[0])
-    if len(cells) < 2:
+        tables = [printed_cells(decoded(content, source)[0])]
+    cells = next((table for table in tables if len(table) > 1), None)
+    if cells is None:
         raise ConfigError(f"{source} holds no table; give CSV, XLSX, Markdown or LaTeX with heads above the numbers")
     return cells
 
 
-def printed_cells(text: str) -> Cells:
+def printed_cells(text: str) -> pd.DataFrame:
     """Returns the cells of the table in a text, without its rules and empty rows."""
     if re.search(r"(?<!\\)&", text) and "\\\\" in text:
         line = " ".join(re.sub(r"(?<!\\)%.*", "", text).split()).replace(r"\&", "and")
@@ -76,10 +79,28 @@ def printed_cells(text: str) -> Cells:
     return plain_cells(re.split(r"\s{2,}", line) for line in lines)
 
 
-def plain_cells(rows: Iterable[Sequence[str]]) -> Cells:
+def plain_cells(rows: Iterable[Sequence[str]]) -> pd.DataFrame:
     """Returns cells without marks, and no empty rows."""
     cleaned = ([_plain(cell) for cell in row] for row in rows)
-    return [row for row in cleaned if any(row)]
+    return pd.DataFrame([row for row in cleaned if any(row)]).fillna("")
+
+
+def numbers_of(cells: pd.DataFrame) -> pd.DataFrame:
+    """Returns the numbers as printed, by system and lowest head; rows with more words than numbers are left out."""
+    numbers = cells.map(_digits)
+    counts, filled = numbers.iloc[:, 1:].count(axis=1), cells.iloc[:, 1:].ne("").sum(axis=1)
+    rows = (counts > 0) & (2 * counts >= filled)
+    above = cells[~rows.cummax() & (cells[cells != ""].nunique(axis=1) > 1)]  # one text alone names a group of systems
+    heads = [next((cell for cell in above[place][::-1] if re.search(r"\w", cell)), "") for place in cells]  # not "↑"
+    systems = cells.where(numbers.isna() & (cells != "")).bfill(axis=1).iloc[:, 0].fillna(cells.iloc[:, 0])
+    table = numbers.set_axis(systems).set_axis(heads, axis=1)[rows.to_numpy()].iloc[:, 1:].dropna(axis=1, how="all")
+    comma = "" if any("." in cell for cell in cells[rows].iloc[:, 1:].to_numpy().flat) else "."
+    return table.map(lambda digits: digits.replace(",", comma), na_action="ignore")
+
+
+def _digits(cell: str) -> str | None:
+    found = NUMBER.fullmatch(cell.replace("−", "-"))
+    return found["number"] if found else None
 
 
 def _tex_text(text: str) -> str:
