@@ -14,9 +14,7 @@ from bench.config.messages import answer
 @click.option("--quick", is_flag=True, help="A quick look: too few videos to quote a number.")
 def validate(out: Path, quick: bool) -> None:
     """Measure the metrics against ground truth, and write a page about each."""
-    from bench.validate import FULL, QUICK, run_validation, summary
+    from bench.validate import run_validation
 
-    validation = run_validation(out, QUICK if quick else FULL)
-    for line in summary(validation):
-        answer(line)
+    run_validation(out, quick=quick)
     answer(f"See {out / 'README.md'}")

@@ -9,12 +9,13 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 
 import numpy as np
+import pandas as pd
 import torch
 from numpy.typing import NDArray
 from torch import nn
 from torch.utils.flop_counter import FlopCounterMode
 
-from bench.validate.pages import markdown_table
+from bench.validate.markdown import markdown_table
 from generators.streaming_t2v.checkpoint import refiner_module, released_modules
 from generators.streaming_t2v.network import StreamingNetwork
 from generators.streaming_t2v.refiner import pad_rows_when_downsampling
@@ -104,9 +105,9 @@ def refiner_costs() -> Mapping[str, Cost]:
 
 def operations_table(title: str, costs: Mapping[str, Cost], frames: int) -> str:
     """Returns the costs as Markdown, the last line per new frame."""
-    rows = {**costs, "**per new frame**": np.sum(list(costs.values()), axis=0) / frames}
-    cells = [[name, f"{c:.4g}", f"{flop / 1e12:.2f}", f"{read / 1e9:.2f}"] for name, (c, flop, read) in rows.items()]
-    return markdown_table([title, "calls", "TFLOP", "GB of weights read"], cells)
+    table = pd.DataFrame(costs, ["calls", "TFLOP", "GB of weights read"]).T / [1, 1e12, 1e9]
+    table.loc["**per new frame**"] = table.sum() / frames
+    return markdown_table(table.round(2).rename_axis(title))
 
 
 def main() -> None:

@@ -6,32 +6,29 @@ Loss curves are drawn beside the logs that training leaves in the cache.
 from __future__ import annotations
 
 import argparse
-import json
 from collections.abc import Sequence
 from pathlib import Path
 
 import numpy as np
+import pandas as pd
 from matplotlib.figure import Figure
 from PIL import Image
 
 from bench.config.profile import load_profile
 from generators.api import Frames, Request
 from generators.first_chunk import FirstChunk
-from generators.mini.grammar import caption, random_scene
+from generators.mini.grammar import Scene, caption, random_scene
 from generators.mini.train import HERE
 from generators.mini.world import FPS, SIZE, Clip
 
 
 def draw_curve(log: Path, picture: Path) -> None:
     """Draws one training log: the loss of every twentieth step and its running median, steps on the x axis."""
-    entries = [json.loads(line) for line in log.read_text(encoding="utf-8").splitlines()[19::20]]
-    steps = np.array([entry["step"] for entry in entries])
-    losses = np.array([entry["loss"] for entry in entries])
-    median = [np.median(losses[max(0, i - 7) : i + 8]) for i in range(len(losses))]
+    losses = pd.read_json(log, lines=True).set_index("step").loss.iloc[19::20]
     figure = Figure(figsize=(5, 2.6), layout="constrained")
     axes = figure.subplots()
-    axes.plot(steps, losses, color="0.8", linewidth=0.8)
-    axes.plot(steps, median, color="tab:blue", linewidth=1.6)
+    axes.plot(losses, color="0.8", linewidth=0.8)
+    axes.plot(losses.rolling(15, min_periods=1, center=True).median(), color="tab:blue", linewidth=1.6)
     axes.set(yscale="log", xlabel="step", ylabel="loss", title=log.parent.name)
     figure.savefig(picture, dpi=110, metadata={"Software": None})
 
@@ -41,6 +38,14 @@ def draw_sheet(rows: Sequence[Frames], picture: Path, columns: int = 8, scale: i
     strips = [np.concatenate(list(row[np.linspace(0, len(row) - 1, columns).round().astype(int)]), 1) for row in rows]
     sheet = Image.fromarray(np.concatenate(strips, 0))
     sheet.resize((sheet.width * scale, sheet.height * scale), Image.Resampling.NEAREST).save(picture)
+
+
+def first_chunks(rng: np.random.Generator, count: int, two_things: float) -> list[tuple[Scene, Frames]]:
+    """Returns random scenes, a share of them with two things, and what the profile `mini` draws for them."""
+    model = FirstChunk(**load_profile("mini").first_chunk)
+    scenes = [random_scene(rng, two_things) for _ in range(count)]
+    requests = [Request(caption(scene), seed, 16, SIZE, SIZE, FPS) for seed, scene in enumerate(scenes)]
+    return [(scene, model.draw(request).frames) for scene, request in zip(scenes, requests, strict=True)]
 
 
 def main() -> None:
@@ -53,11 +58,9 @@ def main() -> None:
         draw_curve(log, log.parent.with_suffix(".png"))
     rng = np.random.default_rng(0)
     draw_sheet([Clip(random_scene(rng, 0.3), seed).render(0, 48) for seed in range(6)], out / "world.png")
-    model = FirstChunk(**load_profile("mini").first_chunk)
-    texts = [caption(random_scene(rng, two_things=0.2)) for _ in range(8)]
-    chunks = [model.draw(Request(text, seed, 16, SIZE, SIZE, FPS)).frames for seed, text in enumerate(texts)]
+    scenes, chunks = zip(*first_chunks(rng, 8, two_things=0.2), strict=True)
     draw_sheet(chunks, out / "first-chunks.png")
-    (out / "first-chunks.txt").write_text("\n".join(texts) + "\n", encoding="utf-8")
+    (out / "first-chunks.txt").write_text("\n".join(map(caption, scenes)) + "\n", encoding="utf-8")
 
 
 if __name__ == "__main__":

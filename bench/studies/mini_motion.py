@@ -8,25 +8,26 @@ Example:
     >>> from generators.mini.grammar import parse
     >>> from generators.mini.world import Clip
     >>> scene = parse("a red circle bouncing up and down on grass")
-    >>> name_motion(MovingThing.of(Clip(scene, 3).render(0, 16), scene.things[0].colour, scene.background, still()))
-    'bouncing up and down'
+    >>> named_motion(Clip(scene, 3).render(0, 16), np.zeros((15, 2, 64, 64)), scene)
+    ('bouncing up and down', 'stays')
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 
 import numpy as np
 import torch
 from numpy.typing import NDArray
 
 from generators.api import Frames
+from generators.mini.grammar import Scene
 from generators.mini.world import GROUND, PAINT, SIZE
 from metrics.flow.api import FlowEstimator
 from metrics.flow.resizing import resize_frames
 
 Doubles = NDArray[np.float64]
+Mask = NDArray[np.bool_]
 
 FLOW_SIDE = 128
 """Side of the frames that flow is estimated on."""
@@ -50,57 +51,20 @@ GROWTH = 1.25
 """Largest over smallest area of a thing that grows and shrinks, at least."""
 
 
-@dataclass(frozen=True)
-class CameraPath:
-    """The ground's motion between neighbouring frames.
+def named_motion(frames: Frames, flow: Doubles, scene: Scene) -> tuple[str, str]:
+    """Returns the grammar's words for the first thing's motion and for the camera's; of the scene only colours count.
 
-    Attributes:
-        pan: pixels to the right, [T - 1].
-        growth: growth of lengths, as a fraction, [T - 1].
+    Args:
+        frames: [T, 64, 64, 3].
+        flow: [T - 1, 2, 64, 64].
+        scene: what the frames are to show.
     """
-
-    pan: Doubles
-    growth: Doubles
-
-
-@dataclass(frozen=True)
-class MovingThing:
-    """Where a thing is.
-
-    Attributes:
-        x, y: its middle in pixels, [T]; NaN where it cannot be seen.
-        area: in pixels, with the camera's zoom taken out, [T].
-        turn: radians between neighbouring frames, [T - 1].
-    """
-
-    x: Doubles
-    y: Doubles
-    area: Doubles
-    turn: Doubles
-
-    @classmethod
-    def of(
-        cls, frames: Frames, colour: str, background: str, camera: CameraPath, flow: Doubles | None = None
-    ) -> MovingThing:
-        """Returns the path of the thing of a colour in frames [T, 64, 64, 3]; without flow it never turns."""
-        covers = [covered(frame, colour, background) for frame in frames]
-        rows, columns = np.mgrid[:SIZE, :SIZE]
-        area = np.array([float(cover.sum()) for cover in covers])
-        with np.errstate(invalid="ignore"):
-            x = np.array([(columns * cover).sum() for cover in covers]) / area
-            y = np.array([(rows * cover).sum() for cover in covers]) / area
-        zoom = np.exp(np.concatenate([[0.0], np.cumsum(camera.growth)]))
-        turn = np.zeros(len(frames) - 1)
-        for step, cover in enumerate(covers[:-1] if flow is not None else []):
-            if cover.any():
-                assert flow is not None
-                turn[step] = _turn(flow[step], cover, x[step], y[step])
-        return cls(x, y, area / zoom**2, turn)
-
-
-def still() -> CameraPath:
-    """Returns the path of a camera that stays, for 16 frames."""
-    return CameraPath(np.zeros(15), np.zeros(15))
+    covers = np.stack([covered(frame, scene.things[0].colour, scene.background) for frame in frames])
+    pans, growths = np.transpose([_ground(*pair) for pair in zip(flow, covers, strict=False)])
+    motion = _thing(covers, flow, zoom=np.exp(np.concatenate([[0.0], np.cumsum(growths)])))
+    if abs(pans.mean()) > PAN:  # a pan to the left moves the ground to the right
+        return motion, "pans left" if pans.mean() > 0 else "pans right"
+    return motion, "zooms in and out" if np.sqrt(np.square(growths).mean()) > ZOOM else "stays"
 
 
 def estimate(estimator: FlowEstimator, frames: Frames) -> Doubles:
@@ -112,58 +76,41 @@ def estimate(estimator: FlowEstimator, frames: Frames) -> Doubles:
     return shrunk.numpy().astype(np.float64)
 
 
-def covered(frame: Frames, colour: str, background: str, others: Sequence[str] = ()) -> NDArray[np.bool_]:
+def covered(frame: Frames, colour: str, background: str, others: Sequence[str] = ()) -> Mask:
     """Returns which pixels [64, 64] of a frame [64, 64, 3] are nearer to a colour's shades than to anything else.
 
     Anything else is the ground's tones and the shades of other colours.
     """
     pixels = frame.reshape(-1, 3) / 255
-    to_thing, *to_others = (_distance(pixels, 0.35 * paint, 1.1 * paint) for paint in map(_paint, (colour, *others)))
+    paints = np.array([PAINT[name] for name in (colour, *others)])
+    to_thing, *to_others = (_distance(pixels, 0.35 * paint, 1.1 * paint) for paint in paints)
     to_ground = _distance(pixels, *(np.array(tone) for tone in GROUND[background]))
-    nearest: NDArray[np.bool_] = np.all([to_thing < distance for distance in (to_ground, *to_others)], axis=0)
+    nearest: Mask = np.all([to_thing < distance for distance in (to_ground, *to_others)], axis=0)
     return nearest.reshape(frame.shape[:2])
 
 
-def camera_path(flow: Doubles, things: NDArray[np.bool_]) -> CameraPath:
-    """Returns the ground's motion, by the flow [T - 1, 2, 64, 64] outside of the things [T - 1, 64, 64]."""
-    rows, columns = np.mgrid[:SIZE, :SIZE] - (SIZE - 1) / 2
-    pans, growths = [], []
-    for (dx, dy), hidden in zip(flow, things, strict=True):
-        ground = ~hidden
-        pan = float(np.median(dx[ground]))
-        x, y = columns[ground], rows[ground]
-        pans.append(pan)
-        growths.append(float((x * (dx[ground] - pan) + y * dy[ground]).sum() / (x * x + y * y).sum()))
-    return CameraPath(np.array(pans), np.array(growths))
+def _ground(flow: Doubles, cover: Mask) -> tuple[float, float]:
+    """Returns the pixels by which the ground moves to the right in a flow [2, 64, 64], and the share it grows by."""
+    y, x = (np.mgrid[:SIZE, :SIZE] - (SIZE - 1) / 2)[:, ~cover]
+    dx, dy = flow[:, ~cover]
+    pan = float(np.median(dx))
+    return pan, float((x * (dx - pan) + y * dy).sum() / (x * x + y * y).sum())
 
 
-def name_camera(path: CameraPath) -> str:
-    """Returns the grammar's word for a camera move; a pan to the left moves the ground to the right."""
-    pan = float(path.pan.mean())
-    if abs(pan) > PAN:
-        return "pans left" if pan > 0 else "pans right"
-    return "zooms in and out" if float(np.sqrt(np.square(path.growth).mean())) > ZOOM else "stays"
-
-
-def name_motion(path: MovingThing) -> str:
-    """Returns the grammar's word for a thing's motion; "nothing" where it cannot be seen in half of the frames."""
-    seen = path.area > 0
+def _thing(covers: Mask, flow: Doubles, zoom: Doubles) -> str:
+    """Returns the word for the motion of what covers pixels; "nothing" where half of the frames do not show it."""
+    seen = covers.any(axis=(1, 2))
     if seen.mean() < 0.5:
         return "nothing"
-    across, along = (float(np.ptp(axis[seen])) for axis in (path.x, path.y))
+    along, across = np.ptp([np.argwhere(cover).mean(axis=0) for cover in covers[seen]], axis=0)
     if max(across, along) > TRAVEL:
         if min(across, along) > ROUND * max(across, along):
             return "circling around"
         return "bouncing up and down" if along > across else "sliding left and right"
-    if float(np.abs(path.turn).mean()) > TURN:
+    if np.abs([_turn(*pair) for pair in zip(flow, covers, strict=False)]).mean() > TURN:
         return "spinning"
-    return (
-        "growing and shrinking" if float(path.area[seen].max() / path.area[seen].min()) > GROWTH else "standing still"
-    )
-
-
-def _paint(colour: str) -> Doubles:
-    return np.array(PAINT[colour])
+    areas = (covers.sum(axis=(1, 2)) / zoom**2)[seen]
+    return "growing and shrinking" if areas.max() / areas.min() > GROWTH else "standing still"
 
 
 def _distance(pixels: Doubles, start: Doubles, end: Doubles) -> Doubles:
@@ -174,9 +121,11 @@ def _distance(pixels: Doubles, start: Doubles, end: Doubles) -> Doubles:
     return distance
 
 
-def _turn(flow: Doubles, cover: NDArray[np.bool_], x: float, y: float) -> float:
+def _turn(flow: Doubles, cover: Mask) -> float:
     """Returns the angle by which a thing turns: least squares over its flow [2, 64, 64] about its middle."""
+    if not cover.any():
+        return 0.0
     rows, columns = np.nonzero(cover)
     dx, dy = flow[:, rows, columns]
-    u, v = columns - x, rows - y
+    u, v = columns - columns.mean(), rows - rows.mean()
     return float((u * (dy - dy.mean()) - v * (dx - dx.mean())).sum() / max((u * u + v * v).sum(), 1e-9))

@@ -13,21 +13,21 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 import numpy as np
+import pandas as pd
 import torch
 
-from bench.config.profile import load_profile
-from bench.studies.mini_motion import MovingThing, camera_path, covered, estimate, name_camera, name_motion
-from bench.studies.naming import Namer, naming
-from generators.api import Frames, Request
-from generators.first_chunk import FirstChunk
+from bench.studies.mini_figures import first_chunks
+from bench.studies.mini_motion import covered, estimate, named_motion
+from bench.studies.naming import named_rightly
+from generators.api import Frames
 from generators.frames import to_frames, to_tensor
 from generators.mini import grammar
-from generators.mini.grammar import Scene, caption, random_scene
-from generators.mini.world import FPS, SIZE, Clip, random_clip
+from generators.mini.grammar import Scene, random_scene
+from generators.mini.world import FPS, Clip, random_clip
 from generators.pipelines import PipelineSettings
-from generators.streaming_t2v.encoders import LatentCodec
 from generators.streaming_t2v.loading import load_codec
 from generators.weights import resolve_weights
+from metrics import score_frames
 from metrics.flow.estimators import load_estimator
 
 HELD_OUT = 7_000_000_001
@@ -35,6 +35,8 @@ HELD_OUT = 7_000_000_001
 
 SHOWN = 0.03
 """Share of a frame that a thing covers, at least: half of the smallest's."""
+
+Videos = Sequence[tuple[Scene, Frames]]
 
 
 class Figure(NamedTuple):
@@ -68,7 +70,7 @@ def autoencoders(count: int = 400) -> Iterator[Figure]:
 
 
 @torch.no_grad()
-def plan_autoencoder(namer: Namer, count: int = 8) -> Iterator[Figure]:
+def plan_autoencoder(count: int = 8) -> Iterator[Figure]:
     """Yields what rendered clips of the default prompts keep of themselves in OpenSoraPlan's autoencoder."""
     from baselines.opensora_plan.continuation import load_causal_vae
     from baselines.opensora_plan.training import NUM_FRAMES
@@ -80,91 +82,69 @@ def plan_autoencoder(namer: Namer, count: int = 8) -> Iterator[Figure]:
         video = to_tensor(Clip(grammar.parse(prompt.text), HELD_OUT + seed).render(0, NUM_FRAMES)).transpose(0, 1)[None]
         again = vae.decode(vae.encode(video)[0]).clamp(-1, 1)
         errors.append((again - video).square().mean())
-        frames = ((again[0].permute(1, 2, 3, 0) + 1) * 127.5).round().to(torch.uint8).numpy()
-        scores.append(namer.fit(frames, prompt.text))
+        frames = to_frames(again[0].transpose(0, 1) / 2 + 0.5)
+        scores.append(score_frames(frames, FPS, prompt.text, ["clip"], profile="mini")["clip"].value)
     yield Figure("OpenSoraPlan's autoencoder, PSNR in dB", float(10 * torch.log10(4 / torch.stack(errors).mean())), 27)
-    yield Figure("CLIP of rendered clips through it", float(np.mean(scores)), 85)
+    yield Figure("CLIP of rendered clips through it", np.array(scores).mean(), 85)
 
 
-def rendered(namer: Namer, count: int = 300) -> Iterator[Figure]:
-    """Yields how well the scorer names `count` rendered clips of 16 frames with one thing."""
-    rng = np.random.default_rng(HELD_OUT + 2)
-    scenes = [random_scene(rng, two_things=0) for _ in range(count)]
-    videos = [(scene, Clip(scene, int(rng.integers(2**31))).render(0, 16)) for scene in scenes]
-    for attribute, right in naming(namer, videos).items():
-        goal = 95 if attribute in ("colour", "shape", "background") else None
-        yield Figure(f"scorer names {attribute} of rendered clips, %", right, goal)
-
-
-def generated(namer: Namer, count: int = 192) -> Iterator[Figure]:
-    """Yields how well the scorer names the prompt's words in `count` generated first chunks (mini profile's solver)."""
-    model = FirstChunk(**load_profile("mini").first_chunk)
-    rng = np.random.default_rng(HELD_OUT + 3)
-    videos = []
-    for index in range(count):
-        scene = random_scene(rng, two_things=0)
-        request = Request(caption(scene), index, 16, SIZE, SIZE, FPS)
-        videos.append((scene, model.draw(request).frames))
-    for attribute, right in naming(namer, videos).items():
-        goal = {"colour": 80, "shape": 90, "background": 80}.get(attribute)
-        yield Figure(f"scorer names {attribute} of generated first chunks, %", right, goal)
-    yield from _moving("generated first chunks", videos, 60)
+def rendered(count: int = 300) -> Iterator[Figure]:
+    """Yields how well the scorer names `count` rendered clips."""
+    yield from _named("rendered clips", _rendered(HELD_OUT + 2, count), {"colour": 95, "shape": 95, "background": 95})
 
 
 def rendered_motion(count: int = 120) -> Iterator[Figure]:
-    """Yields how well motion and camera of `count` rendered clips of 16 frames with one thing are named by flow.
-
-    As rendered, and after the autoencoder: what it loses no denoiser can show.
-    """
-    rng = np.random.default_rng(HELD_OUT + 4)
-    scenes = [random_scene(rng, two_things=0) for _ in range(count)]
-    videos = [(scene, Clip(scene, int(rng.integers(2**31))).render(0, 16)) for scene in scenes]
+    """Yields how well flow names `count` rendered clips, and what the autoencoder leaves of them to a denoiser."""
+    videos = _rendered(HELD_OUT + 4, count)
     yield from _moving("rendered clips", videos, None)
     codec = load_codec([resolve_weights("mini:text_to_video")], PipelineSettings(), batch=16)
-    yield from _moving("clips through the autoencoder", [(scene, _again(codec, clip)) for scene, clip in videos], None)
+    again = [(scene, to_frames(codec.decode(codec.encode(to_tensor(clip))) / 2 + 0.5)) for scene, clip in videos]
+    yield from _moving("clips through the autoencoder", again, None)
 
 
-def _again(codec: LatentCodec, frames: Frames) -> Frames:
-    return to_frames(codec.decode(codec.encode(to_tensor(frames))) / 2 + 0.5)
-
-
-def _moving(what: str, videos: Sequence[tuple[Scene, Frames]], goal: float | None) -> Iterator[Figure]:
-    estimator = load_estimator("mini", str(resolve_weights("mini:raft")))
-    motion, camera = [], []
-    for scene, frames in videos:
-        thing, flow = scene.things[0], estimate(estimator, frames)
-        things = np.stack([covered(frame, thing.colour, scene.background) for frame in frames[:-1]])
-        path = camera_path(flow, things)
-        camera.append(name_camera(path) == scene.camera)
-        motion.append(name_motion(MovingThing.of(frames, thing.colour, scene.background, path, flow)) == thing.motion)
-    yield Figure(f"flow names motion of {what}, %", 100 * float(np.mean(motion)), goal)
-    yield Figure(f"flow names camera of {what}, %", 100 * float(np.mean(camera)), goal)
+def generated(count: int = 192) -> Iterator[Figure]:
+    """Yields how well the scorer and flow name the prompt's words in `count` generated first chunks."""
+    videos = first_chunks(np.random.default_rng(HELD_OUT + 3), count, two_things=0)
+    yield from _named("generated first chunks", videos, {"colour": 80, "shape": 90, "background": 80})
+    yield from _moving("generated first chunks", videos, 60)
 
 
 def pairs_of_things(count: int = 32) -> Iterator[Figure]:
-    """Yields in how many generated first chunks with two things both have their colours in every frame."""
-    model = FirstChunk(**load_profile("mini").first_chunk)
-    rng = np.random.default_rng(HELD_OUT + 5)
+    """Yields in how many generated first chunks with two things both colours cover `SHOWN` of every frame."""
     kept = []
-    for index in range(count):
-        scene = random_scene(rng, two_things=1)
-        frames = model.draw(Request(caption(scene), index, 16, SIZE, SIZE, FPS)).frames
-        kept.append(all(shown(frames, thing.colour, scene) for thing in scene.things))
+    for scene, frames in first_chunks(np.random.default_rng(HELD_OUT + 5), count, two_things=1):
+        colours = {thing.colour for thing in scene.things}
+        covers = [covered(frame, one, scene.background, [*colours - {one}]) for frame in frames for one in colours]
+        kept.append(all(cover.mean() >= SHOWN for cover in covers))
     yield Figure("two things keep their colours in generated chunks, %", 100 * float(np.mean(kept)), 70)
 
 
-def shown(frames: Frames, colour: str, scene: Scene) -> bool:
-    """Whether a colour covers `SHOWN` of every frame, among the paints of the scene's things and its ground."""
-    others = [thing.colour for thing in scene.things if thing.colour != colour]
-    return all(covered(frame, colour, scene.background, others).mean() >= SHOWN for frame in frames)
+def _rendered(seed: int, count: int) -> Videos:
+    """Returns clips of 16 frames with one thing."""
+    rng = np.random.default_rng(seed)
+    scenes = [random_scene(rng, two_things=0) for _ in range(count)]
+    return [(scene, Clip(scene, int(rng.integers(2**31))).render(0, 16)) for scene in scenes]
+
+
+def _named(what: str, videos: Videos, goals: Mapping[str, float]) -> Iterator[Figure]:
+    for attribute, right in pd.DataFrame(named_rightly(frames, scene) for scene, frames in videos).mean().items():
+        yield Figure(f"scorer names {attribute} of {what}, %", 100 * right, goals.get(attribute))
+
+
+def _moving(what: str, videos: Videos, goal: float | None) -> Iterator[Figure]:
+    estimator = load_estimator("mini", str(resolve_weights("mini:raft")))
+    named = np.array([named_motion(frames, estimate(estimator, frames), scene) for scene, frames in videos])
+    right = named == [(scene.things[0].motion, scene.camera) for scene, _ in videos]
+    for attribute, share in zip(("motion", "camera"), right.mean(axis=0), strict=True):
+        yield Figure(f"flow names {attribute} of {what}, %", 100 * share, goal)
 
 
 PARTS: Mapping[str, Callable[[], Iterator[Figure]]] = {
     "autoencoders": autoencoders,
-    "plan": lambda: plan_autoencoder(Namer()),
-    "rendered": lambda: rendered(Namer()),
+    "plan": plan_autoencoder,
+    "rendered": rendered,
     "moving": rendered_motion,
-    "generated": lambda: generated(Namer()),
+    "generated": generated,
     "pairs": pairs_of_things,
 }
 

@@ -11,23 +11,24 @@ from __future__ import annotations
 
 import argparse
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
 import numpy as np
+import pandas as pd
 
 from bench.analysis.over_time.derived import with_breaks, with_noise_and_blur
 from bench.analysis.sides import SIDES
 from bench.analysis.sources import Sources
 from bench.analysis.versions import CompareOptions, VersionComparison, compare_versions
 from bench.config.catalog import find_plugins
-from bench.config.cores import usable_cores
 from bench.config.prompt import Prompt
 from bench.grid.scoring_settings import metrics_of
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import SCHEMA, RunInfo, external_method_info
 from bench.validate.doses import STRENGTHS
+from bench.validate.markdown import markdown_table
 from bench.validate.measuring import on_cores
 from generators.mini.faults import UNITS, Fault, FaultyClip, with_noise
 from generators.mini.grammar import caption, random_scene
@@ -66,11 +67,7 @@ class Task:
     fault: tuple[str, float] = SOUND
 
 
-def tasks() -> Iterator[Task]:
-    """Yields all videos: sound ones of every seed, and one with each fault, whose seed no sound one has."""
-    for scene in range(SCENES):
-        yield from (Task(scene, seed) for seed in range(SEEDS))
-        yield from (Task(scene, SEEDS, (kind, dose)) for kind, doses in DOSES.items() for dose in doses)
+ScoresByTask = Mapping[Task, Mapping[str, StoredScore]]
 
 
 def scored(task: Task) -> dict[str, StoredScore]:
@@ -91,9 +88,7 @@ def scored(task: Task) -> dict[str, StoredScore]:
     return {name: replace(score, series={}) for name, score in whole.items()}
 
 
-def compared(
-    old: Sequence[Task], new: Sequence[Task], scores: Mapping[Task, Mapping[str, StoredScore]]
-) -> VersionComparison:
+def compared(old: Sequence[Task], new: Sequence[Task], scores: ScoresByTask) -> VersionComparison:
     """Returns what the gate says of the videos of two versions; each counts as the same seed of its prompt."""
     records = []
     for side, videos in zip(SIDES, (old, new), strict=True):
@@ -107,12 +102,7 @@ def compared(
     return compare_versions(Sources(info, tuple(records), {}), CompareOptions())
 
 
-def failures(
-    scores: Mapping[Task, Mapping[str, StoredScore]],
-    fault: tuple[str, float],
-    prompts: int,
-    times: int,
-) -> Counter[str]:
+def failures(scores: ScoresByTask, fault: tuple[str, float], prompts: int, times: int) -> Counter[str]:
     """Returns how many comparisons fail, in all (under "") and by metric."""
     rng, found = np.random.default_rng([32, prompts]), Counter[str]()
     for _ in range(times):
@@ -132,21 +122,21 @@ def main() -> None:
     """Prints a table as Markdown: shares of comparisons that fail, other seeds first, then faults."""
     parser = argparse.ArgumentParser(prog="python -m bench.studies.regression_gate", description=__doc__)
     parser.add_argument("--comparisons", type=int, default=200, help="of other seeds; a quarter as many of each fault")
-    parser.add_argument("--workers", type=int, default=usable_cores())
+    parser.add_argument("--workers", type=int, default=0, help="processes; 0 for one per core")
     options = parser.parse_args()
-    videos = list(tasks())
-    found_scores = on_cores([partial(scored, video) for video in videos], options.workers)
-    scores = dict(zip(videos, found_scores, strict=True))
-    print(f"| new version | {' | '.join(f'{prompts} prompts' for prompts in PROMPTS)} | seen by |")
-    print("|---|" + "---|" * (len(PROMPTS) + 1))
-    faults = [SOUND, *((kind, dose) for kind, doses in DOSES.items() for dose in doses)]
-    for fault in faults:
+    faults = [(kind, dose) for kind, doses in DOSES.items() for dose in doses]
+    videos = [Task(scene, seed) for scene in range(SCENES) for seed in range(SEEDS)]
+    videos += [Task(scene, SEEDS, fault) for scene in range(SCENES) for fault in faults]  # a seed that no sound one has
+    scores = dict(zip(videos, on_cores([partial(scored, video) for video in videos], options.workers), strict=True))
+    rows = {}
+    for fault in (SOUND, *faults):
         times = options.comparisons if fault == SOUND else max(1, options.comparisons // 4)
         found = [failures(scores, fault, prompts, times) for prompts in PROMPTS]
-        shares = " | ".join(f"{100 * counts[''] / times:.1f} %" for counts in found)
         seen = ", ".join(name for name, count in found[-1].most_common() if name and count > times / 2) or "–"
         name = "other seeds" if fault == SOUND else f"{fault[0]}, {fault[1]:g} {DOSE_UNITS[fault[0]]}"
-        print(f"| {name} | {shares} | {seen} |", flush=True)
+        rows[name] = [*(counts[""] / times for counts in found), seen]
+    table = pd.DataFrame(rows, [*(f"{prompts} prompts" for prompts in PROMPTS), "seen by"]).T
+    print(markdown_table(table.rename_axis("new version"), ".1%"))
 
 
 if __name__ == "__main__":

@@ -10,27 +10,29 @@ Example:
 from __future__ import annotations
 
 import argparse
-import csv
 import json
 import shutil
+import subprocess
+import sys
 import tempfile
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
 import numpy as np
+import pandas as pd
 
 from bench.analysis.judging.judgements import JUDGEMENT_FORMAT
 from bench.config.prompt import stored_text
 from bench.grid.grid import run_info
 from bench.grid.options import ScoreOptions
 from bench.grid.prepare import prepare_scoring
-from bench.rendering.text_table import text_table
 from bench.store.external import digest_of
 from bench.store.records import Record, write_record
 from bench.store.store import Store
-from bench.studies.speed import cost_of, moving_texture
+from bench.studies.speed import moving_texture
 from bench.validate.invariances import write_h264
+from bench.validate.markdown import markdown_table
 from bench.videos.collection import collect
 
 ROWS, SEEDS = 10, 5
@@ -39,23 +41,36 @@ FRAMES, SIDE = 64, 64
 SPREAD = 0.1
 """Standard deviation of the factor by which scores of copies differ from the original's."""
 
+LAUNCHER = """
+import resource, subprocess, sys
+code = subprocess.call([sys.executable, *sys.argv[1:]], stdout=sys.stderr)
+spent = resource.getrusage(resource.RUSAGE_CHILDREN)
+print(f"{spent.ru_utime + spent.ru_stime:.1f} s, {spent.ru_maxrss / 1e6:.2f} GB")
+sys.exit(code)
+"""
+"""Starts a command from a small process: a process takes over the peak memory of the one that starts it."""
+
+
+def cost_of(words: Sequence[str], folder: Path) -> str:
+    """Returns the CPU seconds and the peak memory of a Python process in a folder."""
+    launched = [sys.executable, "-c", LAUNCHER, *words]
+    done = subprocess.run(launched, cwd=folder, capture_output=True, text=True)  # noqa: S603 - ours
+    if done.returncode:
+        raise SystemExit(done.stderr)
+    return done.stdout.strip()
+
 
 def make_videos(folder: Path, videos: int) -> Path:
     """Makes so many videos of ten rows and returns the path of their manifest."""
-    manifest = folder / f"{videos}.csv"
-    with manifest.open("w", newline="") as file:
-        table = csv.writer(file)
-        table.writerow(["path", "prompt", "method", "seed"])
-        for row in range(ROWS):
-            (folder / f"row{row}").mkdir(parents=True, exist_ok=True)
-            original = folder / f"row{row}.mp4"
-            if not original.exists():
-                write_h264(original, moving_texture(FRAMES, SIDE, SIDE + 2 * row))
-            for number in range(videos // ROWS):
-                path = folder / f"row{row}" / f"{number}.mp4"
-                # An empty box at the end of the file: the same frames, another file.
-                path.write_bytes(original.read_bytes() + (16).to_bytes(4) + b"free" + number.to_bytes(8))
-                table.writerow([path, f"A paper crane over sea {number // SEEDS}", f"row{row}", number % SEEDS])
+    entries, manifest = [], folder / f"{videos}.csv"
+    for row in range(ROWS):
+        write_h264(original := folder / f"row{row}.mp4", moving_texture(FRAMES, SIDE, SIDE + 2 * row))
+        for number in range(videos // ROWS):
+            path = folder / f"row{row}-{number}.mp4"
+            # An empty box at the end of the file: the same frames, another file.
+            path.write_bytes(original.read_bytes() + (16).to_bytes(4) + b"free" + number.to_bytes(8))
+            entries.append((path, f"A paper crane over sea {number // SEEDS}", f"row{row}", number % SEEDS))
+    pd.DataFrame(entries, columns=["path", "prompt", "method", "seed"]).to_csv(manifest, index=False)
     return manifest
 
 
@@ -101,21 +116,11 @@ def cost_of_planning(folder: Path, videos: int) -> str:
     prompts.write_text("".join(f"A paper crane over sea {number}\n" for number in range(videos // (2 * SEEDS))))
     seeds = ",".join(map(str, range(SEEDS)))
     words = ["-m", "bench", "run", "--methods", "still,pan", "--prompts", str(prompts), "--seeds", seeds, "--dry-run"]
-    return shown(*cost_of(words, folder))
+    return cost_of(words, folder)
 
 
-def shown(seconds: float, memory: float) -> str:
-    """Returns CPU seconds and memory in MB as the table has them."""
-    return f"{seconds:.1f} s, {memory / 1e3:.2f} GB"
-
-
-def megabytes(folder: Path) -> float:
-    """Returns the size of the files below a folder."""
-    return sum(path.stat().st_size for path in folder.rglob("*") if path.is_file()) / 1e6
-
-
-def measure(folder: Path, scored: Sequence[Record], videos: int) -> Iterator[tuple[str, str]]:
-    """Yields what each command costs on a run of so many videos."""
+def measure(folder: Path, scored: Sequence[Record], videos: int) -> dict[str, str]:
+    """Returns what each command costs on a run of so many videos."""
     run, answers = folder / f"run-{videos}", folder / "answers.json"
     manifest = make_videos(folder, videos)
     copy_scores(scored, manifest, run)
@@ -127,11 +132,10 @@ def measure(folder: Path, scored: Sequence[Record], videos: int) -> Iterator[tup
         "load": ["-c", f"import bench; bench.load({str(run)!r})"],
         "judge": ["-m", "bench", "judge", str(answers), "--out", str(run)],
     }
-    for name, words in commands.items():
-        yield name, shown(*cost_of(words, folder))
-    yield "report folder", f"{megabytes(run / 'report'):.0f} MB"
-    yield "page", f"{(run / 'report' / 'index.html').stat().st_size / 1e6:.2f} MB"
+    costs = {name: cost_of(words, folder) for name, words in commands.items()}
+    sizes = {path.relative_to(run).as_posix(): path.stat().st_size / 1e6 for path in run.glob("report/**/*.*")}
     shutil.rmtree(run)
+    return costs | {"report folder": f"{sum(sizes.values()):.0f} MB", "page": f"{sizes['report/index.html']:.2f} MB"}
 
 
 def main() -> None:
@@ -144,11 +148,9 @@ def main() -> None:
         folder = Path(scratch)
         cost_of(score_words(make_videos(folder, ROWS), folder / "scored"), folder)
         scored = Store(folder / "scored").records()
-        columns = [dict(measure(folder, scored, videos)) for videos in options.videos]
-        planning = cost_of_planning(folder, options.planned)
-    rows = [(name, *(column[name] for column in columns)) for name in columns[0]]
-    print(text_table([("", *(f"{videos:,} videos" for videos in options.videos)), *rows]))
-    print(f"planning {options.planned:,} videos: {planning}")
+        columns = {f"{videos:,} videos": measure(folder, scored, videos) for videos in options.videos}
+        print(markdown_table(pd.DataFrame(columns)))
+        print(f"planning {options.planned:,} videos: {cost_of_planning(folder, options.planned)}")
 
 
 if __name__ == "__main__":

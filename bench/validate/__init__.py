@@ -9,33 +9,28 @@ Example:
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import math
 from functools import partial
 from pathlib import Path
 
-from bench.config.cores import usable_cores
-from bench.config.messages import say
-from bench.config.provenance import installed
 from bench.errors import StoreError
-from bench.validate.cuts import PAN_SPEEDS, cut_rows
+from bench.validate.cuts import PAN_SPEEDS, cut_rows, cut_table
 from bench.validate.doses import dose_rows
-from bench.validate.flow_error import FLOOR_SIZES, flow_rows, warp_rows
-from bench.validate.instruments import absent, estimators, instruments
-from bench.validate.invariances import batch_rows, change_rows
-from bench.validate.measuring import Row, measured
-from bench.validate.pages import summary, write_pages
-from bench.validate.results import FULL, QUICK, Counts, ValidationResults, tabulated
-
-MEASURED_WITH = ("numpy", "opencv-python-headless", "scenedetect-headless", "torch", "open_clip_torch", "av")
-"""Packages that the numbers depend on."""
+from bench.validate.figures import draw_dose_figures
+from bench.validate.flow_error import flow_rows, flow_table
+from bench.validate.instruments import estimators, instruments
+from bench.validate.invariances import change_rows, change_table
+from bench.validate.measuring import measured
+from bench.validate.pages import Tables, write_pages
+from bench.validate.verdicts import answers
 
 
-def run_validation(out: Path, counts: Counts, workers: int = 0) -> ValidationResults:
-    """Returns all results, having written them as pages, figures and JSON.
+def run_validation(out: Path, *, quick: bool = False, workers: int = 0) -> None:
+    """Measures, and writes pages, figures and `numbers.json`.
 
     Args:
-        out: folder of the pages; created if missing.
-        counts: `FULL` or `QUICK`.
+        out: their folder; created if missing.
+        quick: measure a tenth of the videos, which are too few to quote a number.
         workers: processes; 0 for one per core.
 
     Raises:
@@ -45,25 +40,24 @@ def run_validation(out: Path, counts: Counts, workers: int = 0) -> ValidationRes
         out.mkdir(parents=True, exist_ok=True)
     except OSError as cause:
         raise StoreError(f"{out}: cannot write pages there ({cause.strerror}); choose another --out") from cause
-    for line in absent():
-        say(line)
-    slow = counts.network_scenes  # the slow scenes first, so that no core waits for the last of them
-    tasks: list[Callable[[], list[Row]]] = [
-        partial(dose_rows, instruments(scene < slow), scene) for scene in range(counts.scenes)
-    ]
-    tasks += [partial(change_rows, instruments(), video) for video in range(counts.invariance_videos)]
-    tasks += [batch_rows]
-    tasks += [partial(warp_rows, clip, size) for size in FLOOR_SIZES for clip in range(counts.floor_clips)]
-    for name, weights in estimators().items():
-        tasks += [partial(flow_rows, name, weights, clip) for clip in range(counts.flow_clips)]
-    tasks += [partial(cut_rows, "place", video) for video in range(counts.cut_videos)]
-    tasks += [partial(cut_rows, "any", video) for video in range(max(1, counts.cut_videos // 4))]
+
+    def videos(count: int) -> range:
+        return range(math.ceil(count / 10) if quick else count)
+
+    scenes = [partial(dose_rows, instruments(network=scene in videos(2)), scene) for scene in videos(20)]
+    clips = [partial(flow_rows, name, weights, clip) for name, weights in estimators().items() for clip in videos(60)]
+    cuts = [partial(cut_rows, "place", video) for video in videos(200)]
+    cuts += [partial(cut_rows, "any", video) for video in videos(50)]
     for kind in ("pan", "whip"):
-        tasks += [partial(cut_rows, kind, video, speed) for speed in PAN_SPEEDS for video in range(counts.pan_videos)]
-    rows = measured(tasks, workers or usable_cores())
-    found = tabulated(rows, counts, absent(), {name: installed(name) or "missing" for name in MEASURED_WITH})
-    write_pages(found, rows, out)
-    return found
+        cuts += [partial(cut_rows, kind, video, speed) for speed in PAN_SPEEDS for video in videos(20)]
+    changes = [partial(change_rows, instruments(), video) for video in videos(8)]
 
-
-__all__ = ["FULL", "QUICK", "Counts", "ValidationResults", "run_validation", "summary"]
+    doses = measured("faults", scenes, workers)
+    tables = Tables(
+        answers=answers(doses),
+        flow=flow_table(measured("optical flow", clips, workers)),
+        cuts=cut_table(measured("cuts and pans", cuts, workers)),
+        changes=change_table(measured("harmless changes", changes, workers)),
+    )
+    draw_dose_figures(doses, tables.answers, out)
+    write_pages(tables, out, quick=quick)

@@ -7,62 +7,45 @@ Example:
 from __future__ import annotations
 
 import argparse
-from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from functools import cache, partial
 from pathlib import Path
-from types import MappingProxyType
 
 import numpy as np
 import pandas as pd
 
-from bench.analysis.over_time.breaks import (
-    AROUND,
-    CODED,
-    KINDS,
-    ONE_WAY,
-    SHORTEST_DRIFT,
-    STEADY_SECONDS,
-    Break,
-    Kind,
-    breaks_of,
-)
+from bench.analysis.over_time import breaks as rule
+from bench.analysis.over_time.breaks import KINDS, Break, Kind, breaks_of
 from bench.analysis.over_time.single_video import MEASURED, SubjectAtAGlance, scored_breaks
-from bench.config.cores import usable_cores
 from bench.errors import ConfigError
 from bench.validate.doses import DOSE_FRAMES, SEAMS, STRENGTHS, dose, drawn_scene
 from bench.validate.instruments import instruments
-from bench.validate.measuring import Row, measured
-from bench.validate.pages import environment, tidied
+from bench.validate.markdown import page
+from bench.validate.measuring import Rows, measured
 from bench.validate.real_clips import JUMPS, is_known
 from generators.api import Frames
-from generators.mini.faults import UNITS, Fault, FaultyClip, with_noise
-from generators.mini.grammar import Scene, caption
-from generators.mini.world import FPS
+from generators.mini.faults import UNITS, FaultyClip, with_noise
+from generators.mini.grammar import caption
+from generators.mini.world import FPS, Clip
 from metrics.api import Metric
 from metrics.scoring import VideoScorer
 from metrics.stillness import Stillness
 
-SHOWN_AS: Mapping[str, tuple[Kind, ...]] = MappingProxyType(
-    {
-        "cut": ("cut",),
-        "seam": ("seam",),
-        "loop": ("loop",),
-        "freeze": ("freeze",),
-        "drift": ("colour",),
-        "exposure": ("exposure",),
-        "blur": ("sharpness",),
-        "noise": ("noise",),
-        "identity": ("text", "identity"),
-    }
-)
+SHOWN_AS: Mapping[str, tuple[Kind, ...]] = {
+    "cut": ("cut",),
+    "seam": ("seam",),
+    "loop": ("loop",),
+    "freeze": ("freeze",),
+    "drift": ("colour",),
+    "exposure": ("exposure",),
+    "blur": ("sharpness",),
+    "noise": ("noise",),
+    "identity": ("text", "identity"),
+}
 """Kinds of breaks that are right for each fault."""
 
-FAULTS: Mapping[str, tuple[float, ...]] = MappingProxyType({**STRENGTHS, "noise": (1, 2, 4, 8, 16)})
-"""Strengths of each fault."""
-
-FAULT_UNITS = {**UNITS, "noise": "grey levels at the end"}
-"""Their units."""
+FAULTS, FAULT_UNITS = {**STRENGTHS, "noise": (1, 2, 4, 8, 16)}, {**UNITS, "noise": "grey levels at the end"}
+"""Strengths of each fault, and their unit."""
 
 SOON = round(FPS / 2)
 """Frames by which a found break may be off: half a second."""
@@ -70,51 +53,35 @@ SOON = round(FPS / 2)
 CLEAN_FRAMES = 240
 """Frames of a rendering without a fault."""
 
-PAGE = Path("docs/metric-cards/breaks.md")
 
-
-def scene_rows(number: int) -> list[Row]:
-    """Returns what the list says of a scene with every fault at every strength, and without one.
-
-    By fault: whether a right break is `soon` (within half a second), and whether there is one at any time from then on
-    (`later`). By kind of break: how many false `alarms` there are without a fault.
-    """
+def fault_rows(number: int, fault: str) -> Rows:
+    """Returns for every strength of a fault in one scene whether it is found `soon`, and at all from then on."""
     scene, seed = drawn_scene(33, number)
-    clean = _faulty(scene, seed, "", 0.0, CLEAN_FRAMES)[0]
-    rows: list[Row] = []
-    for fault, kinds in SHOWN_AS.items():
-        for strength in FAULTS[fault]:
-            frames, jumps = _faulty(scene, seed, fault, strength, DOSE_FRAMES)
-            seams = SEAMS if fault == "seam" else ()
-            at = jumps[0] if jumps else first_difference(frames, clean[:DOSE_FRAMES])
-            text = caption(scene) if fault == "identity" else ""
-            off = [one.frame - at for one in found_in(frames, text, seams) if one.kind in kinds]
-            rows.append(("breaks", "soon", fault, strength, number, any(abs(frames) <= SOON for frames in off)))
-            rows.append(("breaks", "later", fault, strength, number, any(frames >= -SOON for frames in off)))
-    return rows + _alarm_rows("renderings without a fault", number, found_in(clean, caption(scene)), CLEAN_FRAMES / FPS)
+    sound, rows = Clip(scene, seed).render(0, DOSE_FRAMES), Rows()
+    for strength in FAULTS[fault]:
+        if fault == "noise":
+            growing = np.clip((np.arange(DOSE_FRAMES) - SEAMS[0] + 1) / (DOSE_FRAMES - SEAMS[0]), 0, 1)
+            frames, jumps = with_noise(sound, strength * growing, seed), tuple[int, ...]()
+        else:
+            clip = FaultyClip(scene, seed, dose(fault, strength), DOSE_FRAMES)
+            frames, jumps = clip.render(0, DOSE_FRAMES), clip.jumps
+        begin = jumps[0] if jumps else int((frames != sound).any(axis=(1, 2, 3)).argmax())
+        found = found_in(frames, caption(scene) if fault == "identity" else "", SEAMS if fault == "seam" else ())
+        delays = [one.frame - begin for one in found if one.kind in SHOWN_AS[fault]]
+        soon, at_all = any(abs(delay) <= SOON for delay in delays), any(delay >= -SOON for delay in delays)
+        rows.append({"fault": fault, "strength": strength, "soon": soon, "at_all": at_all})
+    return rows
 
 
-def _alarm_rows(where: str, number: int, alarms: Iterable[Break], seconds: float) -> list[Row]:
-    """Returns how often a video is said to break where it does not, by kind, and how many minutes it lasts."""
-    counts = Counter(one.kind for one in alarms)
-    rows: list[Row] = [("alarms", kind, where, 0.0, number, counts[kind]) for kind in KINDS]
-    return [*rows, ("alarms", "minutes", where, 0.0, number, seconds / 60)]
+def sound_rows(number: int) -> Rows:
+    """Returns the false alarms in a scene without a fault."""
+    scene, seed = drawn_scene(33, number)
+    alarms = found_in(Clip(scene, seed).render(0, CLEAN_FRAMES), caption(scene))
+    return [{"videos": "renderings without a fault", "minutes": CLEAN_FRAMES / FPS / 60, **_by_kind(alarms)}]
 
 
-def _faulty(scene: Scene, seed: int, fault: str, strength: float, num_frames: int) -> tuple[Frames, tuple[int, ...]]:
-    """Returns frames with a fault, or without one where it has no name, and where they jump."""
-    known = fault in STRENGTHS
-    clip = FaultyClip(scene, seed, dose(fault, strength) if known else Fault("freeze", 0.0), num_frames)
-    frames = clip.render(0, num_frames)
-    if fault == "noise":
-        growing = np.clip((np.arange(num_frames) - SEAMS[0] + 1) / (num_frames - SEAMS[0]), 0, 1)
-        frames = with_noise(frames, strength * growing, seed)
-    return frames, clip.jumps
-
-
-def first_difference(frames: Frames, sound: Frames) -> int:
-    """Returns the first frame in which any pixel differs: a fault that grows from nothing begins there."""
-    return int((frames != sound).any(axis=(1, 2, 3)).argmax())
+def _by_kind(breaks: Sequence[Break]) -> dict[str, int]:
+    return {kind: sum(one.kind == kind for one in breaks) for kind in KINDS}
 
 
 @cache
@@ -135,7 +102,7 @@ def found_in(frames: Frames, text: str, seams: Sequence[int] = ()) -> list[Break
     return breaks_of({name: score.series for name, score in scorer.compute(seams).items()}, FPS, seams)
 
 
-def clip_rows(path: Path, number: int) -> list[Row]:
+def clip_rows(path: Path, number: int) -> Rows:
     """Returns what the list says of a real clip: its false `alarms`, its `jumps`, and which of these are `found`.
 
     Raises:
@@ -149,52 +116,50 @@ def clip_rows(path: Path, number: int) -> list[Row]:
     seen = sum(any(abs(cut - jump) <= slack for cut in cuts) for jump in jumps)
     alarms = [one for one in breaks if not is_known(path.name, one.kind, one.frame, slack)]
     where = "other real clips" if number % 2 else "real clips"  # thresholds were chosen on the first of two
-    return [
-        *_alarm_rows(where, number, alarms, scored.num_frames / scored.probe.fps),
-        ("clips", "jumps", "", 0.0, number, len(jumps)),
-        ("clips", "found", "", 0.0, number, seen),
-    ]
+    minutes = scored.num_frames / scored.probe.fps / 60
+    return [{"videos": where, "minutes": minutes, "jumps": len(jumps), "found": seen, **_by_kind(alarms)}]
 
 
-def page(rows: pd.DataFrame) -> str:
-    """Returns the card of the list from the rows of scenes and clips."""
-    shares = rows[rows.what == "breaks"].groupby(["reading", "case", "dose"]).value.mean()
-    found = []
-    for fault, kinds in SHOWN_AS.items():
-        doses = f"{fault} ({', '.join(f'{s:g}' for s in FAULTS[fault])} {FAULT_UNITS[fault]})"
-        soon = (f"{share:.0%}" for share in shares["soon", fault])
-        found.append([doses, ", ".join(kinds), *soon, f"{shares['later', fault].iloc[1]:.0%}"])
-    counts = rows[rows.what == "alarms"].pivot_table(index="case", columns="reading", values="value", aggfunc="sum")
-    counts = counts.reindex(rows[rows.what == "alarms"].case.unique())
-    often = counts[[*KINDS]].div(counts.minutes, axis=0).assign(all=counts[[*KINDS]].sum(axis=1) / counts.minutes)
-    alarms = [[kind, KINDS.get(kind, ""), *(f"{one:.1f}" for one in often[kind])] for kind in often]
-    clips = rows[rows.what == "clips"].groupby("reading").value.sum()
-    text = environment().get_template("breaks.md.j2").render(
-        found=found, found_heads=["fault", "shown as", *(f"strength {n}" for n in range(1, 6)),
-                                  "at any time, strength 2"],
-        alarms=alarms, alarm_heads=["kind", "meaning", *often.index],
-        minutes=[f"{length:.1f}" for length in counts.minutes],
-        scenes=rows[rows.what == "breaks"].video.nunique(), frames=DOSE_FRAMES,
-        jumps=f"{clips.get('jumps', 0):.0f}", found_jumps=f"{clips.get('found', 0):.0f}",
-        steady=f"{STEADY_SECONDS:g}", shortest=SHORTEST_DRIFT, one_way=f"{ONE_WAY:.0%}", around=AROUND,
-        coded=f"{CODED:g}",
-    )  # fmt: skip
-    return tidied(text)
+def card(faults: pd.DataFrame, alarms: pd.DataFrame) -> str:
+    """Returns the card from the rows of `fault_rows`, and those of `sound_rows` and `clip_rows`."""
+    found = {}
+    for fault, own in faults.groupby("fault", sort=False):
+        shares = own.groupby("strength")[["soon", "at_all"]].mean()
+        doses = ", ".join(f"{strength:g}" for strength in shares.index)
+        found[f"{fault} ({doses} {FAULT_UNITS[fault]})"] = {
+            "shown as": ", ".join(SHOWN_AS[fault]),
+            **{f"strength {place}": share for place, share in enumerate(shares.soon, start=1)},
+            "at any time, strength 2": shares.at_all.iloc[1],
+        }
+    sums = alarms.groupby("videos", sort=False).sum()
+    often = sums[[*KINDS]].div(sums.minutes, axis=0).T.rename(lambda kind: f"{kind}: {KINDS[kind]}")
+    return page(
+        "breaks",
+        scenes=faults.groupby(["fault", "strength"]).size().max(),
+        frames=DOSE_FRAMES,
+        found=pd.DataFrame(found).T.rename_axis("fault"),
+        sums=sums,
+        alarms=often.rename_axis("kind"),
+        rule=rule,
+    )
 
 
 def main() -> None:
     """Writes the card."""
     parser = argparse.ArgumentParser(prog="python -m bench.validate.breaks", description=__doc__)
-    parser.add_argument("--out", type=Path, default=PAGE)
+    parser.add_argument("--out", type=Path, default=Path("docs/metric-cards/breaks.md"))
     parser.add_argument("--clips", type=Path, help="folder of real clips")
     parser.add_argument("--scenes", type=int, default=12)
-    parser.add_argument("--workers", type=int, default=usable_cores())
+    parser.add_argument("--workers", type=int, default=0, help="processes; 0 for one per core")
     options = parser.parse_args()
     paths = sorted(options.clips.iterdir()) if options.clips else []
     videos = [path for path in paths if path.suffix in (".mp4", ".gif", ".mkv")]
-    tasks = [partial(scene_rows, number) for number in range(1, 2 * options.scenes, 2)]  # thresholds: on the even ones
-    tasks += [partial(clip_rows, path, number) for number, path in enumerate(videos)]
-    options.out.write_text(page(measured(tasks, options.workers)), encoding="utf-8")
+    scenes = range(1, 2 * options.scenes, 2)  # thresholds were chosen on the even ones
+    faults = [partial(fault_rows, number, fault) for fault in SHOWN_AS for number in scenes]
+    sound = [partial(sound_rows, number) for number in scenes]
+    sound += [partial(clip_rows, path, number) for number, path in enumerate(videos)]
+    text = card(measured("faults", faults, options.workers), measured("false alarms", sound, options.workers))
+    options.out.write_text(text, encoding="utf-8")
 
 
 if __name__ == "__main__":

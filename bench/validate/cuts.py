@@ -1,8 +1,8 @@
 """SCuts against known cuts in rendered videos, and against fast pans, which have none.
 
 Example:
-    >>> [(reading, value) for _, reading, _, _, _, value in cut_rows("place", 2)]
-    [('true', 2), ('found', 2), ('right', 2)]
+    >>> cut_rows("place", 2)
+    [{'kind': 'place', 'speed': 1.0, 'videos': 1, 'true': 2, 'found': 2, 'right': 2}]
 """
 
 from __future__ import annotations
@@ -10,8 +10,9 @@ from __future__ import annotations
 from dataclasses import replace
 
 import numpy as np
+import pandas as pd
 
-from bench.validate.measuring import Row
+from bench.validate.measuring import Rows
 from generators.api import Frames
 from generators.mini.faults import elsewhere, spliced
 from generators.mini.grammar import Scene, random_scene
@@ -26,11 +27,11 @@ MOST_CUTS = 4
 PAN_SPEEDS = (2.0, 4.0, 6.0, 8.0, 12.0, 16.0)
 """How many times faster than the world's own pans (0.7 to 1.3 px a frame) the fast pans are."""
 
-KINDS = ("place", "any", "pan", "whip")
+KINDS = {"place": "to another place", "any": "to any scene", "pan": "steady pan", "whip": "whip pan"}
 """Cuts to another background, cuts to any scene, steady pans, and pans that last a few frames."""
 
 
-def cut_rows(kind: str, number: int, speed: float = 1.0) -> list[Row]:
+def cut_rows(kind: str, number: int, speed: float = 1.0) -> Rows:
     """Returns how many cuts one video has, how many are found, and how many of these on exactly the right frame.
 
     Args:
@@ -38,7 +39,7 @@ def cut_rows(kind: str, number: int, speed: float = 1.0) -> list[Row]:
         number: of the video.
         speed: of the pans, as a factor.
     """
-    rng = np.random.default_rng([CUT_FRAMES, KINDS.index(kind), number])
+    rng = np.random.default_rng([CUT_FRAMES, [*KINDS].index(kind), number])
     accumulator = SceneCuts().begin("", FPS)
     true: tuple[int, ...] = ()
     if kind in ("place", "any"):
@@ -49,7 +50,14 @@ def cut_rows(kind: str, number: int, speed: float = 1.0) -> list[Row]:
         accumulator.update(_pan(rng, speed, whip=kind == "whip"))
     found = accumulator.compute().series["cuts"]
     counts = {"true": len(true), "found": len(found), "right": len(set(true) & set(found))}
-    return [("cuts", reading, kind, speed, number, count) for reading, count in counts.items()]
+    return [{"kind": kind, "speed": speed, "videos": 1, **counts}]
+
+
+def cut_table(rows: pd.DataFrame) -> pd.DataFrame:
+    """Returns the counts of all videos of a kind and speed, with precision, recall and their harmonic mean."""
+    sums = rows.groupby(["kind", "speed"], sort=False, as_index=False).sum()
+    right, found, true = sums.right, sums.found, sums.true
+    return sums.assign(precision=right / found, recall=right / true, F1=2 * right / (found + true))
 
 
 def random_cuts(rng: np.random.Generator, count: int) -> tuple[int, ...]:

@@ -5,7 +5,7 @@ The videos of a scene differ in the fault alone, so a change of the score is the
 Example:
     >>> from metrics.stillness import Stillness
     >>> rows = dose_rows({"stillness": Stillness(flow="")}, scene=0, kinds=("flicker",))
-    >>> [dose for _, reading, _, dose, _, _ in rows if reading == "stillness"]
+    >>> [row["dose"] for row in rows if row["reading"] == "stillness"]
     [0.0, 2, 4, 8, 16, 32]
 """
 
@@ -18,7 +18,7 @@ from types import MappingProxyType
 import numpy as np
 
 from bench.validate.instruments import MEASUREMENTS
-from bench.validate.measuring import Row
+from bench.validate.measuring import Rows
 from generators.mini.faults import Fault, FaultyClip
 from generators.mini.grammar import Scene, caption, random_scene
 from generators.mini.world import FPS
@@ -52,12 +52,11 @@ STRENGTHS: Mapping[str, tuple[float, ...]] = MappingProxyType(
 """Doses by kind of fault, in its unit (`generators.mini.faults.UNITS`). The longest seam skips half of the shortest
 period of motion: a longer one would bring the object back."""
 
-
 STOP_FRAMES = 128
 """Frames of a video that stops: its first five seconds have to move, and its last five to stand."""
 
 
-def dose_rows(metrics: Mapping[str, Metric], scene: int, kinds: Sequence[str] = tuple(STRENGTHS)) -> list[Row]:
+def dose_rows(metrics: Mapping[str, Metric], scene: int, kinds: Sequence[str] = tuple(STRENGTHS)) -> Rows:
     """Returns the readings of one scene: by fault, without it (dose 0) and at every strength.
 
     Args:
@@ -65,12 +64,12 @@ def dose_rows(metrics: Mapping[str, Metric], scene: int, kinds: Sequence[str] = 
         scene: its number, which is the seed of everything in it.
         kinds: which faults.
     """
-    sound, rows = _score(metrics, scene, Fault("freeze", 0.0)), list[Row]()
+    sound, rows = _score(metrics, scene, Fault("freeze", 0.0)), Rows()
     for kind in kinds:
         scores = {0.0: _score(metrics, scene, Fault(kind, 0.0)) if kind == "stop" else sound}
         scores |= {dosed: _score(metrics, scene, dose(kind, dosed)) for dosed in STRENGTHS[kind]}
         rows += [
-            ("doses", reading.name, kind, dosed, scene, reading.of(score))
+            {"reading": reading.name, "fault": kind, "scene": scene, "dose": dosed, "value": reading.of(score)}
             for reading in MEASUREMENTS
             if reading.tool in metrics
             for dosed, score in scores.items()

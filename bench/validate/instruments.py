@@ -9,11 +9,11 @@ Example:
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Literal
 
-from bench.analysis.statistics import is_defined
 from generators.mini.world import FPS
 from generators.weights import find_weights, resolve_weights, weights_table
 from metrics.api import Metric, Score, mean_or_none
@@ -40,9 +40,6 @@ FLOW_SIZE = 128
 
 RAFT, CLIP, ENCODER = "mini:raft", "mini:clip_score", "mini:svd/image_encoder"
 """Miniature networks: of flow; of CLIP scores, which also stands in for ViT-B/32; and in place of DINO and DINOv2."""
-
-DRIFT_CARD = "drift"
-"""The card of the definitions of drift."""
 
 
 @dataclass(frozen=True)
@@ -72,16 +69,14 @@ class Measurement:
     @property
     def card(self) -> str:
         """Name of its page."""
-        return DRIFT_CARD if self.drift else self.metric
+        return "drift" if self.drift else self.metric
 
-    def of(self, scores: Mapping[str, Score]) -> float | None:
-        """Returns the number, None where it is undefined."""
+    def of(self, scores: Mapping[str, Score]) -> float:
+        """Returns the number, NaN where it is undefined."""
         score = scores[self.tool]
-        if self.drift:
-            return _drift_of_luma(score, self.drift)
         value = score.parts.get(self.part) if self.part else score.value
-        number = float(value) if isinstance(value, int | float) else None
-        return number if is_defined(number) else None
+        value = _drift_of_luma(score, self.drift) if self.drift else value
+        return float(value) if isinstance(value, int | float) and math.isfinite(value) else math.nan
 
 
 MEASUREMENTS = (
@@ -109,17 +104,14 @@ MEASUREMENTS = (
     Measurement("colours", "color_drift", "hues kept, %", "higher", "", "colours", 1.0),
     Measurement("moving", "motion_drift", "motion kept (mini RAFT)", "higher", "", "moving"),
     Measurement("jumps", "chunk_discontinuity", "chunk jumps (mini RAFT)", "lower", "", "jumps", 0.1),
-    Measurement("smoothness", "motion_smoothness", "motion smoothness", "higher", "", "smoothness"),
-    Measurement("aesthetic", "aesthetic_quality", "aesthetic quality", "higher", "", "aesthetic"),
-    Measurement("imaging", "imaging_quality", "imaging quality", "higher", "", "imaging"),
-    Measurement("overall", "overall_consistency", "overall consistency", "higher", "", "overall"),
-    Measurement("style", "appearance_style", "appearance style", "higher", "", "style"),
     *(
         Measurement(f"luma_{name}", "exposure", f"luma by `{name}`", "lower", "", "exposure", 0.0, name)
         for name in DRIFTS
     ),
 )
 """Rows of the dose-response table."""
+
+READINGS = {reading.name: reading for reading in MEASUREMENTS}
 
 
 def _drift_of_luma(score: Score, name: str) -> float | None:
@@ -170,8 +162,3 @@ def estimators() -> dict[str, str]:
         if entry.repository.startswith("Raft_Large") and (file := find_weights(entry)):
             found["raft_large"] = str(file)
     return found
-
-
-def absent() -> list[str]:
-    """Returns a sentence for every estimator whose weights are missing."""
-    return [] if "raft_large" in estimators() else ["flow estimator raft_large: weights absent (hub cache)"]

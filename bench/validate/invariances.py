@@ -1,32 +1,31 @@
-"""Harmless changes: scores must not move, or hardly, with chunks, batches, resolution and lossy coding.
+"""Harmless changes: scores must hardly move with resolution and lossy coding.
 
 Example:
-    >>> rows = change_rows(instruments(), video=0)                          # doctest: +SKIP
-    >>> {case for _, reading, case, _, _, _ in rows if reading == "mawe"}   # doctest: +SKIP
-    {'', 'updates of 1', 'updates of 7', '2 times larger', …}
+    >>> {row["change"] for row in change_rows(instruments(), video=0)}   # doctest: +SKIP
+    {'2 times larger', '4 times larger', 'H.264 at CRF 10', …}
 """
 
 from __future__ import annotations
 
 import tempfile
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from pathlib import Path
 
+import av
+import cv2
 import numpy as np
+import pandas as pd
 
 from bench.validate.doses import DOSE_CHUNK, DOSE_FRAMES, SEAMS, drawn_scene
-from bench.validate.instruments import CLIP, FLOW_SIZE, MEASUREMENTS, RAFT
-from bench.validate.measuring import Row
+from bench.validate.instruments import MEASUREMENTS
+from bench.validate.measuring import Rows
 from generators.api import Frames
 from generators.mini.faults import Fault, FaultyClip
 from generators.mini.grammar import caption
-from generators.mini.world import FPS, Clip
-from generators.weights import resolve_weights
+from generators.mini.world import FPS
+from metrics import read_frames
 from metrics.api import Metric
 from metrics.scoring import VideoScorer
-
-CHUNK_LENGTHS = (1, 7)
-"""Frames per update, against all frames in one."""
 
 SCALES = (2, 4)
 """Factors by which frames are enlarged."""
@@ -37,8 +36,21 @@ CRFS = (10, 18, 23, 28, 35)
 CODED_SCALE = 4
 """Factor by which frames are enlarged before coding: at 64 pixels, a codec's blocks are half as large as an object."""
 
-BATCHES = (1, 4)
-"""Frames or pairs that go through a network together, against eight."""
+TOLERANCES = {
+    "scuts": 0.0,
+    "clip": 0.5,
+    "stillness": 2.0,
+    "repeated": 0.05,
+    "exposure": 1.0,
+    "flickering": 0.005,
+    "collapse": 5.0,
+    "subject": 0.02,
+    "background": 0.02,
+}
+"""Largest harmless move of readings that may be zero or lie near one, in their unit."""
+
+LARGER, CODED = 0.1, 0.25
+"""The same for all others, as a share of their value."""
 
 KINDS = (
     Fault("freeze", 0.0),
@@ -49,47 +61,51 @@ KINDS = (
 """Faults of the videos, in turn: none, a cut, a frozen span, seams. So no metric is constant."""
 
 
-def change_rows(metrics: Mapping[str, Metric], video: int) -> list[Row]:
-    """Returns the readings of one video, untouched (case "") and after every change."""
+def change_rows(metrics: Mapping[str, Metric], video: int) -> Rows:
+    """Returns the readings of one video before and after every change, and the share by which they may move."""
     scene, seed = drawn_scene(256, video)
     frames = FaultyClip(scene, seed, KINDS[video % len(KINDS)], DOSE_FRAMES).render(0, DOSE_FRAMES)
-    changed: dict[str, Iterable[Frames]] = {"": [frames]}
-    for chunk in CHUNK_LENGTHS:
-        changed[f"updates of {chunk}"] = [frames[i : i + chunk] for i in range(0, DOSE_FRAMES, chunk)]
-    for scale in SCALES:
-        changed[f"{scale} times larger"] = [enlarged(frames, scale)]
-    large = enlarged(frames, CODED_SCALE)
-    for crf in CRFS:
-        changed[f"H.264 at CRF {crf}"] = coded(large, crf)
+    changes = [(f"{scale} times larger", LARGER, enlarged(frames, scale)) for scale in SCALES]
+    changes += [(f"H.264 at CRF {crf}", CODED, coded(enlarged(frames, CODED_SCALE), crf)) for crf in CRFS]
+    before = _read(metrics, caption(scene), frames)
     return [
-        ("changes", reading, case, 0.0, video, value)
-        for case, chunks in changed.items()
-        for reading, value in _read(metrics, caption(scene), chunks).items()
+        {"change": change, "reading": name, "share": share, "before": before[name], "after": after}
+        for change, share, changed in changes
+        for name, after in _read(metrics, caption(scene), changed).items()
     ]
+
+
+def change_table(rows: pd.DataFrame) -> pd.DataFrame:
+    """Returns how far readings move, and whether the median move is tolerated; none may flip to or from undefined."""
+    relative = ~rows.reading.isin(TOLERANCES)
+    moves = rows.assign(
+        move=(rows.after - rows.before).abs() / rows.before.abs().clip(lower=1e-12).where(relative, 1.0),
+        flip=rows.after.isna() != rows.before.isna(),
+        relative=relative,
+        tolerance=rows.reading.map(TOLERANCES).fillna(rows.share),
+    )
+    table = moves.groupby(["change", "reading", "relative", "tolerance"], sort=False, as_index=False).agg(
+        median=("move", "median"), largest=("move", "max"), flips=("flip", "sum"), videos=("move", "size")
+    )
+    return table.assign(holds=(table.flips == 0) & ~(table["median"] > table.tolerance))
 
 
 def enlarged(frames: Frames, scale: int) -> Frames:
     """Returns frames [T, scale * H, scale * W, 3], bicubic."""
-    import cv2
-
     size = (scale * frames.shape[2], scale * frames.shape[1])
     return np.stack([np.asarray(cv2.resize(f, size, interpolation=cv2.INTER_CUBIC), np.uint8) for f in frames])
 
 
-def coded(frames: Frames, crf: int) -> list[Frames]:
+def coded(frames: Frames, crf: int) -> Frames:
     """Returns the frames after H.264 in the usual colour format (4:2:0), decoded as any file is."""
-    from metrics.decoding import read_frames
-
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder) / "coded.mp4"
         write_h264(path, frames, crf)
-        return list(read_frames(path))
+        return np.concatenate([*read_frames(path)])
 
 
 def write_h264(path: Path, frames: Frames, crf: int = 23) -> None:
     """Writes frames as most generators do: H.264, 4:2:0."""
-    import av
-
     with av.open(str(path), "w") as container:
         stream = container.add_stream("libx264", rate=round(FPS))
         stream.height, stream.width, stream.pix_fmt = frames.shape[1], frames.shape[2], "yuv420p"
@@ -100,54 +116,10 @@ def write_h264(path: Path, frames: Frames, crf: int = 23) -> None:
         container.mux(stream.encode())
 
 
-def _read(metrics: Mapping[str, Metric], text: str, chunks: Iterable[Frames]) -> dict[str, float | None]:
+def _read(metrics: Mapping[str, Metric], text: str, frames: Frames) -> dict[str, float]:
     scorer = VideoScorer(metrics, text, FPS)
-    for frames in chunks:
-        scorer.update(frames)
+    scorer.update(frames)
     scores = scorer.compute(SEAMS)
     # Every definition of drift reads the series that `exposure` stands for.
     readings = [reading for reading in MEASUREMENTS if reading.tool in scores and not reading.drift]
     return {reading.name: reading.of(scores) for reading in readings}
-
-
-def batch_rows() -> list[Row]:
-    """Returns how far outputs of the networks move with the size of the batch: the median (0.5) and the most (1)."""
-    scene, seed = drawn_scene(256, 0)
-    frames = Clip(scene, seed).render(0, 9)
-    outputs = {"cosine of CLIP": _cosines(frames), "flow of mini RAFT, px": _flows(frames)}
-    return [
-        ("batches", network, f"batches of {size}", part, 0, float(np.quantile(np.abs(found[size] - found[8]), part)))
-        for network, found in outputs.items()
-        for size in BATCHES
-        for part in (0.5, 1.0)
-    ]
-
-
-def _cosines(frames: Frames) -> dict[int, np.ndarray]:
-    from metrics.clip import unit
-    from metrics.features.clip import ClipFeatures
-
-    network = ClipFeatures(weights=str(resolve_weights(CLIP))).load()
-    text = unit(network.text("a red circle spinning on sand")[0].numpy())
-    batches = {size: [network.images(frames[i : i + size]) for i in range(0, 8, size)] for size in (*BATCHES, 8)}
-    return {size: np.concatenate([unit(part.numpy()) for part in parts]) @ text for size, parts in batches.items()}
-
-
-def _flows(frames: Frames) -> dict[int, np.ndarray]:
-    import torch
-
-    from metrics.flow.raft import load_raft
-    from metrics.flow.raft_streaming import RaftFlow
-    from metrics.flow.resizing import resize_frames
-
-    model, updates = load_raft(resolve_weights(RAFT))
-    network = RaftFlow(model, updates=updates)
-    pictures = resize_frames(frames, FLOW_SIZE).float() / 127.5 - 1
-    flows = {}
-    with torch.inference_mode():
-        features = network.encode(pictures)
-        for size in (*BATCHES, 8):
-            parts = [slice(i, i + size) for i in range(0, 8, size)]
-            batches = [network.flow(pictures[:-1][p], features[:-1][p], features[1:][p]) for p in parts]
-            flows[size] = torch.cat(batches).numpy()
-    return flows

@@ -7,10 +7,9 @@ import torch
 
 from bench.validate.cuts import PAN_SPEEDS, cut_rows
 from bench.validate.doses import SEAMS, dose_rows
-from bench.validate.flow_error import flow_rows, warp_rows
+from bench.validate.flow_error import flow_rows
 from bench.validate.instruments import RAFT, instruments
 from bench.validate.invariances import KINDS, coded, enlarged
-from bench.validate.measuring import COLUMNS
 from generators.mini.faults import Fault, FaultyClip
 from generators.mini.grammar import parse
 from generators.mini.world import FPS, Clip
@@ -26,29 +25,18 @@ SCENE = parse("a striped red square sliding left and right on sand, the camera p
 def errors_of(estimator, weights, clips):
     """Returns the mean errors of an estimator by reading."""
     rows = [row for clip in range(clips) for row in flow_rows(estimator, weights, clip)]
-    return pd.DataFrame(rows, columns=list(COLUMNS)).groupby("reading").value.mean()
+    return pd.DataFrame(rows).mean(numeric_only=True)
 
 
 def test_the_end_point_error_of_dis_is_below_that_of_no_flow():
     found = errors_of("dis", "", 8)
-    assert found["all"] < 0.7 * found["motion"]
+    assert found["all"] < 0.7 * found["nothing moves"]
     assert found["visible"] <= found["all"]
+    assert found["true flow"] < 0.2 * found["no flow"]
 
 
 def test_the_mini_network_is_better_than_dis():
     assert errors_of("mini", str(resolve_weights(RAFT)), 4)["all"] < errors_of("dis", "", 4)["all"]
-
-
-def test_the_warp_error_of_the_true_flow_vanishes_on_known_pixels():
-    errors = [
-        np.mean([[row[-1] for row in warp_rows(clip, size)] for clip in range(6)], axis=0) for size in (64, 128, 256)
-    ]
-    inner, visible, everywhere, still = np.transpose(errors)
-    assert inner[0] > inner[1] > inner[2]
-    assert inner[2] < 2.0  # grey levels squared, where pixels are rounded to the nearest quarter of the world's
-    assert inner[2] < 0.02 * still[2]
-    assert np.all(inner <= visible)
-    assert np.all(visible <= everywhere)
 
 
 def test_the_true_flow_of_whole_pixels_is_warped_without_any_error():
@@ -63,14 +51,14 @@ def test_the_true_flow_of_whole_pixels_is_warped_without_any_error():
 
 
 def test_hard_cuts_are_found_on_the_right_frame():
-    true, found, right = np.sum([[row[-1] for row in cut_rows("place", video)] for video in range(30)], axis=0)
-    assert true == 60
-    assert right >= 0.95 * max(true, found)
+    cuts = pd.DataFrame([row for video in range(30) for row in cut_rows("place", video)]).sum()
+    assert cuts.true == 60
+    assert cuts.right >= 0.95 * max(cuts.true, cuts.found)
 
 
 @pytest.mark.parametrize("speed", PAN_SPEEDS)
 def test_fast_pans_raise_no_alarm(speed):
-    assert [row[-1] for video in range(3) for row in cut_rows("pan", video, speed)] == [0] * 9
+    assert [row["found"] for video in range(3) for row in cut_rows("pan", video, speed)] == [0] * 3
 
 
 def scores(fault, num_frames=64):
@@ -94,15 +82,14 @@ def test_freezing_is_seen_by_stillness_and_not_by_the_warp_error():
 
 
 def test_a_measured_scene_answers_to_flicker():
-    errors = [row[-1] for row in dose_rows(TOOLS, 2, kinds=("flicker",)) if row[1] == "warp_error"]
+    errors = [row["value"] for row in dose_rows(TOOLS, 2, kinds=("flicker",)) if row["reading"] == "warp_error"]
     assert errors == sorted(errors)
 
 
 def test_lossy_coding_moves_no_cut():
     scene, fault = SCENE, KINDS[1]
     frames = FaultyClip(scene, 7, fault, 64).render(0, 64)
-    for chunks in ([frames], coded(enlarged(frames, 4), 28)):
+    for video in (frames, coded(enlarged(frames, 4), 28)):
         accumulator = SceneCuts().begin("", FPS)
-        for part in chunks:
-            accumulator.update(part)
+        accumulator.update(video)
         assert accumulator.compute().series["cuts"] == [32.0]

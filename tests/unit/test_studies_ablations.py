@@ -12,8 +12,9 @@ import pytest
 
 from bench.errors import ConfigError
 from bench.studies import ablations
-from bench.studies.ablations import differences, main, means
-from bench.studies.naming import Namer, named_rightly
+from bench.studies.ablations import main
+from bench.studies.naming import named_rightly
+from bench.studies.tables import PLACE, differences, means
 from generators.mini.grammar import parse
 from generators.mini.world import Clip
 from generators.weights import resolve_weights
@@ -24,7 +25,7 @@ RED = "a red circle bouncing up and down on grass"
 def values(seams: Mapping[str, Sequence[float]]) -> pd.DataFrame:
     """Returns the seam contrasts of methods, one prompt a video."""
     rows = {(method, f"p{number}", 0): one for method, own in seams.items() for number, one in enumerate(own)}
-    index = pd.MultiIndex.from_tuples(list(rows), names=["method", "prompt", "seed"])
+    index = pd.MultiIndex.from_tuples(list(rows), names=PLACE)
     return pd.DataFrame({"seam contrast ↓": list(rows.values())}, index)
 
 
@@ -42,12 +43,10 @@ def test_means_and_paired_differences() -> None:
     assert differences(values({"a": base, "b": three["b"]})).splitlines()[2].endswith("p 0.031* |")
 
 
-def test_things_are_named_second_by_second() -> None:
-    """A red circle for two seconds, then a blue square for as long."""
-    namer, frames = Namer(), Clip(parse(RED), 1).render(0, 20)
-    assert named_rightly(namer, frames, RED, fps=10.0) == {"colour": 100.0, "shape": 100.0}
-    other = named_rightly(namer, frames, "a blue square bouncing up and down on grass", fps=10.0)
-    assert other == {"colour": 0.0, "shape": 0.0}
+def test_only_the_words_that_a_video_shows_are_named() -> None:
+    frames, other = Clip(parse(RED), 1).render(0, 10), parse("a blue circle bouncing up and down on sand")
+    assert named_rightly(frames, other, ["colour", "background"]) == {"colour": False, "background": False}
+    assert named_rightly(frames, parse(RED), ["colour", "background"]) == {"colour": True, "background": True}
 
 
 def test_a_grid_goes_on_and_a_variant_is_a_row_of_its_own(
@@ -67,7 +66,7 @@ def test_a_grid_goes_on_and_a_variant_is_a_row_of_its_own(
     main([*words, "--variant", f"other={weights}"])
     assert all(path.stat().st_mtime_ns == time for path, time in made.items())
     printed = capsys.readouterr().out
-    assert "| minus `streaming_t2v` | MAWE ↓ | " in printed
+    assert "| minus `streaming_t2v` | mawe | " in printed
     assert "| `other` | 1 | " in printed
     assert {path.name for path in figures.iterdir()} == {
         f"memories-{name}.png" for name in ("streaming_t2v", "still", "other")
@@ -78,7 +77,6 @@ def test_a_grid_goes_on_and_a_variant_is_a_row_of_its_own(
 
 def test_the_end_of_a_long_video(tmp_path: Path) -> None:
     words = ("truth", "--prompts", "1", "--frames", "120", "--metrics", "clip")
-    store, videos = ablations.finished(words, tmp_path / "run")
-    found = ablations.end_of(videos["truth"][0], store)
-    assert found["colour named rightly, % ↑"] == 100
-    assert abs(found["CLIP drift"] or 0) < 5 < (found["CLIP of the last 10 s ↑"] or 0)
+    (found,) = ablations.columns_of(ablations.finished(words, tmp_path / "run"), long=True).to_dict("records")
+    assert found["colour named rightly, %"] == 100
+    assert abs(found["CLIP drift"]) < 5 < found["CLIP of the last 10 s"]

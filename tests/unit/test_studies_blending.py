@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from pathlib import Path
 
 import numpy as np
@@ -10,11 +9,12 @@ import pytest
 import torch
 from diffusers import UNet3DConditionModel
 
-from bench.studies import blending
-from bench.studies.blending import BlendingStudy, draw_frames, draw_slices, psnr, steepness
+from bench.studies.blending import draw_slices, psnr, scores_of, steepness, videos_of
 from bench.videos.prompt_lists import load_prompts
 from generators.api import Frames
+from generators.mini.grammar import parse
 from generators.mini.tasks.refiner import CONFIG
+from generators.mini.world import Clip
 from generators.pipelines import PipelineSettings
 from generators.streaming_t2v import loading
 from generators.streaming_t2v.refiner import Refiner, pad_rows_when_downsampling
@@ -24,56 +24,39 @@ PROMPT = load_prompts("mini").prompts[0]
 
 
 @pytest.fixture
-def study(tmp_path: Path) -> BlendingStudy:
-    """Two chunks of six frames, refined by an untrained network."""
-    made = BlendingStudy(tmp_path, num_frames=10)
-    made.method = replace(made.method, refiner_chunk=6, refiner_overlap=2)
+def refiner() -> Refiner:
+    """Refines chunks of six frames with an untrained network."""
     base, settings = [resolve_weights("mini:text_to_video")], PipelineSettings()
     torch.manual_seed(0)
-    made.refiner = Refiner(
+    return Refiner(
         pad_rows_when_downsampling(UNet3DConditionModel(**CONFIG).eval()),
         loading.load_codec(base, settings, batch=1),
         loading.load_text_encoder(base, settings),
         chunk=6, overlap=2, canvas_height=128, canvas_width=128, start=400, steps=2, guidance_scale=1.0,
     )  # fmt: skip
-    return made
 
 
 def noise(seed: int) -> Frames:
     return np.random.default_rng(seed).integers(0, 256, (10, 128, 128, 3), dtype=np.uint8)
 
 
-def test_variants_refine_the_same_latents_and_are_made_once(
-    study: BlendingStudy, monkeypatch: pytest.MonkeyPatch
+def test_variants_differ_are_made_once_and_stand_beside_their_controls(
+    refiner: Refiner, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    one, other = (study.video(PROMPT, name) for name in ("independent", "released"))
-    assert one.shape == other.shape == (10, 128, 128, 3)
-    assert not np.array_equal(one, other)
-    kept = {path.name for path in (study.folder / PROMPT.id).iterdir()}
-    assert kept == {"small.npy", "latents.npy", "independent.npy", "released.npy"}
-    monkeypatch.setattr(study, "refiner", None)
-    assert np.array_equal(study.video(PROMPT, "released"), other)
+    videos = videos_of(PROMPT, refiner, tmp_path, num_frames=10)
+    assert {frames.shape for frames in videos.values()} == {(10, 128, 128, 3)}
+    assert not np.array_equal(videos["independent"], videos["released"])
+    assert 20 < psnr(videos["bilinear"], videos["truth"]) < 40
+    assert steepness(videos["bilinear"]) < steepness(videos["truth"])
+    monkeypatch.delattr(Refiner, "refine")
+    assert np.array_equal(videos_of(PROMPT, refiner, tmp_path, num_frames=10)["released"], videos["released"])
 
 
-def test_a_video_is_scored_once(study: BlendingStudy, monkeypatch: pytest.MonkeyPatch) -> None:
-    found = study.scores(PROMPT, "truth")
-    seams, overlap, psnr_of_truth, _, sharpness = found.values()
-    assert psnr_of_truth is None
-    assert sharpness == pytest.approx(100)
-    assert 0.5 < (seams or 0) <= (overlap or 0)
-    monkeypatch.setattr(blending, "VideoScorer", None)
-    assert BlendingStudy(study.folder, num_frames=10).scores(PROMPT, "truth") == found
-
-
-def test_controls(study: BlendingStudy) -> None:
-    truth, bilinear = (study.video(PROMPT, name) for name in blending.CONTROLS)
-    assert 20 < psnr(bilinear, truth) < 40
-    assert steepness(bilinear) < steepness(truth)
-
-
-def test_joins_are_where_chunks_begin_to_give_frames(tmp_path: Path) -> None:
-    assert BlendingStudy(tmp_path, 240).joins == list(range(24, 240, 16))
-    assert BlendingStudy(tmp_path, 24).joins == []
+def test_a_jump_beside_the_join_shows_in_the_overlap() -> None:
+    truth = Clip(parse(PROMPT.text), seed=0).render(0, 12)
+    jumping = np.concatenate([truth[:5], 255 - truth[5:]])
+    at_the_join, in_the_overlap, *_ = scores_of(jumping, truth, PROMPT.text, joins=[7], overlap=2).values()
+    assert (at_the_join or 0) < 2 < 5 < (in_the_overlap or 0)
 
 
 def test_figures_of_merit() -> None:
@@ -91,6 +74,3 @@ def test_pictures(tmp_path: Path) -> None:
     draw_slices(videos, [6], tmp_path / "slices.png", first=0, count=10)
     with Image.open(tmp_path / "slices.png") as slices:
         assert slices.width > 300
-    draw_frames(videos, (0, 9), tmp_path / "frames.png")
-    with Image.open(tmp_path / "frames.png") as sheet:
-        assert np.array_equal(np.asarray(sheet)[128:, :128], videos["b"][0])

@@ -2,24 +2,20 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 import pytest
-import torch
 
-from bench.studies import endurance
+from bench.errors import BenchError
+from bench.studies.blending import psnr
+from bench.studies.endurance import made
 
-pytestmark = pytest.mark.filterwarnings("ignore:__array__ implementation doesn't accept a copy:DeprecationWarning")
+
+def test_half_precision_changes_the_first_window_a_little() -> None:
+    (exact, cost), (half, _) = made(32, {}), made(32, {"dtype": "bfloat16"})
+    assert exact.shape == (8, 64, 64, 3)
+    assert 40 < psnr(half, exact) < 80
+    assert all(value > 0 for value in cost.values())
 
 
-@pytest.mark.parametrize("guidance", [1.0, 2.0])
-def test_one_call_in_half_precision(guidance: float) -> None:
-    """One prediction is comparable between precisions, with guidance or without."""
-    start = endurance.start_of(endurance.PROMPT)
-    sanitized = replace(endurance.method_of(), guidance_scale=guidance)
-    exact = endurance.one_call(sanitized, start)
-    half = endurance.one_call(replace(sanitized, dtype="bfloat16"), start)
-    assert exact.shape == half.shape == (1, 4, 16, 8, 8)
-    error = float((half - exact).norm() / exact.norm())
-    assert torch.equal(endurance.one_call(sanitized, start), exact)
-    assert 0 < error < 0.05
+def test_a_video_that_cannot_be_made_is_no_row() -> None:
+    with pytest.raises(BenchError, match="nowhere"):
+        made(32, {"weights": "nowhere"})

@@ -5,7 +5,7 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
-from bench.studies.mini_motion import MovingThing, camera_path, covered, name_camera, name_motion
+from bench.studies.mini_motion import covered, named_motion
 from generators.mini.grammar import CAMERAS, MOTIONS, parse
 from generators.mini.world import Clip
 
@@ -15,12 +15,9 @@ FRAMES = 16
 def looked_at(text: str, seed: int) -> tuple[str, str]:
     """Returns what a clip's motion and camera are called, by its exact flow."""
     scene = parse(text)
-    clip, thing = Clip(scene, seed), scene.things[0]
-    frames = clip.render(0, FRAMES)
+    clip = Clip(scene, seed)
     flow = np.stack([clip.flow(t)[0] for t in range(FRAMES - 1)]).astype(float)
-    things = np.stack([covered(frame, thing.colour, scene.background) for frame in frames[:-1]])
-    camera = camera_path(flow, things)
-    return name_motion(MovingThing.of(frames, thing.colour, scene.background, camera, flow)), name_camera(camera)
+    return named_motion(clip.render(0, FRAMES), flow, scene)
 
 
 @pytest.mark.parametrize("motion", MOTIONS)
@@ -39,8 +36,7 @@ def test_cameras_have_their_names(camera: str) -> None:
 def test_what_cannot_be_seen_has_no_motion() -> None:
     ground = Clip(parse("a red circle standing still on snow"), 0).render(0, 2)[:, :4, :4]
     frames = np.tile(ground, (1, 16, 16, 1))
-    nothing = camera_path(np.zeros((1, 2, 64, 64)), np.zeros((1, 64, 64), bool))
-    assert name_motion(MovingThing.of(frames, "green", "snow", nothing)) == "nothing"
+    assert named_motion(frames, np.zeros((1, 2, 64, 64)), parse("a green circle spinning on snow"))[0] == "nothing"
 
 
 def test_a_colour_covers_its_thing_and_not_another() -> None:

@@ -6,8 +6,6 @@ from bench.studies import speed
 
 
 def test_every_figure_is_printed(monkeypatch, capsys):
-    ours = {name: words for name, words in speed.COMMANDS.items() if "score" in name}
-    monkeypatch.setattr(speed, "COMMANDS", ours)
     monkeypatch.setattr(speed, "SIZES", ((48, 64),))
     monkeypatch.setattr(speed, "FLOW_SIDE", 72)
     monkeypatch.setattr(speed.torch, "set_num_threads", lambda count: None)  # of the tests that follow
@@ -15,5 +13,5 @@ def test_every_figure_is_printed(monkeypatch, capsys):
     monkeypatch.setattr(sys, "argv", ["speed", "--frames", "4", "--rounds", "1"])
     speed.main()
     printed = capsys.readouterr().out
-    for name in (speed.PLAIN, "read, and all metrics without networks", "64×48", *ours):
+    for name in (speed.PLAIN, "read, and all metrics without networks", "64×48"):
         assert name in printed

@@ -2,6 +2,7 @@
 
 import json
 from functools import partial
+from itertools import product
 
 import numpy as np
 import pandas as pd
@@ -10,13 +11,15 @@ from click.testing import CliRunner
 
 from bench.cli import cli
 from bench.rendering.definitions import definitions
-from bench.validate import pages
-from bench.validate.cuts import CUT_FRAMES, cut_rows, random_cuts
+from bench.validate.cuts import CUT_FRAMES, KINDS, cut_rows, cut_table, random_cuts
 from bench.validate.doses import STRENGTHS, dose, dose_rows
-from bench.validate.instruments import MEASUREMENTS, absent, estimators
-from bench.validate.invariances import coded, enlarged
-from bench.validate.measuring import COLUMNS, on_cores
-from bench.validate.results import QUICK, columns_to_read, smallest_cover, tabulated
+from bench.validate.figures import draw_dose_figures
+from bench.validate.flow_error import WARPS, flow_table
+from bench.validate.instruments import MEASUREMENTS
+from bench.validate.invariances import change_rows, change_table, coded, enlarged
+from bench.validate.measuring import measured
+from bench.validate.pages import Tables, write_pages
+from bench.validate.verdicts import answers
 from generators.mini.faults import UNITS
 from metrics import BUILT_IN
 from metrics.drift import DRIFTS
@@ -26,10 +29,6 @@ from tests.conftest import REPOSITORY
 from tests.unit.test_validate_ranks import answer_of
 
 CARDS = REPOSITORY / "docs" / "metric-cards"
-
-
-def frame(rows):
-    return pd.DataFrame(rows, columns=list(COLUMNS)).astype({"value": "float64"})
 
 
 def dead_links(page):
@@ -59,26 +58,20 @@ def test_random_cuts_respect_the_shortest_scene(count):
 
 
 def test_precision_and_recall_count_exact_frames():
-    videos = [(2, 1, 1), (0, 1, 0), (1, 1, 0)]
-    rows = [
-        ("cuts", name, "place", 1.0, number, count)
-        for number, counts in enumerate(videos)
-        for name, count in zip(("true", "found", "right"), counts, strict=True)
-    ]
-    (found,) = tabulated(frame([*rows, *others("cuts")]), QUICK, (), {}).cuts.query("case == 'place'").itertuples()
+    videos = pd.DataFrame([(2, 1, 1), (0, 1, 0), (1, 1, 0)], columns=["true", "found", "right"])
+    (found,) = cut_table(videos.assign(kind="place", speed=1.0, videos=1)).itertuples()
     assert (found.videos, found.true, found.found, found.right) == (3, 3, 3, 1)
-    assert found.precision == found.recall == found.f1 == pytest.approx(1 / 3)
+    assert found.precision == found.recall == found.F1 == pytest.approx(1 / 3)
 
 
 def test_the_detector_is_asked_about_the_same_video_every_time():
     assert cut_rows("place", 3) == cut_rows("place", 3)
-    assert cut_rows("place", 3)[0][-1] == 3
-    assert [row[-1] for row in cut_rows("pan", 0, 4.0)] == [0, 0, 0]
+    assert cut_rows("place", 3)[0]["true"] == 3
 
 
 def test_a_scene_is_measured_at_every_dose():
     metrics = {"stillness": Stillness(flow=""), "scuts": SceneCuts()}
-    found = frame(dose_rows(metrics, 1, kinds=("freeze",))).set_index("reading")
+    found = pd.DataFrame(dose_rows(metrics, 1, kinds=("freeze",))).set_index("reading")
     frozen = found.value["stillness"].to_numpy()
     sound = frozen[0]  # some pairs rest in the sound video, too
     assert frozen[1:] - sound == pytest.approx(100 / 63 * np.array(STRENGTHS["freeze"]), abs=4)
@@ -86,76 +79,62 @@ def test_a_scene_is_measured_at_every_dose():
 
 
 def test_what_moves_stops_for_as_long_as_the_dose_says():
-    rows = frame(dose_rows({"stillness": Stillness(flow="")}, 1, kinds=("stop",))).set_index("reading")
+    rows = pd.DataFrame(dose_rows({"stillness": Stillness(flow="")}, 1, kinds=("stop",))).set_index("reading")
     frozen = rows.value["stillness"].to_numpy()
     assert frozen == pytest.approx(100 / 127 * np.array([0, *STRENGTHS["stop"]]), abs=4)
 
 
-def test_an_estimator_without_weights_is_named():
-    assert {"dis", "mini"} <= {*estimators()}
-    assert len(absent()) == ("raft_large" not in estimators())
-
-
 @pytest.mark.parametrize(
-    ("change", "pairs", "median", "flips", "holds"),
+    ("reading", "pairs", "median", "flips", "holds"),
     [
-        ("2 times larger", [(10.0, 10.5), (10.0, 11.5), (None, None), (20.0, 20.2)], 0.05, 0, True),
-        ("H.264 at CRF 10", [(None, 3.0), (1.0, 1.0)], 0.0, 1, False),
-        ("updates of 1", [(1.0, 1.0 + 1e-12)], 1e-12, 0, False),
+        ("mawe", [(10.0, 10.5), (10.0, 11.5), (None, None), (20.0, 20.2)], 0.05, 0, True),
+        ("mawe", [(None, 3.0), (1.0, 1.0)], 0.0, 1, False),
+        ("clip", [(90.0, 89.0)], 1.0, 0, False),
     ],
 )
-def test_comparison_of_scores_counts_flips_and_uses_the_median(change, pairs, median, flips, holds):
-    rows = [
-        ("changes", "mawe", case, 0.0, number, value)
-        for number, pair in enumerate(pairs)
-        for case, value in zip(("", change), pair, strict=True)
-    ]
-    (found,) = tabulated(frame([*rows, *others("changes")]), QUICK, (), {}).changes.itertuples()
+def test_comparison_of_scores_counts_flips_and_uses_the_median(reading, pairs, median, flips, holds):
+    rows = pd.DataFrame(pairs, columns=["before", "after"]).assign(change="larger", reading=reading, share=0.1)
+    (found,) = change_table(rows).itertuples()
     assert (found.median, found.flips, found.holds) == (pytest.approx(median, rel=1e-3), flips, holds)
+
+
+def test_no_harmless_change_moves_a_cut():
+    rows = pd.DataFrame(change_rows({"scuts": SceneCuts()}, video=1))
+    assert rows.before.tolist() == rows.after.tolist() == [1.0] * 7
 
 
 def test_coding_loses_little_and_more_at_a_higher_crf():
     pattern = (128 + 100 * np.sin(np.arange(64) / 6))[None, :, None, None] * np.ones((4, 1, 64, 3))
     frames = pattern.astype(np.uint8)
-    good, poor = (np.concatenate(coded(frames, crf)).astype(float) for crf in (10, 45))
+    good, poor = (coded(frames, crf).astype(float) for crf in (10, 45))
     assert good.shape == frames.shape
     assert np.abs(good - frames).mean() < 3 < 100
     assert np.abs(good - frames).mean() < np.abs(poor - frames).mean()
     assert enlarged(frames, 2).shape == (4, 128, 128, 3)
 
 
-def test_results_come_in_order():
-    assert list(on_cores([partial(abs, number) for number in (-3, 1, -2)], workers=1)) == [3, 1, 2]
+def test_rows_come_in_order():
+    assert measured("", [partial(list, [{"n": n}]) for n in (3, 1, 2)], workers=1).n.tolist() == [3, 1, 2]
 
 
 MEASURED = tuple(reading.name for reading in MEASUREMENTS if reading.name not in ("clip", "mawe_mini"))
 """Readings of the synthetic results."""
 
 
-def others(without):
-    """Returns some rows of everything else that a validation measures."""
-    rows = [("doses", "mawe", "blur", dosed, 0, dosed) for dosed in (0.0, *STRENGTHS["blur"])]
-    rows += [("flow", name, "dis", 0.0, 0, 0.5) for name in ("all", "sand", "visible", "occluded", "motion")]
-    rows += [("flow", name, "dis", 0.0, 0, 9.0) for name in ("estimated", "true", "no")]
-    rows += [("warp", name, "true flow", 64, 0, 4.0) for name in ("inner", "visible", "all", "no")]
-    for kind in ("place", "any", "pan", "whip"):
-        rows += [("cuts", name, kind, 2.0, 0, 1.0) for name in ("true", "found", "right")]
-    rows += [("changes", "mawe", case, 0.0, 0, value) for case, value in (("", 1.0), ("H.264 at CRF 35", 1.4))]
-    return [row for row in rows if row[0] != without]
-
-
-def synthetic(names=MEASURED):
-    """Returns results of two scenes whose values rise with the dose, and the rows behind them."""
-    rng = np.random.default_rng(0)
-    rows = others("doses")
-    for name in names:
-        for fault, strengths in STRENGTHS.items():
-            for scene in range(2):
-                values = np.cumsum(rng.random(6)).tolist()
-                values = [1.0, 2.0, *[None] * 4] if (name, fault) == ("mawe", "freeze") else values
-                doses = zip((0.0, *strengths), values, strict=True)
-                rows += [("doses", name, fault, dosed, scene, value) for dosed, value in doses]
-    return tabulated(frame(rows), QUICK, ["flow estimator x: weights absent"], {"numpy": "2"}), frame(rows)
+def write_synthetic(folder, names=MEASURED):
+    """Writes the pages of two scenes whose values rise with the dose, and of some rows of everything else."""
+    rng, rows = np.random.default_rng(0), []
+    for name, fault, scene in product(names, STRENGTHS, range(2)):
+        values = [1.0, 2.0, *[np.nan] * 4] if (name, fault) == ("mawe", "freeze") else np.cumsum(rng.random(6))
+        rows += [(name, fault, scene, *pair) for pair in zip((0.0, *STRENGTHS[fault]), values, strict=True)]
+    doses = pd.DataFrame(rows, columns=["reading", "fault", "scene", "dose", "value"])
+    flow = {"estimator": ["dis"], "background": "sand", "all": 0.5, **dict.fromkeys(WARPS, 9.0)}
+    cuts = {"kind": [*KINDS], "speed": 2.0, "videos": 1, "true": [1, 1, 0, 0], "found": 1, "right": [1, 1, 0, 0]}
+    changes = {"change": ["H.264 at CRF 35"], "reading": "mawe", "share": 0.25, "before": 1.0, "after": 1.4}
+    others = flow_table(pd.DataFrame(flow)), cut_table(pd.DataFrame(cuts)), change_table(pd.DataFrame(changes))
+    tables = Tables(answers(doses), *others)
+    draw_dose_figures(doses, tables.answers, folder)
+    write_pages(tables, folder, quick=True)
 
 
 @pytest.fixture(scope="module")
@@ -164,7 +143,7 @@ def cards(tmp_path_factory):
     folder = tmp_path_factory.mktemp("cards")
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("matplotlib.figure.Figure.savefig", lambda figure, path, **options: path.touch())
-        pages.write_pages(*synthetic(), folder)
+        write_synthetic(folder)
     return folder
 
 
@@ -174,10 +153,11 @@ def test_pages_say_what_is_blind_absent_and_outside(cards):
         name for name in written if name.endswith(".md")
     }
     index = (cards / "README.md").read_text()
-    assert "weights absent" in index
+    assert "`raft_large` is measured where its weights are" in (cards / "flow.md").read_text()
     assert "A reduced run" in index
     assert "0 of 1 readings stay within their tolerance. Median change of the others" in index
-    assert "**Read together.**" in index
+    assert "| MAWE (official, DIS flow) | 40% |" in index
+    assert "| to another place | 1 | 1 | 1 | 1 | 1.000 | 1.000 | 1.000 |" in (cards / "scuts.md").read_text()
     assert "It has no value under freeze." in (cards / "mawe.md").read_text()
     assert "Not measured" in (cards / "clip.md").read_text()
     for page in cards.glob("*.md"):
@@ -211,31 +191,12 @@ def test_every_metric_and_every_definition_of_drift_has_its_card_and_its_rows(ca
         assert reading.name not in MEASURED or reading.drift or f"**{reading.title}.** It" in card, reading.name
 
 
-def test_columns_to_read_together_see_the_most():
-    seen = {"a": {"blur"}, "b": {"blur", "cut"}, "c": {"dip"}, "d": {"cut", "dip"}}
-    assert smallest_cover(seen, {"blur", "cut", "dip"}, 3) == (("a", "d"), set())
-    assert smallest_cover(seen, {"blur", "cut", "dip", "freeze"}, 1) == (("b",), {"dip", "freeze"})
-    assert smallest_cover({"a": set()}, {"cut"}, 3) == ((), {"cut"})
-
-
-def test_a_reading_of_few_scenes_is_not_recommended():
-    table = pd.DataFrame({"reading": ["mawe_mini", "clip"], "fault": "blur", "scenes": [2, 20], "verdict": "sees"})
-    assert columns_to_read(table)[0] == ("clip",)
-
-
 def test_the_same_results_give_the_same_bytes(tmp_path):
     for name in ("a", "b"):
         (tmp_path / name).mkdir()
-        pages.write_pages(*synthetic(("mawe",)), tmp_path / name)
+        write_synthetic(tmp_path / name, ("mawe",))
     for path in (tmp_path / "a").iterdir():
         assert path.read_bytes() == (tmp_path / "b" / path.name).read_bytes(), path.name
-
-
-def test_the_summary_prints_blind_spots_rather_than_hiding_them():
-    text = "\n".join(pages.summary(synthetic()[0]))
-    assert "undefined" in text
-    assert "1 of 1 outside of their tolerance" in text
-    assert "F1 1.000" in text
 
 
 def test_the_command_is_there():

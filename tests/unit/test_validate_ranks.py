@@ -4,9 +4,8 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from bench.validate.doses import STRENGTHS
-from bench.validate.measuring import COLUMNS
-from bench.validate.results import answers
+from bench.validate.instruments import READINGS
+from bench.validate.verdicts import answer
 
 LOWER, HIGHER = "mawe", "background"
 """Readings of either direction without a smallest change that matters."""
@@ -14,13 +13,7 @@ LOWER, HIGHER = "mawe", "background"
 
 def answer_of(curves, reading=LOWER):
     """Returns the answer to a fault from one curve per scene, without a fault first."""
-    rows = [
-        ("doses", reading, "blur", dose, scene, value)
-        for scene, curve in enumerate(curves)
-        for dose, value in zip((0.0, *STRENGTHS["blur"], *range(5, 20)), curve, strict=False)
-    ]
-    (found,) = answers(pd.DataFrame(rows, columns=list(COLUMNS)).astype({"value": "float64"})).itertuples()
-    return found
+    return answer(pd.DataFrame(curves), READINGS[reading])
 
 
 def test_any_increasing_answer_has_the_rank_correlation_one():
@@ -46,6 +39,7 @@ UP = [[0, 1, 2, 3, 4, 5], [3, 4, 6, 8, 9, 11], [5, 6, 7, 9, 12, 14]]
         ([[100 * start + 0.01 * dose for dose in range(6)] for start in range(4)], LOWER, "faint"),
         ([[0, 1, 2, None, None, None]] * 3, LOWER, "undefined"),
         ([[0, -1, 3, 2, 1, 3]] * 2 + [[0, 1, 2, 3, 4, -1]], LOWER, "in part"),
+        ([[5, 4, 3, 2, 1, 0]] * 9 + [[0, 1, 2, 3, 4, 5]], LOWER, "rewards"),  # worse in exactly a tenth
         ([[0, 1, 1, 1, 1, 1]] * 3, LOWER, "detects"),
     ],
 )
