@@ -111,6 +111,13 @@ def table(report: Report) -> pd.DataFrame:
     return pd.DataFrame(lines, dtype=object)
 
 
+TIDY = (
+    *("run", "profile", "prompt_set", "method", "title", "block", "group"),
+    *("metric", "unit", "better", "compared", "settings", "frames"),
+)
+"""Columns of `scores.csv` before those of the summary; a table without a metric has them, too."""
+
+
 def tidy(report: Report) -> pd.DataFrame:
     """Returns every mean in tidy form: one row per method, metric and stretch of frames.
 
@@ -130,7 +137,7 @@ def tidy(report: Report) -> pd.DataFrame:
             for frames, summary in (("all", row.scores[column.name]), ("own", without)):
                 if summary is not None:
                     lines.append({**run, **about, "frames": frames, **dataclasses.asdict(summary)})
-    return pd.DataFrame(lines, dtype=object)
+    return pd.DataFrame(lines, columns=[*TIDY, *PARTS], dtype=object)
 
 
 def training(report: Report) -> pd.DataFrame:

@@ -247,10 +247,10 @@ def test_a_damaged_bundle_is_refused(store: Store, tmp_path: Path, damage: str) 
 
 
 def test_strengths_are_the_odds_of_the_wins() -> None:
-    found = fit_strengths({("a", "b"): 300.0, ("b", "a"): 100.0}, ["a", "b"])
-    assert found["a"] - found["b"] == pytest.approx(math.log(3), abs=0.01)  # the prior pulls a little
-    lost = fit_strengths({("a", "b"): 5.0}, ["a", "b"])
-    assert 1 < lost["a"] - lost["b"] < 10
+    first, second = fit_strengths(np.array([[0.0, 300.0], [100.0, 0.0]]))
+    assert first - second == pytest.approx(math.log(3), abs=0.01)  # the prior pulls a little
+    winner, loser = fit_strengths(np.array([[0.0, 5.0], [0.0, 0.0]]))
+    assert 1 < winner - loser < 10
 
 
 def test_intervals_draw_whole_prompts() -> None:

@@ -42,3 +42,11 @@ def test_vbenchs_scale_shows_imported_scores_that_only_some_videos_have(tmp_path
     page = bench.report(run, imports=[results], scale="vbench")
     numbers = pd.read_parquet(Path(page).with_name("scores.parquet"))
     assert numbers["value"][numbers["metric"] == "aesthetic_quality@vbench"].tolist() == [0.5]
+
+
+def test_a_table_without_a_column_keeps_the_heads_of_its_files(run: Path, tmp_path: Path) -> None:
+    whole = Path(bench.report(run, out=tmp_path / "whole")).with_name("scores.csv")
+    one = shutil.copytree(run, tmp_path / "run")
+    bench.run(methods="still", prompts=1, frames=32, metrics="collapse", out=one, executor="serial")
+    empty = Path(bench.report(one, metrics="collapse", drift="vde")).with_name("scores.csv")
+    assert empty.read_text().splitlines() == whole.read_text().splitlines()[:1]

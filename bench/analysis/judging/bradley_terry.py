@@ -1,19 +1,19 @@
 """Strengths of systems from judgements of pairs, with intervals over prompts.
 
 Example:
-    >>> strengths = fit_strengths({("a", "b"): 3.0, ("b", "a"): 1.0}, ["a", "b"])
-    >>> strengths["a"] > 0 > strengths["b"], round(strengths["a"] + strengths["b"], 6)
-    (True, 0.0)
+    >>> fit_strengths(np.array([[0.0, 3.0], [1.0, 0.0]])).round(2)   # the first has won three of four
+    array([ 0.51, -0.51])
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass
+from itertools import combinations
 
 import numpy as np
 
-from bench.analysis.statistics import MIN_CLUSTERS
+from bench.analysis.statistics import MIN_CLUSTERS, Array
 
 PRIOR = 0.1
 """Weight of the prior in judgements: keeps a system that won every pair at a finite strength."""
@@ -52,23 +52,17 @@ class Strength:
     judgements: int
 
 
-def fit_strengths(wins: Wins, systems: Sequence[str]) -> dict[str, float]:
+def fit_strengths(won: Array) -> Array:
     """Returns the strength of each system: the most probable ones, with mean 0.
 
     Args:
-        wins: of pairs of systems.
-        systems: all systems, in any order.
+        won: [systems, systems] how often the system of a row has won against that of a column.
 
     Source: Bradley and Terry (1952), Rank analysis of incomplete block designs, Biometrika 39: the odds of i against
     j are e^(s_i - s_j). Ties count half for both; a normal prior of precision `PRIOR` on each strength makes the
     maximum exist; Newton's method finds it, since the logarithm of the likelihood is concave.
     """
-    index = {system: place for place, system in enumerate(systems)}
-    won = np.zeros((len(systems), len(systems)))
-    for (first, second), count in wins.items():
-        won[index[first], index[second]] += count
-    games = won + won.T
-    s = np.zeros(len(systems))
+    games, s = won + won.T, np.zeros(len(won))
     for _ in range(FIT_STEPS):
         chance = 1 / (1 + np.exp(s[None, :] - s[:, None]))
         slope = won.sum(axis=1) - (games * chance).sum(axis=1) - PRIOR * s
@@ -77,7 +71,7 @@ def fit_strengths(wins: Wins, systems: Sequence[str]) -> dict[str, float]:
         s += step
         if np.abs(step).max(initial=0.0) < 1e-10:
             break
-    return dict(zip(systems, (s - s.mean()).tolist(), strict=True))
+    return s - float(s.mean())
 
 
 def strengths(by_prompt: Mapping[str, Wins], *, seed: int = 0) -> dict[str, Strength]:
@@ -88,20 +82,16 @@ def strengths(by_prompt: Mapping[str, Wins], *, seed: int = 0) -> dict[str, Stre
         seed: fixes the resampling.
     """
     systems = sorted({system for wins in by_prompt.values() for pair in wins for system in pair})
-    whole = fit_strengths(_sum(list(by_prompt.values())), systems)
-    prompts = list(by_prompt.values())
-    ends: dict[str, tuple[float | None, float | None]] = dict.fromkeys(systems, (None, None))
-    if len(prompts) >= MIN_CLUSTERS:
-        draws = np.random.default_rng(seed).integers(0, len(prompts), size=(STRENGTH_RESAMPLES, len(prompts)))
-        drawn = [fit_strengths(_sum([prompts[i] for i in draw]), systems) for draw in draws]
-        for system in systems:
-            tails = [(1 - LEVEL) / 2, (1 + LEVEL) / 2]
-            low, high = np.quantile([sample[system] for sample in drawn], tails)
-            if high - low > SAME:
-                ends[system] = (float(low), float(high))
-    counts = {s: sum(n for wins in prompts for pair, n in wins.items() if s in pair) for s in systems}
-    ordered = sorted(systems, key=lambda system: -whole[system])
-    return {system: Strength(whole[system], *ends[system], round(counts[system])) for system in ordered}
+    won = np.array([[[wins.get((a, b), 0.0) for b in systems] for a in systems] for wins in by_prompt.values()])
+    draws = np.random.default_rng(seed).integers(0, len(won), size=(STRENGTH_RESAMPLES, len(won)))
+    drawn = [fit_strengths(won[draw].sum(axis=0)) for draw in draws]
+    lows, highs = np.quantile(drawn, [(1 - LEVEL) / 2, (1 + LEVEL) / 2], axis=0).tolist()
+    values, games = fit_strengths(won.sum(axis=0)).tolist(), won.sum(axis=(0, 1)) + won.sum(axis=(0, 2))
+    found = {}
+    for system, value, low, high, count in zip(systems, values, lows, highs, games, strict=True):
+        known = len(won) >= MIN_CLUSTERS and high - low > SAME
+        found[system] = Strength(value, low if known else None, high if known else None, round(count))
+    return dict(sorted(found.items(), key=lambda item: -item[1].value))
 
 
 def agreement(first: Mapping[str, float], second: Mapping[str, float]) -> float | None:
@@ -113,17 +103,8 @@ def agreement(first: Mapping[str, float], second: Mapping[str, float]) -> float 
 
     Source: Kocmi et al. (2021), To ship or not to ship, WMT 2021: pairwise accuracy of a metric against judges.
     """
-    systems = sorted(first.keys() & second.keys())
-    pairs = [(a, b) for i, a in enumerate(systems) for b in systems[i + 1 :]]
+    pairs = [*combinations(sorted(first.keys() & second.keys()), 2)]
     if not pairs:
         return None
     signs = [np.sign(first[a] - first[b]) * np.sign(second[a] - second[b]) for a, b in pairs]
     return float(np.mean([0.5 * (1 + sign) for sign in signs]))
-
-
-def _sum(parts: Sequence[Wins]) -> dict[tuple[str, str], float]:
-    total: dict[tuple[str, str], float] = {}
-    for wins in parts:
-        for pair, count in wins.items():
-            total[pair] = total.get(pair, 0.0) + count
-    return total
