@@ -49,21 +49,11 @@ _PACKAGES = tuple({sysconfig.get_path(name) for name in ("purelib", "platlib")})
 """Where the files of installed packages lie; below Python's own."""
 
 
-PASSING = frozenset(
-    (
-        *(
-            errno.EIO,
-            errno.EREMOTEIO,
-            errno.ESTALE,
-            errno.EMFILE,
-            errno.ENFILE,
-            errno.EAGAIN,
-            errno.EBUSY,
-            errno.ENOMEM,
-        ),
-        *(errno.ETIMEDOUT, errno.ENOTCONN, errno.ECONNRESET, errno.ENETDOWN, errno.ENETUNREACH, errno.EHOSTUNREACH),
-    )
-)
+_OF_DISKS = (errno.EIO, errno.EREMOTEIO, errno.ESTALE, errno.EAGAIN, errno.EBUSY)
+_OF_LIMITS = (errno.EMFILE, errno.ENFILE, errno.ENOMEM)
+_OF_LINKS = (errno.ETIMEDOUT, errno.ENOTCONN, errno.ECONNRESET, errno.ENETDOWN, errno.ENETUNREACH, errno.EHOSTUNREACH)
+
+PASSING = frozenset(_OF_DISKS + _OF_LIMITS + _OF_LINKS)
 """Errors of the system that may be over soon; nobody has to do anything about them."""
 
 
@@ -165,7 +155,7 @@ def raise_if_passing(error: BaseException, sentence: str = "") -> None:
     """
     cause: BaseException | None = error
     while cause is not None:
-        if isinstance(cause, OSError) and cause.errno in PASSING:
+        if isinstance(cause, PassingError) or (isinstance(cause, OSError) and cause.errno in PASSING):
             raise PassingError(sentence or str(error)) from cause
         cause = cause.__cause__ or (None if cause.__suppress_context__ else cause.__context__)
 

@@ -12,7 +12,7 @@ from bench.cli import main
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.grid.grid import plan
-from bench.store.ffv1 import file_digest
+from bench.store.files import file_digest
 from bench.store.store import Store
 from generators.api import Start
 from tests.conftest import REPOSITORY

@@ -329,5 +329,5 @@ def _settings_hash(version: str, settings: bytes) -> str:
 
 
 def _series_of(path: Path, metric: str) -> list[tuple[str, Sequence[float | None]]]:
-    record, _ = read_record(path)
+    record = read_record(path)
     return list(record.scores[metric].series.items()) if metric in record.scores else []

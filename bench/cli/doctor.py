@@ -23,7 +23,6 @@ def doctor(
     from bench.config.profile import load_profile
 
     settings = load_profile(profile, [*overrides, *([f"run.weights_dir={weights_dir}"] if weights_dir else [])])
-    for line in () if names else examine(settings):
-        answer(line)
-    for line in examine_methods(find_plugins(plugins), settings, names):
+    catalog = find_plugins(plugins)
+    for line in examine_methods(catalog, settings, names) if names else examine(catalog, settings):
         answer(line)

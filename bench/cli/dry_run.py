@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 from pathlib import Path
@@ -14,7 +13,7 @@ from bench.config.messages import printable, some_of
 from bench.execution.executors import describe_workers, idle_gpus
 from bench.grid.prepare import PreparedWork
 from bench.grid.readiness import Machine, lacking, metrics_without_weights
-from bench.grid.task import todo, why_scored
+from bench.grid.task import todo
 from bench.rendering.plan_table import near
 from bench.rendering.text_table import text_table
 from bench.store.store import Store
@@ -34,11 +33,12 @@ class Cost(NamedTuple):
 def describe(work: PreparedWork) -> Iterator[str]:
     """Yields the lines of `--dry-run`; the folder need not exist."""
     grid, store = work.part, work.store
-    left, damage = todo(grid, work.catalog, store, work.redo)
-    missing = [task.cell.external for task in left if task.cell.external and not task.cell.external.content]
-    left = [task for task in left if task.cell.external is None or task.cell.external.content]
-    yield from damage
-    making, scoring = (Counter(task.cell.method for task in left if task.kind == kind) for kind in ("video", "scores"))
+    left = todo(grid, work.catalog, store)
+    missing = [task.cell.external for task in left.tasks if task.cell.external and not task.cell.external.content]
+    left.tasks = [task for task in left.tasks if task.cell.external is None or task.cell.external.content]
+    yield from left.damage
+    making = Counter(task.cell.method for task in left.tasks if task.kind == "video")
+    scoring = Counter(task.cell.method for task in left.tasks if task.kind == "scores")
     costs, brought = _costs(store), all(cell.external is not None for cell in grid.cells)
     names = grid.titles if brought else {method: method for method in grid.titles}
     verb = "score" if brought else "make"
@@ -51,12 +51,12 @@ def describe(work: PreparedWork) -> Iterator[str]:
     tasks = making.total() + scoring.total()
     workers, words = describe_workers(grid.profile.run, tasks)
     yield f"{making.total()} videos to {verb}, {scoring.total()} to score again, by {words}"
-    if why := why_scored(left):
+    if why := left.why_scored():
         yield why
-    for reason, count in Counter(reason for task in left if task.kind == "skip" for reason in task.why).items():
+    for reason, count in Counter(reason for _, reason in left.skipped).items():
         yield f"{count} videos to skip, because weights are missing: {reason}"
     if not brought and grid.profile.run.executor != "ray":  # of a cluster nobody here knows
-        machine = Machine.this(grid.profile.run.device)
+        machine = Machine.this(grid.profile.run.device, Path(store.location))
         yield from (f"{method}: {reason}" for method in making for reason in lacking(method, grid, machine))
     if idle := idle_gpus(grid.profile.run, tasks):
         yield f"note: {idle}"
@@ -66,7 +66,7 @@ def describe(work: PreparedWork) -> Iterator[str]:
         rest = sorted(names[row] for row in {*making, *scoring} - costs.keys())
         spent = f"{clock(seconds)} on {workers} workers, {megabytes:.1f} MB" if seconds else "unknown"
         unknown = f"; {store.location} has no finished cell of them yet: {', '.join(rest)}" if rest else ""
-        yield f"expected: {spent}{_free(store)}{unknown}"
+        yield f"expected: {spent}{unknown}"
         yield from metrics_without_weights(grid.metrics, grid.profile.run.weights_dir)
     if missing:
         paths = some_of([printable(near(video.path)) for video in missing], MISSING_NAMED)
@@ -82,10 +82,3 @@ def _costs(store: Store) -> dict[str, Cost]:
             making = record.cost.get("generation_seconds") or 0.0
             found[record.method].append((making + scoring, scoring, size / 1e6))
     return {method: Cost(*map(fmean, zip(*costs, strict=True))) for method, costs in found.items()}
-
-
-def _free(store: Store) -> str:
-    if "://" in store.location:
-        return ""
-    folder = next((path for path in (Path(store.location), *Path(store.location).parents) if path.is_dir()), None)
-    return f" (free there: {shutil.disk_usage(folder).free / 1e9:.1f} GB)" if folder is not None else ""

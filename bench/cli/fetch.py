@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from functools import partial
+from typing import TYPE_CHECKING
 
 import click
 
-from bench.config.messages import answer, say
+from bench.config.messages import answer, listed_words, say
 from bench.errors import BenchError, ConfigError
+
+if TYPE_CHECKING:
+    from generators.weights import Weights
 
 
 @click.command()
@@ -35,14 +40,26 @@ def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...]) 
     entries = [entry for name in names if name not in models.values() for entry in needed(name)]
     tasks |= {entry.repository: partial(fetch_weights, entry, weights_dir) for entry in entries}
     licences = {entry.repository: entry.licence for entry in entries}
-    failed = []
+    failed = {}
     for repository, task in tasks.items():
         say(f"fetching {repository}")
         try:
             place = task()
         except MissingWeightsError as missing:
-            failed.append(str(missing))
+            failed[repository] = str(missing)
             continue
         answer(f"{repository}: {place} ({licences.get(repository, ON_ITS_CARD)})")
     if failed:
-        raise BenchError("\n".join(failed))
+        hints = _ways_round([entry for entry in entries if entry.repository in failed])
+        raise BenchError("\n".join([*failed.values(), *hints]))
+
+
+def _ways_round(missing: Sequence[Weights]) -> list[str]:
+    """Returns a sentence where metrics that read these weights can find motion without them."""
+    from bench.config.catalog import find_plugins
+    from metrics.flow.estimators import ESTIMATORS
+
+    metrics = find_plugins().metrics
+    readers = [name for entry in missing if entry.known_as in ESTIMATORS for name in entry.methods if name in metrics]
+    free = [name for name in dict.fromkeys(readers) if "dis" in getattr(metrics[name].cls, "flows", ESTIMATORS)]
+    return [f"`score --flow dis` needs no such weights for {listed_words(free)}, and is less exact"] if free else []

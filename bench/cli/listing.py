@@ -12,7 +12,7 @@ from bench.config.profile import Profile, Run, Settings, load_profile, override,
 from bench.config.protocol import Asked, protocol_of
 from bench.config.settings import resolve_settings, run_settings
 from bench.errors import BenchError
-from bench.grid.readiness import missing_weights
+from bench.grid.readiness import weights_to_get
 from bench.videos.prompt_lists import load_prompts, packaged
 from generators.api import MethodInfo
 from generators.weights import needed
@@ -85,7 +85,7 @@ def _state(plugin: Plugin[MethodInfo], section: Settings, run: Run) -> str:
         settings = resolve_settings(plugin.cls, own_settings(section), run_settings(run), f"methods.{name}")
     except BenchError as error:
         return f"broken: {error}"
-    return "weights missing" if any(missing_weights(name, settings, run.weights_dir)) else "ready"
+    return "weights missing" if weights_to_get(name, settings, run.weights_dir) else "ready"
 
 
 def _made(profile: Profile) -> tuple[str, ...]:

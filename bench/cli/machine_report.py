@@ -2,48 +2,55 @@
 
 from __future__ import annotations
 
+import textwrap
 from collections.abc import Iterator, Sequence
 from importlib.util import find_spec
 
-from bench.config.catalog import Catalog, find_plugins
+from bench.config.catalog import Catalog
 from bench.config.profile import Profile
 from bench.config.provenance import PACKAGES, installed, provenance
-from bench.grid.grid import metric_settings
-from bench.grid.readiness import Machine, metrics_without_weights, readiness
+from bench.errors import BenchError
+from bench.grid.grid import metric_settings, plan
+from bench.grid.readiness import Machine, disk_gb, metrics_without_weights, obstacles
 from bench.rendering.text_table import text_table
-from generators.weights import (
-    find_weights,
-    how_to_get,
-    weights_table,
-)
+from generators.weights import Weights, command_for, find_weights, weights_table
 from metrics.errors import INSTALL_ALL
 
+WIDTH = 100
+"""Columns of the table of weights."""
 
-def examine(profile: Profile) -> Iterator[str]:
-    """Yields a report on packages, GPU and released weights, line by line."""
-    facts = provenance()
+
+def examine(catalog: Catalog, profile: Profile) -> Iterator[str]:
+    """Yields a report on packages, GPU, released weights and every method, in parts of whole lines."""
+    facts, weights_dir = provenance(), profile.run.weights_dir
     yield f"python {facts['python']} on {facts['platform']} ({facts['machine']}), {facts['cpus']} cores"
-    yield _gpu()
-    yield ""
-    yield text_table([("package", "version"), *((name, installed(name) or "MISSING") for name in PACKAGES)])
-    yield ""
-    head = ("released weights", "system", "for", "GB", "GPU GB (authors)", "licence", "commercial", "state")
-    yield text_table([head, *_released(profile.run.weights_dir)])
-    yield ""
-    for name, reason in find_plugins().broken.items():
-        yield f"broken: {name}: {reason}"
+    yield f"{_gpu()}\n"
+    yield text_table([("package", "version"), *((name, installed(name) or "MISSING") for name in PACKAGES)]) + "\n"
+    yield from _released(weights_dir)
+    yield from (f"broken: {name}: {reason}" for name, reason in catalog.broken.items())
+    machine = Machine.this(profile.run.device)
+    names = sorted(catalog.with_sections(profile.methods).methods)
+    rows = [(name, _first_obstacle(name, catalog, profile, machine)) for name in names]
+    yield text_table([("method", f"with profile {profile.name}"), *rows])
+    yield from metrics_without_weights(metric_settings(catalog, profile), weights_dir)
 
 
-def examine_methods(catalog: Catalog, profile: Profile, names: Sequence[str] = ()) -> Iterator[str]:
-    """Yields whether methods can run here: a line for each, or all that the named ones are missing."""
-    found = list(readiness(catalog, profile, Machine.this(profile.run.device), names))
-    if not names:
-        yield text_table([("method", f"with profile {profile.name}"), *(state.line() for state in found)])
-        yield from metrics_without_weights(metric_settings(catalog, profile), profile.run.weights_dir)
-    for state in found if names else ():
-        yield f"{state.method}: " + ("cannot run here" if state.reasons else "can run here")
-        yield from (f"  {reason}" for reason in state.reasons)
-        yield f"  its videos take {state.disk_gb:.3g} GB at most"
+def examine_methods(catalog: Catalog, profile: Profile, names: Sequence[str]) -> Iterator[str]:
+    """Yields all that these methods lack here, for as many videos as the profile makes."""
+    grid, machine = plan(catalog, profile, methods=",".join(names)), Machine.this(profile.run.device)
+    for name in grid.methods:
+        reasons = obstacles(name, grid, machine)
+        yield f"{name}: " + ("cannot run here" if reasons else "can run here")
+        yield from (f"  {reason}" for reason in reasons)
+        yield f"  its videos take {disk_gb(name, grid):.3g} GB at most"
+
+
+def _first_obstacle(name: str, catalog: Catalog, profile: Profile, machine: Machine) -> str:
+    try:
+        reasons = obstacles(name, plan(catalog, profile, methods=name), machine) or ["can run"]
+    except BenchError as error:
+        return str(error)
+    return reasons[0] + (f" (and {len(reasons) - 1} more: `doctor {name}`)" if len(reasons) > 1 else "")
 
 
 def _gpu() -> str:
@@ -57,10 +64,21 @@ def _gpu() -> str:
     return f"GPU {properties.name}, {properties.total_memory / 1e9:.0f} GB"
 
 
-def _released(weights_dir: str) -> Iterator[tuple[str, ...]]:
-    for entry in weights_table():
-        where = find_weights(entry, weights_dir)
-        state = "present" if where is not None else how_to_get(entry, weights_dir)
-        sizes = (f"{entry.size_gb:g}", f"{entry.gpu_gb:g}" if entry.gpu_gb else "-")
-        used = ", ".join(entry.methods)
-        yield entry.repository, entry.system, used, *sizes, entry.licence, entry.commercial, state
+def _released(weights_dir: str) -> Iterator[str]:
+    """Yields the table of released weights, with what each is and its licence below its row."""
+    rows = [
+        (e.repository, f"{e.size_gb:g}", e.methods[0], "present" if find_weights(e, weights_dir) else "missing")
+        for e in weights_table()
+    ]
+    head, *lines = text_table([("released weights", "GB", "NAME", "state"), *rows]).splitlines()
+    yield head
+    for line, entry in zip(lines, weights_table(), strict=True):
+        yield line
+        yield textwrap.fill(_about(entry), WIDTH, initial_indent="    ", subsequent_indent="    ")
+    yield f"What is missing comes with `{command_for(['NAME'], weights_dir)}`.\n"
+
+
+def _about(entry: Weights) -> str:
+    memory = f"; {entry.gpu_gb:g} GB of GPU memory (authors)" if entry.gpu_gb else ""
+    gated = "; accept it on the model page first" if entry.gated else ""
+    return f"{entry.system}{memory}; licence: {entry.licence}{gated}; commercial use: {entry.commercial}"

@@ -2,21 +2,15 @@
 
 from __future__ import annotations
 
-import functools
-import os
-import sys
 from collections import defaultdict
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
+from typing import Any, TypeVar
 
 import click
 
 from bench.config.messages import words
 from bench.errors import ConfigError
 from generators.seeds import LARGEST_SEED, stated_seed
-
-if TYPE_CHECKING:
-    from bench.execution.summary import RunSummary
 
 T = TypeVar("T")
 
@@ -135,17 +129,17 @@ SHARED = (
 
 
 def shared_options(command: Callable[..., T]) -> Callable[..., T]:
-    """Adds `SHARED` to a command, which gets `RUN_SETTINGS` as further `overrides`."""
-
-    @functools.wraps(command)
-    def called(overrides: tuple[str, ...], **options: Any) -> T:
-        chosen = {name: options.pop(name) for name in RUN_SETTINGS}
-        settings = [f"run.{name}={value}" for name, value in chosen.items() if value is not None]
-        return command(overrides=[*overrides, *settings], **options)
-
+    """Adds `SHARED` to a command."""
     for option in reversed(SHARED):
-        called = option(called)
-    return called
+        command = option(command)
+    return command
+
+
+def as_overrides(options: Mapping[str, Any]) -> dict[str, Any]:
+    """Returns the values of a command's options, with those of `RUN_SETTINGS` among its `overrides`."""
+    settings = [f"run.{name}={options[name]}" for name in RUN_SETTINGS if options[name] is not None]
+    others = {name: value for name, value in options.items() if name not in RUN_SETTINGS}
+    return others | {"overrides": [*options["overrides"], *settings]}
 
 
 def stated_seeds(text: str) -> list[int]:
@@ -155,12 +149,3 @@ def stated_seeds(text: str) -> list[int]:
     if len(known) < len(seeds):
         raise ConfigError(f"--seeds {text!r}: give whole numbers from 0 to {LARGEST_SEED}, separated by commas")
     return known
-
-
-def end(code: int, summary: RunSummary) -> NoReturn:
-    """Ends the process with this code, whatever threads a plugin left behind: Python would wait for them."""
-    if summary.spent:
-        sys.stdout.flush()
-        sys.stderr.flush()
-        os._exit(code)
-    sys.exit(code)

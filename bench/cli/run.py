@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shlex
+import sys
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -15,7 +16,7 @@ from bench.cli.options import (
     PROFILE_HELP,
     SETTINGS,
     GroupedCommand,
-    end,
+    as_overrides,
     shared_options,
     stated_seeds,
     under,
@@ -44,7 +45,7 @@ def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, **options: Any) ->
     from bench.grid.prepare import prepare_run
     from bench.rendering.terminal import run_table
 
-    chosen = RunOptions(seeds=stated_seeds(seeds), metrics=words(metrics), **options)
+    chosen = RunOptions(seeds=stated_seeds(seeds), metrics=words(metrics), **as_overrides(options))
     work = prepare_run(chosen)
     if dry_run:
         for line in describe(work):
@@ -65,4 +66,4 @@ def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, **options: Any) ->
     whole = work.grid.profile.whole_table
     if whole and not chosen.prompts and Path(whole).is_file():
         answer(f"The whole table is in {whole}: python -m bench report {shlex.quote(whole)} --out page")
-    end(summary.exit_code, summary)
+    sys.exit(summary.exit_code)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shlex
+import sys
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
@@ -15,7 +16,7 @@ from bench.cli.options import (
     PARTS,
     SETTINGS,
     GroupedCommand,
-    end,
+    as_overrides,
     import_option,
     shared_options,
     under,
@@ -99,7 +100,7 @@ def score(
         rate=frame_rate(rate, "--rate"),
         seams=boundaries(seams, chunk, first),
         cache=not (no_cache or dry_run),
-        **options,
+        **as_overrides(options),
     )
     if json_path is not None:
         check_output(json_path, "--json", ".json", made=Path(chosen.out))
@@ -154,7 +155,7 @@ def _conclude(grid: Grid, store: Store, summary: RunSummary, json_path: Path | N
         say(line)
     known = {metric.name: metric for metric in store.info().metrics}
     metrics = [known[name] for name in grid.metrics]
-    records = [record for cell in grid.cells if (record := store.outline(cell)[0]) is not None]
+    records = [record for cell in grid.cells if (record := store.outline(cell)) is not None]
     for hint in scores_table.without_weights(records):
         say(hint)
     for warning in scores_table.damage(records):
@@ -164,4 +165,4 @@ def _conclude(grid: Grid, store: Store, summary: RunSummary, json_path: Path | N
     earlier = Path(store.location, "scores.json")  # release 0.1.0 (d6e5b39) wrote one: it must not keep old numbers
     for path in filter(None, (json_path, earlier if earlier.is_file() else None)):  # last: a full disk takes no table
         scores_table.write_results(path, list(_found(grid, store)), metrics)
-    end(summary.exit_code or int(bool(grid.cells) and not scores_table.any_score(records)), summary)
+    sys.exit(summary.exit_code or int(bool(grid.cells) and not scores_table.any_score(records)))

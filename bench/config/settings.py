@@ -121,12 +121,6 @@ def identity(settings: Settings) -> dict[str, Any]:
     return {name: _with_content(value) for name, value in kept.items()}
 
 
-def stored_identity(settings: Settings) -> dict[str, Any]:
-    """Returns `identity` of the settings as it reads after a round trip through JSON."""
-    content: dict[str, Any] = json.loads(json.dumps(identity(settings), default=list))
-    return content
-
-
 def matches_settings(stored: Settings, wanted: Settings) -> bool:
     """Returns whether a score was computed with these settings; a package that is missing here matches any version.
 
@@ -147,12 +141,13 @@ def score_settings(metric: Plugin[MetricInfo], settings: Settings) -> dict[str, 
     The version is `NOT_INSTALLED` if the package is missing.
     """
     package = metric.info.package
-    return resolved_identity(metric, settings) | ({package: installed(package) or NOT_INSTALLED} if package else {})
+    version = {package: installed(package) or NOT_INSTALLED} if package else {}
+    return resolved_identity(metric, keyed_settings(metric.cls, settings)) | version
 
 
 def resolved_identity(metric: Plugin[MetricInfo], settings: Settings) -> dict[str, Any]:
-    """Returns `stored_identity`, and what the metric adds to it or says in place of it: `metrics.api.Resolving`."""
-    own = stored_identity(settings)
+    """Returns `identity` as it reads after JSON, and what the metric adds or says instead: `metrics.api.Resolving`."""
+    own: dict[str, Any] = json.loads(json.dumps(identity(settings), default=list))
     if not issubclass(metric.cls, Resolving):
         return own
     try:

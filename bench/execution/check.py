@@ -5,17 +5,17 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import cache
+from pathlib import Path
 from typing import Any
 
-import msgspec
 import numpy as np
 
 from bench.config.catalog import Plugin, find_plugins, own_settings
 from bench.config.profile import Profile, Settings, VideoSettings
 from bench.config.settings import construct, resolve_settings, run_settings, with_local_weights
 from bench.errors import BenchError, MethodFailure, MetricFailure, PluginError, wrap_errors
-from bench.execution.contracts import NO_REASON, check_total, checked_chunks, checked_frames, checked_score
-from bench.execution.isolation import contained
+from bench.execution.contracts import NO_REASON, checked_score, new_frames
+from bench.execution.isolation import contained, plugin_step
 from generators.api import Frames, Method, MethodInfo, Request, Start
 from generators.weights import MissingWeightsError
 from metrics.api import Metric, MetricInfo, Score
@@ -27,6 +27,9 @@ NUM_FRAMES = 27
 """Length of a video: short, and no multiple of usual chunk sizes."""
 
 CONSTRUCTS = "it is a dataclass whose settings have defaults or stand in the profile"
+
+OURS = (BenchError, MissingWeightsError)
+"""Errors whose own sentence says what a plugin does wrong."""
 
 SAMPLE_PROMPT = "a red circle bouncing up and down on grass"
 """Prompt of every check; the miniature networks know it, too."""
@@ -78,21 +81,22 @@ def _run_checks(info: MethodInfo | MetricInfo, checks: Iterable[Requirement]) ->
         if not info.title.strip():
             raise MethodFailure(f"the title is {info.title!r}")
 
-    changed: dict[str, None] = {}
+    traces: list[str] = []
     for sentence, check in (("its title is not empty", titled), *checks):
-        detail = ""
-        with contained(seed=0, threads=1) as traces:
+        detail, folder = "", Path.cwd()
+        with contained(0, threads=1, warned=traces):
             try:
-                with wrap_errors(MethodFailure, info.name, passing=(BenchError, MissingWeightsError)):
+                with plugin_step() as changed, wrap_errors(MethodFailure, info.name, passing=OURS):
                     check()
-            except (BenchError, MissingWeightsError) as error:
+            except OURS as error:
                 detail = f": {error}"
-        changed |= dict.fromkeys((*traces.changes, *traces.leftovers))
+            traces += [f"it changed {name}" for name in changed]
+            traces += [] if folder.samefile(".") else ["it changed the working directory"]
         yield Check(info.name, sentence, ok=not detail, detail=detail)
         if detail and sentence == CONSTRUCTS:
             break  # every other check would say the same
-    detail = f": it changed or left behind {', '.join(changed)}" if changed else ""
-    yield Check(info.name, "it leaves the process as it found it", ok=not changed, detail=detail)
+    detail = f": {'; '.join(dict.fromkeys(traces))}" if traces else ""
+    yield Check(info.name, "it leaves the process as it found it", ok=not traces, detail=detail)
 
 
 # -- methods ---------------------------------------------------------------------------------------------------------
@@ -149,17 +153,9 @@ def _generate(
     method: Method, info: MethodInfo, profile: Profile, total: int, seed: int = 0, start: Start | None = None
 ) -> Frames:
     """Returns all new frames of one video; raises MethodFailure where the contract is broken."""
-    video = msgspec.structs.replace(profile.video, num_frames=total)
+    video, shared = profile.video, START_FRAMES if info.continues_start else 0
     request = Request(SAMPLE_PROMPT, seed, total, video.height, video.width, video.fps)
-    missing = wanted = total - (START_FRAMES if info.continues_start else 0)
-    chunks = []
-    for chunk in checked_chunks(method.generate(request, start or sample_start(video)), info.name):
-        chunks.append(checked_frames(chunk, video, info.name))
-        missing -= len(chunks[-1])
-        if missing < 0:
-            break
-    check_total(missing, wanted, video, info.name)
-    return np.concatenate(chunks)
+    return np.concatenate(list(new_frames(method, info.name, request, start or sample_start(video), shared)))
 
 
 # -- metrics ---------------------------------------------------------------------------------------------------------

@@ -13,14 +13,12 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from numbers import Real
-from typing import Any
 
 import numpy as np
 
-from bench.config.profile import VideoSettings
 from bench.errors import MethodFailure, MetricFailure, sanitized
 from bench.store.records import LARGEST, Number
-from generators.api import Frames
+from generators.api import Frames, Method, Request, Start
 from metrics.api import Score
 
 NO_REASON = "the metric gave no value and no reason"
@@ -30,32 +28,33 @@ NO_REASON = "the metric gave no value and no reason"
 # -- frames ----------------------------------------------------------------------------------------------------------
 
 
-def checked_chunks(chunks: object, method: str) -> Iterator[Any]:
-    """Returns an iterator over what `generate` returned."""
+def new_frames(method: Method, name: str, request: Request, start: Start, shared: int) -> Iterator[Frames]:
+    """Yields the chunks that a method adds to so many `shared` frames; raises MethodFailure at one that is wrong."""
+    chunks: object = method.generate(request, start)
     if not isinstance(chunks, Iterable):
-        raise MethodFailure(f"{method}: `generate` returned {type(chunks).__name__}; yield arrays of frames in it")
-    return iter(chunks)
+        raise MethodFailure(f"{name}: `generate` returned {type(chunks).__name__}; yield arrays of frames in it")
+    missing = wanted = request.num_frames - shared
+    for chunk in chunks:
+        missing -= len(checked_frames(chunk, request, name))
+        if missing < 0:
+            break
+        yield chunk
+    if missing:
+        what = f"stopped {missing} frames short" if missing > 0 else f"yielded at least {-missing} frames too many"
+        less = f" ({request.num_frames} less the {shared} of the first chunk)" if shared else ""
+        raise MethodFailure(f"{name} {what}: {wanted} new frames were asked for{less}; yield exactly those")
 
 
-def checked_frames(frames: object, video: VideoSettings, method: str) -> Frames:
+def checked_frames(frames: object, request: Request, method: str) -> Frames:
     """Returns one chunk, if it is an array of frames of the right type and size."""
-    want = f"uint8 [t, {video.height}, {video.width}, 3]"
+    want = f"uint8 [t, {request.height}, {request.width}, 3]"
     if not isinstance(frames, np.ndarray):
         raise MethodFailure(f"{method} yielded {type(frames).__name__}; yield NumPy arrays, {want}")
     if frames.dtype != np.uint8:
         raise MethodFailure(f"{method} yielded {frames.dtype} frames; yield {want}, values 0..255")
-    if frames.ndim != 4 or frames.shape[1:] != (video.height, video.width, 3) or not len(frames):
+    if frames.ndim != 4 or frames.shape[1:] != (request.height, request.width, 3) or not len(frames):
         raise MethodFailure(f"{method} yielded frames of shape {list(frames.shape)}; yield {want} with t >= 1")
-    return np.asarray(frames)  # no subclass, which could compute otherwise
-
-
-def check_total(missing: int, wanted: int, video: VideoSettings, method: str) -> None:
-    """Raises MethodFailure unless no frame of the `wanted` new ones is `missing`; negative are too many."""
-    if missing:
-        what = f"stopped {missing} frames short" if missing > 0 else f"yielded at least {-missing} frames too many"
-        first = video.num_frames - wanted
-        less = f" ({video.num_frames} less the {first} of the first chunk)" if first else ""
-        raise MethodFailure(f"{method} {what}: {wanted} new frames were asked for{less}; yield exactly those")
+    return frames
 
 
 # -- scores ----------------------------------------------------------------------------------------------------------

@@ -5,8 +5,10 @@ process grows by during that work.
 
 Example:
     >>> meter = Meter(warm=True)
-    >>> with meter.chunk(8):
-    ...     pass
+    >>> import numpy as np
+    >>> with meter.step():
+    ...     chunk = np.zeros((8, 32, 32, 3), np.uint8)
+    >>> meter.add(chunk)
     >>> sorted(meter.cost(metric_seconds=0.0))[:2]
     ['cold', 'generation_seconds']
 """
@@ -20,14 +22,14 @@ import socket
 import threading
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import dataclass
 from itertools import accumulate
 from pathlib import Path
 
 from bench.execution.operations import Count, operations
 from bench.store.records import ChunkTime
-from generators.api import Times
+from generators.api import Frames, TimedFrames, Times
 from generators.load_times import load_times
 
 MEGABYTE = 1e6
@@ -129,31 +131,28 @@ class Meter:
         self._seconds: list[float] = []
         self._frames: list[int] = []
         self._programs = 0.0
-        self._told: list[Times] = []  # one for every chunk, or none
+        self._told: list[Times] = []  # by the program that made the chunks
+        self._step_seconds = 0.0
 
     @contextmanager
-    def chunk(self, num_frames: int | None = None) -> Iterator[list[int]]:
-        """Returns a context around the making of one chunk.
-
-        Its length is appended to the list that the context gives, where it is not known before.
-        """
-        length = [] if num_frames is None else [num_frames]
-        with self._footprint.step(), load_times(self.loading), self._operations():
+    def step(self) -> Iterator[None]:
+        """Returns a context around a step of the method, which counts if `add` is given its chunk."""
+        counted = operations() if self.counting else nullcontext(self._count)
+        with self._footprint.step(), load_times(self.loading), counted as self._count:
             programs, loaded, began = _program_seconds(), len(self.loading), time.perf_counter()
-            yield length
-            seconds = time.perf_counter() - began - sum(self.loading[loaded:])
+            yield
+            self._step_seconds = time.perf_counter() - began - sum(self.loading[loaded:])
         self._programs += _program_seconds() - programs
-        if length:  # else the method had no further chunk
-            self._seconds.append(self._told[-1].seconds if self._told else seconds)
-            self._frames.append(length[0])
 
-    def go_on(self, num_frames: int) -> None:
-        """Adds frames to the latest chunk, which comes in parts."""
-        self._frames[-1] += num_frames
-
-    def tell(self, times: Times) -> None:
-        """Takes the times of the chunk under way from the program that makes it: they count in place of ours."""
-        self._told.append(times)
+    def add(self, chunk: Frames) -> None:
+        """Takes what the latest step made. The times that another program gives count in place of ours."""
+        times = chunk.times if isinstance(chunk, TimedFrames) else None
+        if isinstance(chunk, TimedFrames) and times is None and self._frames:  # a further part of a long chunk
+            self._frames[-1] += len(chunk)
+            return
+        self._told += [times] if times else []
+        self._seconds.append(times.seconds if times else self._step_seconds)
+        self._frames.append(len(chunk))
 
     def cost(self, metric_seconds: float) -> dict[str, float | None]:
         """Returns the figures of the cell by name; None where a figure is unknown.
@@ -198,15 +197,6 @@ class Meter:
     def counting(self) -> bool:
         """Whether operations are counted in the chunk under way, or the next one: the first."""
         return self._counts and not self._seconds
-
-    @contextmanager
-    def _operations(self) -> Iterator[None]:
-        """Returns a context that counts the operations of the first step, if they are wanted."""
-        if self.counting:
-            with operations() as self._count:
-                yield
-        else:
-            yield
 
 
 def _program_seconds() -> float:

@@ -21,7 +21,7 @@ from bench.errors import BenchError, MetricFailure, PassingError, traceback_of, 
 from bench.execution.contracts import checked_score
 from bench.execution.scorer import MISSING
 from bench.grid.grid import Grid
-from bench.grid.task import stale_scores, wanted_scores
+from bench.grid.task import Wanted
 from bench.store.cell import Cell
 from bench.store.records import Record, StoredScore
 from bench.store.store import Store
@@ -45,7 +45,7 @@ def compare_with_reference(grid: Grid, catalog: Catalog, store: Store) -> Iterat
         yield NO_REFERENCE
         return
     yield from _score_pairs(grid, catalog, store)
-    yield from refusals(filter(None, (store.outline(cell)[0] for cell in grid.cells)), grid.reference)
+    yield from refusals(filter(None, map(store.outline, grid.cells)), grid.reference)
 
 
 def refusals(records: Iterable[Record], reference: str) -> Iterator[str]:
@@ -63,27 +63,28 @@ def refusals(records: Iterable[Record], reference: str) -> Iterator[str]:
 def _score_pairs(grid: Grid, catalog: Catalog, store: Store) -> Iterator[str]:
     row, chosen = grid.reference, needs_reference(catalog, grid.metrics)
     references = {_place(record): record for record in store.of_rows([row]) if record.status == "ok"}
-    wanted, lonely = wanted_scores(catalog, chosen), 0
+    wanted, lonely = Wanted(catalog, chosen), 0
     pairs = list[tuple[Cell, tuple[Record, Record, dict[str, StoredScore]]]]()
     for cell in grid.cells:
-        record = store.outline(cell)[0] if cell.method != row else None
+        record = store.outline(cell) if cell.method != row else None
         if record is None or record.status != "ok":
             continue
         if (reference := references.get(_place(record))) is None:
             lonely += 1
             continue
         compared_with = f"{reference.key} {reference.video_sha256}"
-        others = {name for name, score in record.scores.items() if score.reference != compared_with}
-        if stale := stale_scores(record, wanted, again=("skipped", "failed"), other=others):
+        done = {name for name, own in record.scores.items() if (own.status, own.reference) == ("ok", compared_with)}
+        if stale := [name for name in chosen if name not in done or not wanted.is_current(name, record.scores[name])]:
             unscored = StoredScore(None, profile=grid.profile.name, reference=compared_with)
-            scores = {n: replace(unscored, version=wanted[n][0], settings=wanted[n][1]) for n in stale}
+            versions = {name: catalog.metrics[name].info.version for name in stale}
+            scores = {name: replace(unscored, version=versions[name], settings=wanted.settings[name]) for name in stale}
             pairs.append((cell, (record, reference, scores)))
     if lonely:
         yield f"{lonely} videos are not compared: {row} has no finished video of the same prompt and seed, or name"
     if not pairs:
         return
     yield f"comparing with the videos of {row}: {len(pairs)} to do"
-    metrics = {name: _ready(name, grid, catalog) for name in wanted}
+    metrics = {name: _ready(name, grid, catalog) for name in chosen}
     largest = max(1, *(record.height * record.width for _, (record, _, _) in pairs))
     with ThreadPoolExecutor(max(1, min(usable_cores(), PIXELS_AT_ONCE // largest))) as threads:
         running = {threads.submit(_scored, *pair, metrics, store): cell for cell, pair in pairs}

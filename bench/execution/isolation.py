@@ -1,9 +1,7 @@
 """Keeps what a plugin changes in its process away from the numbers of others.
 
 Torch and NumPy have our settings whenever a plugin is not running, whatever it sets for its own steps. Torch takes
-seconds to import: it is left to those who use it, and has our settings from its import on. After each cell the working
-directory, the environment and signal handlers are as they were; threads that go on are named, so that a fresh process
-can take over.
+seconds to import: it is left to those who use it, and has our settings from its import on.
 
 Example:
     >>> import torch
@@ -19,13 +17,11 @@ import contextlib
 import hashlib
 import os
 import random
-import signal
 import sys
 import threading
 import warnings
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
-from functools import cache, partial
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from functools import cache
 from importlib.abc import MetaPathFinder
 from importlib.machinery import ModuleSpec
 from pathlib import Path
@@ -40,19 +36,36 @@ THREADS = "torch's number of threads"
 
 
 class Setting(NamedTuple):
-    """A global setting: how to read and write it, and for those that change numbers, the value we compute under."""
+    """A global setting that changes numbers: how to read and write it, and the value that we compute under."""
 
     read: Callable[[], Any]
     write: Callable[[Any], object]
-    ours: Any = None
+    ours: Any
 
 
-@dataclass
-class Traces:
-    """What plugins did in a cell: names of settings they changed, which are put back, and threads that go on."""
+@contextlib.contextmanager
+def contained(seed: int, threads: int, warned: list[str]) -> Iterator[None]:
+    """Runs all plugins of one cell, in a process that does not depend on what ran before; it is the same afterwards.
 
-    changes: list[str] = field(default_factory=list)
-    leftovers: list[str] = field(default_factory=list)
+    Sums of floats, and so bytes, depend on how many `threads` torch splits them into. `warned` takes a sentence about
+    every thread that goes on.
+    """
+    running, environment = set(threading.enumerate()), dict(os.environ)
+    with (
+        _under(lambda name, setting: threads if name == THREADS else setting.ours, {}),
+        once_imported("torch", lambda: sys.modules["torch"].manual_seed(seed)),
+        contextlib.chdir(Path.cwd()),
+        warnings.catch_warnings(),
+        _prints_to_standard_error(),
+    ):
+        seed_generators(seed)
+        try:
+            yield
+        finally:
+            os.environ.update(environment)  # libraries add variables of their own when they are imported: these stay
+    for thread in set(threading.enumerate()) - running:
+        if not thread.daemon and not thread.name.startswith("ThreadPoolExecutor"):  # those of a pool end by themselves
+            warned.append(f"a plugin left the thread {sanitized(thread.name)} behind: the command waits for its end")
 
 
 @contextlib.contextmanager
@@ -61,53 +74,38 @@ def plugin_step(theirs: dict[str, Any] | None = None) -> Iterator[dict[str, Any]
 
     `theirs` holds by name what the step before left, and then what this one leaves: a generator may set torch up once.
     """
-    changed, settings = {} if theirs is None else theirs, numpy_settings()
-    ours = _read(settings)
+    changed = {} if theirs is None else theirs
+    with _under(lambda name, setting: changed.get(name), changed):
+        yield changed
 
-    def include_torch() -> None:
-        settings.update(torch_settings())
-        ours.update(_read(torch_settings()))
 
-    with once_imported("torch", include_torch):
-        _write(settings, changed)
-        try:
-            yield changed
-        finally:
-            changed.clear()
-            changed.update(_write(settings, ours))
+def put_back(plugin: str, settings: Iterable[str]) -> list[str]:
+    """Returns a warning for each setting that a plugin changed."""
+    return [f"{plugin} changed {name}, which was put back" for name in settings]
 
 
 @contextlib.contextmanager
-def contained(seed: int, threads: int) -> Iterator[Traces]:
-    """Runs all plugins of one cell, under settings that do not depend on what ran before.
+def _under(value_of: Callable[[str, Setting], Any], left: dict[str, Any]) -> Iterator[None]:
+    """Runs a block with settings written, but for those whose value is None; `left` takes what differs at its end."""
+    before: dict[str, tuple[Setting, Any]] = {}
 
-    Sums of floats, and so bytes, depend on how many threads torch splits them into.
-    """
-    traces, running, environment = Traces(), frozenset(threading.enumerate()), dict(os.environ)
-    settings = {**numpy_settings(), **_process_settings()}
-    before = _read(settings)
-    within = before | {name: setting.ours for name, setting in numpy_settings().items()}
-    _write(settings, within)
-    seed_generators(seed)
+    def write(settings: Mapping[str, Setting]) -> None:
+        for name, setting in settings.items():
+            before[name] = setting, setting.read()
+            if (value := value_of(name, setting)) not in (None, before[name][1]):
+                setting.write(value)
 
-    def set_torch_up() -> None:
-        found = torch_settings()
-        ours = {name: setting.ours for name, setting in found.items()} | {THREADS: threads}
-        settings.update(found)
-        before.update(_read(found))
-        within.update(ours)
-        _write(found, ours)
-        sys.modules["torch"].manual_seed(seed)
-
-    with once_imported("torch", set_torch_up), warnings.catch_warnings(), _prints_to_standard_error():
+    errors = {"divide": "warn", "over": "warn", "under": "ignore", "invalid": "warn"}
+    write({"NumPy's handling of errors": Setting(np.geterr, lambda value: np.seterr(**value), errors)})
+    with once_imported("torch", lambda: write(_torch_settings())):
         try:
-            yield traces
+            yield
         finally:
-            traces.changes += _write(settings, within)
-            _write(settings, before)
-            os.environ.update(environment)  # libraries add variables of their own when they are imported: these stay
-            left = [thread for thread in threading.enumerate() if thread not in running and _blocks_exit(thread)]
-            traces.leftovers += [f"the thread {sanitized(thread.name)}" for thread in left]
+            left.clear()
+            for name, (setting, value) in before.items():
+                if (now := setting.read()) != value:
+                    left[name] = now
+                    setting.write(value)
 
 
 @contextlib.contextmanager
@@ -137,28 +135,8 @@ def seed_generators(seed: int) -> None:
         sys.modules["torch"].manual_seed(seed)
 
 
-def _read(settings: Mapping[str, Setting]) -> dict[str, Any]:
-    return {name: setting.read() for name, setting in settings.items()}
-
-
-def _write(settings: Mapping[str, Setting], values: Mapping[str, Any]) -> dict[str, Any]:
-    """Writes the values that differ from today's, and returns those."""
-    replaced = {}
-    for name, value in values.items():
-        if (now := settings[name].read()) != value:
-            settings[name].write(value)
-            replaced[name] = now
-    return replaced
-
-
-def numpy_settings() -> dict[str, Setting]:
-    """Returns the global settings of NumPy that change numbers, by name."""
-    errors = {"divide": "warn", "over": "warn", "under": "ignore", "invalid": "warn"}
-    return {"NumPy's handling of errors": Setting(np.geterr, lambda value: np.seterr(**value), errors)}
-
-
 @cache
-def torch_settings() -> Mapping[str, Setting]:
+def _torch_settings() -> Mapping[str, Setting]:
     """Returns the global settings of torch that change numbers, by name."""
     import torch
 
@@ -213,28 +191,6 @@ def _set_precision(value: tuple[str, ...]) -> None:
     for part, precision in zip(_precision_of(), value, strict=True):
         if part.fp32_precision != precision:
             part.fp32_precision = precision
-
-
-def _process_settings() -> dict[str, Setting]:
-    """Returns what else a plugin can change for others in its process, by name."""
-    settings = {"the working directory": Setting(_working_directory, os.chdir)}
-    if threading.current_thread() is threading.main_thread():
-        for number in (signal.SIGINT, signal.SIGTERM):
-            handler = Setting(partial(signal.getsignal, number), partial(signal.signal, number))
-            settings[f"the handler of {number.name}"] = handler
-    return settings
-
-
-def _working_directory() -> str:
-    try:
-        return str(Path.cwd())
-    except FileNotFoundError:  # a plugin may remove the folder it moved into
-        return ""
-
-
-def _blocks_exit(thread: threading.Thread) -> bool:
-    """Returns whether the end of this process would wait for a thread; idle threads of a pool end by themselves."""
-    return thread.is_alive() and not thread.daemon and not thread.name.startswith("ThreadPoolExecutor")
 
 
 # -- torch, once somebody imports it -----------------------------------------------------------------------------------

@@ -68,7 +68,7 @@ class LoadedMethods:
         """Notes that the latest method has made something: its weights are in memory from now on."""
         self._loaded[self._name].warm, self._loaded[self._name].loading = True, []
 
-    def change(self, name: str, error: MethodFailure) -> None:
+    def prepare_retry(self, name: str, error: MethodFailure) -> None:
         """Leaves out what made a method fail: the counting of its operations, or for the rest of the run, some memory.
 
         Raises MethodFailure where another try would end alike.

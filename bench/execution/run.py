@@ -12,29 +12,23 @@ Example:
 
 from __future__ import annotations
 
-import time
 from collections.abc import Sequence
-from contextlib import AbstractContextManager, ExitStack, nullcontext
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
 
-from bench.errors import BenchError, StoreError
+from bench.errors import StoreError
+from bench.execution.executors import idle_gpus, open_executor
+from bench.execution.executors.pool import Pool
 from bench.execution.fidelity import compare_with_reference, needs_reference
 from bench.execution.summary import RunSummary, summarise
 from bench.grid.grid import Grid, empty_record, run_info
 from bench.grid.prepare import PreparedWork
-from bench.grid.task import Outcome, Task, mend, skip, todo, why_scored
+from bench.grid.task import Outcome, Task, rename, skip, todo
 from bench.store.cell import Cell
 from bench.store.records import Record, Status
 from bench.store.run_info import merge_run_info
 from bench.store.store import Store
-
-if TYPE_CHECKING:
-    from bench.execution.executors.pool import Pool
-
-POLL = 1.0
-"""Seconds between two looks at cells that another command has locked."""
 
 
 class Progress:
@@ -53,46 +47,28 @@ class Progress:
 
 def execute(work: PreparedWork, progress: Progress | None = None) -> RunSummary:
     """Makes and scores what is left of a grid, or of one shard of it."""
-    catalog, store, progress = work.catalog, work.store, progress or Progress()
-    info, earlier = run_info(work.grid, catalog, Path(str(store)).name), store.known()
-    damage = store.open(info if earlier is None else merge_run_info(earlier, info))
-    whole = work.part
+    catalog, store, whole, progress = work.catalog, work.store, work.part, progress or Progress()
     compared = needs_reference(catalog, whole.metrics)  # once all videos are there
-    own = {name: settings for name, settings in whole.metrics.items() if name not in compared}
-    grid = replace(whole, metrics=own)
-    left, damaged = todo(grid, catalog, store, work.redo)
-    mend(grid, catalog, (task for task in left if task.kind == "mend"), store)
-    kept = skip(grid, (task for task in left if task.kind == "skip"), store)
-    if why := why_scored(left):
-        progress.note(why)
-    outcomes: list[Outcome] = []
-    if tasks := _in_order([task for task in left if task.kind in ("video", "scores")], grid):
-        from bench.execution.executors import idle_gpus, open_executor
-
-        if idle := idle_gpus(grid.profile.run, len(tasks)):
-            progress.note(idle)
-        with ExitStack() as stack:
-            try:
-                executor = stack.enter_context(open_executor(grid, store, len(tasks)))
-            except BenchError:  # a setting that this command has failed with is not the folder's
-                store.put_back(earlier)
-                raise
-            outcomes = _run("first chunks", _first_chunks(tasks, store), executor, store, progress)
-            outcomes += _run("cells", _with_first_chunk(tasks, outcomes, grid, store), executor, store, progress)
-    if compared:
-        for sentence in compare_with_reference(whole, catalog, store):
+    grid = replace(whole, metrics={name: own for name, own in whole.metrics.items() if name not in compared})
+    info, left = run_info(work.grid, catalog, Path(str(store)).name), todo(grid, catalog, store)
+    tasks = _in_order(left.tasks, grid)
+    with open_executor(grid, store, len(tasks)) as pool:  # first: a setting that it refuses is not to be the folder's
+        damage = store.open(merge_run_info(store.known(), info))
+        rename(grid, catalog, left.renamed, store)
+        kept = skip(grid, left.skipped, store)
+        for sentence in filter(None, (left.why_scored(), idle_gpus(grid.profile.run, len(tasks)))):
             progress.note(sentence)
+        starts = _phase("first chunks", _first_chunks(tasks, store), pool, store, progress)
+        outcomes = starts + _phase("cells", _with_first_chunk(tasks, starts, grid, store), pool, store, progress)
     store.refresh()
+    for sentence in compare_with_reference(whole, catalog, store) if compared else ():
+        progress.note(sentence)
     now = store.known()
     if now is not None and not set(info.methods) <= set(now.methods):  # another command wrote run.json at the same time
         store.open(merge_run_info(info, now))
-    summary = summarise(whole, filter(None, (store.outline(cell)[0] for cell in whole.cells)), outcomes)
+    summary = summarise(whole, filter(None, map(store.outline, whole.cells)), outcomes, [*damage, *left.damage], kept)
     store.keep_index()
-    return replace(
-        summary,
-        damage=tuple(dict.fromkeys((*damage, *damaged, *summary.damage))),
-        warnings=(*kept, *summary.warnings),
-    )
+    return summary
 
 
 def _in_order(tasks: Sequence[Task], grid: Grid) -> list[Task]:
@@ -112,7 +88,7 @@ def _first_chunks(tasks: Sequence[Task], store: Store) -> list[Task]:
     """Returns a task for every first chunk that the videos need and the store does not have."""
     cells = [task.cell for task in tasks if task.kind == "video" and task.cell.start_key]
     missing = {cell.start_key: cell for cell in cells if not store.has_start(cell.start_key)}
-    return [Task("start", cell, state=store.state(cell, start=True)) for cell in missing.values()]
+    return [Task("start", cell) for cell in missing.values()]
 
 
 def _with_first_chunk(tasks: Sequence[Task], starts: Sequence[Outcome], grid: Grid, store: Store) -> list[Task]:
@@ -123,37 +99,24 @@ def _with_first_chunk(tasks: Sequence[Task], starts: Sequence[Outcome], grid: Gr
         start = without.get(task.cell.start_key) if task.kind == "video" else None
         if start is None:
             ready.append(task)
-        elif not store.changed_since(task.cell, task.state):
+        else:
             status: Status = "skipped" if start.status == "skipped" else "failed"
             store.save(empty_record(grid, task.cell, status, start.reason))
     return ready
 
 
-def _run(phase: str, tasks: Sequence[Task], executor: Pool, store: Store, progress: Progress) -> list[Outcome]:
-    """Runs tasks and returns their outcomes, without the records, which would fill the memory.
-
-    Cells that another command has locked are waited for, and made here if that command gives them up.
-    """
-    outcomes = list[Outcome]()
-    while tasks:
-        waiting, log = list[Task](), list[str]()
-        with progress.phase(phase, tasks, executor.size()):
-            for outcome in executor.run(tasks, progress.note):
-                progress.done(outcome)
-                log += _tracebacks(outcome.record) if outcome.record is not None else []
-                if outcome.status == "locked":
-                    waiting.append(outcome.task)
-                else:
-                    outcomes.append(replace(outcome, record=None))
-        try:
-            store.log(log)
-        except StoreError as error:  # what failed, and why, is in the records
-            progress.note(str(error))
-        tasks = waiting
-        if tasks:
-            progress.note(f"waiting for {len(tasks)} {phase} that another command is making")
-        while tasks and all(store.is_locked(task.cell, start=task.kind == "start") for task in tasks):
-            time.sleep(POLL)
+def _phase(name: str, tasks: Sequence[Task], pool: Pool, store: Store, progress: Progress) -> list[Outcome]:
+    """Runs tasks and returns their outcomes, without the records, which would fill the memory."""
+    outcomes, log = list[Outcome](), list[str]()
+    with progress.phase(name, tasks, pool.size()) if tasks else nullcontext():
+        for outcome in pool.run(tasks, progress.note):
+            progress.done(outcome)
+            log += _tracebacks(outcome.record) if outcome.record is not None else []
+            outcomes.append(replace(outcome, record=None))
+    try:
+        store.log(log)
+    except StoreError as error:  # what failed, and why, is in the records
+        progress.note(str(error))
     return outcomes
 
 

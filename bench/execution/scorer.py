@@ -18,10 +18,10 @@ from dataclasses import replace
 from bench.config.catalog import Catalog
 from bench.config.profile import Settings
 from bench.config.prompt import stored_text
-from bench.config.settings import construct, keyed_settings, score_settings, with_local_weights
+from bench.config.settings import construct, score_settings, with_local_weights
 from bench.errors import MetricFailure, traceback_of, wrap_errors
 from bench.execution.contracts import checked_score
-from bench.execution.isolation import plugin_step
+from bench.execution.isolation import plugin_step, put_back
 from bench.store.records import StoredScore
 from generators.weights import MissingWeightsError
 from metrics.api import Metric
@@ -59,7 +59,7 @@ class Scorer:
             unscored[name] = StoredScore(
                 None,
                 version=metric.info.version,
-                settings=score_settings(metric, keyed_settings(metric.cls, settings)),
+                settings=score_settings(metric, settings),
                 text=stored_text(prompt) if "prompt" in metric.info.reads else "",
                 stated_fps=stated_fps if "fps" in metric.info.reads else 0.0,
                 profile=self._profile,
@@ -134,8 +134,7 @@ class ScoredVideo(VideoScorer):
             self._end(names, StoredScore(None, status="skipped", reason=str(missing)))
         except MetricFailure as error:
             self._end(names, StoredScore(None, status="failed", reason=str(error), traceback=traceback_of(error)))
-        if changed:
-            self._warnings.append(f"{names[0]} changed {', '.join(changed)}, which was put back")
+        self._warnings += put_back(names[0], changed)
 
     def _end(self, names: Sequence[str], why: StoredScore) -> None:
         """Lets metrics take no further part."""

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
+from itertools import chain
 
 from bench.config.garbage import uncollected
 from bench.config.messages import listed_words
@@ -33,7 +34,6 @@ class RunSummary:
         reasons: every different reason, with the number of cells or scores it applies to.
         damage: sentences about damaged files that were made again.
         warnings: sentences about what plugins changed in their process or left behind there.
-        spent: a plugin left a thread in this process, which would wait for it at its end.
     """
 
     planned: int
@@ -45,7 +45,6 @@ class RunSummary:
     reasons: tuple[tuple[str, int], ...]
     damage: tuple[str, ...] = ()
     warnings: tuple[str, ...] = ()
-    spent: bool = False
     not_computed: tuple[str, ...] = ()
     asked_for: tuple[str, ...] = ()
 
@@ -86,21 +85,18 @@ class RunSummary:
             lines.append(f"Not computed, because their weights are missing: {', '.join(others)}.")
         if self.asked_for:
             lines.append(f"error: asked for by name, but not computed: {', '.join(self.asked_for)}")
-        return lines + self._ways_on()
-
-    def _ways_on(self) -> list[str]:
-        """Returns a sentence on how to try again what is not done; none if all is."""
-        failed, lacking = self.failed or self.failed_scores, self.skipped or self.skipped_scores
-        if failed and lacking:
-            return ["What lacked weights is tried again by the same command, all else with --redo failed."]
-        if lacking:
-            return ["What lacked weights is tried again by the same command."]
-        return ["What failed is tried again with --redo failed."] if failed else []
+        if self.skipped or self.skipped_scores:
+            lines.append("What lacked weights is tried again by the same command.")
+        if self.failed or self.failed_scores:
+            lines.append("What failed is tried again with --redo failed.")
+        return lines
 
 
 @uncollected()
-def summarise(grid: Grid, records: Iterable[Record], outcomes: Collection[Outcome]) -> RunSummary:
-    """Returns the state of a grid by the records of its cells, and by the outcomes of the tasks of this command."""
+def summarise(
+    grid: Grid, records: Iterable[Record], outcomes: Collection[Outcome], damage: Iterable[str], warnings: Iterable[str]
+) -> RunSummary:
+    """Returns the state of a grid by the records of its cells, the outcomes of this command, and what its plan met."""
     now = {outcome.task.cell.key: outcome.unscored for outcome in outcomes if outcome.unscored}
     status, of_scores, reasons = Counter[str](), Counter[str](), Counter[str]()
     skipped: dict[str, None] = {}
@@ -124,13 +120,8 @@ def summarise(grid: Grid, records: Iterable[Record], outcomes: Collection[Outcom
         of_scores["failed"],
         of_scores["skipped"],
         tuple(reasons.most_common()),
-        damage=_unique(note for outcome in outcomes for note in outcome.damage),
-        warnings=_unique(warning for outcome in outcomes for warning in outcome.warnings),
-        spent=any(outcome.spent for outcome in outcomes),
+        damage=tuple(dict.fromkeys(chain(damage, *(outcome.damage for outcome in outcomes)))),
+        warnings=tuple(dict.fromkeys(chain(warnings, *(outcome.warnings for outcome in outcomes)))),
         not_computed=tuple(skipped),
         asked_for=tuple(name for name in skipped if name in grid.named_metrics),
     )
-
-
-def _unique(sentences: Iterable[str]) -> tuple[str, ...]:
-    return tuple(dict.fromkeys(sentences))

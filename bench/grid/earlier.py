@@ -98,8 +98,7 @@ def _flat(settings: Settings) -> Iterator[tuple[str, Any]]:
 
 def default_folder(grid: Grid, catalog: Catalog) -> str:
     """Returns the folder of a command that names none: that of the release, if only this one exists."""
-    plugins = catalog.with_sections(grid.profile.methods).methods
-    methods = {name: keyed_settings(plugins[name].cls, own) for name, own in grid.methods.items()}
+    methods = {name: keyed_settings(catalog.methods[name].cls, own) for name, own in grid.methods.items()}
     start = keyed_settings(first_chunk_class(catalog, grid.profile), grid.first_chunk)
     today = f"results/{run_name(grid, methods, start)}"
     methods_then = {name: then for name, own in methods.items() if (then := settings_then(name, own)) is not None}
@@ -110,15 +109,14 @@ def default_folder(grid: Grid, catalog: Catalog) -> str:
     return earlier if Store(earlier).exists() else today
 
 
-def with_earlier_videos(grid: Grid, catalog: Catalog, store: Store, redo: str = "") -> tuple[Grid, tuple[str, ...]]:
+def with_earlier_videos(grid: Grid, catalog: Catalog, store: Store) -> tuple[Grid, tuple[str, ...]]:
     """Returns a grid in which cells have the key of the video that the release made, and sentences about them."""
-    if redo == "all" or CLASS in grid.profile.first_chunk or not store.exists():
+    if grid.redo == "all" or CLASS in grid.profile.first_chunk or not store.exists():
         return grid, ()
-    catalog = catalog.with_sections(grid.profile.methods)
     cells, rows, damage = list[Cell](), list[str](), list[str]()
-    kept = ("ok",) if redo == "failed" else ("ok", "failed")
+    kept = ("ok",) if grid.redo == "failed" else ("ok", "failed")
     for cell in grid.cells:
-        earlier = earlier_cell(grid, catalog, cell) if not store.state(cell) else None
+        earlier = earlier_cell(grid, catalog, cell) if not store.has_record(cell) else None
         try:
             record = store.find(earlier) if earlier is not None else None
         except CorruptFileError as error:

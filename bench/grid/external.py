@@ -55,24 +55,13 @@ def row_places(store: Store, videos: Sequence[VideoEntry]) -> dict[str, set[Path
     return places
 
 
-def changed_files(store: Store, grid: Grid) -> list[str]:
-    """Returns a sentence for every given video of the folder that the command finds moved or changed, or leaves out."""
-    external = {cell.key: cell.external for cell in grid.cells if cell.external is not None}
-    given = {video.path for video in external.values()}
-    found, replaced, unnoted = list[str](), Counter[str](), Counter[str]()
-    for record in store.outlines():
-        name, video = printable(record.source), external.get(record.key)
-        if video is not None:
-            if video.path != record.source and not is_there(Path(record.source)):
-                found.append(f"{name} has moved to {printable(video.path)}; its scores are kept")
-        elif record.source in given:  # it has another key today: its content, its prompt or a setting is another one
-            replaced[record.method] += 1
-            path, scored = Path(record.source), record.status == "ok"
-            if scored and not record.video_sha256:  # its release did not note which file it was
-                unnoted[record.release] += 1
-            elif scored and is_there(path) and digest_of(path) != record.video_sha256:
-                found.append(f"{name} has changed since it was scored; it is scored again")
-    found += [
+def displaced(store: Store, grid: Grid) -> list[str]:
+    """Returns sentences about videos of the folder that a command scores anew for their release, or no longer shows."""
+    keys, given = {cell.key for cell in grid.cells}, {cell.external.path for cell in grid.cells if cell.external}
+    others = [record for record in store.outlines() if record.source in given and record.key not in keys]
+    replaced = Counter(record.method for record in others)  # its content, its prompt or a setting is another one today
+    unnoted = Counter(record.release for record in others if record.status == "ok" and not record.video_sha256)
+    found = [
         f"{count} videos were scored by release {release}, which did not note its settings; they are scored again"
         for release, count in unnoted.items()
     ]
@@ -223,7 +212,7 @@ def _note_on_makes(cells: Sequence[Cell], store: Store) -> str:
 def _make_of(cell: Cell, store: Store) -> Make | None:
     """Returns the make of a video as it is scored; None if it fails."""
     with suppress(CorruptFileError):
-        record, _ = store.outline(cell)
+        record = store.outline(cell)
         if record is not None and record.status == "ok":
             return Make.of(record)
     video = cell.external

@@ -59,6 +59,7 @@ class Grid:
         feature_cache: folder where features of external videos are kept; empty for none.
         named_metrics: those that the command names, not a group or the profile.
         reference: row whose videos the others are compared with; empty for none.
+        redo: which finished cells are done again: "failed", "all", or none.
         together: workers keep all methods loaded, and the grid is done prompt by prompt. The profile says that all fit;
             of plugin files, programs and other sections nobody knows what they load.
     """
@@ -77,6 +78,7 @@ class Grid:
     feature_cache: str = ""
     named_metrics: tuple[str, ...] = ()
     reference: str = ""
+    redo: str = ""
     together: bool = False
 
 
@@ -252,7 +254,7 @@ def run_info(grid: Grid, catalog: Catalog, name: str) -> RunInfo:
         "methods": grid.methods,
         "metrics": grid.metrics,
     }
-    methods, now = catalog.with_sections(grid.profile.methods).methods, datetime.now(UTC)
+    methods, now = catalog.methods, datetime.now(UTC)
     return RunInfo(
         schema=SCHEMA,
         name=name,

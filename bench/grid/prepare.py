@@ -25,7 +25,7 @@ from bench.config.messages import listed_words, printable, say
 from bench.config.profile import Profile, load_profile, override
 from bench.errors import ConfigError
 from bench.grid.earlier import default_folder, with_earlier_videos
-from bench.grid.external import changed_files, plan_external
+from bench.grid.external import displaced, plan_external
 from bench.grid.grid import Grid, part_of, plan, shard_of, with_plugin_metrics
 from bench.grid.options import RunOptions, ScoreOptions
 from bench.grid.scoring_settings import scoring_profile, with_flow, without_absent_metrics
@@ -42,14 +42,13 @@ class PreparedWork:
     """A grid, where its methods and metrics were found, and where results go.
 
     Attributes:
-        redo: which finished cells are done again: "failed", "all", or none.
+        catalog: with the methods that sections of the profile define.
         shard: which part of the grid is this command's, as `shard_of` returns it.
     """
 
     grid: Grid
     catalog: Catalog
     store: Store
-    redo: str = ""
     shard: tuple[int, int] = (1, 1)
 
     @property
@@ -79,14 +78,15 @@ def prepare_run(options: RunOptions) -> PreparedWork:
         switch_every=options.switch_every,
         score_prompt=options.score_prompt,
     )
-    grid = replace(grid, reference=reference_row(options.reference, grid.titles))
+    catalog, reference = catalog.with_sections(settings.methods), reference_row(options.reference, grid.titles)
+    grid = replace(grid, reference=reference, redo=redo, named_metrics=catalog.named_metrics(metrics))
     store = open_store(out or default_folder(grid, catalog))
-    grid, earlier = with_earlier_videos(grid, catalog, store, redo)
+    grid, earlier = with_earlier_videos(grid, catalog, store)
     changed = changed_programs(grid, catalog, store) if redo != "all" else ()
     beside = finished_beside(grid, store) if not out and redo != "all" else ()
     for note in (*notes, *nothing_new(grid, catalog), *earlier, *changed, *beside):
         say(f"note: {note}")
-    return PreparedWork(replace(grid, named_metrics=catalog.named_metrics(metrics)), catalog, store, redo, shard)
+    return PreparedWork(grid, catalog, store, shard)
 
 
 @uncollected()
@@ -103,12 +103,11 @@ def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions) -> Prep
     settings = with_flow(catalog, settings, options.flow, options.flow_weights, options.overrides)
     settings = with_fidelity(settings, catalog, options.reference)
     grid, notes = plan_external(catalog, settings, videos, replace(options, plugins=files), store)
-    for note in (*absent, *left_out, *notes, *changed_files(store, grid)):
+    for note in (*absent, *left_out, *notes, *displaced(store, grid)):
         say(f"note: {note}")
-    grid = replace(grid, reference=reference_of_videos(grid, store.known(), options.reference))
-    return PreparedWork(
-        replace(grid, named_metrics=catalog.named_metrics(metrics)), catalog, store, options.redo, shard
-    )
+    reference = reference_of_videos(grid, store.known(), options.reference)
+    grid = replace(grid, reference=reference, redo=options.redo, named_metrics=catalog.named_metrics(metrics))
+    return PreparedWork(grid, catalog, store, shard)
 
 
 def _is_result(record: Record) -> bool:
@@ -123,7 +122,7 @@ def _resolved(plugins: Sequence[str]) -> list[str]:
 
 def nothing_new(grid: Grid, catalog: Catalog) -> list[str]:
     """Returns a note where videos end with the shared first chunk: they would be the same for all that continue it."""
-    methods, shared = catalog.with_sections(grid.profile.methods).methods, grid.first_chunk.get("num_frames", 0)
+    methods, shared = catalog.methods, grid.first_chunk.get("num_frames", 0)
     continuing = [grid.titles[name] for name in grid.methods if methods[name].info.continues_start]
     if not continuing or grid.profile.video.num_frames > shared:
         return []
@@ -148,7 +147,7 @@ def finished_beside(grid: Grid, store: Store) -> tuple[str, ...]:
 
 def changed_programs(grid: Grid, catalog: Catalog, store: Store) -> Iterator[str]:
     """Yields a sentence per method whose command names files that are newer than videos it has in a folder here."""
-    plugins, keys = catalog.with_sections(grid.profile.methods).methods, {cell.key for cell in grid.cells}
+    plugins, keys = catalog.methods, {cell.key for cell in grid.cells}
     commands = [method for method in grid.methods if issubclass(plugins[method].cls, Command)]
     records = [record for record in store.outlines() if record.key in keys] if commands else []
     for method in commands:

@@ -11,11 +11,10 @@ from typing import Self
 
 from bench.config.catalog import Catalog
 from bench.config.messages import listed_words
-from bench.config.profile import Profile, Settings
+from bench.config.profile import Settings
 from bench.config.released_weights import chosen_by_name, models_of, placed
-from bench.config.settings import OFFLOAD, locations
-from bench.errors import BenchError
-from bench.grid.grid import Grid, plan
+from bench.config.settings import OFFLOAD, SCHEMES, locations
+from bench.grid.grid import FIRST_CHUNK, Grid
 from generators.weights import (
     MissingWeightsError,
     command_for,
@@ -41,42 +40,41 @@ class Machine:
     free_gb: float
 
     @classmethod
-    def this(cls, device: str) -> Self:
-        """Returns this machine, with results below the working directory; on a processor nobody asks for GPUs."""
+    def this(cls, device: str, results: Path = Path()) -> Self:
+        """Returns this machine, with results in a folder that need not exist; on a processor nobody asks for GPUs."""
         memory: tuple[float, ...] = ()
         if device.startswith("cuda"):
             from torch import cuda
 
             memory = tuple(cuda.get_device_properties(i).total_memory / GIGABYTE for i in range(cuda.device_count()))
-        return cls(memory, shutil.disk_usage(Path.cwd()).free / GIGABYTE)
+        folder = next(path for path in (results, *results.absolute().parents) if path.is_dir())
+        return cls(memory, shutil.disk_usage(folder).free / GIGABYTE)
 
 
-@dataclass(frozen=True)
-class Readiness:
-    """Sentences about what one method lacks, if anything, and the most disk that its videos can take."""
-
-    method: str
-    reasons: tuple[str, ...]
-    disk_gb: float
-
-    def line(self) -> tuple[str, str]:
-        """Returns a row of a table: the first reason, and how many more there are."""
-        more = f" (and {len(self.reasons) - 1} more: `doctor {self.method}`)" if len(self.reasons) > 1 else ""
-        return self.method, (self.reasons[0] + more) if self.reasons else "can run"
+def obstacles(name: str, grid: Grid, machine: Machine) -> list[str]:
+    """Returns a sentence about everything that keeps a method of a grid from running on a machine."""
+    needs_start = any(cell.start_key for cell in grid.cells if cell.method == name)
+    weights_dir = grid.profile.run.weights_dir
+    of_start = weights_to_get(FIRST_CHUNK, grid.first_chunk, weights_dir) if needs_start else []
+    return [*of_start, *weights_to_get(name, grid.methods[name], weights_dir), *lacking(name, grid, machine)]
 
 
-def readiness(catalog: Catalog, profile: Profile, machine: Machine, names: Sequence[str] = ()) -> Iterator[Readiness]:
-    """Yields what is known of methods, with a profile's settings and as many videos as it makes; no names are all."""
-    for name in names or sorted(catalog.with_sections(profile.methods).methods):
-        try:
-            grid = plan(catalog, profile, methods=name)
-        except BenchError as error:
-            if names:
-                raise
-            yield Readiness(name, (str(error),), 0.0)
-            continue
-        reasons = (*_missing_weights(name, grid), *lacking(name, grid, machine))
-        yield Readiness(name, reasons, _disk(grid, name))
+def weights_to_get(name: str, settings: Settings, weights_dir: str) -> list[str]:
+    """Returns a sentence about every setting whose weights are not here, plain paths included.
+
+    Those are `weights` and `parts` of a class that takes `weights_dir`. A plugin may mean something else by them, so no
+    run skips a method for these alone.
+    """
+    found = [f"{setting}: {missing}" for setting, missing in missing_weights(name, settings, weights_dir)]
+    parts = settings["parts"] if isinstance(settings.get("parts"), dict) else {}
+    places = {"weights": settings.get("weights"), **{f"parts.{part}": place for part, place in parts.items()}}
+    for setting, place in places.items() if "weights_dir" in settings else ():
+        if place and isinstance(place, str) and not place.startswith(SCHEMES):
+            try:
+                resolve_weights(place)
+            except MissingWeightsError as missing:
+                found.append(f"{name}.{setting}: {missing}")
+    return found
 
 
 def missing_weights(
@@ -114,6 +112,21 @@ def missing_weights(
             yield f"{name}.{setting}", MissingWeightsError(text, entry)
 
 
+def skip_reasons(grid: Grid, catalog: Catalog) -> dict[str, str]:
+    """Returns why methods of a grid are skipped, and `FIRST_CHUNK`: their settings name weights that are not here.
+
+    A method may find out while it runs that it needs more than its settings name; that skips its cells one by one.
+    """
+    weights_dir, found = grid.profile.run.weights_dir, dict[str, str]()
+    for _, missing in missing_weights(FIRST_CHUNK, grid.first_chunk, weights_dir):
+        found.setdefault(FIRST_CHUNK, f"first chunk: {missing}")
+    for name, settings in grid.methods.items():
+        optional = getattr(catalog.methods[name].cls, "optional_weights", ()) if settings else ()
+        for _, missing in missing_weights(name, settings, weights_dir, optional):
+            found.setdefault(name, missing_reason(missing, name, weights_dir))
+    return found
+
+
 def metrics_without_weights(metrics: Mapping[str, Settings], weights_dir: str) -> Iterator[str]:
     """Yields which metrics will have no score, and how to get what they lack."""
     fetched = []
@@ -146,13 +159,6 @@ def missing_reason(missing: MissingWeightsError, method: str, weights_dir: str) 
     return f"{missing}; `{command_for([method], weights_dir)}` fetches everything {method} reads"
 
 
-def _missing_weights(name: str, grid: Grid) -> Iterator[str]:
-    needs_start = any(cell.start_key for cell in grid.cells)
-    for owner, settings in (("first_chunk", grid.first_chunk if needs_start else {}), (name, grid.methods[name])):
-        for setting, missing in missing_weights(owner, settings, grid.profile.run.weights_dir):
-            yield f"{setting}: {missing}"
-
-
 def lacking(name: str, grid: Grid, machine: Machine) -> Iterator[str]:
     """Yields what a machine lacks for a method of a grid beside weights: a GPU, memory on it, room for the videos."""
     if grid.profile.run.device.startswith("cuda"):
@@ -165,7 +171,7 @@ def lacking(name: str, grid: Grid, machine: Machine) -> Iterator[str]:
                 f"{wanted}, the largest GPU here has {max(machine.gpu_gb):.0f} GB: a run saves memory by itself if the "
                 f"method has a setting `{OFFLOAD}`, and takes longer"
             )
-    if (disk := _disk(grid, name)) > machine.free_gb:
+    if (disk := disk_gb(name, grid)) > machine.free_gb:
         yield f"its videos can take {disk:.1f} GB, {machine.free_gb:.1f} GB are free here: give --out on another disk"
 
 
@@ -194,6 +200,7 @@ def _gpu_memory(name: str, settings: Settings) -> tuple[float, str]:
     return stated, f"it needs about {stated:g} GB of GPU memory" if stated else ""
 
 
-def _disk(grid: Grid, name: str) -> float:
+def disk_gb(name: str, grid: Grid) -> float:
+    """Returns the most disk that the videos of a method can take."""
     video, count = grid.profile.video, sum(cell.method == name for cell in grid.cells)
     return count * video.num_frames * video.height * video.width * 3 / GIGABYTE

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Container, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from itertools import chain
 from typing import Any, Literal
@@ -12,10 +12,10 @@ from bench.config.catalog import Catalog
 from bench.config.garbage import uncollected
 from bench.config.profile import Settings
 from bench.config.prompt import stored_text
-from bench.config.settings import keyed_settings, matches_settings, score_settings
+from bench.config.settings import matches_settings, score_settings
 from bench.errors import CorruptFileError
 from bench.grid.grid import FIRST_CHUNK, Grid, empty_record, external_key
-from bench.grid.readiness import missing_reason, missing_weights
+from bench.grid.readiness import skip_reasons
 from bench.store.cell import Cell
 from bench.store.records import Record, Status, StoredScore
 from bench.store.store import Store
@@ -23,25 +23,22 @@ from bench.store.store import Store
 
 @dataclass(frozen=True)
 class Task:
-    """One piece of work.
+    """One piece of work for a worker.
 
     Attributes:
         kind: "start" draws the first chunk of the cell, "video" makes (or reads) and scores its video, "scores"
-            scores it again; "skip" notes that weights are missing, and "mend" what is new or damaged in its record.
-        metrics: for "scores", the metrics to compute.
+            scores it again.
+        stale: for "scores", the metrics to compute, each with a clause that says why.
         lost: how earlier workers of this task ended, one clause each.
-        state: version of the record or first chunk when the task was planned (`Store.state`); if it differs later,
-            another command has written it since.
-        why: why it is scored again, a clause for each metric, or why it is skipped.
+        waits: another command had locked the cell before; the worker waits for it now.
         part: names what it helps to complete in the results table: one prompt and seed for all methods, or a row.
     """
 
-    kind: Literal["start", "video", "scores", "skip", "mend"]
+    kind: Literal["start", "video", "scores"]
     cell: Cell
-    metrics: tuple[str, ...] = ()
+    stale: Mapping[str, str] = field(default_factory=dict)
     lost: tuple[str, ...] = ()
-    state: str = ""
-    why: tuple[str, ...] = ()
+    waits: bool = False
     part: str = ""
 
 
@@ -55,74 +52,163 @@ class Outcome:
         record: the stored record; None for a first chunk.
         damage: sentences about damaged files that were made again.
         warnings: sentences about what plugins changed in their process or left behind there.
-        spent: a thread or fork goes on in the worker's process; a fresh one must take over.
         unscored: what became of metrics that failed or were skipped now, while the record keeps an earlier score.
     """
 
     task: Task
     status: Status | Literal["locked"]
-    reason: str
-    seconds: float
+    reason: str = ""
+    seconds: float = 0.0
     record: Record | None = None
     damage: tuple[str, ...] = ()
     warnings: tuple[str, ...] = ()
-    spent: bool = False
     unscored: Mapping[str, StoredScore] = field(default_factory=dict)
 
+    @classmethod
+    def of(cls, task: Task, record: Record) -> Outcome:
+        """Returns the outcome of a task whose cell has this record now."""
+        return cls(task, record.status, record.reason, record=record)
 
-@uncollected()
-def todo(grid: Grid, catalog: Catalog, store: Store, redo: str = "") -> tuple[list[Task], list[str]]:
-    """Returns what is left to do, and sentences about damaged files; changes nothing.
+
+class Wanted:
+    """The videos and scores that a command wants: says of a cell what it lacks, to the plan and again to the worker.
 
     A finished video is made again only with `redo` "all", and what failed or was refused with "failed". What was
     skipped because weights were missing is always left to do: these may be here by now.
     """
-    again: tuple[Status, ...] = ("skipped", "failed") if redo == "failed" else ("skipped",)
-    wanted, missing = wanted_scores(catalog, grid.metrics), _methods_without_weights(grid, catalog)
-    tasks, damage, earlier = list[Task](), list[str](), _Reworded(store)
+
+    def __init__(self, catalog: Catalog, metrics: Mapping[str, Settings], redo: str = "") -> None:
+        self._redo, self._infos = redo, {name: catalog.metrics[name].info for name in metrics}
+        self.settings = {name: score_settings(catalog.metrics[name], own) for name, own in metrics.items()}
+
+    def task(self, cell: Cell, record: Record | None) -> Task | None:
+        """Returns what is left to do for a cell with this record; None if nothing."""
+        if record is None or record.lacks_weights or self._redo == "all":
+            return Task("video", cell)
+        if record.status != "ok":
+            return Task("video", cell) if self._redo == "failed" else None
+        stale = self.stale(cell, record)
+        return Task("scores", cell, stale) if stale else None
+
+    def stale(self, cell: Cell, record: Record) -> dict[str, str]:
+        """Returns the metrics that have to score a finished video, each with a clause that says why."""
+        text, fps = stored_text(cell.prompt.scored_text), cell.external.fps if cell.external is not None else 0.0
+        found = {}
+        for name, info in self._infos.items():
+            score = record.scores.get(name)
+            if score is None:
+                found[name] = f"no score by {name} yet"
+            elif score.status != "ok":
+                if score.status == "skipped" or self._redo == "failed" or not self.is_current(name, score):
+                    found[name] = f"{name} {score.status} before"
+            elif score.version != info.version:
+                found[name] = f"{name} is version {info.version} now, not {score.version}"
+            elif (
+                not self.is_current(name, score)
+                or ("fps" in info.reads and score.stated_fps != fps)
+                or ("prompt" in info.reads and _text_of(score, record) != text)
+            ):
+                found[name] = f"{name} has other settings"
+        return found
+
+    def is_current(self, metric: str, score: StoredScore) -> bool:
+        """Returns whether a score was computed by this version of a metric, with these settings."""
+        return score.version == self._infos[metric].version and matches_settings(score.settings, self.settings[metric])
+
+
+def _text_of(score: StoredScore, record: Record) -> str:
+    """Returns the text that a metric read; earlier releases did not keep it, and scored by the prompt."""
+    return score.text or stored_text(replace(record.prompt, score_prompt="", style="").scored_text)
+
+
+@dataclass
+class Todo:
+    """All that is left of a grid.
+
+    Attributes:
+        tasks: for workers.
+        skipped: cells whose weights are missing, each with the reason that its record does not have yet.
+        renamed: cells of whose video the command says something new, such as where it lies.
+        damage: sentences about damaged files, which the tasks make anew.
+    """
+
+    tasks: list[Task] = field(default_factory=list)
+    skipped: list[tuple[Cell, str]] = field(default_factory=list)
+    renamed: list[Cell] = field(default_factory=list)
+    damage: list[str] = field(default_factory=list)
+
+    def why_scored(self) -> str:
+        """Returns a sentence on why videos are scored again; empty if none is."""
+        scored = [task.stale.values() for task in self.tasks if task.kind == "scores"]
+        clauses = "; ".join(f"{reason} ({count})" for reason, count in Counter(chain(*scored)).items())
+        return f"{len(scored)} videos are scored again, because {clauses}" if scored else ""
+
+
+@uncollected()
+def todo(grid: Grid, catalog: Catalog, store: Store) -> Todo:
+    """Returns what is left to do; changes nothing."""
+    wanted, lacking = Wanted(catalog, grid.metrics, grid.redo), skip_reasons(grid, catalog)
+    left, reworded = Todo(), _Reworded(store)
     for cell in grid.cells:
         try:
-            stored, broken = store.outline(cell)
+            stored = store.outline(cell)
         except CorruptFileError as error:
-            stored, broken = None, (str(error),)
-            tasks.append(Task("mend", cell))
-        damage += broken
-        record = stored or earlier.find(cell)
-        if record is None or redo == "all" or record.lacks_weights or (redo == "failed" and record.status != "ok"):
-            needs_start = cell.start_key and FIRST_CHUNK in missing and not store.has_start(cell.start_key)
-            reason = missing.get(cell.method) or (missing[FIRST_CHUNK] if needs_start else "")
-            if not reason:
-                tasks.append(Task("video", cell, state=store.state(cell)))
-            elif record is None or record.reason != reason:
-                tasks.append(Task("skip", cell, why=(reason,)))
-            continue
-        today = _with_current_names(cell, record, grid, wanted)
-        if today != stored:
-            tasks.append(Task("mend", cell))
-        other = scored_otherwise(record, cell, catalog)
-        if record.status == "ok" and (stale := stale_scores(today, wanted, again, other)):
-            why = tuple(_why_stale(name, record.scores.get(name), wanted[name][0]) for name in stale)
-            tasks.append(Task("scores", cell, stale, state=store.state(cell), why=why))
-    return tasks, damage
+            stored = None
+            left.damage.append(str(error))
+        record = stored or reworded.find(cell)
+        task = wanted.task(cell, record)
+        if task is not None and task.kind == "video":
+            needs_start = cell.start_key and FIRST_CHUNK in lacking and not store.has_start(cell.start_key)
+            if reason := lacking.get(cell.method) or (lacking[FIRST_CHUNK] if needs_start else ""):
+                left.skipped += [(cell, reason)] if record is None or record.reason != reason else []
+                continue
+        elif record is not None and _with_current_names(record, cell, grid, wanted) != stored:
+            left.renamed.append(cell)
+        if task is not None:
+            left.tasks.append(task)
+    return left
 
 
-def why_scored(tasks: Iterable[Task]) -> str:
-    """Returns a sentence on why videos are scored again; empty if none is."""
-    scored = [task.why for task in tasks if task.kind == "scores"]
-    reasons = Counter(chain.from_iterable(scored))
-    clauses = "; ".join(f"{reason} ({count})" for reason, count in reasons.items())
-    return f"{len(scored)} videos are scored again, because {clauses}" if scored else ""
+def skip(grid: Grid, skipped: Iterable[tuple[Cell, str]], store: Store) -> list[str]:
+    """Writes the records of cells whose method has no weights here; returns a sentence per reason why videos stay."""
+    kept = Counter[str]()
+    for cell, reason in skipped:
+        with store.lock(cell) as mine:
+            if mine and store.save(empty_record(grid, cell, "skipped", reason)).status == "ok":
+                kept[reason] += 1
+    return [f"{count} finished videos stay as they are, because {reason}" for reason, count in kept.items()]
 
 
-def _why_stale(metric: str, score: StoredScore | None, version: str) -> str:
-    """Returns why a score is computed again, in a clause."""
-    if score is None:
-        return f"no score by {metric} yet"
-    if score.status != "ok":
-        return f"{metric} {score.status} before"
-    if score.version != version:
-        return f"{metric} is version {version} now, not {score.version}"
-    return f"{metric} has other settings"
+def rename(grid: Grid, catalog: Catalog, cells: Iterable[Cell], store: Store) -> None:
+    """Writes what a command says anew of finished videos.
+
+    Each record is read again under its lock, since another command may have written it meanwhile.
+    """
+    wanted, reworded = Wanted(catalog, grid.metrics), _Reworded(store)
+    for cell in cells:
+        with store.lock(cell) as mine:
+            if mine and (record := store.sound(cell) or reworded.find(cell)) is not None:
+                store.save(_with_current_names(record, cell, grid, wanted))
+
+
+def _with_current_names(record: Record, cell: Cell, grid: Grid, wanted: Wanted) -> Record:
+    """Returns a record with what this command says of its video: the scoring text; all names of an external one.
+
+    A score that this command would compute alike is one of its profile, too.
+    """
+    profile, today = grid.profile.name, dict[str, Any]()
+    others = {name: score for name, score in record.scores.items() if score.profile not in ("", profile)}
+    if alike := [name for name, score in others.items() if name in grid.metrics and wanted.is_current(name, score)]:
+        today["scores"] = {**record.scores, **{name: replace(others[name], profile=profile) for name in alike}}
+    if cell.external is None:
+        today["prompt"] = replace(record.prompt, score_prompt=cell.prompt.score_prompt, style=cell.prompt.style)
+    else:
+        today |= {"title": grid.titles[cell.method], "prompt": cell.prompt, "source": cell.external.path}
+        today["extra"] = dict(cell.external.extra)
+        if cell.external.fps and record.status == "ok":
+            today["fps"] = cell.external.fps
+    same = all(getattr(record, name) == value for name, value in today.items())
+    return record if same else replace(record, **today)
 
 
 class _Reworded:
@@ -150,117 +236,3 @@ class _Reworded:
                 scores = {name: replace(score, text=score.text or text) for name, score in old.scores.items()}
                 return replace(old, key=cell.key, prompt=cell.prompt, scores=scores)
         return None
-
-
-def _methods_without_weights(grid: Grid, catalog: Catalog) -> dict[str, str]:
-    """Returns the methods whose settings name weights that are not on this machine, and why they are skipped.
-
-    A method may find out while it runs that it needs more than its settings name; that skips its cells one by one.
-    """
-    weights_dir, found = grid.profile.run.weights_dir, dict[str, str]()
-    for _, missing in missing_weights(FIRST_CHUNK, grid.first_chunk, weights_dir):
-        found.setdefault(FIRST_CHUNK, f"first chunk: {missing}")
-    methods = catalog.with_sections(grid.profile.methods).methods
-    for name, settings in grid.methods.items():
-        optional = getattr(methods[name].cls, "optional_weights", ()) if settings else ()
-        for _, missing in missing_weights(name, settings, weights_dir, optional):
-            found.setdefault(name, missing_reason(missing, name, weights_dir))
-    return found
-
-
-def skip(grid: Grid, tasks: Iterable[Task], store: Store) -> list[str]:
-    """Writes the records of cells whose method has no weights here; returns a sentence per reason why videos stay."""
-    kept = Counter[str]()
-    for task in tasks:
-        with store.lock(task.cell) as mine:
-            if mine and store.save(empty_record(grid, task.cell, "skipped", *task.why)).status == "ok":
-                kept.update(task.why)
-    return [f"{count} finished videos stay as they are, because {reason}" for reason, count in kept.items()]
-
-
-def mend(grid: Grid, catalog: Catalog, tasks: Iterable[Task], store: Store) -> None:
-    """Removes records that cannot be read, and writes what is new about videos that need not be made or scored.
-
-    Each record is read again under its lock, since another command may have written it meanwhile.
-    """
-    wanted, earlier = wanted_scores(catalog, grid.metrics), _Reworded(store)
-    for task in tasks:
-        with store.lock(task.cell) as mine:
-            if not mine:
-                continue
-            try:
-                stored = store.find(task.cell)
-            except CorruptFileError:
-                store.discard(task.cell)
-                continue
-            if (record := stored or earlier.find(task.cell)) is not None:
-                today = _with_current_names(task.cell, record, grid, wanted)
-                if today != stored:
-                    store.save(today)
-
-
-def _with_current_names(cell: Cell, record: Record, grid: Grid, wanted: Mapping[str, tuple[str, Settings]]) -> Record:
-    """Returns a record with what this command says of its video: the scoring text; all names of an external one.
-
-    A score that this command would compute alike is one of its profile, too.
-    """
-    title, profile = grid.titles[cell.method], grid.profile.name
-    others = {name for name in wanted.keys() & record.scores if record.scores[name].profile not in ("", profile)}
-    if alike := others and others.difference(stale_scores(record, wanted)):
-        own = {name: replace(record.scores[name], profile=profile) for name in alike}
-        record = replace(record, scores={**record.scores, **own})
-    if cell.external is None:
-        prompt = replace(record.prompt, score_prompt=cell.prompt.score_prompt, style=cell.prompt.style)
-        return replace(record, prompt=prompt)
-    today: dict[str, Any] = {"title": title, "prompt": cell.prompt, "source": cell.external.path}
-    today["extra"] = dict(cell.external.extra)
-    if cell.external.fps and record.status == "ok":
-        today["fps"] = cell.external.fps
-    same = all(getattr(record, name) == value for name, value in today.items())
-    return record if same else replace(record, **today)
-
-
-def wanted_scores(catalog: Catalog, metrics: Mapping[str, Settings]) -> dict[str, tuple[str, Settings]]:
-    """Returns the version and settings that a stored score must have to be up to date, by metric."""
-    found = {name: catalog.metrics[name] for name in metrics}
-    return {
-        name: (found[name].info.version, score_settings(found[name], keyed_settings(found[name].cls, own)))
-        for name, own in metrics.items()
-    }
-
-
-def scored_otherwise(record: Record, cell: Cell, catalog: Catalog) -> set[str]:
-    """Returns the metrics that read another text, or another rate that the user stated, than this command says.
-
-    Earlier releases kept neither: they scored by the prompt and the file's own rate.
-    """
-    text, fps = stored_text(cell.prompt.scored_text), cell.external.fps if cell.external is not None else 0.0
-    found = set()
-    for name, score in record.scores.items():
-        reads = catalog.metrics[name].info.reads if name in catalog.metrics and score.status == "ok" else ()
-        if ("fps" in reads and score.stated_fps != fps) or ("prompt" in reads and _text_of(score, record) != text):
-            found.add(name)
-    return found
-
-
-def _text_of(score: StoredScore, record: Record) -> str:
-    return score.text or stored_text(replace(record.prompt, score_prompt="", style="").scored_text)
-
-
-def stale_scores(
-    record: Record,
-    wanted: Mapping[str, tuple[str, Settings]],
-    again: Container[Status] = (),
-    other: Container[str] = (),
-) -> tuple[str, ...]:
-    """Returns the metrics whose scores are missing, or have another version or other settings than wanted.
-
-    So are scores with the statuses in `again`, and those of the metrics in `other`.
-    """
-    names = []
-    for name, (version, settings) in wanted.items():
-        score = record.scores.get(name)
-        current = score is not None and score.version == version and matches_settings(score.settings, settings)
-        if score is None or not current or score.status in again or name in other:
-            names.append(name)
-    return tuple(names)

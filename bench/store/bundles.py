@@ -12,8 +12,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from bench.errors import ConfigError, StoreError
-from bench.store.ffv1 import file_digest
-from bench.store.files import check_format, is_visible
+from bench.store.files import check_format, file_digest, is_visible
 from bench.store.folder import local_folder
 from bench.store.store import Store, latest, open_store
 

@@ -9,8 +9,7 @@ from pathlib import Path
 
 from bench.config.messages import printable
 from bench.errors import CorruptFileError, StoreError
-from bench.store.ffv1 import file_digest
-from bench.store.files import find_file
+from bench.store.files import file_digest, find_file
 from bench.store.records import Record
 from metrics.decoding import DEFAULT_FPS, frame_files
 from metrics.errors import VideoError

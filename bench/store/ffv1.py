@@ -14,7 +14,6 @@ from __future__ import annotations
 
 import hashlib
 import io
-import os
 from collections.abc import Collection, Iterator
 from contextlib import ExitStack, contextmanager
 from fractions import Fraction
@@ -25,7 +24,7 @@ from typing import Any, Self
 import numpy as np
 
 from bench.errors import CorruptFileError, PassingError
-from bench.store.files import open_file, patient, read_bytes, read_error, replacing
+from bench.store.files import read_bytes, read_error, replacing
 from generators.api import Frames
 
 
@@ -145,20 +144,6 @@ def _decoding(path: Path, content: bytes | None = None) -> Iterator[Iterator[Any
         if isinstance(cause, OSError) and content is None:
             raise read_error(path, cause) from cause
         raise CorruptFileError(f"{path}: corrupt ({cause}); run again and it is made anew") from cause
-
-
-@patient
-def file_digest(path: Path) -> str:
-    """Returns the SHA-256 of a file, read in pieces."""
-    try:
-        with open_file(path) as file:
-            digest = hashlib.file_digest(file, "sha256").hexdigest()
-            read, size = file.tell(), os.fstat(file.fileno()).st_size
-    except OSError as cause:
-        raise read_error(path, cause) from cause
-    if read != size:
-        raise PassingError(f"{path}: {read} of {size} bytes could be read; give the same command again")
-    return digest
 
 
 def frames_digest(frames: Frames) -> str:

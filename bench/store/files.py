@@ -18,7 +18,7 @@ import os
 import platform
 import secrets
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from functools import cache, wraps
 from io import BufferedReader
@@ -28,17 +28,18 @@ from typing import Any, ParamSpec, TypeVar
 import msgspec
 from filelock import FileLock, Timeout
 
+from bench.config.messages import say
 from bench.config.provenance import release
 from bench.errors import PASSING, ConfigError, CorruptFileError, PassingError, StoreError
 
 P = ParamSpec("P")
 T = TypeVar("T")
 
-PAUSES = (0.1, 0.5, 2.0)
-"""Seconds before the second, third and fourth try of one request."""
+PAUSES = (0.1, 0.5, 2.0, 5.0, 20.0, 60.0)
+"""Seconds between the tries of one request: a storage may be away for a minute."""
 
-LONG_PAUSES = (5.0, 20.0, 60.0)
-"""Likewise of a cell, and for storing what took long to make."""
+NOTICED = 5.0
+"""Seconds from which on a pause is announced."""
 
 NO_LOCKS = (errno.ENOSYS, errno.ENOLCK, errno.EOPNOTSUPP)
 """How file systems answer that have no locks."""
@@ -57,22 +58,24 @@ LEFT_BY_SYSTEMS = frozenset({"__macosx", "icon\r", "thumbs.db", "ehthumbs.db", "
 # -- storage that fails for a moment -----------------------------------------------------------------------------------
 
 
-def insist(request: Callable[[], T], pauses: Sequence[float]) -> T:
-    """Returns what a request returns; makes it again after each pause as long as it raises PassingError."""
-    for pause in pauses:
-        try:
-            return request()
-        except PassingError:
-            time.sleep(pause)
-    return request()
+def patient(request: Callable[P, T]) -> Callable[P, T]:
+    """Returns a request that is made again after each of `PAUSES` as long as it raises PassingError.
 
+    After the last one the storage counts as gone: that is a StoreError, for which nobody waits once more.
+    """
 
-def patient(function: Callable[P, T]) -> Callable[P, T]:
-    """Returns a function that is called a few times where it raises PassingError."""
-
-    @wraps(function)
+    @wraps(request)
     def tried(*args: P.args, **kwargs: P.kwargs) -> T:
-        return insist(lambda: function(*args, **kwargs), PAUSES)
+        pauses = iter(PAUSES)
+        while True:
+            try:
+                return request(*args, **kwargs)
+            except PassingError as error:
+                if (pause := next(pauses, None)) is None:
+                    raise StoreError(str(error)) from error
+                if pause >= NOTICED:
+                    say(f"note: trying again in {pause:g} s: {error}")
+                time.sleep(pause)
 
     return tried
 
@@ -210,12 +213,7 @@ def converted(raw: Mapping[str, Any], kind: type[T], path: Path) -> T:
     try:
         return msgspec.convert(raw, kind)
     except msgspec.ValidationError as cause:
-        raise wrong(path, explained(cause)) from cause
-
-
-def explained(cause: msgspec.ValidationError) -> str:
-    """Returns the library's sentence with the plain name of the field."""
-    return str(cause).replace("`$.", "`").replace(" - at ", " at ")
+        raise wrong(path, str(cause).replace("`$.", "`").replace(" - at ", " at ")) from cause
 
 
 def wrong(path: Path, problem: str) -> CorruptFileError:
@@ -243,20 +241,30 @@ def _number_of(form: object) -> int:
 
 @patient
 def read_bytes(path: Path) -> bytes:
-    """Returns the content of a file, all of it. Raises like `read_json`."""
+    """Returns the content of a file, all of it; raises CorruptFileError if there is none."""
+    with _read_whole(path) as file:
+        return file.read()
+
+
+@patient
+def file_digest(path: Path) -> str:
+    """Returns the SHA-256 of a file, read in pieces; raises like `read_bytes`."""
+    with _read_whole(path) as file:
+        return hashlib.file_digest(file, "sha256").hexdigest()
+
+
+@contextmanager
+def _read_whole(path: Path) -> Iterator[BufferedReader]:
+    """Opens a file for a block that reads all of it; a pipe in its place is empty, and nobody waits for it."""
     try:
-        with open_file(path) as file:
-            content, size = file.read(), os.fstat(file.fileno()).st_size
+        with open(path, "rb", opener=lambda name, flags: os.open(name, flags | os.O_NONBLOCK)) as file:
+            yield file
+            size = os.fstat(file.fileno()).st_size
+            read = file.tell() if size else 0
     except OSError as cause:
         raise read_error(path, cause) from cause
-    if len(content) != size:
-        raise PassingError(f"{path}: {len(content)} of {size} bytes could be read; give the same command again")
-    return content
-
-
-def open_file(path: Path) -> BufferedReader:
-    """Opens a file for reading; a pipe in its place is empty, and nobody waits for it."""
-    return open(path, "rb", opener=lambda name, flags: os.open(name, flags | os.O_NONBLOCK))
+    if read != size:
+        raise PassingError(f"{path}: {read} of {size} bytes could be read; give the same command again")
 
 
 @patient

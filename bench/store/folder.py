@@ -17,8 +17,8 @@ import secrets
 import shutil
 import tempfile
 import weakref
-from collections.abc import Callable, Mapping, Sequence
-from contextlib import AbstractContextManager, ExitStack, nullcontext
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -71,11 +71,11 @@ class Folder:
         """Returns the address of a file, or of the run, as the user gave it."""
         return str(self.path / name)
 
-    def refresh(self) -> None:
-        """Sees what others have written since."""
+    def refresh(self, *names: str) -> None:
+        """Sees what others have written since: under these names, or anywhere."""
 
-    def stat(self, name: str, *, latest: bool = False) -> FileState | None:
-        """Returns the state of a file, None if there is none; as last listed, unless the `latest` is asked for."""
+    def stat(self, name: str) -> FileState | None:
+        """Returns the state of a file, None if there is none."""
         found = find_file(f"{self.path}/{name}")  # commands ask for every record several times
         return FileState(found.st_size, f"{found.st_ino}-{found.st_mtime_ns}", found.st_ctime_ns) if found else None
 
@@ -84,16 +84,6 @@ class Folder:
 
     def upload(self, name: str, *, keep: bool = True) -> None:
         """Keeps a file that was written in `path`, if there is one; `keep` says whether it is still needed there."""
-
-    def remove(self, name: str) -> None:
-        """Removes a file, if there is one; a folder in its place stays until a file is written there."""
-        path = self.path / name
-        if path.is_symlink() or not path.is_dir():
-            path.unlink(missing_ok=True)
-
-    def lock(self, name: str) -> AbstractContextManager[bool]:
-        """Returns a context that holds a lock; yields False if another process holds it."""
-        return locked(self.path / name)
 
 
 def local_folder() -> tuple[Path, ExitStack]:
@@ -117,8 +107,8 @@ def _lock_of(folder: Path) -> Path:
 class ObjectStorage(Folder):
     """The objects below an address of any kind that fsspec knows, with copies in a local folder.
 
-    `records` says whether to list the objects and fetch all records. Without, every object is asked for when it is
-    needed: a worker has few cells.
+    It knows the objects as they were at the latest `refresh`. `records` says whether to begin with all of them; a
+    worker asks for those of its few cells.
     """
 
     def __init__(self, address: str, records: bool = True) -> None:
@@ -139,8 +129,9 @@ class ObjectStorage(Folder):
         super().__init__(path)
         weakref.finalize(self, remove.close)
         self._copies: dict[str, tuple[FileState, FileState | None]] = {}  # states of objects and of their copies here
-        self._listed: dict[str, FileState] | None = {} if records else None
-        self.refresh()
+        self._seen: dict[str, FileState] = {}
+        if records:
+            self.refresh()
 
     @property
     def location(self) -> str:
@@ -151,27 +142,25 @@ class ObjectStorage(Folder):
         """Returns the address of an object, or of the run."""
         return f"{self._address}/{name}" if name else self._address
 
-    def refresh(self) -> None:
-        """Lists the objects again and fetches changed records."""
-        if self._listed is None:
+    def refresh(self, *names: str) -> None:
+        """Asks for the state of these objects; without names, lists all of them and fetches changed records."""
+        for name in names:
+            about = self._ask(f"look for {name}", partial(self._objects.info, f"{self._root}/{name}"), may_lack=True)
+            self._seen.pop(name, None)
+            if about:
+                self._seen[name] = _state(about)
+        if names:
             return
         found = self._ask("list the objects", lambda: self._objects.find(self._root, detail=True), may_lack=True) or {}
-        names = {path: path.removeprefix(self._root).lstrip("/") for path in found}
-        self._listed = {name: _state(found[path]) for path, name in names.items() if ".." not in name.split("/")}
-        records = (name for name in self._listed if name.endswith(".json") and is_visible(name.rpartition("/")[2]))
-        gone = self._copies.keys() - self._listed.keys()
+        named = {path.removeprefix(self._root).lstrip("/"): about for path, about in found.items()}
+        self._seen = {name: _state(about) for name, about in named.items() if ".." not in name.split("/")}
+        records = (name for name in self._seen if name.endswith(".json") and is_visible(name.rpartition("/")[2]))
+        gone = self._copies.keys() - self._seen.keys()
         self.fetch(*gone, *(name for name in records if not name.startswith("report/")))
 
-    def stat(self, name: str, *, latest: bool = False) -> FileState | None:
-        """Returns the state of an object, None if there is none; as last listed, unless the `latest` is asked for."""
-        if self._listed is not None and not latest:
-            return self._listed.get(name)
-        about = self._ask(f"look for {name}", lambda: self._objects.info(f"{self._root}/{name}"), may_lack=True)
-        state = _state(about) if about else None
-        if self._listed is not None:
-            self._listed.pop(name, None)
-            self._listed |= {name: state} if state else {}
-        return state
+    def stat(self, name: str) -> FileState | None:
+        """Returns the state of an object as it was seen last, None if there was none."""
+        return self._seen.get(name)
 
     def fetch(self, *names: str) -> None:
         """Downloads objects that have changed; files whose objects are gone are removed."""
@@ -182,8 +171,7 @@ class ObjectStorage(Folder):
                 self._forget(name)
                 wanted += [name] if state else []
         for first in range(0, len(wanted), AT_ONCE):
-            part = wanted[first : first + AT_ONCE]
-            self._ask("read", partial(self._download, part))
+            self._download(wanted[first : first + AT_ONCE])
 
     def upload(self, name: str, *, keep: bool = True) -> None:
         """Puts a file in the place of an object, unless it is a copy of that."""
@@ -192,51 +180,48 @@ class ObjectStorage(Folder):
             return
         if name not in self._copies or self._copies[name][1] != file:
             self._ask(f"write {name}", lambda: self._objects.put_file(str(self.path / name), f"{self._root}/{name}"))
-            if (state := self.stat(name, latest=True)) is not None:  # else it looks like another command's
+            self.refresh(name)
+            if (state := self.stat(name)) is not None:  # else it looks like another command's
                 self._copies[name] = state, file
         if not keep:
             self._forget(name)
 
-    def remove(self, name: str) -> None:
-        """Removes an object and its local copy."""
-        self._forget(name)
-        self._ask(f"remove {name}", lambda: self._objects.rm_file(f"{self._root}/{name}"), may_lack=True)
-        if self._listed is not None:
-            self._listed.pop(name, None)
-
-    def lock(self, name: str) -> AbstractContextManager[bool]:
-        """Returns a context that yields True: object storage has no locks, so that shards should share the work."""
-        return nullcontext(True)
-
+    @patient
     def _download(self, names: Sequence[str]) -> None:
         """Downloads objects that are not here yet; raises PassingError if a part of one did not arrive."""
         left = [name for name in names if name not in self._copies]
+        with self._asking("read"):
+            for name in left:
+                (self.path / name).parent.mkdir(parents=True, exist_ok=True)
+            self._objects.get([f"{self._root}/{name}" for name in left], [str(self.path / name) for name in left])
         for name in left:
-            (self.path / name).parent.mkdir(parents=True, exist_ok=True)
-        self._objects.get([f"{self._root}/{name}" for name in left], [str(self.path / name) for name in left])
-        for name in left:
-            size, state = (self.path / name).stat().st_size, self.stat(name)
-            if state is None or state.size != size:  # or it was replaced since it was listed
-                state = self.stat(name, latest=True)
-            if state is None or state.size != size:
-                whole = state.size if state else 0
+            copy, state = super().stat(name), self.stat(name)
+            size, whole = copy.size if copy else 0, state.size if state else 0
+            if state is None or size != whole:
+                self.refresh(name)  # it may have been replaced since it was seen
                 raise PassingError(f"{self.address(name)}: {size} bytes arrived of {whole}; try again")
-            self._copies[name] = state, super().stat(name)
+            self._copies[name] = state, copy
 
     def _forget(self, name: str) -> None:
-        super().remove(name)
+        (self.path / name).unlink(missing_ok=True)
         self._copies.pop(name, None)
 
     @patient
     def _ask(self, what: str, request: Callable[[], Any], may_lack: bool = False) -> Any:
         """Returns the answer to a request; with `may_lack`, None where there is no such object."""
+        lacking = [FileNotFoundError] if may_lack else []
+        with self._asking(what), suppress(*lacking):
+            return request()
+        return None
+
+    @contextmanager
+    def _asking(self, what: str) -> Iterator[None]:
+        """Returns a context for a request; its errors come out as PassingError, unless no second one changes them."""
         try:
             with wrap_errors(StoreError, f"{self._address}: the storage, asked to {what},"):
                 self._objects.invalidate_cache()  # of lists: other commands write here, too
-                return request()
+                yield
         except StoreError as error:
-            if may_lack and isinstance(error.__cause__, FileNotFoundError):
-                return None
             if isinstance(error.__cause__, LASTING) and EXPIRED not in str(error.__cause__):
                 raise
             raise PassingError(str(error)) from error.__cause__

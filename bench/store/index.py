@@ -8,12 +8,10 @@ from __future__ import annotations
 
 import hashlib
 import time
-from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
-from typing import NamedTuple
 
 import msgspec
 
@@ -22,8 +20,8 @@ from bench.config.provenance import release
 from bench.errors import StoreError
 from bench.store.external import SETTLED, HashedFiles, hash_video, marks_of
 from bench.store.files import read_bytes, replacing
-from bench.store.folder import FileState
-from bench.store.records import Record
+from bench.store.folder import FileState, Folder
+from bench.store.records import Record, read_record
 from metrics.decoding import READER_VERSION
 
 INDEX_FILE = ".index"
@@ -35,20 +33,12 @@ WORTH_KEEPING = 100
 DIGEST_BYTES = 32
 
 
-class ReadRecord(NamedTuple):
-    """A record as `bench.store.records.read_outline` gives it, and the state of its file."""
-
-    state: FileState
-    outline: Record
-    damage: tuple[str, ...] = ()
-
-
 @dataclass
 class _Content:
-    """The content of the file: records by name; videos by path and the number of frames that count."""
+    """The content of the file: outlines by name, each behind the state of its file; videos by length and path."""
 
     written_by: str = ""
-    outlines: dict[str, ReadRecord] = field(default_factory=dict)
+    outlines: dict[str, tuple[FileState, Record]] = field(default_factory=dict)
     videos: dict[str, HashedFiles] = field(default_factory=dict)
 
 
@@ -76,16 +66,17 @@ class Index:
                     return known if known.written_by == _reader() else _Content()
         return _Content()
 
-    @property
-    def outlines(self) -> Mapping[str, ReadRecord]:
-        """Records by name, such as "cells/still/0123.json"; they may have changed since."""
-        return self._content.outlines
-
-    def add(self, name: str, record: ReadRecord) -> ReadRecord:
-        """Notes a record that was read, and returns it."""
-        self._content.outlines[name] = record
-        self._read += 1
-        return record
+    def outline(self, files: Folder, name: str) -> Record | None:
+        """Returns a record without its series, None if there is none; reads its file only if that has changed."""
+        state = files.stat(name)
+        if state is None:
+            return None
+        known = self._content.outlines.get(name)
+        if known is None or known[0] != state:
+            files.fetch(name)
+            known = self._content.outlines[name] = state, read_record(files.path / name, series=False)
+            self._read += 1
+        return known[1]
 
     def hash_video(self, path: Path, num_frames: int | None) -> HashedFiles:
         """Returns what `bench.store.external.hash_video` does, and reads the video only if its files have changed."""
@@ -104,7 +95,7 @@ class Index:
         if self._path is None or self._read < WORTH_KEEPING:
             return
         settled = time.time_ns() - SETTLED * 1e9
-        records = {name: r for name, r in self.outlines.items() if r.state.changed < settled and not r.damage}
+        records = {name: (state, r) for name, (state, r) in self._content.outlines.items() if state.changed < settled}
         videos = {name: video for name, video in self._content.videos.items() if video.marks}
         with suppress(StoreError, UnicodeEncodeError, OverflowError):  # a name or a number that this form cannot hold
             content = msgspec.msgpack.encode(_Content(_reader(), records, videos))

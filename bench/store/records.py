@@ -6,7 +6,7 @@ type never reaches a table. Unknown fields are ignored, and fields that an older
 Example:
     >>> record = Record("0123", "still", "Still", Prompt("p001", "a red circle"), seed=0, status="skipped")
     >>> write_record(Path("still/0123.json"), record)
-    >>> read_record(Path("still/0123.json")) == (record, ())
+    >>> read_record(Path("still/0123.json")) == record
     True
 """
 
@@ -27,7 +27,7 @@ import msgspec
 from msgspec import Meta
 
 from bench.config.prompt import Prompt
-from bench.store.files import check_format, converted, explained, finite, parse_json, read_bytes, write_text, wrong
+from bench.store.files import check_format, converted, finite, parse_json, read_bytes, write_text, wrong
 from generators.seeds import LARGEST_SEED
 from metrics.api import Score
 from metrics.decoding import FrameFormat
@@ -202,62 +202,40 @@ class Record:
         return self.prompt.text_hash if self.prompt.text else self.key
 
 
-def read_record(path: Path) -> tuple[Record, tuple[str, ...]]:
-    """Returns the record in a file, and a sentence per corrupt score.
+def read_record(path: Path, *, series: bool = True) -> Record:
+    """Returns the record in a file; without `series` its outline, in a third of the time and a quarter of the memory.
 
-    Corrupt scores are left out of the record, and `run` computes them again from the same video.
+    Raises CorruptFileError if any part of it is damaged.
     """
     text = read_bytes(path)
-    known = _decoded(path, text)
-    return (known, ()) if known is not None else _examined(path, text)
-
-
-def _examined(path: Path, text: bytes) -> tuple[Record, tuple[str, ...]]:
-    """Returns what `read_record` does, of a text that another release wrote, or that is damaged."""
-    raw = parse_json(path, text)
-    check_format(path, raw, RECORD_FORMAT)
-    checksum, (first, second) = raw.pop(CHECKSUM, None), UNNAMED_RELEASES
-    same_checksum = checksum is None or checksum == _checksum_of(raw)
-    raw.setdefault("release", first if checksum is None else second)
-    scores = raw.pop("scores", {})
-    if not isinstance(scores, dict):
-        raise wrong(path, "`scores` is no object")
-    record = converted(raw, Record, path)
+    record = _decoded(text, series) or _examined(path, text, series)
     if (record.method, record.key) != (path.parent.name, path.stem):
         raise wrong(path, f"it is the record of {record.method}/{record.key}")
     if problem := _inconsistency(record):
         raise wrong(path, problem)
-    sound: dict[str, StoredScore] = {}
-    damage = []
-    for name, score in scores.items():
-        try:
-            sound[name] = _with_package(name, msgspec.convert(score, StoredScore))
-        except msgspec.ValidationError as cause:
-            damage.append(f"{path}: the score of {name} is damaged: {explained(cause)}; `run` scores it anew")
-    if not same_checksum and not damage:
-        raise wrong(path, "its checksum is another one")
-    return replace(record, scores=sound), tuple(damage)
+    return record
 
 
-def read_outline(path: Path) -> tuple[Record, tuple[str, ...]]:
-    """Returns what `read_record` does, without the series: in a third of the time, and in a quarter of the memory."""
-    text = read_bytes(path)
-    if (known := _decoded(path, text, series=False)) is not None:
-        return known, ()
-    record, damage = _examined(path, text)
-    return replace(record, scores={name: replace(score, series={}) for name, score in record.scores.items()}), damage
-
-
-def _decoded(path: Path, text: bytes, *, series: bool = True) -> Record | None:
+def _decoded(text: bytes, series: bool) -> Record | None:
     """Returns the record in a text that is as this release writes it; None if it has to be looked at closely."""
     if not _is_as_written(text) or FORMAT_LINE not in text:
         return None
     try:
-        record = msgspec.json.decode(text if series else SERIES_LINE.sub(b"", text), type=Record)
+        return msgspec.json.decode(text if series else SERIES_LINE.sub(b"", text), type=Record)
     except (msgspec.DecodeError, RecursionError):
         return None
-    sound = (record.method, record.key) == (path.parent.name, path.stem) and not _inconsistency(record)
-    return record if sound else None
+
+
+def _examined(path: Path, text: bytes, series: bool) -> Record:
+    """Returns the record in a text that another release wrote; says what is wrong with one that is damaged."""
+    raw = parse_json(path, text)
+    check_format(path, raw, RECORD_FORMAT)
+    checksum, (first, second) = raw.pop(CHECKSUM, None), UNNAMED_RELEASES
+    record = converted({"release": first if checksum is None else second, **raw}, Record, path)
+    if checksum is not None and checksum != _checksum_of(raw):
+        raise wrong(path, "its checksum is another one")
+    scores = {name: _with_package(name, score) for name, score in record.scores.items()}
+    return replace(record, scores=scores if series else {name: replace(s, series={}) for name, s in scores.items()})
 
 
 def _with_package(metric: str, score: StoredScore) -> StoredScore:
@@ -274,8 +252,7 @@ def write_record(path: Path, record: Record) -> None:
     checked = converted(content, Record, path)
     if problem := _inconsistency(checked):
         raise wrong(path, problem)
-    content = {"format": RECORD_FORMAT, **content}
-    write_text(path, _written(content))
+    write_text(path, _written({"format": RECORD_FORMAT, **content}))
 
 
 def with_finished_scores(record: Record, earlier: Record) -> Record:

@@ -97,13 +97,15 @@ def settings_of_runs(info: RunInfo) -> list[Settings]:
     return parts if parts and " + " in info.name else [info.settings]
 
 
-def merge_run_info(old: RunInfo, new: RunInfo) -> RunInfo:
+def merge_run_info(old: RunInfo | None, new: RunInfo) -> RunInfo:
     """Returns the run.json of a folder after a command: the command's rows and those of earlier commands.
 
     A row of both is taken from the new command and keeps its place. Prompts, seeds, metrics and settings are those of
     the latest `run`. External videos that join generated ones add their metrics only; those that join other external
     videos add prompts and seeds, too.
     """
+    if old is None:
+        return new
     _refuse_mixed_rows(old, new)
     kept = tuple(name for name in old.methods if name not in new.methods)
     method_infos = {name: info for name, info in old.method_infos.items() if name in kept} | dict(new.method_infos)

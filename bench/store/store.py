@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import stat
 from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, suppress
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
@@ -20,11 +20,14 @@ from bench.errors import CorruptFileError, StoreError
 from bench.store.cell import Cell
 from bench.store.earlier_scores import EarlierScores, holds_earlier_scores
 from bench.store.external import HashedFiles, checked_external_video
-from bench.store.ffv1 import VideoWriter, file_digest, frames_digest, read_sound_video, read_whole_video
+from bench.store.ffv1 import VideoWriter, frames_digest, read_sound_video, read_whole_video
 from bench.store.files import (
     HOW_TO_MAKE,
     check_format,
+    file_digest,
     find_file,
+    is_there,
+    locked,
     make_folders,
     read_json,
     remove_leftovers,
@@ -33,8 +36,8 @@ from bench.store.files import (
     write_json,
 )
 from bench.store.folder import Folder, ObjectStorage
-from bench.store.index import INDEX_FILE, Index, ReadRecord
-from bench.store.records import Record, read_outline, read_record, with_finished_scores, write_record
+from bench.store.index import INDEX_FILE, Index
+from bench.store.records import Record, read_record, with_finished_scores, write_record
 from bench.store.run_info import RunInfo, read_info, write_info
 from generators.api import Frames, Start
 from metrics.decoding import read_frames
@@ -111,17 +114,9 @@ class Store:
         self._files.upload("run.json")
         return damage
 
-    def put_back(self, earlier: RunInfo | None) -> None:
-        """Lets run.json say what it said before a command that did nothing; None if there was none."""
-        if earlier is None:
-            self._files.remove("run.json")
-        else:
-            write_info(self.path / "run.json", earlier)
-            self._files.upload("run.json")
-
     def info(self) -> RunInfo:
         """Returns the content of run.json."""
-        self._files.fetch("run.json")
+        self._fetch_latest("run.json")
         return read_info(self.path / "run.json")
 
     def known(self) -> RunInfo | None:
@@ -147,7 +142,7 @@ class Store:
 
     @uncollected()
     def survey(self) -> tuple[list[Record], tuple[str, ...]]:
-        """Returns the sound records of the grid in run.json, in its order, and a sentence per corrupt record or score.
+        """Returns the sound records of the grid in run.json, in its order, and a sentence per corrupt one.
 
         A record keeps the id that its prompt had when it was made. Another prompt may have that id today, so ids are
         taken from run.json, by the text.
@@ -160,13 +155,12 @@ class Store:
             if find_file(path) is None:
                 continue
             try:
-                record, damaged_scores = read_record(path)
+                record = read_record(path)
             except CorruptFileError as error:
                 damage.append(str(error))
             else:
                 named = today.get(record.prompt.text_hash, record.prompt)
                 records.append(replace(record, prompt=replace(record.prompt, id=named.id, tags=named.tags)))
-                damage += damaged_scores
         self._damage = tuple(damage)
         return records, self._damage
 
@@ -186,40 +180,41 @@ class Store:
         found = []
         for path in sorted(paths, key=lambda path: (path.lstat().st_mtime, path.name)):
             with suppress(CorruptFileError):  # `verify` names it
-                found.append(read_record(path)[0])
+                found.append(read_record(path))
         return found
 
-    def find(self, cell: Cell) -> Record | None:
+    def has_record(self, cell: Cell) -> bool:
+        """Returns whether a cell has a record, sound or not."""
+        return self._files.stat(_file_of(cell, ".json")) is not None
+
+    def find(self, cell: Cell | Record) -> Record | None:
         """Returns the record of a cell, None if there is none; raises CorruptFileError if a file of it is damaged."""
-        record, _ = self._read(_file_of(cell, ".json"))
+        name = _file_of(cell, ".json")
+        self._files.fetch(name)
+        record = read_record(self.path / name) if is_there(self.path / name) else None
         self._check_size(record)
         return record
 
-    def outline(self, cell: Cell) -> tuple[Record | None, tuple[str, ...]]:
-        """Returns what `find` returns, without the series, and a sentence per corrupt score."""
-        record, damaged_scores = self._outline(_file_of(cell, ".json"))
+    def sound(self, cell: Cell | Record) -> Record | None:
+        """Returns the record of a cell; None if there is none, or if it is damaged and the cell is to be made anew."""
+        try:
+            return self.find(cell)
+        except CorruptFileError:
+            return None
+
+    def outline(self, cell: Cell) -> Record | None:
+        """Returns what `find` returns, without the series; commands go through all cells so, several times."""
+        record = self._index.outline(self._files, _file_of(cell, ".json"))
         self._check_size(record)
-        return record, damaged_scores
+        return record
 
     def outlines(self) -> Iterator[Record]:
         """Yields the sound records of the grid in run.json without their series, in its order; none without a grid."""
         info = self.known()
         for name in info.cells if info is not None else ():
             with suppress(CorruptFileError):
-                record, _ = self._outline(f"cells/{name}.json")
-                if record is not None:
+                if (record := self._index.outline(self._files, f"cells/{name}.json")) is not None:
                     yield record
-
-    def _outline(self, name: str) -> tuple[Record | None, tuple[str, ...]]:
-        """Reads a file once, as long as it stays as it is: commands go through all cells several times."""
-        state = self._files.stat(name)
-        if state is None:
-            return None, ()
-        found = self._index.outlines.get(name)
-        if found is None or found.state != state:
-            self._files.fetch(name)
-            found = self._index.add(name, ReadRecord(state, *read_outline(self.path / name)))
-        return found.outline, found.damage
 
     def hash_video(self, path: Path, num_frames: int | None) -> HashedFiles:
         """Returns what `bench.store.external.hash_video` does; a video that has not changed is not read again."""
@@ -247,26 +242,18 @@ class Store:
 
         A finished cell stays as it is when a later attempt fails or is skipped, and so does a score of its video.
         """
-        name = _file_of(record, ".json")
-        with suppress(CorruptFileError):
-            stored, _ = self._read(name)
-            if stored is not None and stored.status == "ok":
-                if record.status != "ok":
-                    return stored
-                record = with_finished_scores(record, stored)
+        name, video = _file_of(record, ".json"), _file_of(record, ".mkv")
+        self._files.refresh(name, video)
+        stored = self.sound(record)
+        if stored is not None and stored.status == "ok":
+            if record.status != "ok":
+                return stored
+            record = with_finished_scores(record, stored)
         write_record(self.path / name, record)
         if record.status == "ok" and not record.source:
-            self._files.upload(_file_of(record, ".mkv"), keep=False)
+            self._files.upload(video, keep=False)
         self._files.upload(name)
         return record
-
-    def discard(self, cell: Cell) -> None:
-        """Removes the record of a cell, so that the cell is made again."""
-        self._files.remove(_file_of(cell, ".json"))
-
-    def _read(self, name: str) -> tuple[Record | None, tuple[str, ...]]:
-        self._files.fetch(name)
-        return read_record(self.path / name) if find_file(self.path / name) is not None else (None, ())
 
     # -- videos ----------------------------------------------------------------------------------------------------
 
@@ -333,7 +320,7 @@ class Store:
     def load_start(self, key: str) -> tuple[Start, str]:
         """Returns a stored first chunk and the SHA-256 of its frames; raises CorruptFileError if they differ."""
         names = [f"starts/{key}{ending}" for ending in (".json", ".mkv", ".base.mkv")]
-        self._files.fetch(*names)
+        self._fetch_latest(*names)
         listing, video, base_video = (self.path / name for name in names)
         about = read_json(listing)
         check_format(listing, about, START_FORMAT)
@@ -346,39 +333,27 @@ class Store:
 
     # -- other processes -------------------------------------------------------------------------------------------
 
-    def lock(self, cell: Cell, *, start: bool = False) -> AbstractContextManager[bool]:
-        """Returns a context that holds the lock of a cell, or of its first chunk; yields False if another process does.
+    @contextmanager
+    def lock(self, cell: Cell, *, start: bool = False, wait: bool = False) -> Iterator[bool]:
+        """Holds the lock of a cell, or of its first chunk; yields False if another process does, unless told to wait.
 
-        Object storage has no locks: everybody gets them, and commands should share the work by `--shard`.
+        The holder sees what others have written of it. Object storage has no locks: everybody gets them, and commands
+        should share the work by `--shard`.
         """
-        return self._files.lock(f"starts/.lock-{cell.start_key}" if start else f"cells/{cell.method}/.lock-{cell.key}")
+        folder, key = ("starts", cell.start_key) if start else (f"cells/{cell.method}", cell.key)
+        with locked(self.path / folder / f".lock-{key}", wait=wait) as mine:
+            self._files.refresh(f"{folder}/{key}.json", f"{folder}/{key}.mkv")
+            yield mine
 
-    def is_locked(self, cell: Cell, *, start: bool = False) -> bool:
-        """Returns whether a process holds the lock of a cell, or of its first chunk."""
-        with self.lock(cell, start=start) as free:
-            return not free
-
-    def state(self, cell: Cell, *, start: bool = False) -> str:
-        """Returns a version marker of the record of a cell, or of its first chunk; empty if there is none."""
-        return self._state(cell, start, latest=False)
-
-    def changed_since(self, cell: Cell, state: str, *, start: bool = False) -> bool:
-        """Returns whether the record of a cell, or its first chunk, was written since `state` returned this marker."""
-        return self._state(cell, start, latest=True) != state
-
-    def _state(self, cell: Cell, start: bool, latest: bool) -> str:
-        name = f"starts/{cell.start_key}" if start else _file_of(cell, "")
-        if latest:  # a new record may be of a new video
-            self._files.stat(f"{name}.mkv", latest=True)
-        found = self._files.stat(f"{name}.json", latest=latest)
-        return f"{found.size}-{found.mark}" if found else ""
+    def _fetch_latest(self, *names: str) -> None:
+        self._files.refresh(*names)
+        self._files.fetch(*names)
 
     def log(self, entries: Sequence[str]) -> None:
         """Appends entries to run.log; in object storage, of two commands at the same moment one's may be lost."""
         if not entries:
             return
-        self._files.stat("run.log", latest=True)
-        self._files.fetch("run.log")
+        self._fetch_latest("run.log")
         try:
             with (self.path / "run.log").open("a", encoding="utf-8") as log:
                 log.writelines(entries)

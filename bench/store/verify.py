@@ -82,9 +82,8 @@ def verify(store: Store) -> Verification:
 def _verify_cell(store: Store, path: Path, found: Verification, planned: set[str]) -> None:
     """Reads a record and its video, and takes the cell off those that are `planned`."""
     try:
-        record, damaged_scores = read_record(path)
+        record = read_record(path)
         found.records += 1
-        found.damage += damaged_scores
         planned.discard(f"{record.method}/{record.key}")
         if record.status != "ok":
             return

@@ -14,7 +14,8 @@ import pytest
 from bench.analysis.report import ReportOptions
 from bench.config.prompt import Prompt
 from bench.rendering import write_report
-from bench.store.ffv1 import VideoWriter, file_digest
+from bench.store.ffv1 import VideoWriter
+from bench.store.files import file_digest
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import SCHEMA, RunInfo
 from bench.store.store import Store

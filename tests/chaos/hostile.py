@@ -41,10 +41,8 @@ METHODS = {
     ),
     "runs_out_of_memory": Hostile("raise MemoryError", words="raised MemoryError"),
     "recurses": Hostile("(f := lambda: f())()", words="raised RecursionError"),
-    "moves": Hostile("os.chdir('/')", "ok", warned="changed the working directory"),
-    "moves_where_nothing_is": Hostile(
-        "d = tempfile.mkdtemp(); os.chdir(d); os.rmdir(d)", "ok", warned="working directory"
-    ),
+    "moves": Hostile("os.chdir('/')", "ok"),
+    "moves_where_nothing_is": Hostile("d = tempfile.mkdtemp(); os.chdir(d); os.rmdir(d)", "ok"),
     "sets_the_dtype": Hostile("torch.set_default_dtype(torch.float64)", "ok", warned="torch's default dtype"),
     "sets_the_device": Hostile("torch.set_default_device('meta')", "ok", warned="torch's default device"),
     "sets_the_threads": Hostile("torch.set_num_threads(3)", "ok", warned="torch's number of threads"),
@@ -57,8 +55,10 @@ METHODS = {
     "prints": Hostile("print('PRINTED')", "ok"),
     "writes_to_standard_output": Hostile("os.write(1, b'PRINTED')", "ok"),
     "closes_everything": Hostile("os.closerange(3, 512)", kills=True),
-    "leaves_a_thread": Hostile("threading.Thread(target=time.sleep, args=(900,)).start()", "ok", warned="left behind"),
-    "ignores_interrupts": Hostile("signal.signal(signal.SIGINT, signal.SIG_IGN)", "ok", warned="handler of SIGINT"),
+    "leaves_a_thread": Hostile(
+        "threading.Thread(target=time.sleep, args=(5,)).start()", "ok", warned="left the thread"
+    ),
+    "ignores_interrupts": Hostile("signal.signal(signal.SIGINT, signal.SIG_IGN)", "ok"),
     "writes_into_the_start": Hostile("start.frames[:] = 0", "ok"),
     "stops_early": Hostile("return iter(())", words="frames short"),
     "never_stops": Hostile("yield from itertools.repeat(frames)", words="too many"),
@@ -99,7 +99,7 @@ METRICS = {
     "sets_device_too": Hostile(
         "torch.set_default_device('meta'); return Score(1.0)", "ok", warned="sets_device_too changed torch's"
     ),
-    "moves_too": Hostile("os.chdir('/'); return Score(1.0)", "ok", warned="changed the working directory"),
+    "moves_too": Hostile("os.chdir('/'); return Score(1.0)", "ok"),
     "prints_too": Hostile("print('PRINTED'); return Score(1.0)", "ok"),
     "paints_over_the_frames": Hostile("return Score(1.0)", "ok"),
     "begins_with_nothing": Hostile("return Score(1.0)", words="begins_with_nothing raised AttributeError"),

@@ -6,7 +6,7 @@ import json
 from pathlib import Path
 from typing import Any
 
-from bench.store.ffv1 import file_digest
+from bench.store.files import file_digest
 from tests.tiny_grid import BRIGHTNESS, WALK
 
 FALLS = '''

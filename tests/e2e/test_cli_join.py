@@ -231,7 +231,7 @@ def test_a_setting_that_a_command_has_failed_with_is_not_kept(
     words = ["score", "a.mkv", "--no-cache", "--out", "out", "--metrics"]
     assert not before or call(*words, "scuts", "--profile", "mini") == 0
     with monkeypatch.context() as patch:
-        patch.setattr("bench.execution.executors.open_executor", Mock(side_effect=ConfigError("nobody answers")))
+        patch.setattr("bench.execution.run.open_executor", Mock(side_effect=ConfigError("nobody answers")))
         assert call(*words, "scuts", "--profile", "mini", "--executor", "ray", "--redo", "all") == 2
     assert Store("out").exists() == before
     assert not before or Store("out").info().settings["run"]["executor"] != "ray"

@@ -67,6 +67,21 @@ def test_systems_that_are_sections_are_listed(capsys: pytest.CaptureFixture[str]
     assert " sections " in rows["mine"]
 
 
+def test_a_section_whose_folder_of_weights_is_missing_is_not_ready(
+    capsys: pytest.CaptureFixture[str], tmp_path: Path
+) -> None:
+    own, folder = tmp_path / "own.toml", tmp_path / "weights"
+    own.write_text(
+        'extends = "mini"\nname = "own"\n[methods.mine]\nclass = "diffusers_video"\npipeline = "WanPipeline"\n'
+        f'weights = "{folder.as_posix()}"\n'
+    )
+    for listed, examined in (("weights missing", "cannot run here"), ("ready", "can run here")):
+        (row,) = (line for line in lines(capsys, "list", "methods", "--profile", str(own)) if line.startswith("mine "))
+        assert listed in row
+        assert lines(capsys, "doctor", "mine", "--profile", str(own))[0] == f"mine: {examined}"
+        folder.mkdir(exist_ok=True)
+
+
 def test_a_method_is_ready_once_its_weights_are_here(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
     own = tmp_path / "own.toml"
     own.write_text(
@@ -100,6 +115,8 @@ def test_doctor_names_packages_and_weights(capsys: pytest.CaptureFixture[str]) -
     assert "licence" in text
     assert re.search(r'^svd +svd\.weights: no miniature weights "mini:nowhere"', text, re.MULTILINE)
     assert "mini:raft" not in text
+    assert max(map(len, text.partition("\nmethod ")[0].splitlines())) <= 100
+    assert all(re.search(rf"^{name} +\S", text, re.MULTILINE) for name in find_plugins().methods)
 
 
 def test_fetch_knows_what_there_is(capsys: pytest.CaptureFixture[str]) -> None:

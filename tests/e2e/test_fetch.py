@@ -294,6 +294,19 @@ def test_one_repository_that_fails_keeps_no_other_from_coming(
     assert said.err.splitlines()[-1] == "error: the hub says no"
 
 
+@pytest.mark.parametrize(("name", "said"), [("mawe", True), ("dynamic_degree", False)])
+def test_flow_weights_that_do_not_come_name_the_estimator_without_any(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], name: str, said: bool
+) -> None:
+    def download(entry: Weights, weights_dir: str) -> Path:
+        raise MissingWeightsError("no network")
+
+    monkeypatch.setattr("generators.weights.download.fetch_weights", download)
+    with pytest.raises(SystemExit):
+        main(["fetch", name])
+    assert ("--flow dis" in capsys.readouterr().err) is said
+
+
 def test_metrics_read_released_weights_from_the_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(constants, "HF_HUB_CACHE", str(tmp_path / "empty"))
     monkeypatch.setattr(torch.hub, "get_dir", lambda: str(tmp_path / "empty"))

@@ -26,7 +26,7 @@ from bench.execution.run import execute
 from bench.execution.summary import RunSummary
 from bench.grid.grid import Grid, plan, run_info
 from bench.grid.prepare import PreparedWork
-from bench.store.ffv1 import file_digest
+from bench.store.files import file_digest
 from bench.store.store import Store
 from generators.api import Start
 

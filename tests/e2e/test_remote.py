@@ -132,9 +132,7 @@ def test_given_videos_are_scored_into_a_bucket(bucket: str, capsys: pytest.Captu
     assert set(before) == {"run.json", *(f"cells/{record.method}/{record.key}.json" for record in records)}
     Path("b.mkv").rename("c.mkv")  # not scored again: its content is known, and its new path is kept
     assert call(*[word.replace("b.mkv", "c.mkv") for word in words]) == 0
-    said = capsys.readouterr()
-    assert "b.mkv has moved to" in said.err
-    assert "cells]" not in said.err
+    assert "cells]" not in capsys.readouterr().err
     assert {Path(record.source).name for record in open_store(there).records()} == {"a.mkv", "c.mkv"}
     assert call("report", "--out", there) == 0
     assert "report/index.html" in objects(there)

@@ -42,7 +42,7 @@ if phase == "fill":
         store.save(record)
         path = store.record_path(record)
         path.with_suffix(".mkv").write_bytes(b"mkv.")
-left = todo(spec, catalog, store)[0] if phase != "plan" else None
+left = todo(spec, catalog, store).tasks if phase != "plan" else None
 print(json.dumps({
     "seconds": time.process_time(),  # of this process alone: what else runs on the machine does not count
     "wall": time.perf_counter() - began,

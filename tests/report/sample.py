@@ -11,7 +11,8 @@ import numpy as np
 from bench.analysis.report import Report
 from bench.analysis.rows import TableRow
 from bench.config.prompt import Prompt
-from bench.store.ffv1 import VideoWriter, file_digest
+from bench.store.ffv1 import VideoWriter
+from bench.store.files import file_digest
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import SCHEMA, RunInfo
 from bench.store.store import Store

@@ -32,7 +32,8 @@ from bench.rendering.folder import LISTING
 from bench.rendering.previews import PREVIEW_GROUP, encode_preview, preview_size
 from bench.rendering.viewer import as_script
 from bench.store.bundles import unpack
-from bench.store.ffv1 import VideoWriter, file_digest
+from bench.store.ffv1 import VideoWriter
+from bench.store.files import file_digest
 from bench.store.records import Record, StoredScore, write_record
 from bench.store.run_info import SCHEMA, RunInfo, write_info
 from bench.store.store import Store

@@ -16,7 +16,7 @@ from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.rendering import write_report
 from bench.store.bundles import unpack
-from bench.store.ffv1 import file_digest
+from bench.store.files import file_digest
 from bench.store.records import StoredScore
 from bench.store.run_info import external_method_info, external_rows, merge_run_info
 from bench.store.store import Store

@@ -4,8 +4,10 @@ import os
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from types import SimpleNamespace
 
+import numpy as np
 import pytest
 import torch
 from torch import nn
@@ -21,6 +23,14 @@ from bench.execution.operations import operations
 from bench.grid.grid import plan
 from generators.load_times import loading_weights
 from generators.pipelines import silenced
+
+
+@contextmanager
+def making(meter: Meter, num_frames: int) -> Iterator[None]:
+    """Returns a context around a step that makes a chunk of so many frames."""
+    with meter.step():
+        yield
+    meter.add(np.zeros((num_frames, 1, 1, 3), np.uint8))
 
 
 def counted(run: Callable[[], object]) -> int:
@@ -88,11 +98,10 @@ def test_time_per_frame_leaves_out_the_first_chunk(monkeypatch: pytest.MonkeyPat
     monkeypatch.setattr("bench.execution.cost.time", SimpleNamespace(perf_counter=lambda: now[0]))
     meter = Meter(warm=False)
     for seconds in (8.0, 1.0, 2.0):
-        with meter.chunk() as length:
+        with making(meter, 2):
             now[0] += seconds
-            length.append(2)
         now[0] += 64.0  # what is between two chunks is not the method's
-    with meter.chunk():
+    with meter.step():
         now[0] += 16.0  # the method looks for a further chunk and has none
     cost = meter.cost(metric_seconds=3.0)
     assert (cost["seconds_to_first_chunk"], cost["seconds_per_frame"], cost["generation_seconds"]) == (8.0, 0.75, 11.0)
@@ -117,18 +126,18 @@ def test_weights_that_a_method_loads_count_once_and_for_the_video_they_were_load
             load(parts - 1)
 
     failed = Meter(warm=False)
-    with failed.chunk(2):
+    with making(failed, 2):
         load(parts=1)
     meter = Meter(warm=tried, loading=failed.loading if tried else None)
     for _ in range(2):
-        with meter.chunk(2):
+        with making(meter, 2):
             load(parts=0)
             now[0] += 1.0
     load(parts=0)  # of somebody else
     cost = meter.cost(metric_seconds=0.0)
     assert (cost["loading_seconds"], cost["generation_seconds"]) == (16.0 if tried else 8.0, 2.0)
     later = Meter(warm=True)
-    with later.chunk(2):
+    with making(later, 2):
         pass
     assert later.cost(0.0)["loading_seconds"] is None
 
@@ -137,7 +146,7 @@ def test_a_video_that_loads_nothing_has_no_time_of_loading() -> None:
     with silenced():  # imports diffusers, if nobody has
         pass
     meter = Meter(warm=True)
-    with meter.chunk(2), silenced():
+    with making(meter, 2), silenced():
         pass
     assert meter.cost(0.0)["loading_seconds"] is None
 
@@ -152,7 +161,7 @@ def test_only_the_first_chunk_is_counted_though_an_inference_mode_outlives_it() 
     made = steps()
     meter = Meter(warm=True, counts=True)
     for length in (2, 8, 8):
-        with meter.chunk(length):
+        with making(meter, length):
             next(made)
     assert meter.cost(0.0)["gflops_per_frame"] == 2 * 2 * 3 * 5 / 2 / 1e9
     assert torch.ones(2, 2).sum() == 4
@@ -166,13 +175,13 @@ from bench.execution.cost import Footprint, Meter
 
 footprint, held = Footprint(), []
 meter = Meter(warm=False, footprint=footprint)
-with meter.chunk(1):
+with meter.step():
     held.append(np.ones(12_000_000))  # 96 MB
 held.append(np.ones(50_000_000))  # of a metric
-with meter.chunk(1):
+with meter.step():
     held.append(np.ones(6_000_000))
 again = Meter(warm=True, footprint=footprint)
-with again.chunk(1):
+with again.step():
     held.clear()
 print(*(found.cost(0.0)["peak_rss_mb"] for found in (meter, again)))
 """
@@ -247,7 +256,7 @@ def test_the_gpu_that_a_method_runs_on_is_the_one_watched(monkeypatch: pytest.Mo
 def test_what_another_program_takes_is_unknown() -> None:
     busy = [sys.executable, "-c", "sum(range(10**7))"]
     meter = Meter(warm=True, counts=True)
-    with meter.chunk(1):
+    with making(meter, 1):
         subprocess.run(busy, check=True)
     cost = meter.cost(0.0)
     assert (cost["peak_rss_mb"], cost["gflops_per_frame"]) == (None, None)

@@ -136,7 +136,6 @@ def test_scores_that_are_none_name_the_metric(score: Any, words: str) -> None:
 @pytest.mark.parametrize(
     ("change", "name"),
     [
-        (lambda: os.chdir("/"), "the working directory"),
         (lambda: np.seterr(all="raise"), "NumPy's handling of errors"),
         (lambda: torch.set_default_dtype(torch.float64), "torch's default dtype"),
         (lambda: torch.set_default_device("meta"), "torch's default device"),
@@ -147,27 +146,27 @@ def test_scores_that_are_none_name_the_metric(score: Any, words: str) -> None:
         (lambda: torch.set_float32_matmul_precision("high"), "torch's precision of products"),
         (lambda: setattr(torch.backends.cudnn, "allow_tf32", False), "torch's precision of products"),
         (lambda: setattr(torch.backends.cuda.matmul, "fp32_precision", "tf32"), "torch's precision of products"),
-        (lambda: signal.signal(signal.SIGTERM, signal.SIG_IGN), "the handler of SIGTERM"),
     ],
 )
 def test_what_is_changed_is_named_and_put_back(change: Callable[[], object], name: str) -> None:
-    with contained(0, threads=1) as traces:
-        change()
-    assert traces.changes == [name]
-    with contained(0, threads=1) as traces:
-        pass
-    assert traces.changes == []
+    with contained(0, 1, []):
+        for _ in range(2):  # the second time it is a change again
+            with plugin_step() as changed:
+                change()
+            assert list(changed) == [name]
 
 
-def test_the_environment_is_put_back_and_what_libraries_add_stays(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_folder_and_environment_are_put_back_and_what_libraries_add_stays(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HOME", "/mine")
-    with contained(0, threads=1) as traces:
+    folder = Path.cwd()
+    with contained(0, 1, []):
         os.environ.update(HOME="/none", LONGVIDEO_ADDED="1")
-    assert (os.environ["HOME"], os.environ.pop("LONGVIDEO_ADDED"), traces.changes) == ("/mine", "1", [])
+        os.chdir("/")
+    assert (os.environ["HOME"], os.environ.pop("LONGVIDEO_ADDED"), Path.cwd()) == ("/mine", "1", folder)
 
 
 def test_what_is_printed_goes_to_standard_error(capfd: pytest.CaptureFixture[str]) -> None:
-    with contained(0, threads=1):
+    with contained(0, 1, []):
         print("one")
         os.write(1, b"two\n")
     print("three")
@@ -211,10 +210,10 @@ def test_precision_set_by_the_newer_interface_of_torch_breaks_nobody() -> None:
 def test_threads_left_behind_are_named() -> None:
     go_on = threading.Event()
     threads = [threading.Thread(target=go_on.wait, name="t", daemon=daemon) for daemon in (False, True)]
-    with contained(0, threads=1) as traces:
+    with contained(0, 1, warned := []):
         for thread in threads:
             thread.start()
-    assert traces.leftovers == ["the thread t"]
+    assert warned == ["a plugin left the thread t behind: the command waits for its end"]
     go_on.set()
     for thread in threads:
         thread.join()
@@ -222,7 +221,7 @@ def test_threads_left_behind_are_named() -> None:
 
 def test_global_generators_give_the_same_whatever_ran_before() -> None:
     def drawn() -> tuple[float, float]:
-        with contained(3, threads=1):
+        with contained(3, 1, []):
             return float(np.random.rand()), float(torch.rand(()))  # noqa: NPY002
 
     first = drawn()
@@ -246,7 +245,7 @@ class M:
     try:
         load_file(str(tmp_path / "plugin.py"))
         assert Path.cwd() == before
-        with contained(0, threads=1):
+        with contained(0, 1, []):
             assert torch.get_default_dtype() == torch.float32
     finally:
         torch.set_default_dtype(torch.float32)

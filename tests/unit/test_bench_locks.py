@@ -122,7 +122,7 @@ def test_a_lock_that_cannot_be_asked_for_is_an_error_and_not_another_process(
     monkeypatch.setattr(os, "open", refuse)
     with pytest.raises(StoreError, match="Too many open files") as raised, locked(path):
         pass
-    assert isinstance(raised.value.__cause__, OSError)
+    assert isinstance(raised.value.__cause__.__cause__, OSError)
     monkeypatch.undo()
     with locked(path) as mine:
         assert mine

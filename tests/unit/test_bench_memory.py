@@ -188,8 +188,8 @@ def test_the_first_chunk_is_tried_again_too(file: str, tmp_path: Path, monkeypat
 
     monkeypatch.setattr(FirstChunk, "draw", draw)
     run, spec = worker(file, tmp_path, "hungry", "first_chunk.device=cuda")
-    state = run.store.state(spec.cells[0], start=True)
-    assert run.run(Task("start", spec.cells[0], state=state)).status == "ok"
+    (run.store.path / f"starts/{spec.cells[0].start_key}.json").unlink()
+    assert run.run(Task("start", spec.cells[0])).status == "ok"
     path = run.store.path / f"starts/{spec.cells[0].start_key}.mkv"
     stored = read_json(path.with_suffix(".json"))
     assert stored["cost"]["generation_seconds"] > 0

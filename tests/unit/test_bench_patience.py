@@ -9,7 +9,7 @@ import time
 import pytest
 
 from bench.errors import MetricFailure, PassingError, StoreError, wrap_errors
-from bench.store.files import insist, patient, storage_error
+from bench.store.files import patient, storage_error
 
 
 def library(code: int) -> None:
@@ -27,7 +27,9 @@ def test_an_error_of_the_system_is_found_behind_that_of_a_library(code: int, pas
         library(code)
 
 
-def test_only_what_may_be_over_soon_is_tried_again(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_only_what_may_be_over_soon_is_tried_again(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
     pauses: list[float] = []
     monkeypatch.setattr(time, "sleep", pauses.append)
     asked: list[int] = []
@@ -38,10 +40,9 @@ def test_only_what_may_be_over_soon_is_tried_again(monkeypatch: pytest.MonkeyPat
         cause = OSError(code, os.strerror(code))
         raise storage_error("no", cause) from cause
 
-    with pytest.raises(PassingError):
-        ask(errno.EIO)
-    with pytest.raises(StoreError, match="no"):
-        ask(errno.EACCES)
-    assert asked == [errno.EIO] * 4 + [errno.EACCES]
-    assert pauses == [0.1, 0.5, 2.0]
-    assert insist(lambda: "answer", pauses) == "answer"
+    for code in (errno.EIO, errno.EACCES):
+        with pytest.raises(StoreError, match="no"):
+            patient(ask)(code)  # a request within another one is not waited for twice
+    assert asked == [errno.EIO] * 7 + [errno.EACCES]
+    assert pauses == [0.1, 0.5, 2.0, 5.0, 20.0, 60.0]
+    assert capsys.readouterr().err.splitlines() == [f"note: trying again in {pause} s: no" for pause in (5, 20, 60)]

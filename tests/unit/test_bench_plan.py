@@ -23,7 +23,7 @@ from bench.config.settings import (
 from bench.errors import ConfigError, PluginError
 from bench.grid.grid import Grid, choose_prompts, content_key, plan, run_name
 from bench.grid.prepare import nothing_new
-from bench.grid.readiness import Machine, readiness
+from bench.grid.readiness import Machine, obstacles
 from generators.weights import MissingWeightsError, weights_table
 from metrics import GROUPS
 
@@ -109,8 +109,9 @@ def test_what_never_looks_at_the_first_chunk_does_not_need_it(tmp_path: Path) ->
     needs = {cell.method: bool(cell.start_key) for cell in plan(catalog, profile, methods=methods, prompts="1").cells}
     assert needs == {"shown": True, "alone": False, "text": False, "freenoise": False, "freenoise_animatediff": True}
     lacking = load_profile(str(file), ["first_chunk.weights=hub:nobody/nothing"])
-    (alone,), (shown,) = (readiness(catalog, lacking, Machine((), 1.0), [name]) for name in ("alone", "shown"))
-    assert (alone.reasons, "nobody/nothing" in shown.reasons[0]) == ((), True)
+    both = plan(catalog, lacking, methods="alone,shown")
+    alone, shown = (obstacles(name, both, Machine((), 1.0)) for name in both.methods)
+    assert (alone, "nobody/nothing" in shown[0]) == ([], True)
 
 
 @pytest.mark.parametrize(

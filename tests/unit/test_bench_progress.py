@@ -13,6 +13,9 @@ from bench.rendering.scores_table import without_weights
 from bench.store.cell import Cell
 from bench.store.records import Record, StoredScore
 
+LACKED = "What lacked weights is tried again by the same command."
+FAILED = "What failed is tried again with --redo failed."
+
 CELLS = {method: Cell(method, method, Prompt("p1", "a ball"), 0, "start") for method in ("still", "svd")}
 
 
@@ -94,9 +97,9 @@ def test_a_step_without_a_count_shows_a_sign_on_a_terminal(monkeypatch: pytest.M
 @pytest.mark.parametrize(
     ("failed", "skipped_scores", "hints"),
     [
-        (1, 0, ["What failed is tried again with --redo failed."]),
-        (0, 1, ["What lacked weights is tried again by the same command."]),
-        (1, 1, ["What lacked weights is tried again by the same command, all else with --redo failed."]),
+        (1, 0, [FAILED]),
+        (0, 1, [LACKED]),
+        (1, 1, [LACKED, FAILED]),
         (0, 0, []),
     ],
 )

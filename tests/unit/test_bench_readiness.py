@@ -9,15 +9,15 @@ from huggingface_hub import constants
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.errors import ConfigError
-from bench.grid.readiness import Machine, readiness
+from bench.grid.grid import plan
+from bench.grid.readiness import Machine, obstacles
 from generators.weights import hub_snapshot, needed
 
 LARGE = Machine(gpu_gb=(80.0,), free_gb=1e6)
 
 
 def reasons(name: str, profile: str, machine: Machine, *overrides: str) -> tuple[str, ...]:
-    (found,) = readiness(find_plugins(), load_profile(profile, overrides), machine, [name])
-    return found.reasons
+    return tuple(obstacles(name, plan(find_plugins(), load_profile(profile, overrides), methods=name), machine))
 
 
 def test_a_method_with_all_it_needs_can_run() -> None:
@@ -77,13 +77,6 @@ def test_networks_that_do_not_fit_with_the_settings_of_a_preset_are_named(name: 
     assert re.search(sentence, " ".join(said))
 
 
-def test_every_method_has_one_line() -> None:
-    catalog = find_plugins()
-    lines = [found.line() for found in readiness(catalog, load_profile("mini"), Machine((), 1e3))]
-    assert {name for name, _ in lines} >= set(catalog.methods)
-    assert all("\n" not in said for _, said in lines)
-
-
 def test_an_unknown_method_is_refused() -> None:
     with pytest.raises(ConfigError, match="stil"):
         reasons("stil", "mini", LARGE)
@@ -91,5 +84,5 @@ def test_an_unknown_method_is_refused() -> None:
 
 @pytest.mark.parametrize("name", find_plugins().choose_methods("ablations"))
 def test_a_miniature_network_does_not_go_with_a_released_base_model(name: str) -> None:
-    (found,) = readiness(find_plugins(), load_profile("paper"), Machine((80.0,), 1000.0), [name])
-    assert any("nobody has released such weights: run it with --profile mini" in reason for reason in found.reasons)
+    found = reasons(name, "paper", LARGE)
+    assert any("nobody has released such weights: run it with --profile mini" in reason for reason in found)

@@ -41,8 +41,7 @@ def path(tmp_path: Path) -> Path:
 
 
 def test_records_of_an_earlier_version_are_read(path: Path) -> None:
-    record, troubles = read_record(path)
-    assert troubles == ()
+    record = read_record(path)
     assert (record.method, record.status, record.num_frames, record.seams) == ("still", "ok", 64, (16, 32, 48))
     assert list(record.scores) == ["mawe", "scuts", "clip", "seams", "stillness"]
     assert record.scores["clip"].value == json.loads(OLD.read_text())["scores"]["clip"]["value"]
@@ -50,7 +49,7 @@ def test_records_of_an_earlier_version_are_read(path: Path) -> None:
 
 
 def test_what_is_read_is_written_back_without_a_change(path: Path) -> None:
-    record, _ = read_record(path)
+    record = read_record(path)
     write_record(path, record)
     before, after = json.loads(OLD.read_text()), json.loads(path.read_text())
     before["prompt"] |= {"changes": [], "score_prompt": "", "style": ""}  # added since, like a traceback
@@ -62,7 +61,7 @@ def test_what_is_read_is_written_back_without_a_change(path: Path) -> None:
 
 
 def test_a_digit_that_flipped_is_found(path: Path) -> None:
-    record, _ = read_record(path)
+    record = read_record(path)
     write_record(path, record)
     text = path.read_text()
     path.write_text(text.replace('"num_frames": 64', '"num_frames": 65'))
@@ -71,20 +70,20 @@ def test_a_digit_that_flipped_is_found(path: Path) -> None:
 
 
 def test_a_record_is_read_without_writing_it_again(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    record, _ = read_record(path)
+    record = read_record(path)
     write_record(path, record)
     monkeypatch.delattr("bench.store.records._checksum_of")  # takes ten times as long as reading
-    assert read_record(path) == (record, ())
+    assert read_record(path) == record
 
 
 def test_no_flipped_bit_changes_what_a_record_says(path: Path) -> None:
-    record = replace(read_record(path)[0], scores={})
+    record = replace(read_record(path), scores={})
     write_record(path, record)
     text = path.read_bytes()
     for place in range(0, len(text), 3):
         path.write_bytes(text[:place] + bytes([text[place] ^ 1 << place % 8]) + text[place + 1 :])
         with suppress(StoreError):
-            assert read_record(path)[0] == record, text[:place]
+            assert read_record(path) == record, text[:place]
 
 
 def change(path: Path, field: str, value: Any) -> None:
@@ -156,13 +155,10 @@ def test_a_wrong_field_is_named_and_the_cell_made_anew(path: Path, field: str, v
         ("reason", None),
     ],
 )
-def test_a_wrong_score_is_left_out_and_the_rest_stays(path: Path, field: str, value: Any) -> None:
+def test_a_wrong_score_is_damage(path: Path, field: str, value: Any) -> None:
     change(path, f"scores.mawe.{field}", value)
-    record, (trouble,) = read_record(path)
-    assert list(record.scores) == ["scuts", "clip", "seams", "stillness"]
-    assert str(path) in trouble
-    assert "score of mawe" in trouble
-    assert field in trouble
+    with pytest.raises(StoreError, match=rf"{path.name}: .*at `scores\[...\]\.{field}"):
+        read_record(path)
 
 
 @pytest.mark.parametrize(
@@ -178,7 +174,7 @@ def test_a_wrong_score_is_left_out_and_the_rest_stays(path: Path, field: str, va
     ],
 )
 def test_nothing_wrong_is_written(path: Path, change: dict[str, Any]) -> None:
-    record, _ = read_record(path)
+    record = read_record(path)
     before = path.read_bytes()
     with pytest.raises(StoreError, match=r"dec4b32ad1af297e\.json"):
         write_record(path, replace(record, **change))

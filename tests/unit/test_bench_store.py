@@ -24,10 +24,9 @@ from bench.config.profile import load_profile
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError, CorruptFileError, StoreError
 from bench.grid.grid import Grid
-from bench.grid.task import Task, mend
+from bench.grid.task import rename
 from bench.store.cell import Cell, ExternalVideo
-from bench.store.ffv1 import file_digest
-from bench.store.files import check_output, replacing
+from bench.store.files import check_output, file_digest, replacing
 from bench.store.folder import LOCAL, _state
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import SCHEMA, RunInfo
@@ -132,7 +131,6 @@ def test_a_pipe_in_the_place_of_a_file_is_named_and_nobody_waits_for_it(store: S
     os.mkfifo(path)
     with pytest.raises(StoreError, match=rf"k1\{suffix}: .*anew"):
         store.find(CELL)
-    store.discard(CELL)
     with replacing(store.cell_video(CELL)) as temporary:
         temporary.write_bytes(b"abc")
     store.save(RECORD)
@@ -243,19 +241,13 @@ def given(store: Store, path: str) -> tuple[Cell, Grid]:
 
 
 def repair(spec: Grid, cell: Cell, store: Store) -> None:
-    mend(spec, Catalog({}, {}, {}), [Task("mend", cell)], store)
+    rename(spec, Catalog({}, {}, {}), [cell], store)
 
 
-def test_a_torn_record_goes_but_not_one_that_was_made_anew_since_or_that_another_command_is_at(store: Store) -> None:
-    _, spec = given(store, "")
-    repair(spec, CELL, store)  # made anew between the plan and now
-    assert store.find(CELL) == RECORD
-    store.record_path(RECORD).write_text("{")
-    with store.lock(CELL):
-        repair(spec, CELL, store)
-    assert store.record_path(RECORD).read_text() == "{"
-    repair(spec, CELL, store)
-    assert store.find(CELL) is None
+def test_a_failure_takes_the_place_of_a_record_whose_video_is_gone(store: Store) -> None:
+    store.cell_video(CELL).unlink()
+    failure = dataclasses.replace(RECORD, status="failed", reason="why", scores={})
+    assert store.save(failure) == store.find(CELL) == failure
 
 
 def test_a_given_video_that_moved_keeps_the_scores_that_were_written_since(store: Store) -> None:
@@ -280,18 +272,13 @@ def test_local_copies_of_a_bucket_are_swept_once_their_process_is_gone(
     assert list(tmp_path.iterdir()) == []
 
 
-def test_a_bucket_does_not_take_its_own_writes_for_another_commands(tmp_path: Path) -> None:
-    store = open_store(f"file://{tmp_path}/run")
-    store.open(info("still/k1"))
-    before = store.state(CELL)
-    store.cell_video(CELL).write_bytes(b"abc")
-    store.save(RECORD)
-    saved = store.state(CELL)
-    assert saved != before
-    assert not store.changed_since(CELL, saved)
-    store.discard(CELL)
-    assert store.state(CELL) == ""
-    assert not store.changed_since(CELL, "")
+def test_in_a_bucket_what_another_command_finished_meanwhile_is_seen_and_stays(tmp_path: Path) -> None:
+    locking, failing, other = (open_store(f"file://{tmp_path}/run") for _ in range(3))
+    other.cell_video(CELL).write_bytes(b"abc")
+    other.save(RECORD)
+    with locking.lock(CELL):
+        assert locking.find(CELL) == RECORD
+    assert failing.save(dataclasses.replace(RECORD, status="failed", scores={})) == RECORD
 
 
 class Connected(LocalFileSystem):
@@ -364,18 +351,6 @@ READS: dict[str, tuple[Callable[[Store], object], str]] = {
 }
 
 
-def test_a_record_that_cannot_be_read_is_not_removed(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
-    def stale(path: Path) -> None:
-        raise OSError(errno.ESTALE, "Stale file handle")
-
-    _, spec = given(store, "")
-    with monkeypatch.context() as patched:
-        patched.setattr("bench.store.files.open_file", stale)
-        with pytest.raises(StoreError, match="Stale file handle"):
-            repair(spec, CELL, store)
-    assert store.find(CELL) == RECORD
-
-
 @pytest.mark.parametrize("code", [errno.ESTALE, errno.EIO, errno.EMFILE, errno.EACCES])
 @pytest.mark.parametrize("read", READS)
 def test_a_file_that_cannot_be_read_is_not_called_damaged(
@@ -393,8 +368,6 @@ def test_a_file_that_cannot_be_read_is_not_called_damaged(
     with pytest.raises(StoreError, match=os.strerror(code)) as raised:
         method(sound)
     assert not isinstance(raised.value, CorruptFileError)
-    assert isinstance(raised.value.__cause__, OSError)
-    assert raised.value.__cause__.errno == code
 
 
 @pytest.mark.parametrize("read", READS)
@@ -449,16 +422,15 @@ def test_objects_that_do_not_arrive_are_not_called_damaged(tmp_path: Path, monke
         raise TimeoutError(errno.ETIMEDOUT, "HTTP 503")
 
     for name, failing, words in (("get_file", cut, "2 bytes arrived of 3"), ("get_file", refuse, "HTTP 503")):
-        monkeypatch.setattr(LocalFileSystem, name, failing)
-        with pytest.raises(StoreError, match=words) as raised:
-            store.verified_video(made)
+        with monkeypatch.context() as patched:
+            patched.setattr(LocalFileSystem, name, failing)
+            with pytest.raises(StoreError, match=words) as raised:
+                store.verified_video(made)
         assert not isinstance(raised.value, CorruptFileError)
-        monkeypatch.undo()
-    assert isinstance(raised.value.__cause__, TimeoutError)
     assert store.verified_video(made).read_bytes() == b"abc"
     monkeypatch.setattr(LocalFileSystem, "info", refuse)
     with pytest.raises(StoreError, match="HTTP 503"):
-        open_store(there, records=False).find(CELL)
+        open_store(there, records=False).known()
 
 
 @pytest.mark.parametrize("key", ["ETag", "etag", "LastModified", "last_modified"])

@@ -6,7 +6,8 @@ import numpy as np
 import pytest
 
 from bench.errors import StoreError
-from bench.store.ffv1 import VideoWriter, file_digest, frames_digest, pick_frames, read_video
+from bench.store.ffv1 import VideoWriter, frames_digest, pick_frames, read_video
+from bench.store.files import file_digest
 
 
 def noise(*shape: int) -> np.ndarray:

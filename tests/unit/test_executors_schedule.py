@@ -16,35 +16,18 @@ from bench.errors import BenchError, ConfigError, PassingError, StoreError
 from bench.execution.cost import machine_facts
 from bench.execution.executors import slots
 from bench.execution.executors.gpus import VISIBLE, gpu_shares, refuse_missing_gpu, visible_gpus
-from bench.execution.executors.pool import Pool, Queue, WorkerLost, given_up
+from bench.execution.executors.pool import Pool, WorkerLost, given_up
 from bench.execution.executors.processes import ending
 from bench.execution.worker import Worker
 from bench.grid.grid import Grid, empty_record, plan, run_info
-from bench.grid.task import Outcome, Task, wanted_scores
+from bench.grid.task import Outcome, Task
 from bench.store.cell import Cell
-from bench.store.records import StoredScore
+from bench.store.records import Record, write_record
 from bench.store.store import Store, open_store
 
 
 def task(method: str, key: str = "key") -> Task:
     return Task("video", Cell(key, method, Prompt("p", "x"), 0, "s"))
-
-
-def taken(queue: Queue, *workers: int) -> str:
-    return "".join(queue.next(worker).cell.key for worker in workers)
-
-
-def test_workers_stay_with_their_method_then_take_an_untouched_one_then_help_the_longest_queue() -> None:
-    queue = Queue([task(key[0], key) for key in ("a1", "a2", "b1", "c1", "c2", "c3")], together=False)
-    assert taken(queue, 0, 1, 1, 1, 1, 0) == "c1a1a2b1c2c3"
-    assert len(queue) == 0
-
-
-def test_workers_that_keep_all_methods_go_prompt_by_prompt_and_leave_loaded_methods_to_each_other() -> None:
-    queue = Queue([task(method, f"{method}{prompt}") for prompt in (1, 2) for method in "abc"], together=True)
-    assert taken(queue, 0, 1, 0) == "a1b1c1"
-    assert taken(queue, 1, 0) == "b2a2", "each leaves to the other what that has loaded"
-    assert taken(queue, 1) == "c2", "nothing else is left"
 
 
 class Mortal:
@@ -56,6 +39,7 @@ class Mortal:
     def give(self, task: Task | None) -> Future[Any]:
         assert self not in self.pool.ended
         self.pool.started += task is None
+        self.pool.given.setdefault(self, []).extend([task.cell.key] if task else [])
         future: Future[Any] = Future()
         future.set_result(task)
         return future
@@ -70,16 +54,16 @@ class Mortal:
         if self.pool.deadly.get(key, 0):
             self.pool.deadly[key] -= 1
             raise WorkerLost("killed by SIGKILL (signal 9)")
-        return Outcome(task, "ok", "", 0.0, spent=key in self.pool.spend) if task else None
+        return Outcome(task, "locked" if key == "locked" and not task.waits else "ok") if task else None
 
     def end(self, *, now: bool) -> None:
         self.pool.ended.append(self)
 
 
 class Fake(Pool):
-    def __init__(self, grid: Grid, store: Store, size: int, deadly: dict[str, int], spend: str = "") -> None:
+    def __init__(self, grid: Grid, store: Store, size: int, deadly: dict[str, int]) -> None:
         super().__init__(grid, store, hire=lambda: Mortal(self), size=lambda: size)
-        self.deadly, self.spend = dict(deadly), spend.split()
+        self.deadly, self.given = dict(deadly), dict[Mortal, list[str]]()
         self.started, self.ended = 0, list[Mortal]()
 
 
@@ -87,6 +71,23 @@ class Fake(Pool):
 def grid() -> Grid:
     made = plan(find_plugins(), load_profile("mini", ["run.max_retries=2"]), methods="still", prompts="1")
     return replace(made, titles={"b": "B"})
+
+
+@pytest.mark.parametrize("order", ["a1 a2 b1 b2 c1 c2", "a1 b1 b2 b3 a2 a3"])
+def test_workers_leave_each_other_the_methods_they_have_loaded_until_nothing_else_is_left(
+    order: str, tmp_path: Path, grid: Grid
+) -> None:
+    with Fake(grid, Store(tmp_path), 2, {}) as pool:
+        list(pool.run([task(key[0], key) for key in order.split()], print))
+    methods = [{key[0] for key in keys} - {"c"} for keys in pool.given.values()]
+    assert sorted(map(sorted, methods)) == [["a"], ["b"]]
+    assert [len(keys) for keys in pool.given.values()] == [3, 3]
+
+
+def test_a_cell_that_another_command_has_locked_is_waited_for_in_the_end(tmp_path: Path, grid: Grid) -> None:
+    with Fake(grid, Store(tmp_path), 1, {}) as pool:
+        outcomes = list(pool.run([task("a", "locked"), task("a", "a1")], print))
+    assert [(outcome.task.cell.key, outcome.status) for outcome in outcomes] == [("a1", "ok"), ("locked", "ok")]
 
 
 @pytest.mark.parametrize("size", [1, 2, 3])
@@ -115,19 +116,12 @@ def test_where_the_folder_cannot_be_written_the_cells_under_way_are_finished(tmp
     assert done == ["a1"]
 
 
-def test_what_the_storage_fails_is_left_until_it_fails_everything(tmp_path: Path, grid: Grid) -> None:
-    keys = ["hindered 1", "a1", "hindered 2", "hindered 3", "a2", *(f"hindered {i}" for i in range(4, 9)), "a3"]
-    done, notes = list[str](), list[str]()
+def test_what_the_storage_fails_for_a_moment_is_left_and_the_others_are_done(tmp_path: Path, grid: Grid) -> None:
+    keys, done, notes = ["hindered 1", "a1", "hindered 2", "a2"], list[str](), list[str]()
     with Fake(grid, Store(tmp_path), 1, {}) as pool, pytest.raises(StoreError, match="hindered 1"):
         done.extend(outcome.task.cell.key for outcome in pool.run([task("a", key) for key in keys], notes.append))
     assert done == ["a1", "a2"]
-    assert notes == [f"left for later: hindered {i}" for i in range(1, 7)]
-
-
-def test_a_worker_with_threads_left_behind_gives_way_to_a_fresh_one(tmp_path: Path, grid: Grid) -> None:
-    with Fake(grid, Store(tmp_path), 1, {}, spend="a0 a1") as pool:
-        assert len(list(pool.run([task("a", f"a{i}") for i in range(3)], print))) == 3
-    assert pool.started == 3
+    assert notes == ["left for later: hindered 1", "left for later: hindered 2"]
 
 
 def test_workers_that_cannot_start_end_the_run_and_cost_no_task_a_try(tmp_path: Path, grid: Grid) -> None:
@@ -144,41 +138,29 @@ def test_a_cell_that_was_finished_before_its_worker_was_lost_stays_finished(tmp_
     store = open_store(f"{scheme}{tmp_path}")
     store.open(run_info(spec, find_plugins(), "run"))
     ends = ("killed by SIGKILL (signal 9)", "ended with exit code 1")
-    lost = Task("video", cell, state=store.state(cell), lost=ends)
-    other = open_store(store.location)
-    other.open(run_info(spec, find_plugins(), "run"))
-    other.save(empty_record(spec, cell, "skipped", "written by another command"))
-    outcome = given_up(spec, store, lost)
-    assert (outcome.status, outcome.reason) == ("skipped", "written by another command")
-    store.refresh()
-    lost = replace(lost, state=store.state(cell))
-    assert given_up(spec, store, lost).status == "failed"
+    lost = Task("video", cell, lost=ends)
     reason = "its worker was lost 2 times: killed by SIGKILL (signal 9); then ended with exit code 1"
-    assert store.find(cell).reason == reason  # type: ignore[union-attr]
+    assert given_up(spec, store, lost).record.reason == store.find(cell).reason == reason
+    other = open_store(store.location)
+    other.cell_video(cell).write_bytes(b"abc")
+    made = other.save(finished(spec, cell))
+    assert given_up(spec, store, lost).record == store.find(cell) == made
 
 
-def test_a_score_that_another_command_left_skipped_is_still_computed(tmp_path: Path) -> None:
-    """It was planned because its weights have come, or by --redo; another command has scored something else since."""
-    catalog = find_plugins()
-    spec = plan(catalog, load_profile("mini", ["run.metrics=['scuts']"]), methods="still", prompts="1")
-    (cell,) = spec.cells
-    store = Store(tmp_path)
-    store.open(run_info(spec, catalog, "run"))
-    version, settings = wanted_scores(catalog, spec.metrics)["scuts"]
-    skipped = StoredScore(None, version=version, reason="no weights", settings=settings, status="skipped")
-    made = replace(
-        empty_record(spec, cell, "ok", ""),
-        num_frames=240,
-        height=64,
-        width=64,
-        fps=10.0,
-        video_bytes=3,
-        scores={"scuts": skipped},
-    )
-    store.cell_video(cell).write_bytes(b"abc")
-    store.save(made)
-    left = Worker(spec, store)._left(Task("scores", cell, ("scuts",), state="older"))
-    assert (left.kind, left.metrics) == ("scores", ("scuts",))
+def finished(spec: Grid, cell: Cell) -> Record:
+    return replace(empty_record(spec, cell, "ok", ""), num_frames=240, height=64, width=64, fps=10.0, video_bytes=3)
+
+
+def test_a_worker_does_what_another_command_has_left_of_its_task(tmp_path: Path) -> None:
+    catalog, store = find_plugins(), Store(tmp_path)
+    spec = plan(catalog, load_profile("mini", ["run.metrics=['scuts']", "video.num_frames=4"]), methods="truth")
+    cell, video = spec.cells[0], Task("video", spec.cells[0])
+    made = Worker(spec, store).run(video).record
+    written = store.video_path(made).stat().st_mtime_ns
+    assert Worker(spec, store).run(video) == Outcome(video, "ok", record=store.find(cell))
+    write_record(store.record_path(made), replace(made, scores={}))
+    assert Worker(spec, store).run(video).record.scores == made.scores
+    assert store.video_path(made).stat().st_mtime_ns == written
 
 
 @pytest.mark.parametrize(

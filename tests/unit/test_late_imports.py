@@ -19,7 +19,7 @@ import json, sys
 from bench.execution.isolation import contained, plugin_step
 found = []
 for cell in range(2):
-    with contained(seed=3, threads=1) as traces:
+    with contained(seed=3, threads=1, warned=[]):
         assert cell or "torch" not in sys.modules
         with plugin_step() as changed:
             import torch
@@ -27,7 +27,7 @@ for cell in range(2):
             torch.set_default_dtype(torch.float64)
         found[-1] += [list(changed), str(torch.get_default_dtype())]
         torch.set_grad_enabled(False)
-    found[-1] += [traces.changes, torch.is_grad_enabled()]
+    found[-1] += [torch.is_grad_enabled()]
 print(json.dumps(found))
 """
 
@@ -42,7 +42,7 @@ def test_torch_has_our_settings_from_its_import_on(tmp_path: Path) -> None:
     first, second = json.loads(run("-c", LATE, folder=REPOSITORY))
     assert first == second
     assert first[:2] == [1, 3]
-    assert first[3:] == [["torch's default dtype"], "torch.float32", ["torch's recording of gradients"], True]
+    assert first[3:] == [["torch's default dtype"], "torch.float32", True]
 
 
 def test_metrics_without_networks_are_scored_without_torch(tmp_path: Path) -> None:

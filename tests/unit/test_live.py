@@ -99,8 +99,9 @@ def test_the_meter_keeps_when_each_chunk_was_ready(monkeypatch: pytest.MonkeyPat
     monkeypatch.setattr("bench.execution.cost.time", SimpleNamespace(perf_counter=lambda: now[0]))
     meter = Meter(warm=True)
     for seconds in (2.0, 0.5):
-        with meter.chunk(8):
+        with meter.step():
             now[0] += seconds
+        meter.add(np.zeros((8, 1, 1, 3), np.uint8))
         now[0] += 64.0  # of metrics
     assert meter.chunks == chunks(2.0, 2.5)
 
@@ -108,12 +109,12 @@ def test_the_meter_keeps_when_each_chunk_was_ready(monkeypatch: pytest.MonkeyPat
 def test_records_keep_chunk_times_and_earlier_ones_say_unknown(tmp_path: Path) -> None:
     path = tmp_path / "svd/k.json"
     write_record(path, made(chunks=chunks(1.0, 2.0)))
-    assert read_record(path)[0].chunks == chunks(1.0, 2.0)
+    assert read_record(path).chunks == chunks(1.0, 2.0)
     earlier = {
         name: value for name, value in json.loads(path.read_text()).items() if name not in ("chunks", "checksum")
     }
     path.write_text(json.dumps(earlier))
-    assert costs_of(read_record(path)[0]) == dict.fromkeys(LIVE_COSTS)
+    assert costs_of(read_record(path)) == dict.fromkeys(LIVE_COSTS)
     path.write_text(json.dumps({**earlier, "chunks": [{"seconds": 2, "frames": 8}, {"seconds": 1, "frames": 8}]}))
     with pytest.raises(CorruptFileError, match="do not ascend"):
         read_record(path)

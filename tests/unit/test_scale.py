@@ -17,7 +17,7 @@ from bench.analysis.sample import MOST, best_middle_worst
 from bench.cli import cli
 from bench.config.prompt import Prompt
 from bench.rendering import write_report
-from bench.store.ffv1 import file_digest
+from bench.store.files import file_digest
 from bench.store.store import Store
 from tests.stores import film, info, run
 

@@ -47,7 +47,7 @@ def test_a_section_is_a_row_with_settings_and_a_key(tmp_path: Path) -> None:
     assert spec.methods["mine"]["arguments"] == {"guidance_scale": 3.5}
     assert spec.methods["mine"]["num_frames"] == 17
     assert "title" not in spec.methods["mine"]
-    info = run_info(spec, find_plugins(), "x").method_infos["mine"]
+    info = run_info(spec, find_plugins().with_sections(spec.profile.methods), "x").method_infos["mine"]
     assert (info.title, info.paper, info.licence, info.group, info.continues_start) == ("Mine", "p", "l", "g", True)
     assert "mine" in [cell.method for cell in planned(tmp_path, WAN + told, methods="g").cells]
 

@@ -12,7 +12,7 @@ import pytest
 from bench.errors import CorruptFileError
 from bench.store import index
 from bench.store import store as stores
-from bench.store.records import Record, StoredScore
+from bench.store.records import Record, StoredScore, read_record
 from bench.store.store import Store
 from tests.stores import PROMPTS, info, record, run
 
@@ -27,13 +27,13 @@ def at_once(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.fixture
 def read(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     """The names of the records that are read."""
-    names, read_outline = list[str](), stores.read_outline
+    names = list[str]()
 
-    def noted(path: Path) -> tuple[Record, tuple[str, ...]]:
+    def noted(path: Path, series: bool) -> Record:
         names.append(path.stem)
-        return read_outline(path)
+        return read_record(path, series=series)
 
-    monkeypatch.setattr(stores, "read_outline", noted)
+    monkeypatch.setattr(index, "read_record", noted)
     return names
 
 

@@ -18,15 +18,15 @@ from bench.store.store import Store
 def open_executor(grid: Grid, store: Store, tasks: int) -> AbstractContextManager[Pool]:
     """Returns the workers that the profile names, as a context; no more than there are tasks."""
     run = grid.profile.run
-    refuse_missing_gpu(run, visible_gpus)
-    if run.executor == "serial":
-        here = Here(grid, store)
-        return Pool(grid, store, hire=lambda: here, size=lambda: 1)
+    if tasks:
+        refuse_missing_gpu(run, visible_gpus)
+    if run.executor == "serial" or not tasks:
+        return Pool(grid, store, hire=lambda: Here(grid, store), size=lambda: 1)
     if run.executor == "ray":
         from bench.execution.executors.ray import actors
 
         return actors(grid, store, tasks)
-    free = slots(run, visible_gpus)[: max(1, tasks)]
+    free = slots(run, visible_gpus)[:tasks]
     count, sent = len(free), replace(grid, cells=())
     return Pool(grid, store, hire=lambda: OneProcess(sent, store.location, free), size=lambda: count)
 

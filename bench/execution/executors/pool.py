@@ -1,12 +1,17 @@
-"""Hands tasks to workers, wherever these are, and again to another one where one was lost."""
+"""Hands tasks to workers, wherever these are, and again to another one where one was lost.
+
+A task that ends without an outcome goes one of three ways:
+
+- Its worker was lost: it waits for a fresh one, `run.max_retries` times at most; then its cell is recorded as failed.
+- Another command has locked its cell: it goes to the end of the line, and its next worker waits for the lock.
+- The storage failed it: it is left to the next command, and this one ends with that error.
+"""
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from dataclasses import replace
-from types import TracebackType
 from typing import Any, Protocol, Self
 
 from bench.errors import BenchError, PassingError, StoreError
@@ -18,9 +23,6 @@ from bench.store.store import Store
 
 STARTS = 5
 """Workers that may die while they start, one after another, before the run ends."""
-
-FAILURES = 3
-"""Tasks that the storage may fail one after another, before no other one begins."""
 
 
 class WorkerLost(Exception):
@@ -41,23 +43,21 @@ class Hand(Protocol):
 
 
 class Here:
-    """A worker in this process, whose answers are there when it has its task."""
+    """A worker in this process, which does its task when it is asked for the answer."""
 
     def __init__(self, grid: Grid, store: Store) -> None:
         self._worker = Worker(grid, store)
 
-    def give(self, task: Task | None) -> Future[Outcome | None]:
-        """Does a task."""
-        future = Future[Outcome | None]()
-        try:
-            future.set_result(None if task is None else self._worker.run(task))
-        except StoreError as error:
-            future.set_exception(error)
+    def give(self, task: Task | None) -> Future[Task | None]:
+        """Returns a future that holds the task."""
+        future = Future[Task | None]()
+        future.set_result(task)
         return future
 
-    def answer(self, future: Future[Outcome | None]) -> Outcome | None:
-        """Returns what became of it."""
-        return future.result()
+    def answer(self, future: Future[Task | None]) -> Outcome | None:
+        """Does the task."""
+        task = future.result()
+        return None if task is None else self._worker.run(task)
 
     def end(self, *, now: bool) -> None:
         """Does nothing: this process goes on."""
@@ -76,6 +76,7 @@ class Pool:
         self, grid: Grid, store: Store, hire: Callable[[], Hand], size: Callable[[], int], patience: float | None = None
     ) -> None:
         self._grid, self._store, self._hire, self.size, self._patience = grid, store, hire, size, patience
+        self._loaded: dict[Hand, set[str]] = {}  # all workers, and the methods of the tasks that each has had
         self._idle: list[Hand] = []
         self._busy: dict[Future[Any], tuple[Hand, Task | None]] = {}
         self._failed_starts = 0
@@ -84,153 +85,100 @@ class Pool:
         """Returns itself."""
         return self
 
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
-    ) -> None:
+    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
         """Ends the workers; at once if something went wrong."""
-        hands = [*self._idle, *(hand for hand, _ in self._busy.values())]
         with ThreadPoolExecutor() as together:
-            list(together.map(lambda hand: hand.end(now=kind is not None), hands))
+            list(together.map(lambda hand: hand.end(now=kind is not None), self._loaded))
 
     def run(self, tasks: Sequence[Task], note: Callable[[str], None]) -> Iterator[Outcome]:
-        """Yields one outcome per task, in the order they finish; `note` takes a sentence about every lost worker.
+        """Yields one outcome per task, in the order they finish; `note` takes a sentence about each that has to wait.
 
         Raises:
             StoreError: the storage failed a task; the others are done before, or where it is gone, those under way.
             BenchError: workers cannot start.
         """
-        queue = Queue(tasks, together=self._grid.together or self.size() == 1)
-        hindered, in_a_row = list[StoreError](), 0
-        while missing := len(queue) + sum(task is not None for _, task in self._busy.values()):
-            self._hand_out(queue, missing)
+        waiting, errors = list(tasks), list[StoreError]()
+        while missing := len(waiting) + sum(task is not None for _, task in self._busy.values()):
+            self._hand_out(waiting, missing)
             for future in wait(self._busy, self._patience, FIRST_COMPLETED).done:
                 hand, task = self._busy.pop(future)
+                self._idle.append(hand)
                 try:
                     outcome = hand.answer(future)
                 except WorkerLost as lost:
-                    outcome = self._replaced(hand, task, str(lost), queue, note)
+                    yield from self._lost(task, str(lost), waiting, note)
+                    continue
                 except StoreError as error:
                     if task is None:
                         raise
                     note(f"left for later: {error}")
-                    hindered.append(error)
-                    outcome, in_a_row = None, in_a_row + 1
-                    self._idle.append(hand)
-                    if in_a_row == FAILURES or not isinstance(error, PassingError):
-                        queue.clear()
-                else:
-                    self._failed_starts = in_a_row = 0
-                    if outcome is not None and outcome.spent:
-                        self._dismiss(hand, queue)
-                    else:
-                        self._idle.append(hand)
-                if outcome is not None:
+                    errors.append(error)
+                    if not isinstance(error, PassingError):
+                        waiting.clear()
+                    continue
+                self._failed_starts = 0
+                if outcome is not None and outcome.status == "locked":
+                    note(f"{_named(outcome.task)}: another command is at it; this one waits for it in the end")
+                    waiting.append(replace(outcome.task, waits=True))
+                elif outcome is not None:
                     yield outcome
-        if hindered:
-            raise hindered[0]
+        if errors:
+            raise errors[0]
 
-    def _hand_out(self, queue: Queue, missing: int) -> None:
-        """Starts workers that are missing, and gives a task to each that has none."""
-        for _ in range(min(self.size(), missing) - len(self._idle) - len(self._busy)):
+    def _hand_out(self, waiting: list[Task], missing: int) -> None:
+        """Starts workers that are missing, and gives a task to each that has none.
+
+        It takes the first one whose method it has loaded, or nobody has; else the first of all.
+        """
+        for _ in range(min(self.size(), missing) - len(self._loaded)):
             hand = self._hire()
+            self._loaded[hand] = set()
             self._busy[hand.give(None)] = hand, None
-        while self._idle and len(queue):
+        while self._idle and waiting:
             hand = self._idle.pop(0)
-            task = queue.next(hand)
+            of_others = set[str]().union(*self._loaded.values()) - self._loaded[hand]
+            place = next((place for place, task in enumerate(waiting) if task.cell.method not in of_others), 0)
+            task = waiting.pop(place)
+            self._loaded[hand].add(task.cell.method)
             self._busy[hand.give(task)] = hand, task
 
-    def _dismiss(self, hand: Hand, queue: Queue) -> None:
-        hand.end(now=True)
-        queue.forget(hand)
+    def _lost(self, task: Task | None, how: str, waiting: list[Task], note: Callable[[str], None]) -> Iterator[Outcome]:
+        """Ends a lost worker and lets its task wait again; yields the task's outcome if that has happened too often.
 
-    def _replaced(
-        self, hand: Hand, task: Task | None, how: str, queue: Queue, note: Callable[[str], None]
-    ) -> Outcome | None:
-        """Queues the task of a lost worker again; returns its outcome if that has happened too often.
-
-        Those without a task go, too: their machine may be the one that is gone, and each would cost the task a try.
+        All that have no task go with it: their machine may be the one that is gone, and each would cost the task a try.
         """
-        for gone in (hand, *self._idle):
-            self._dismiss(gone, queue)
-        self._idle.clear()
+        while self._idle:
+            gone = self._idle.pop()
+            del self._loaded[gone]
+            gone.end(now=True)
         if task is None:
             self._failed_starts += 1
             if self._failed_starts == STARTS:
                 raise BenchError(f"{STARTS} workers died while they started, the last one so: {how}")
-            return None
-        task = replace(task, lost=(*task.lost, how))
-        if len(task.lost) > self._grid.profile.run.max_retries:
-            return given_up(self._grid, self._store, task)
-        queue.put(task)
-        note(f"{task.cell.method} · {task.cell.prompt.id}: worker {how}; tried again on another one")
-        return None
-
-
-class Queue:
-    """The tasks that wait, and which methods each worker has loaded.
-
-    Args:
-        tasks: in the order of the grid.
-        together: workers keep all methods that they load, and the grid is done in its order; else a worker keeps one,
-            and those without a method begin with the one that has most tasks.
-    """
-
-    def __init__(self, tasks: Sequence[Task], *, together: bool) -> None:
-        self._together = together
-        self._place = {task.cell.key: place for place, task in enumerate(tasks)}
-        self._waiting: dict[str, deque[Task]] = {}
-        self._loaded: dict[object, set[str]] = {}
-        for task in tasks:
-            self.put(task)
-
-    def __len__(self) -> int:
-        """Returns how many tasks wait."""
-        return sum(map(len, self._waiting.values()))
-
-    def put(self, task: Task) -> None:
-        """Adds a task behind those of its method."""
-        self._waiting.setdefault(task.cell.method, deque()).append(task)
-
-    def clear(self) -> None:
-        """Takes off the tasks that wait."""
-        self._waiting.clear()
-
-    def forget(self, worker: object) -> None:
-        """Forgets what a worker has loaded: it is gone."""
-        self._loaded.pop(worker, None)
-
-    def next(self, worker: object) -> Task:
-        """Returns the next task of a worker: of a method that it has loaded, else of one that nobody has, else any."""
-        own = self._loaded.get(worker, set())
-        others = {name for other, names in self._loaded.items() if other != worker for name in names}
-
-        def cost(method: str) -> tuple[int, int]:
-            tasks = self._waiting[method]
-            if self._together:
-                return int(method in others and method not in own), self._place[tasks[0].cell.key]
-            return 0 if method in own else 1 + (method in others), -len(tasks)
-
-        method = min(self._waiting, key=cost)
-        self._loaded[worker] = {*own, method} if self._together else {method}
-        task = self._waiting[method].popleft()
-        if not self._waiting[method]:
-            del self._waiting[method]
-        return task
+        elif len(task.lost) < self._grid.profile.run.max_retries:
+            note(f"{_named(task)}: worker {how}; tried again on another one")
+            waiting.insert(0, replace(task, lost=(*task.lost, how)))
+        else:
+            yield given_up(self._grid, self._store, replace(task, lost=(*task.lost, how)))
 
 
 def given_up(grid: Grid, store: Store, task: Task) -> Outcome:
-    """Returns the outcome of a task whose workers were lost too often; the record of its cell says how they ended."""
+    """Returns the outcome of a task whose workers were lost too often; the record of its cell says how they ended.
+
+    A video or a score that was finished meanwhile stays: `Store.save` sees to that.
+    """
     times = f"{len(task.lost)} times" if len(task.lost) > 1 else "once"
-    reason, record = f"its worker was lost {times}: {'; then '.join(dict.fromkeys(task.lost))}", None
-    written = task.kind != "start" and store.changed_since(task.cell, task.state)  # by the lost worker, or another
-    known = None if task.kind == "start" else store.find(task.cell)
-    if known is not None and written:
-        return Outcome(task, known.status, known.reason, 0.0, known)
-    if task.kind == "video":
-        record = replace(empty_record(grid, task.cell, "failed", reason), lost=task.lost)
-    elif known is not None:
-        failed = dict.fromkeys(task.metrics, StoredScore(None, reason=reason, status="failed"))
-        record = replace(known, scores={**known.scores, **failed}, lost=(*known.lost, *task.lost))
-    if record is not None:
-        store.save(record)
-    return Outcome(task, "failed", reason, 0.0, record)
+    reason = f"its worker was lost {times}: {'; then '.join(dict.fromkeys(task.lost))}"
+    if task.kind == "start":
+        return Outcome(task, "failed", reason)
+    store.refresh()
+    record = store.sound(task.cell) if task.kind == "scores" else None
+    if record is None:
+        record = empty_record(grid, task.cell, "failed", reason)
+    failed = dict.fromkeys(task.stale, StoredScore(None, reason=reason, status="failed"))
+    saved = store.save(replace(record, scores={**record.scores, **failed}, lost=(*record.lost, *task.lost)))
+    return Outcome(task, "failed", reason, record=saved, unscored=failed)
+
+
+def _named(task: Task) -> str:
+    return f"{task.cell.method} · {task.cell.prompt.id}"

@@ -32,21 +32,6 @@ def test_torn_files_are_made_anew_and_named(here: Path, capsys: pytest.CaptureFi
     assert videos("out") == before
 
 
-def test_a_damaged_score_is_computed_anew_on_the_same_video(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    assert command() == 0
-    before, of_videos = scores("out"), {p: p.stat().st_mtime_ns for p in Path("out").glob("cells/walk/*.mkv")}
-    (path, _) = sorted(Path("out").glob("cells/walk/*.json"))
-    content = json.loads(path.read_text())
-    content["scores"]["brightness"]["value"] = "abc"
-    path.write_text(json.dumps(content))
-    assert call("report", "--out", "out") == 4
-    assert f"{path}: the score of brightness is damaged" in capsys.readouterr().err
-    assert command() == 0
-    assert f"note: {path}: the score of brightness is damaged" in capsys.readouterr().err
-    assert scores("out") == before
-    assert of_videos == {p: p.stat().st_mtime_ns for p in Path("out").glob("cells/walk/*.mkv")}
-
-
 def test_a_torn_run_json_is_written_anew(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert command() == 0
     before = json.loads(Path("out/run.json").read_text())

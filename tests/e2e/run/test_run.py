@@ -24,7 +24,8 @@ from bench.errors import StoreError
 from bench.execution.worker import Worker
 from bench.grid.grid import plan
 from bench.grid.task import Task
-from bench.store.ffv1 import file_digest, read_video
+from bench.store.ffv1 import read_video
+from bench.store.files import file_digest
 from bench.store.store import Store
 from tests.e2e.run.faulty import PLUGIN, command, scores
 from tests.tiny_grid import BRIGHTNESS, arguments, call, environment, lay_starts, videos

@@ -67,7 +67,7 @@ def cells() -> list[dict[str, Any]]:
 def rewrite(value: float, other: float) -> None:
     """Changes a score in the records, so that a later command shows whether it was computed again."""
     for path in Path("results/scores/cells").glob("*/*.json"):
-        record, _ = read_record(path)
+        record = read_record(path)
         score = record.scores["brightness"]
         if score.value == value:
             write_record(path, replace(record, scores={"brightness": replace(score, value=other)}))

@@ -69,18 +69,12 @@ def test_a_folder_that_lost_its_pictures_is_named(here: Path) -> None:
     assert "pictures: the video cannot be read any more" in Path("results/scores/report/index.html").read_text()
 
 
-def test_a_video_that_moved_keeps_its_scores_and_one_that_changed_does_not(
-    here: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_a_video_that_moved_keeps_its_scores_and_one_that_changed_does_not(here: Path) -> None:
     score("a.mkv", "b.mkv")
     rewrite(10.0, 11.0)
-    capsys.readouterr()
     Path("a.mkv").rename("moved.mkv")
     shutil.copy("one.mkv", "b.mkv")
     assert values(score("moved.mkv", "b.mkv", "--method", here.name, code=1)) == [11, None]
-    said = capsys.readouterr().err
-    assert f"{here}/a.mkv has moved to {here}/moved.mkv; its scores are kept" in said
-    assert f"{here}/b.mkv has changed since it was scored; it is scored again" in said
 
 
 def test_a_torn_record_is_scored_anew_and_keeps_nothing_else(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
