@@ -16,13 +16,14 @@ import pandas as pd
 from bench.analysis.comparisons import family, significant
 from bench.analysis.flags import FLOW, computed_by_flow, depends_on_rate, standstill
 from bench.analysis.over_time.windows import metric_of
-from bench.analysis.rows import BLOCKS, TableRow
+from bench.analysis.rows import BLOCKS, MINIATURE, TableRow
 from bench.analysis.significance import SIGNIFICANT, fewest_prompts
 from bench.config.messages import listed_words
 from bench.grid.alike import Make, close, common_make, options_that_make_alike
 from bench.store.external import stated_rate
 from bench.store.records import Record
 from metrics.api import MetricInfo
+from metrics.features.hub_models import HUB
 
 TIED_SHARE = 0.5
 """Share of ranked rows that may hold the best value: where more do, nobody stands out."""
@@ -247,6 +248,8 @@ def _nobody(rows: Sequence[TableRow], ranked: Sequence[str]) -> Iterator[str]:
         yield "Floors and ceiling are references: none is ranked."
     elif ranked:
         yield f"{ranked[0]} is the only system with a score: there is nothing to compare it with."
+    elif any(row.ok for row in systems):
+        yield "No system has a value in these columns; the details of the page say why."
     else:
         yield "No system has a score yet."
 
@@ -288,16 +291,22 @@ def caveats(rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Se
                 "stillness, too."
             )
     if not small:
-        yield from _other_flows(columns, made)
+        yield from _other_networks(columns, made)
 
 
-def _other_flows(columns: Sequence[MetricInfo], made: Sequence[Record]) -> Iterator[str]:
-    """Yields which published metrics read another optical flow than papers do: their numbers are others, too."""
-    for column in (column for column in columns if column.name in BY_RAFT):
-        scores = (record.scores[column.name] for record in made if column.name in record.scores)
-        flows = {str(score.settings.get(FLOW, RAFT)) for score in scores if score.value is not None}
-        if others := sorted(flows - {RAFT}):
-            yield f"{column.title} is by the optical flow {listed_words(others)}; papers use {RAFT}."
+def _other_networks(columns: Sequence[MetricInfo], made: Sequence[Record]) -> Iterator[str]:
+    """Yields which published metrics read another network than papers do: their numbers are others, too."""
+    for column in columns:
+        name = metric_of(column.name)
+        scores = [record.scores[name] for record in made if name in record.scores]
+        settings = [score.settings for score in scores if score.value is not None]
+        if name in BY_RAFT and (flows := sorted({str(own.get(FLOW, RAFT)) for own in settings} - {RAFT})):
+            yield f"{column.title} is by the optical flow {listed_words(flows)}; papers use {RAFT}."
+        if name == "clip" and any(str(own.get("weights")).startswith(MINIATURE) for own in settings):
+            yield f"{column.title} is by our miniature network, which knows nothing but the miniature world."
+        models = {str(own.get("model")) for own in settings} if name == "clip" else set()
+        if others := sorted(model for model in models if model.startswith(HUB)):
+            yield f"{column.title} is by {listed_words(others)}; papers use OpenAI's CLIP."
 
 
 def _named(titles: Sequence[str]) -> str:

@@ -705,3 +705,36 @@ def test_a_table_that_would_not_notice_a_frozen_video_says_so() -> None:
     assert "Exposure: score stillness" in said
     stillness = replace(exposure, name="stillness")
     assert not any("stand still" in sentence for sentence in caveats(rows, [exposure, stillness], []))
+
+
+def test_systems_that_break_alike_are_named_together() -> None:
+    data = data_of({name: [0.0] * 4 for name in "abc"})
+    jump = {"stillness": StoredScore(0.0, {}, {"difference": [1.0] * 20 + [60.0] + [1.0] * 18}, "1")}
+    records = [
+        replace(r, scores={**r.scores, **jump}) if r.key in ("a-p1", "c-p2") else r for r in data.results.records
+    ]
+    found = report_of(data.info, records)
+    assert sentences(found.results, found.rows) == ("A and C, each: one video has cuts.",)
+
+
+@pytest.mark.parametrize(
+    ("settings", "said"),
+    [
+        ({"model": "ViT-B-32-quickgelu", "weights": ""}, ""),
+        ({"model": "ViT-B-32-quickgelu", "weights": "mini:clip_score#ec2c"}, "CLIP is by our miniature network"),
+        (
+            {"model": "hub:google/siglip-base-patch16-224", "weights": ""},
+            "CLIP is by hub:google/siglip-base-patch16-224",
+        ),
+    ],
+)
+def test_every_table_names_a_scorer_of_text_that_papers_do_not_use(settings: dict[str, str], said: str) -> None:
+    data = data_of({"a": [1.0, 2.0]}, column=CLIP)
+    records = [replace(r, scores={"clip": replace(r.scores["clip"], settings=settings)}) for r in data.results.records]
+    assert [sentence[: len(said)] for sentence in report_of(data.info, records).caveats] == ([said] if said else [])
+
+
+def test_videos_without_any_value_are_not_called_unscored() -> None:
+    data = data_of({"a": [1.0, 2.0]})
+    records = [replace(r, scores={"mawe": StoredScore(None, reason="nothing moves")}) for r in data.results.records]
+    assert report_of(data.info, records).headline[0].startswith("No system has a value in these columns")

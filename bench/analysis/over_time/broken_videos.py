@@ -48,7 +48,8 @@ COMMON = 0.25
 def sentences(results: Results, rows: Sequence[TableRow]) -> tuple[str, ...]:
     """Returns what most systems do, then a sentence for each of those that break most often in other ways.
 
-    Such as "9 of 11 systems jump at seams in most videos.", and "B: 12 of 24 videos have cuts.".
+    Such as "9 of 11 systems jump at seams in most videos.", and "B: 12 of 24 videos have cuts.". Systems of which
+    the same is true share their sentence: the top of the page has room for one, and would blame the first alone.
     """
     titles = {metric.name: metric.title for metric in results.info.metrics}
     detector, title = next(((name, titles[name]) for name in DETECTORS if name in titles), ("", ""))
@@ -60,15 +61,16 @@ def sentences(results: Results, rows: Sequence[TableRow]) -> tuple[str, ...]:
         first[one.method].setdefault(kind, {})[one.video] = one.seconds
     usual = Counter(kind for method, own in first.items() for kind in own if 2 * len(own[kind]) > systems[method].ok)
     shared = [kind for kind, count in usual.items() if count > max(2, len(systems) / 2)]
-    said = []
+    said: dict[tuple[float, str], list[str]] = {}
     for method, own in first.items():
         videos = systems[method].ok
         common = [kind for kind in own if kind not in shared and len(own[kind]) >= COMMON * videos]
         if common := sorted(common, key=lambda kind: -len(own[kind])):
-            text = listed_words(_clauses({kind: own[kind] for kind in common}, videos))
-            said.append((len(own[common[0]]) / videos, f"{systems[method].title}: {text.format(title)}."))
+            text = listed_words(_clauses({kind: own[kind] for kind in common}, videos)).format(title)
+            said.setdefault((len(own[common[0]]) / videos, text), []).append(systems[method].title)
     together = (f"{usual[kind]} of {len(systems)} systems {VERBS[kind][1].format(title)}" for kind in shared)
-    single = [sentence for _, sentence in sorted(said, key=lambda pair: -pair[0])[:SYSTEMS_NAMED]]
+    worst = sorted(said.items(), key=lambda item: -item[0][0])[:SYSTEMS_NAMED]
+    single = (f"{listed_words(who)}{', each' if len(who) > 1 else ''}: {text}." for (_, text), who in worst)
     return (*(f"{clause} in most of their videos." for clause in together), *single)
 
 
