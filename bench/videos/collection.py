@@ -1,20 +1,20 @@
 """Collects the videos of a command with their prompts.
 
-`words` finds the videos of files, folders and patterns, `manifest` those of a table. Prompts come from the manifest,
+`folders` finds the videos of files, folders and patterns, `manifest` those of a table. Prompts come from the manifest,
 from what lies beside the videos, or from a list: then `pairing` finds out whose is which.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from itertools import chain
 from pathlib import Path
 
-from bench.config.messages import listed_words, printable, say
+from bench.config.messages import listed_words, printable, say, some_of
 from bench.errors import ConfigError
 from bench.videos.columns import CATEGORIES, plain
+from bench.videos.folders import Found, ask_for_models, entries_of, find, row_folders
 from bench.videos.manifest import VideoEntry, read_manifest
 from bench.videos.names import held_texts, letters
 from bench.videos.pairing import IN_ORDER, Listing, Pairing, Videos, counts_all, pair, question
@@ -22,7 +22,6 @@ from bench.videos.prompt_lists import ListedPrompt, caption_of, read_prompts, re
 from bench.videos.rows import by_model
 from bench.videos.table import ENDINGS
 from bench.videos.timed_texts import whole_number
-from bench.videos.words import find_videos, names_of
 from metrics.decoding.sources import absolute
 
 KINDS = CATEGORIES | {"group", "kind", "method", "model", "type"}
@@ -56,33 +55,49 @@ def collect(
         raise ConfigError(f"{printable(manifest)} names the videos and their prompts itself: give no others with it")
     if manifest:
         return _listed(manifest, prompts, score_prompt, names)
-    entries = read_prompts(prompts, score_prompt) if prompts else ()
-    words = [word for word in paths if word not in tables]  # a shell lists tables between videos
-    found = [(word, *find_videos(word, [entry.text for entry in entries])) for word in words]
-    if not found:
+    words = [find(word) for word in paths if word not in tables]  # a shell lists tables between videos
+    if not words:
         raise ConfigError("no videos to score: give files, folders of pictures, globs, or --manifest FILE")
     if tables:
-        say(f"note: left out, no videos: {names_of(tables)}")
+        say(f"note: left out, no videos: {_names_of(tables)}")
     if prompts:
-        doubt = next((content.doubt for _, _, content in found if content.doubt), "")
-        return _paired([video for _, videos, _ in found for video in videos], entries, _label(prompts), names, doubt)
-    if score_prompt and not any(content.metadata or content.prompts for _, _, content in found):
+        entries = read_prompts(prompts, score_prompt)
+        return _paired([video for found in words for video in _videos(found, entries)], entries, _label(prompts), names)
+    if score_prompt and not any(found.metadata or found.prompts for found in words):
         raise ConfigError("--score-prompt goes with --prompts or --manifest, which say what the videos were made from")
-    described = []
-    for word, videos, content in found:
-        if content.metadata is not None:
-            described += _with_metadata(videos, absolute(word), content.metadata, score_prompt)
-        elif content.prompts is not None:
-            file = str(content.prompts)
-            described += _paired(videos, read_prompts(file, score_prompt), file, names, content.doubt)
+    videos = []
+    for found in words:
+        if found.metadata is not None:
+            videos += _with_metadata(_videos(found), absolute(found.word), found.metadata, score_prompt)
+        elif found.prompts is not None:
+            entries = read_prompts(str(found.prompts), score_prompt)
+            videos += _paired(_videos(found, entries), entries, str(found.prompts), names)
         else:
-            described += _captioned(videos)
-    return described
+            videos += _captioned(_videos(found))
+    return videos
+
+
+def _videos(found: Found, prompts: Sequence[ListedPrompt] = ()) -> list[VideoEntry]:
+    """Returns the videos of a word of the command, and says which files beside them are left out."""
+    word, paths = found.word, found.videos
+    if found.metadata is None:
+        ask_for_models(word, paths, [prompt.text for prompt in prompts])
+    if Path(paths[0]).parent == Path(word):
+        captions = [] if prompts or found.metadata else [caption_of(Path(path)) for path in paths]
+        used = {found.metadata, found.prompts, *captions, *map(Path, paths)}
+        if others := [entry for entry in entries_of(Path(word)) if entry not in used]:
+            say(f"note: {printable(word)}: left out, no videos: {_names_of(others)}")
+    return [VideoEntry(path, folder=row) for path, row in zip(paths, row_folders(word, paths), strict=True)]
 
 
 def _label(prompts: str | Sequence[str]) -> str:
     """Returns what messages call a list."""
     return prompts if isinstance(prompts, str) else "prompts"
+
+
+def _names_of(paths: Iterable[str | Path]) -> str:
+    """Returns the names of the first files of many, and how many more there are."""
+    return some_of([printable(Path(path).name) for path in paths])
 
 
 # -- a manifest --------------------------------------------------------------------------------------------------------
@@ -172,7 +187,7 @@ def _with_metadata(
     known = {absolute(entry.path) for entry in named}
     others = [video for video in videos if absolute(video.path) not in known]
     if others:
-        unnamed = names_of([video.path for video in others])
+        unnamed = _names_of([video.path for video in others])
         say(f"warning: {printable(str(metadata))} does not name {unnamed}: scored without a prompt")
     return [*_scored_by(score_prompt, named), *others]
 
@@ -186,7 +201,7 @@ def _captioned(videos: Sequence[VideoEntry]) -> list[VideoEntry]:
         found.append(replace(video, prompt=text, paired_by="the files beside them") if text else video)
     without = [video.path for video in found if not video.prompt]
     if 0 < len(without) < len(found):
-        say(f"warning: no text beside {names_of(without)}: scored without a prompt")
+        say(f"warning: no text beside {_names_of(without)}: scored without a prompt")
     return found
 
 
@@ -208,45 +223,61 @@ def _with_prompt(video: VideoEntry, entry: ListedPrompt, paired_by: str, listed:
     )
 
 
-def _paired(
-    videos: Sequence[VideoEntry], prompts: Sequence[ListedPrompt], label: str, pattern: str, doubt: str = ""
-) -> list[VideoEntry]:
-    """Returns videos with the prompts of a list, those of a model in the order of the list.
-
-    Args:
-        videos: of one or several models.
-        prompts: the list, repeats included.
-        label: what messages call it.
-        pattern: how names are built; empty to find out.
-        doubt: why the order of the videos cannot be known; empty if it can.
-    """
+def _paired(videos: Sequence[VideoEntry], prompts: Sequence[ListedPrompt], label: str, names: str) -> list[VideoEntry]:
+    """Returns the videos of one or several models with the prompts of a list, those of a model in its order."""
     if len(prompts) == 1:
         return [_with_prompt(video, prompts[0], "one prompt for all", 1) for video in videos]
     texts = _texts_in_names(prompts, [Path(video.path).stem for video in videos])
-    listing = Listing(label, texts, [prompt.cells for prompt in prompts])
     line_of = {text: line for line, text in reversed([*enumerate(texts)])}
-    paired, lines_of = list[VideoEntry](), list[tuple[str, set[int]]]()
+    listing, paired, lines_of = Listing(label, texts, [prompt.cells for prompt in prompts]), [], []
     for model, places in _numbered_on(by_model(videos, texts), listing):
-        own, part = _with_own_prompts(model, listing, pattern)
-        if own.by == IN_ORDER and doubt:
-            raise question(model, listing, doubt)
+        own = pair(model, listing, names) if names else _in_category(model, listing)
         lines = [line_of[text] for text in own.texts]
         for line, place, seed in sorted(zip(lines, places, own.seeds or [""] * len(lines), strict=True)):
-            paired.append(_with_prompt(videos[place], prompts[line], own.by + part, len(line_of), seed))
-        lines_of.append((model.folder, {*lines}))
-    if len(lines_of) > 1 and not pattern:
-        _refuse_joined(lines_of, listing)
+            paired.append(_with_prompt(videos[place], prompts[line], own.by, len(line_of), seed))
+        lines_of.append((printable(model.folder), {*lines}))
+    anew = len(lines_of) > 1 and all(lines == {*range(len(lines))} for _, lines in lines_of)
+    if anew and not names and sum(len(lines) for _, lines in lines_of) == len(line_of):
+        folders = [folder for folder, _ in lines_of]
+        raise ConfigError(
+            f"{printable(label)} has as many prompts as {listed_words(folders)} have videos together, and each "
+            f"numbers its own anew: score each by itself with its part of the list (score {folders[0]} --prompts "
+            f"{folders[0]}.txt); or, if they share prompts, give a list of those alone"
+        )
     return paired
 
 
 def _numbered_on(models: list[tuple[Videos, list[int]]], listing: Listing) -> list[tuple[Videos, list[int]]]:
     """Returns folders as one where the numbers in their names go on from one to the next, through the whole list."""
-    names, paths = (tuple(chain(*own)) for own in zip(*((m.names, m.paths) for m, _ in models), strict=True))
-    if len(models) > 1 and len({*names}) == len(names) == len(listing.texts):
-        joined = Videos(models[0][0].folder, names, paths)
-        if counts_all(joined, listing):
-            return [(joined, [place for _, places in models for place in places])]
+    names = tuple(name for model, _ in models for name in model.names)
+    joined = Videos(models[0][0].folder, names, tuple(path for model, _ in models for path in model.paths))
+    if len(models) > 1 and len({*names}) == len(names) == len(listing.texts) and counts_all(joined, listing):
+        return [(joined, [place for _, places in models for place in places])]
     return models
+
+
+def _in_category(videos: Videos, listing: Listing) -> Pairing:
+    """Returns the prompts of a model's videos; a folder that is called after a value in the list may have those alone.
+
+    Raises:
+        ConfigError: names fit the whole list and that part, in different ways.
+    """
+    name = letters(videos.folder)
+    columns = [[column for column, cell in cells.items() if letters(cell) == name] for cells in listing.cells]
+    lines = [line for line, own in enumerate(columns) if own]
+    if len(lines) < 2 or len(lines) == len(listing.texts) or name.isdecimal():
+        return pair(videos, listing)
+    part = Listing(listing.label, [listing.texts[i] for i in lines], [listing.cells[i] for i in lines])
+    readings = []
+    for prompts in (part, listing):
+        with suppress(ConfigError):
+            readings.append(pair(videos, prompts))
+    first, *others = readings or [pair(videos, part)]
+    is_kind = all(plain(column) in KINDS for own in columns for column in own)
+    if any(other.texts != first.texts and not (is_kind and first.whole > other.whole) for other in others):
+        both = f"all {len(listing.texts)} prompts, or the {len(lines)} with that word"
+        raise question(videos, listing, f"names can count {both}")
+    return replace(first, by=f"{first.by}, among those with {videos.folder!r}")
 
 
 def _texts_in_names(prompts: Sequence[ListedPrompt], names: Sequence[str]) -> list[str]:
@@ -257,41 +288,3 @@ def _texts_in_names(prompts: Sequence[ListedPrompt], names: Sequence[str]) -> li
         return given
     held, by_score = (sum(map(bool, held_texts(names, texts))) for texts in (given, scored_by))
     return scored_by if by_score > held else given
-
-
-def _with_own_prompts(videos: Videos, listing: Listing, pattern: str) -> tuple[Pairing, str]:
-    """Returns the prompts of the videos of a model, and a remark if its folder is called after a part of the list.
-
-    Raises:
-        ConfigError: names fit the whole list and that part, in different ways.
-    """
-    name = letters(videos.folder)
-    columns = [[column for column, cell in cells.items() if letters(cell) == name] for cells in listing.cells]
-    lines = [line for line, own in enumerate(columns) if own]
-    if len(lines) < 2 or len(lines) == len(listing.texts) or name.isdecimal() or pattern:
-        return pair(videos, listing, pattern), ""
-    of_part = Listing(listing.label, [listing.texts[i] for i in lines], [listing.cells[i] for i in lines])
-    readings = []
-    for part in (of_part, listing):
-        with suppress(ConfigError):
-            readings.append(pair(videos, part))
-    is_kind = all(plain(column) in KINDS for own in columns for column in own)
-    if len(readings) == 2 and is_kind and readings[0].whole > readings[1].whole:
-        readings.pop()
-    if len(readings) == 2 and readings[0].texts != readings[1].texts:
-        raise question(
-            videos, listing, f"names can count all {len(listing.texts)} prompts, or the {len(lines)} with that word"
-        )
-    return (readings or [pair(videos, of_part)])[0], f", among those with {videos.folder!r}"
-
-
-def _refuse_joined(models: Sequence[tuple[str, set[int]]], listing: Listing) -> None:
-    """Raises ConfigError if folders count their videos anew, and the list has as many prompts as all have together."""
-    anew = all(lines == {*range(len(lines))} for _, lines in models)
-    if anew and sum(len(lines) for _, lines in models) == len({*listing.texts}):
-        names = [printable(folder) for folder, _ in models]
-        raise ConfigError(
-            f"{printable(listing.label)} has as many prompts as {listed_words(names)} have videos together, and each "
-            f"numbers its own anew: score each by itself with its part of the list (score {names[0]} --prompts "
-            f"{names[0]}.txt); or, if they share prompts, give a list of those alone"
-        )

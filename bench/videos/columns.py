@@ -11,7 +11,7 @@ from __future__ import annotations
 import difflib
 import functools
 import re
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from bench.config.messages import listed_words
@@ -93,54 +93,51 @@ class Columns:
         """Returns which column goes by this name; empty for a further one."""
         return _fields(self.read).get(plain(name), "")
 
-    def near_field(self, name: str) -> str:
-        """Returns which column a name may mean that is none of the known ones, such as "Text Prompt"."""
-        words = _words(name)
-        fields = [field for field in self.read if field in WORDS]
-        return next((field for field in fields if words & WORDS[field] and words <= WORDS[field] | FILLING[field]), "")
+    def meaning(self, name: str) -> str:
+        """Returns which column goes by this name, or may be meant by its words, as by "Text Prompt"."""
+        return self.field(name) or _put_together(name, self.read)
+
+    def meant(self, names: Collection[str]) -> set[str]:
+        """Returns the columns that these names may mean."""
+        return {*map(self.meaning, names)} - {""}
 
     def fits(self, names: Collection[str]) -> tuple[int, int]:
         """Returns how many columns these names say, and how many they may mean; 0 where no needed one is among them."""
-        known = {self.field(name) for name in names} - {""}
-        meant = {self.field(name) or self.near_field(name) for name in names} - {""}
+        known, meant = {*map(self.field, names)} - {""}, self.meant(names)
         return len(known) * bool(known & {*self.needed}), len(meant) * bool(meant & {*self.needed})
 
     def assigned(self, names: Sequence[str], where: str) -> Mapping[str, str]:
         """Returns the name in the file of every column that is read and there.
 
-        A name of ours wins over its synonyms, which are further columns then, and those over names that only may mean
-        the column.
+        A name of ours wins over its synonyms, and those over names that only may mean the column.
 
         Raises:
             ConfigError: two columns may be meant.
         """
         found: dict[str, str] = {}
         for field in self.read:
-            same = [name for name in names if self.field(name) == field]
-            own = [name for name in same if name == field] or [name for name in same if plain(name) == plain(field)]
-            several = own or same
-            if len(several) > 1:
-                words = " and ".join(repr(name) for name in several)
+            ranks = [(self._rank(name, field), name) for name in names if self.meaning(name) == field]
+            best = [name for rank, name in ranks if rank == max(ranks)[0]]
+            if len(best) == 1:
+                found[field] = best[0]
+            elif best and self.field(best[0]):
+                words = " and ".join(map(repr, best))
                 raise ConfigError(f"{where}: the columns {words} may both be the {field}: call one of them `{field}`")
-            near = several or [name for name in names if not self.field(name) and self.near_field(name) == field]
-            if len(near) > 1:
-                near = [name for name in near if not SECOND.get(field, set()) & _words(name)]
-            if len(near) == 1:
-                found[field] = near[0]
         return found
 
-    def slips(self, names: Iterable[str]) -> list[str]:
-        """Returns a remark for every column whose name is none of the known ones, and nearly that of a missing one."""
-        names = [*names]
-        taken = {name: field for field, name in self.assigned(names, "").items()}
-        remarks = [f"{name!r} as `{field}`" for name, field in taken.items() if not self.field(name)]
-        there = {*taken.values()} | {self.field(name) for name in names}
-        for name in [name for name in names if not self.field(name) and name not in taken]:
-            near = difflib.get_close_matches(plain(name), _fields(self.read), 1, LIKE)
-            like = self.near_field(name) or (_fields(self.read)[near[0]] if near else "")
-            if like and like not in there:
-                remarks.append(f"{name!r} as a further column, not as `{like}`")
-        return remarks
+    def _rank(self, name: str, field: str) -> tuple[bool, ...]:
+        gives_way = bool(SECOND.get(field, set()) & words_of(name))
+        return name == field, plain(name) == plain(field), bool(self.field(name)), not gives_way
+
+    def slips(self, names: Collection[str]) -> Iterator[str]:
+        """Yields a remark for every column whose name is none of the known ones, and nearly that of a missing one."""
+        assigned, fields = self.assigned([*names], ""), _fields(self.read)
+        yield from (f"{name!r} as `{field}`" for field, name in assigned.items() if not self.field(name))
+        for name in names:
+            close = difflib.get_close_matches(plain(name), fields, 1, LIKE)
+            like = self.meaning(name) or (fields[close[0]] if close else "")
+            if like and like not in assigned:
+                yield f"{name!r} as a further column, not as `{like}`"
 
     def wanted(self) -> str:
         """Returns which names a head must have, for messages."""
@@ -153,8 +150,14 @@ def plain(name: str) -> str:
     return re.sub(r"[\W_]+", "", re.sub(r"(?<=\w) ?#\Z", "number", name.casefold()))
 
 
-def _words(name: str) -> set[str]:
+def words_of(name: str) -> set[str]:
+    """Returns the words of a name such as `Video Path` or `videoPath`, without capitals."""
     return {word.casefold() for word in _WORD.findall(name)}
+
+
+def _put_together(name: str, read: Collection[str]) -> str:
+    words = words_of(name)
+    return next((f for f, own in WORDS.items() if f in read and words & own and words <= own | FILLING[f]), "")
 
 
 @functools.cache

@@ -1,6 +1,6 @@
 r"""Opens files with tables and texts, whatever program saved them: a loader for each format, by the library for it.
 
-`bench.videos.table` gives what comes out its meaning.
+`bench.videos.table` gives what comes out its meaning. Every `name` is what error messages call the file.
 
 Example:
     >>> decoded("prompt\na café\n".encode("utf-16"), "list.txt")
@@ -22,8 +22,9 @@ import tokenize
 import tomllib
 import zipfile
 import zlib
-from contextlib import suppress
-from datetime import date, datetime, time
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager, suppress
+from datetime import datetime, time
 from itertools import pairwise
 from pathlib import Path
 from typing import Any
@@ -90,10 +91,11 @@ _FOREIGN = re.compile(rb'[^\s,;"]*[\x80-\xff][^\s,;"]*')
 _FENCE = re.compile(r"(\s*)```[^`\r\n]*([\r\n].*[\r\n])```\s*", re.DOTALL)
 """A text as it is copied from a chat."""
 
-OTHER_QUOTES = "“[^“”]*”|„[^„“]*“|«[^«»]*»|'[^']*'"
+_OTHER_QUOTES = "“[^“”]*”|„[^„“]*“|«[^«»]*»|'[^']*'"
 """A text in the quotes that word processors and programs put in place of double ones."""
 
-_VARIABLE = re.compile(r"\A\s*\w+\s*=\s*")
+_VALUE = re.compile(r"[^ \t\n,]")
+"""Matches where a value of JSON begins; commas between values count for none."""
 
 _NO_JSON = re.compile(r'("(?:[^"\\\n]|\\.)*")|//[^\n]*|/\*.*?\*/|,(?=\s*[\]}])', re.DOTALL)
 """A text, which stays; or else a comment, or a comma behind the last entry."""
@@ -102,16 +104,18 @@ _VIDEO_LINK = re.compile(r'(?:=HYPERLINK\(")?([^"]+\.(?:avi|gif|m4v|mkv|mov|mp4|
 """Matches the link of a cell to a video, as an address or as a HYPERLINK formula."""
 
 
-class MissingCommaError(ConfigError):
-    """A list of Python lacks a comma between two texts."""
+@contextmanager
+def _reading(name: str, kind: str, *errors: type[Exception]) -> Iterator[None]:
+    """Turns the errors of the library for a format into ours."""
+    try:
+        yield
+    except errors as cause:
+        problem = str(cause).partition("\n")[0]
+        raise ConfigError(f"{name}: not {kind} that can be read ({problem}): mend it, or give CSV UTF-8") from cause
 
 
 def content_of(path: Path, name: str) -> bytes:
-    """Returns the bytes of a file; `name` is what error messages call it.
-
-    Raises:
-        ConfigError: it is too large, or cannot be read.
-    """
+    """Returns the bytes of a file, unless it is too large or only a pointer to them."""
     try:
         if path.stat().st_size > LARGEST:
             raise ConfigError(f"{name} is larger than {LARGEST // 2**20} MiB: split it, or leave out long columns")
@@ -175,21 +179,13 @@ def _guessed_encoding(content: bytes) -> tuple[str, bool]:
 
 
 def cells_of(text: str, separator: str, name: str, first: int = 1) -> Cells:
-    """Returns the cells of a text with one row a line, without the blanks around them.
-
-    Args:
-        text: begins with the head.
-        separator: one character.
-        name: what error messages call the file.
-        first: number of the head's row.
+    """Returns the cells of a text with one row a line, without the blanks around them; rows count from `first`.
 
     Raises:
         ConfigError: quotes that do not match, or a comma that belongs to a text, with the row.
     """
-    csv.field_size_limit(LARGEST)
     lines = [*io.StringIO(_with_usual_quotes(text, separator), newline="")]
-    rows = csv.reader(lines, delimiter=separator, skipinitialspace=True, strict=True)
-    found, read = Cells(), 0
+    rows, found, read = _csv_reader(lines, separator), Cells(), 0
     try:
         for number, cells in enumerate(rows, start=first):
             found.append((number, [cell.strip(BLANKS) for cell in cells]))
@@ -204,6 +200,11 @@ def cells_of(text: str, separator: str, name: str, first: int = 1) -> Cells:
     return found
 
 
+def _csv_reader(lines: Iterable[str], separator: str, strict: bool = True) -> Any:
+    csv.field_size_limit(LARGEST)
+    return csv.reader(lines, delimiter=separator, skipinitialspace=True, strict=strict)
+
+
 def _with_usual_quotes(text: str, separator: str) -> str:
     """Returns a table with its quotes as CSV has them, where there is one way to read them.
 
@@ -211,15 +212,15 @@ def _with_usual_quotes(text: str, separator: str) -> str:
     tabs, it stands as it is.
     """
     sign = re.escape(separator)
-    cell = re.compile(f"(^|{sign}) *({OTHER_QUOTES})(?= *(?:{sign}|[\r\n]|$))")
+    cell = re.compile(f"(^|{sign}) *({_OTHER_QUOTES})(?= *(?:{sign}|[\r\n]|$))")
     lines = [
         line if '"' in line else cell.sub(lambda c: f'{c[1]}"{c[2][1:-1]}"' if separator in c[2] else c[0], line)
         for line in io.StringIO(text, newline="")
     ]
-    for form in ("".join(lines), text.replace('\\"', '""')):
+    for form in (lines, [line.replace('\\"', '""') for line in lines]):
         with suppress(csv.Error):
-            list(csv.reader(io.StringIO(form, newline=""), delimiter=separator, skipinitialspace=True, strict=True))
-            return form
+            list(_csv_reader(form, separator))
+            return "".join(form)
     rows = [line.rstrip("\r\n").split(separator) for line in lines]
     if any(row != [""] and (len(row) != len(rows[0]) or any(cell.count('"') % 2 for cell in row)) for row in rows):
         return text
@@ -240,12 +241,8 @@ def _comma_in_text(row: str, head: str) -> bool:
 
 def has_columns(text: str, separator: str) -> bool:
     """Returns whether all rows of a text have the same number of cells, more than one."""
-    csv.field_size_limit(LARGEST)
-    with suppress(csv.Error):
-        rows = csv.reader(io.StringIO(text, newline=""), delimiter=separator, skipinitialspace=True)
-        lengths = [len(row) for row in rows if row]
-        return len(lengths) > 1 and len({*lengths}) == 1 and lengths[0] > 1
-    return False
+    lengths = [len(row) for row in _csv_reader(io.StringIO(text, newline=""), separator, strict=False) if row]
+    return len(lengths) > 1 and len({*lengths}) == 1 and lengths[0] > 1
 
 
 # -- values ------------------------------------------------------------------------------------------------------------
@@ -266,7 +263,7 @@ def json_values(text: str, name: str) -> list[tuple[int, Any]]:
     text = text.replace("\r\n", "\n").replace("\r", "\n")
     with suppress(ConfigError):
         return _strict_values(text, name)
-    for parts in ([_VARIABLE.sub("", text)], text.split("\n")):
+    for parts in ([re.sub(r"\A\s*\w+\s*=\s*", "", text)], text.split("\n")):
         with suppress(ValueError, SyntaxError, TypeError, RecursionError, MemoryError):
             return [(line, _python_value(part, name)) for line, part in enumerate(parts, start=1) if part.strip()]
     return _strict_values(_NO_JSON.sub(lambda found: found[1] or re.sub(".", " ", found[0]), text), name)
@@ -274,24 +271,16 @@ def json_values(text: str, name: str) -> list[tuple[int, Any]]:
 
 def _strict_values(text: str, name: str) -> list[tuple[int, Any]]:
     decoder = json.JSONDecoder(parse_int=lambda digits: int(digits) if len(digits) < 100 else digits)
-    found, line, counted, at = list[tuple[int, Any]](), 1, 0, _next_value(text, 0)
-    while at < len(text):
-        line, counted = line + text.count("\n", counted, at), at
+    found, line, counted, at = list[tuple[int, Any]](), 1, 0, 0
+    while value_there := _VALUE.search(text, at):
+        line, counted = line + text.count("\n", counted, value_there.start()), value_there.start()
         try:
-            value, end = decoder.raw_decode(text, at)
+            value, at = decoder.raw_decode(text, counted)
         except (ValueError, RecursionError) as cause:
             problem = "lists within lists, too deep" if isinstance(cause, RecursionError) else cause
             raise ConfigError(f"{name}, line {line}: not JSON that can be read ({problem})") from cause
         found.append((line, value))
-        at = _next_value(text, end)
     return found
-
-
-def _next_value(text: str, at: int) -> int:
-    """Returns where the next value begins; commas between them count for none."""
-    while at < len(text) and text[at] in " \t\n,":
-        at += 1
-    return at
 
 
 def _python_value(text: str, name: str) -> Any:
@@ -300,24 +289,14 @@ def _python_value(text: str, name: str) -> Any:
     tokens = tokenize.generate_tokens(io.StringIO(text).readline)
     for one, other in pairwise(token for token in tokens if token.type not in (tokenize.COMMENT, tokenize.NL)):
         if one.type == other.type == tokenize.STRING:
-            raise MissingCommaError(
+            raise ConfigError(
                 f"{name}, line {other.start[0]}: no comma before {other.string[:40]}: write one, or join the two texts"
             )
     return value
 
 
-def is_json(text: str) -> bool:
-    """Returns whether a text is one list or object of JSON or Python, or one a line."""
-    if not _VARIABLE.sub("", text).lstrip().startswith(("[", "{")):
-        return False
-    try:
-        return all(isinstance(value, list | dict) for _, value in json_values(text, ""))
-    except ConfigError as error:
-        return isinstance(error, MissingCommaError)
-
-
 def yaml_value(text: str, name: str) -> Any:
-    """Returns the value of a file in YAML, whose values are all texts; `name` is what error messages call the file.
+    """Returns the value of a file in YAML, whose values are all texts.
 
     Raises:
         ConfigError: it is no YAML, too deep, or refers to parts of itself: a few such lines can stand for any size.
@@ -327,9 +306,7 @@ def yaml_value(text: str, name: str) -> Any:
         for event in yaml.parse(text, Loader=loader):
             depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
             if isinstance(event, yaml.AliasEvent):
-                raise ConfigError(
-                    f"{name}: refers to parts of itself with `*`: write them out, or put the text in quotes"
-                )
+                raise ConfigError(f"{name}: refers to parts of itself with `*`: write them out, or quote the text")
             if depth > DEEPEST:
                 raise ConfigError(f"{name}: not YAML that can be read (lists within lists, too deep)")
         return yaml.load(text, Loader=loader) or []  # noqa: S506 - a BaseLoader makes texts and no objects
@@ -340,27 +317,17 @@ def yaml_value(text: str, name: str) -> Any:
 
 
 def toml_value(text: str, name: str) -> Any:
-    """Returns the value of a file in TOML; `name` is what error messages call the file.
-
-    Raises:
-        ConfigError: it is no TOML.
-    """
-    try:
+    """Returns the value of a file in TOML."""
+    with _reading(name, "TOML", tomllib.TOMLDecodeError, RecursionError):
         return tomllib.loads(text.replace("\r\n", "\n").replace("\r", "\n"))
-    except (tomllib.TOMLDecodeError, RecursionError) as cause:
-        raise ConfigError(f"{name}: not TOML ({cause})") from cause
 
 
 def parquet_value(content: bytes, name: str) -> Any:
-    """Returns the rows of a file in Parquet, as data sets are kept; `name` is what error messages call the file.
-
-    Raises:
-        ConfigError: it is no Parquet, or too large.
-    """
+    """Returns the rows of a file in Parquet, as data sets are kept, unless they are too many or too large."""
     import pyarrow
     from pyarrow import parquet
 
-    try:
+    with _reading(name, "Parquet", pyarrow.ArrowException, OSError):
         file = parquet.ParquetFile(io.BytesIO(content))
         if file.metadata.num_rows > MOST_ROWS:
             raise ConfigError(f"{name} has {file.metadata.num_rows:,} rows; at most {MOST_ROWS:,} are read: split it")
@@ -371,8 +338,6 @@ def parquet_value(content: bytes, name: str) -> Any:
             if size > LARGEST:  # a text that stands in every row is stored once
                 raise ConfigError(f"{name} unpacks to more than {LARGEST // 2**20} MiB: leave out long columns")
             rows += batch.to_pylist()
-    except (pyarrow.ArrowException, OSError) as cause:
-        raise ConfigError(f"{name}: not Parquet that can be read ({str(cause).splitlines()[0]})") from cause
     return rows
 
 
@@ -394,7 +359,7 @@ def sheets_of(content: bytes, name: str) -> dict[str, Cells]:
         raise ConfigError(
             f"{name}: spreadsheets need a package more: pip install 'longvideo-bench[xlsx]', or save it as CSV UTF-8"
         ) from cause
-    try:
+    with _reading(name, "a workbook", *UNREADABLE):
         with zipfile.ZipFile(io.BytesIO(content)) as parts:
             size = sum(part.file_size for part in parts.infolist() if part.filename.startswith("xl/worksheets/"))
         if size > LARGEST_SHEETS:  # mostly empty cells with a colour or a border
@@ -403,8 +368,6 @@ def sheets_of(content: bytes, name: str) -> dict[str, Cells]:
                 "empty rows and columns that have a colour, or save it as CSV UTF-8"
             )
         book, results = (load_workbook(io.BytesIO(content), data_only=computed) for computed in (False, True))
-    except UNREADABLE as cause:
-        raise ConfigError(f"{name}: not a workbook that can be read ({cause}): save it as CSV UTF-8") from cause
     seen = [sheet for sheet in book.worksheets if sheet.sheet_state == "visible"]
     return {sheet.title: _rows_of(sheet, results[sheet.title], name) for sheet in seen}
 
@@ -430,20 +393,13 @@ def _rows_of(sheet: Any, results: Any, name: str) -> Cells:
 
 
 def _text_of(cell: Any, result: object) -> str:
-    """Returns what a cell of a workbook stands for; `result` is what it shows."""
-    shown, is_formula = _shown(result), cell.data_type == "f"
+    """Returns the `result` of a cell as text: dates as ISO 8601, whole numbers without a point."""
+    if isinstance(result, datetime) and result.time() == time():
+        result = result.date()
+    if isinstance(result, float) and result.is_integer() and abs(result) < 2**53:  # beyond, digits are lost
+        result = int(result)
+    shown, is_formula = "" if result is None else str(result).strip(BLANKS), cell.data_type == "f"
     link = _VIDEO_LINK.fullmatch(str(cell.value if is_formula else cell.hyperlink and cell.hyperlink.target))
-    if link and len(shown.split()) <= 2 and "." not in shown and not link[1].startswith("="):
+    if link and len(shown.split()) <= 2 and "." not in shown and not link[1].startswith("="):  # such as "play"
         return unquote(link[1]).removeprefix("file:///")
     return shown or (NO_RESULT if is_formula else "")
-
-
-def _shown(value: object) -> str:
-    """Returns a value of a spreadsheet as its text; dates as ISO 8601, whole numbers without a point."""
-    if isinstance(value, datetime) and value.time() == time():
-        value = value.date()
-    if isinstance(value, datetime | date):
-        return value.isoformat(*([" "] if isinstance(value, datetime) else []))
-    if isinstance(value, float) and value.is_integer() and abs(value) < 2**53:  # beyond, digits are lost
-        value = int(value)
-    return "" if value is None else str(value).strip(BLANKS)

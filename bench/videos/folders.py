@@ -1,29 +1,33 @@
-"""Says what a folder or a pattern on the command line stands for: its videos, what describes them, what is left out.
+"""Finds the videos that a word of the command stands for, a file, a folder or a pattern, and what lies beside them.
 
 Example:
     >>> import tempfile
     >>> folder = Path(tempfile.mkdtemp())
     >>> for name in ("2.mp4", "10.ts", "prompts.txt", "notes.md"):
     ...     (folder / name).touch()
-    >>> content = read_folder(folder)
-    >>> [Path(video).name for video in content.videos], content.prompts.name, content.left_out
-    (['2.mp4', '10.ts'], 'prompts.txt', ('notes.md',))
+    >>> found = find(str(folder))
+    >>> [Path(video).name for video in found.videos], found.prompts.name
+    (['2.mp4', '10.ts'], 'prompts.txt')
 """
 
 from __future__ import annotations
 
 import glob
 import os
+import shlex
 from collections.abc import Collection, Iterable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from bench.config.messages import printable
+from bench.config.messages import printable, say
 from bench.errors import ConfigError
 from bench.store.files import is_visible
+from bench.videos.names import called_after_prompts
 from bench.videos.table import ENDINGS
 from metrics.decoding.pictures import PICTURES
-from metrics.natural_order import NaturalOrder, natural_order
+from metrics.decoding.sources import absolute
+from metrics.natural_order import natural_order
 
 VIDEOS = frozenset(
     [
@@ -45,154 +49,117 @@ METADATA, PROMPTS = ("metadata", "manifest"), ("prompts", "prompt", "captions")
 
 
 @dataclass(frozen=True)
-class FolderContent:
-    """What lies in a folder.
+class Found:
+    """The videos of a word of the command, at least one, in their natural order.
 
     Attributes:
-        videos: files, and folders of pictures, in their natural order; none if the folder is itself one video.
-        doubt: why their order cannot be known; empty if it can.
-        metadata: a table that names them; None for none.
-        prompts: a list of prompts; None for none.
-        left_out: names of everything else, sorted.
-        below: the videos of its folders, where it has none itself.
+        metadata: a table in their folder that names them; None for none.
+        prompts: a list of prompts in their folder; None for none.
     """
 
-    videos: tuple[str, ...] = ()
-    doubt: str = ""
+    word: str
+    videos: Sequence[str]
     metadata: Path | None = None
     prompts: Path | None = None
-    left_out: tuple[str, ...] = ()
-    below: tuple[str, ...] = ()
 
 
-EMPTY = FolderContent()
+def find(word: str) -> Found:
+    """Returns what a word of the command stands for.
 
-
-def read_folder(folder: Path) -> FolderContent:
-    """Returns what lies in a folder; nothing if its pictures are the frames of one video, or if it is no folder.
+    A file that is called like a video may be away for a while, and a folder of other files may be meant as frames: they
+    are videos that fail.
 
     Raises:
-        ConfigError: it holds videos and pictures: what is meant cannot be known.
+        ConfigError: the word is mistyped, or names an archive, an empty folder, or one of videos and pictures.
     """
-    if not _is_folder(folder):
-        return EMPTY
-    entries = sorted(entry for entry in folder.iterdir() if is_visible(entry.name))
+    path = Path(word)
+    if videos := _matches(word) if _is_pattern(word) else _videos_in(path):
+        return Found(word, videos, _table_in(path, METADATA), _table_in(path, PROMPTS))
+    if _is_pattern(word):
+        raise ConfigError(f"no videos to score: nothing matches {printable(word)}")
+    if path.suffix.lower() in ARCHIVES and path.is_file():
+        raise ConfigError(f"{printable(word)} is an archive: unpack it, and name the folder")
+    others = [entry for entry in entries_of(path) if not entry.is_dir() and entry.suffix.lower() not in ENDINGS]
+    if not others and path.suffix.lower() not in VIDEOS | MOVING:
+        refuse_nothing(word)
+    return Found(word, [word])
+
+
+def refuse_nothing(path: str) -> None:
+    """Raises ConfigError if a path leads to no file and to no folder of pictures."""
+    if not os.path.lexists(path):
+        raise ConfigError(f"no such file or folder: {printable(path)}; check the path")
+    if Path(path).is_dir() and not _holds_pictures(Path(path)):
+        raise ConfigError(f"{printable(path)} holds no videos; check the path")
+
+
+def entries_of(folder: Path) -> list[Path]:
+    """Returns what lies in a folder and is not hidden, sorted; nothing for a path that is no folder."""
+    is_folder = os.path.isdir(folder)  # noqa: PTH112 - Path.is_dir raises where a name is too long for the disk
+    return sorted(entry for entry in folder.iterdir() if is_visible(entry.name)) if is_folder else []
+
+
+def _videos_in(folder: Path) -> Sequence[str]:
+    """Returns the videos of a folder, else those of its folders; nothing if it holds the frames of one video."""
+    entries = entries_of(folder)
     files = [entry for entry in entries if not entry.is_dir()]
     videos = [file for file in files if file.suffix.lower() in VIDEOS or (file.is_symlink() and not file.exists())]
-    pictures = [file for file in files if file.suffix.lower() in PICTURES and file not in videos]
-    if pictures and not videos and _moves(pictures[0]):
-        videos, pictures = pictures, []
-    named = {video.stem for video in videos}
-    pictures = [picture for picture in pictures if picture.stem not in named]  # others are covers of the videos
+    covered = {video.stem for video in videos}
+    pictures = [file for file in files if file.suffix.lower() in PICTURES and file.stem not in covered]
     if videos and pictures:
         endings = " ".join(sorted({f"'{folder}/*{video.suffix}'" for video in videos}))
         raise ConfigError(
             f"{printable(str(folder))} holds videos ({len(videos)}) and pictures ({len(pictures)}): name the videos, "
             f"{printable(endings)}; or, if the pictures are the frames of one video, name the folder in a --manifest"
         )
-    if pictures:
-        return EMPTY
-    folders = [entry for entry in entries if entry.is_dir()]
-    videos = videos or [entry for entry in folders if _holds_pictures(entry)]
-    order = natural_order([str(video) for video in videos])
-    below = natural_order([video for entry in folders for video in _videos_of(entry)] if not videos else [])
-    metadata, prompts = (_beside(files, names) for names in (METADATA, PROMPTS))
-    others = [printable(entry.name) for entry in entries if entry not in {*videos, metadata, prompts}]
-    return FolderContent(
-        order.names, order.doubt or below.doubt, metadata, prompts, tuple(others) if videos else (), below.names
-    )
-
-
-def _is_folder(path: Path | str) -> bool:
-    return os.path.isdir(path)  # noqa: PTH112 - Path.is_dir raises where a name is too long for the disk
+    if pictures and not (pictures[0].suffix.lower() in MOVING and _moves(pictures[0])):
+        return []
+    found = [*map(str, videos or pictures or filter(_holds_pictures, entries))]
+    return natural_order(found or [video for entry in entries for video in _videos_in(entry)]).names
 
 
 def _moves(picture: Path) -> bool:
-    from PIL import Image, UnidentifiedImageError
+    from PIL import Image
 
-    if picture.suffix.lower() not in MOVING:
-        return False
-    try:
-        with Image.open(picture) as opened:
-            return bool(getattr(opened, "is_animated", False))
-    except (OSError, UnidentifiedImageError, Image.DecompressionBombError):
-        return False
+    with suppress(OSError, Image.DecompressionBombError), Image.open(picture) as opened:
+        return bool(getattr(opened, "is_animated", False))
+    return False
 
 
 def _holds_pictures(folder: Path) -> bool:
-    return any(entry.suffix.lower() in PICTURES and is_visible(entry.name) for entry in folder.iterdir())
+    return any(entry.suffix.lower() in PICTURES for entry in entries_of(folder))
 
 
-def _videos_of(folder: Path) -> Sequence[str]:
-    content = read_folder(folder)
-    return content.videos or content.below
-
-
-def _beside(files: Iterable[Path], names: Collection[str]) -> Path | None:
-    """Returns the table that has one of these names.
-
-    Raises:
-        ConfigError: there are several.
-    """
-    found = [file for file in files if file.stem.lower() in names and file.suffix.lower() in ENDINGS]
+def _table_in(folder: Path, names: Collection[str]) -> Path | None:
+    """Returns the table in a folder that has one of these names; None for none."""
+    found = [file for file in entries_of(folder) if file.stem.lower() in names and file.suffix.lower() in ENDINGS]
     if len(found) > 1:
         both = " and ".join(printable(str(file)) for file in found)
         raise ConfigError(f"{both} both describe the videos beside them: keep one, or name it on the command line")
     return found[0] if found else None
 
 
-# -- words that lead nowhere -------------------------------------------------------------------------------------------
-
-
-def nothing_there(path: str) -> str:
-    """Returns why a path leads to no video; empty if it may lead to one."""
-    if _is_folder(path):
-        return "" if _holds_pictures(Path(path)) else f"{printable(path)} holds no videos"
-    return "" if os.path.lexists(path) else f"no such file or folder: {printable(path)}"
-
-
-def refuse_slip(word: str) -> None:
-    """Raises ConfigError for a word of the command that is mistyped, or names an empty folder.
-
-    A file that is called like a video may be away for a while, and a folder of other files may be meant as frames: they
-    are videos that fail.
-    """
-    path = Path(word)
-    if path.suffix.lower() in ARCHIVES and path.is_file():
-        raise ConfigError(f"{printable(word)} is an archive: unpack it, and name the folder")
-    if _is_folder(word):
-        files = [entry for entry in path.iterdir() if is_visible(entry.name) and not entry.is_dir()]
-        meant = any(file.suffix.lower() not in ENDINGS for file in files)
-    else:
-        meant = path.suffix.lower() in VIDEOS | MOVING
-    if not meant and (reason := nothing_there(word)):
-        raise ConfigError(f"{reason}; check the path")
-
-
 # -- patterns ----------------------------------------------------------------------------------------------------------
 
 
-def is_pattern(word: str) -> bool:
+def _is_pattern(word: str) -> bool:
     """Returns whether a word stands for the files that it matches, and not for a file or folder of this very name."""
     return glob.has_magic(word) and not os.path.lexists(word)
 
 
-def literal_root(word: str) -> Path:
-    """Returns the part of a pattern before its first wildcard; a folder that exists has none."""
-    root = Path()
-    for part in Path(word).parts:
-        if glob.has_magic(part) and not os.path.lexists(root / part):
-            break
-        root /= part
-    return root
+def _split(word: str) -> tuple[Path, tuple[str, ...]]:
+    """Returns a word up to its first wildcard, and the parts from there on; a folder that exists has none."""
+    root, parts = Path(), Path(word).parts
+    while parts and (not glob.has_magic(parts[0]) or os.path.lexists(root / parts[0])):
+        root, parts = root / parts[0], parts[1:]
+    return root, parts
 
 
-def matches(word: str) -> NaturalOrder:
-    """Returns what a pattern matches, in its natural order; brackets and stars of folders that exist are no pattern."""
-    root = literal_root(word)
-    pattern = Path(glob.escape(str(root)), *Path(word).parts[len(root.parts) :])
-    found = glob.glob(str(pattern), recursive=True)  # noqa: PTH207 - Path.glob is relative
-    return natural_order([path for path in found if all(map(is_visible, Path(path).relative_to(root).parts))])
+def _matches(word: str) -> Sequence[str]:
+    """Returns what a pattern matches, in its natural order."""
+    root, wild = _split(word)
+    found = glob.glob(str(Path(glob.escape(str(root)), *wild)), recursive=True)  # noqa: PTH207 - Path.glob is relative
+    return natural_order([path for path in found if all(map(is_visible, Path(path).relative_to(root).parts))]).names
 
 
 def with_matched_folders(words: Iterable[str]) -> list[str]:
@@ -202,6 +169,58 @@ def with_matched_folders(words: Iterable[str]) -> list[str]:
     """
     found: list[str] = []
     for word in words:
-        names = matches(word).names if is_pattern(word) and "**" not in word else ()
-        found += names if any(_videos_of(Path(name)) for name in names) else [word]
+        names = _matches(word) if _is_pattern(word) and "**" not in word else ()
+        found += names if any(_videos_in(Path(name)) for name in names) else [word]
     return found
+
+
+# -- folders of models -------------------------------------------------------------------------------------------------
+
+
+def row_folders(word: str, videos: Sequence[str]) -> list[Path]:
+    """Returns the folder after which the row of each video of a word is called.
+
+    That is the folder that it names, or the part of a pattern before its wildcards; where these stand for folders of
+    several models, with several videos each, it is the model's.
+    """
+    root, depth = absolute(_split(word)[0]), _depth_of_models(word)
+    if root not in absolute(videos[0]).parents:
+        return [absolute(video).parent for video in videos]
+    models = [root.joinpath(*absolute(video).relative_to(root).parts[:depth]) for video in videos]
+    return models if len({*models}) < len(models) else [root] * len(videos)
+
+
+def _depth_of_models(word: str) -> int:
+    """Returns how many folders below its literal part a pattern goes down to those of single models; 0 for none.
+
+    `model*/*.mp4` and `*/samples/*.mp4` name folders of models; `ours/*/*.mp4` is all that one model made.
+    """
+    parts = _split(word)[1][:-1]
+    for depth, part in enumerate(parts, start=1):
+        if glob.has_magic(part) and (part != "*" or not all(map(glob.has_magic, parts[depth:]))):
+            return 0 if part == "**" else depth
+    return 0
+
+
+def ask_for_models(word: str, videos: Sequence[str], prompts: Sequence[str]) -> None:
+    """Says how to make a row of each folder below a word, unless they are called after prompts: they may be models.
+
+    One folder alone is no question: `ours/videos`, or `ours/ours` as archives are unpacked.
+
+    Raises:
+        ConfigError: the word is a folder, and no pattern that asks for one row.
+    """
+    root = Path(os.path.commonpath([Path(video).parent for video in videos]))
+    folders = {below[0] for video in videos if len(below := Path(video).relative_to(root).parts) > 1}
+    of_prompts = called_after_prompts(folders, prompts) == folders
+    each = printable(f"{shlex.quote(f'{root}/') if root.parts else ''}*")
+    if folders and not _is_pattern(word) and not (prompts and of_prompts):
+        first = Path(videos[0]).relative_to(word)
+        one = printable(repr(str(Path(word, *["*"] * (len(first.parts) - 1), f"*{first.suffix}"))))
+        raise ConfigError(
+            f"{printable(word)} holds folders of videos: if each is a model's, name them, {each}; if one model made "
+            f"all, name the videos, {one}"
+        )
+    if len(folders) > 1 and not of_prompts and not _depth_of_models(word):
+        line = f"python -m bench score {each}"
+        say(f"note: {word} makes one row of {len(folders)} folders; if each is a model's, make a row of each: {line}")

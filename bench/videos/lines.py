@@ -1,14 +1,14 @@
 r"""Reads texts that stand one a line, without what people and programs write around them.
 
+A mark, such as a number or a dash, is taken away only if all lines have it.
+
 Example:
     >>> texts_in("1. a cat\n2. a dog\n", "p.txt")[0]
-    [(1, {'prompt': 'a cat'}), (2, {'prompt': 'a dog'})]
+    {1: {'prompt': 'a cat'}, 2: {'prompt': 'a dog'}}
     >>> texts_in("b.mp4 | a cat --seed 4\n", "p.txt")
-    ([(1, {'prompt': 'a cat', 'video': 'b.mp4'})], 'without the options behind them')
-    >>> [row["prompt"] for _, row in texts_in("3 cats\n2 dogs\n", "p.txt")[0]]
-    ['3 cats', '2 dogs']
-    >>> [(row["at"], row["prompt"]) for _, row in texts_in("[0-5s] rain\n[5-10s] sun\n", "p.txt")[0]]
-    [('0s', 'rain'), ('5s', 'sun')]
+    ({1: {'prompt': 'a cat', 'video': 'b.mp4'}}, ['the options behind them'])
+    >>> texts_in("3 cats\n2 dogs\n", "p.txt")[0]
+    {1: {'prompt': '3 cats'}, 2: {'prompt': '2 dogs'}}
 """
 
 from __future__ import annotations
@@ -16,11 +16,11 @@ from __future__ import annotations
 import io
 import re
 import unicodedata
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from functools import partial
 from itertools import accumulate, groupby, pairwise
 from typing import Any
 
-from bench.config.messages import listed_words
 from bench.errors import ConfigError
 from bench.videos.files import BLANKS
 
@@ -30,22 +30,21 @@ GROUP_END = "###"
 SIGNS = ("\t", "@@", "||", "|")
 """Signs that part a text from what belongs to it, where every line has equally many."""
 
+QUOTES = ('""', "“”", "„“", "«»", "「」", "''", "``", "{}")
+
 NARROWEST = 30
 """Characters of the longest line of a text that is wrapped."""
 
 FIRST_YEAR = 1000
 """From here on a number before a text may be the year of which it tells."""
 
-Line = tuple[int, str]
-"""A text with the number of its line."""
+Lines = dict[int, str]
+"""Texts by the number of their line."""
 
 Found = dict[str, list[str]]
-"""What lines say, by column; `prompt` is what is left of them."""
+"""Cells of all lines by column, of which `prompt` is what is left of them; empty where a mark is not there."""
 
-
-def _pattern(text: str) -> re.Pattern[str]:
-    return re.compile(text, re.DOTALL | re.IGNORECASE)
-
+_pattern = partial(re.compile, flags=re.DOTALL | re.IGNORECASE)
 
 _ASIDES = {
     "comments": _pattern(r"#+\s*[^\W\d].*|//.*|;.*"),
@@ -83,26 +82,16 @@ _MOMENT = _pattern(
     r"[\[(]?(?:(\d{1,2}):)?(\d{1,4}(?:\.\d+)?)\s*(s|sec|seconds)?"
     r"(?:\s*[-–—]\s*(?:\d{1,2}:)?\d{1,4}(?:\.\d+)?\s*(s|sec|seconds)?)?[\])]?\s*[:|–—-]?\s+(\S.*)"
 )
+"""Minutes, seconds, their unit, the unit of an end, and the text: `[0-5s] rain`, `00:05 sun`."""
 
-_DASHED = _pattern(r"[^\w\s\"'“„«「`({\[<@#/\\]{1,2}\s+(\S.*)")
+_DASHED = r"[^\w\s\"'“„«「`({\[<@#/\\]{1,2}\s+(\S.*)"
 
-_AROUND = (
-    ("the dashes before them", _DASHED),
-    ("the titles before them", _pattern(r"\*\*[^*]+(?::\s*\*\*|\*\*\s*[:–—-])\s+(\S.*)")),
-    ("the stars around them", _pattern(r"\*+([^*]+)\*+")),
-    ("the word before them", _pattern(r"(?:/\w+\s+)?(?:prompt|caption|text)\s*[:=]\s*(\S.*)")),
-)
-"""What may stand around every text; the group is the text."""
-
-_COMMAND = _pattern(r"\A(?:.*?\s)?--prompt[\s=]+")
-_OPTIONS = re.compile(r"(?:\s--[a-z][\w-]*(?:[\s=].*)?|\s*\{\s*\".*\})\Z", re.DOTALL)
-"""Settings of a program behind a text, such as `--seed 4` or `{"seed": 4}`."""
-
-QUOTES = (('"', '"'), ("“", "”"), ("„", "“"), ("«", "»"), ("「", "」"), ("'", "'"), ("`", "`"), ("{", "}"))
+_OPTIONS = re.compile(r"(?i:\A(?:.*?\s)?--prompt[\s=]+)|(?:\s--[a-z][\w-]*(?:[\s=].*)?|\s*\{\s*\".*\})\Z", re.DOTALL)
+"""A command before a text, and settings behind it such as `--seed 4` or `{"seed": 4}`."""
 
 
-def texts_in(text: str, name: str) -> tuple[list[tuple[int, dict[str, str]]], str]:
-    """Returns what each line of a file says, by column, and what was left out, a few words; nothing for most files.
+def texts_in(text: str, name: str) -> tuple[dict[int, dict[str, str]], list[str]]:
+    """Returns what each line of a file says, by column, and what was left out, a few words each.
 
     Beside its `prompt` a line may have the `video` that it names, an `id`, a moment `at` which it begins, or the
     `group` of lines that are of one video.
@@ -110,28 +99,32 @@ def texts_in(text: str, name: str) -> tuple[list[tuple[int, dict[str, str]]], st
     Raises:
         ConfigError: what belongs to a text cannot be known; `name` is what the message calls the file.
     """
-    typed = [(number, line.strip(BLANKS)) for number, line in enumerate(io.StringIO(text, newline=None), start=1)]
+    typed = {number: line.strip(BLANKS) for number, line in enumerate(io.StringIO(text, newline=None), start=1)}
     paragraphs = _joined_paragraphs(typed, name)
-    lines, said = _without_asides(paragraphs or [line for line in typed if line[1]], name)
+    lines, said = _without_asides(paragraphs or {number: line for number, line in typed.items() if line}, name)
     said += ["the line breaks in paragraphs"] if paragraphs else []
-    if _is_title(lines):
-        lines, said = lines[1:], [*said, "the title"]
-    ends = [line == GROUP_END for _, line in lines]
-    numbers = [number for number, line in lines if line != GROUP_END]
-    found: Found = {"prompt": [line for _, line in lines if line != GROUP_END]}
-    if any(ends):
-        found["group"] = [str(group) for group, end in zip(accumulate(map(int, ends)), ends, strict=True) if not end]
+    groups = dict(zip(lines, accumulate(int(line == GROUP_END) for line in lines.values()), strict=True))
+    numbers = [number for number, line in lines.items() if line != GROUP_END]
+    if not numbers:
+        return {}, []
+    found = {"prompt": [lines[number] for number in numbers]}
+    if any(groups.values()):
+        found["group"] = [str(groups[number]) for number in numbers]
     found |= _by_file(found["prompt"])
-    found |= _by_sign(found["prompt"], f"{name}, line {numbers[0] if numbers else 1}")
-    if timed := _by_time(found["prompt"]):
-        found, said = found | timed, ["the times before them, at which they change"]
-    else:
-        said += _strip_marks(found, numbers, name)
-    rows = [(n, {column: cells[i] for column, cells in found.items() if cells[i]}) for i, n in enumerate(numbers)]
-    return rows, f"without {listed_words(said)}" if said else ""
+    found |= _by_sign(found["prompt"], f"{name}, line {numbers[0]}")
+    for kind, mark in _MARKS:
+        if taken := mark(found["prompt"]):
+            found |= taken
+            said.append(kind)
+    if odd := _unmarked(found["prompt"]):
+        raise ConfigError(
+            f"{name}, line {numbers[odd[0]]}: does not begin as most lines do: write each text on one line, and # "
+            "before titles"
+        )
+    return {n: {column: cells[i] for column, cells in found.items() if cells[i]} for i, n in enumerate(numbers)}, said
 
 
-def _joined_paragraphs(lines: Sequence[Line], name: str) -> list[Line]:
+def _joined_paragraphs(lines: Lines, name: str) -> Lines:
     """Returns one text for each paragraph that an editor has wrapped; nothing for a list with a prompt a line.
 
     In such paragraphs lines go on inside a sentence, and each is so full that the next word had no room.
@@ -139,57 +132,60 @@ def _joined_paragraphs(lines: Sequence[Line], name: str) -> list[Line]:
     Raises:
         ConfigError: lines seem to go on with the text above them, and it is not clear where a prompt ends.
     """
-    parts = [[*part] for filled, part in groupby(lines, lambda line: bool(line[1])) if filled]
-    if any(_INSIDE.match(part[0][1]) for part in parts):  # prompts without capitals
-        return []
-    pairs = [pair for part in parts for pair in pairwise(part)]
-    unended = [(above, below) for above, below in pairs if above[1].rstrip("\"'”)")[-1:] not in ".!?"]
-    inside = [(above, below) for above, below in unended if _INSIDE.match(below[1])]
-    if inside and len(parts) > 1 and _are_full(pairs):
-        return [(part[0][0], " ".join(text for _, text in part)) for part in parts]
-    following = [[line for line in part if _FOLLOWING.match(line[1])] for part in parts]
-    if 1 < len(inside) == len(unended) < len(pairs) and _are_full(inside):
-        number, _ = inside[0][1]
-    elif len(parts) > 1 and all(own and own[0] != part[0] for own, part in zip(following, parts, strict=True)):
-        number, _ = following[0][0]
-    else:
-        return []
-    raise ConfigError(
-        f"{name}, line {number}: seems to go on with the text above it: write each prompt on one line; if each line "
-        "is one, leave out the empty lines"
-    )
+
+    def are_full(numbers: Sequence[int]) -> bool:
+        width = max(len(lines[n - 1]) for n in numbers)
+        return width >= NARROWEST and all(len(f"{lines[n - 1]} {lines[n].split()[0]}") > width for n in numbers)
+
+    parts = [[*part] for filled, part in groupby(lines, lambda number: bool(lines[number])) if filled]
+    if any(_INSIDE.match(lines[part[0]]) for part in parts):  # prompts without capitals
+        return {}
+    later = [number for part in parts for number in part[1:]]
+    unended = [number for number in later if lines[number - 1].rstrip("\"'”)")[-1:] not in ".!?"]
+    inside = [number for number in unended if _INSIDE.match(lines[number])]
+    if inside and len(parts) > 1 and are_full(later):
+        return {part[0]: " ".join(lines[number] for number in part) for part in parts}
+    following = [next((number for number in part if _FOLLOWING.match(lines[number])), 0) for part in parts]
+    wrapped = 1 < len(inside) == len(unended) < len(later) and are_full(inside)
+    if wrapped or (len(parts) > 1 and {*following} <= {*later}):
+        raise ConfigError(
+            f"{name}, line {(inside if wrapped else following)[0]}: seems to go on with the text above it: write each "
+            "prompt on one line; if each line is one, leave out the empty lines"
+        )
+    return {}
 
 
-def _are_full(pairs: Sequence[tuple[Line, Line]]) -> bool:
-    """Returns whether lines are as long as they can be: the first word of the one below had no room."""
-    width = max(len(above) for (_, above), _ in pairs)
-    return width >= NARROWEST and all(len(f"{above} {below.split()[0]}") > width for (_, above), (_, below) in pairs)
-
-
-def _is_title(lines: Sequence[Line]) -> bool:
-    """Returns whether the first line alone has no number or dash before it."""
-    first, *others = [text for _, text in lines] or [""]
-    listed = _by_number(others) or (len(others) > 1 and all(map(_DASHED.fullmatch, others)))
-    return bool(listed) and not (_NUMBERED.fullmatch(first) or _DASHED.fullmatch(first))
-
-
-def _without_asides(lines: list[Line], name: str) -> tuple[list[Line], list[str]]:
+def _without_asides(lines: Lines, name: str) -> tuple[Lines, list[str]]:
     """Returns lines without those that are no texts, and what those are."""
-    kinds = [next((kind for kind, aside in _ASIDES.items() if aside.fullmatch(line)), "") for _, line in lines]
-    kept = [line for line, kind in zip(lines, kinds, strict=True) if not kind]
-    if not kept:
-        return lines, []
-    left_out = [kind for kind in _ASIDES if kind in kinds]
+    kinds = {n: kind for kind, aside in _ASIDES.items() for n, line in lines.items() if aside.fullmatch(line)}
+    kept = [(n, line) for n, line in lines.items() if n not in kinds]
     rules = [i for i, (_, line) in enumerate(kept) if not re.search(r"\w", line) and line != GROUP_END]
-    if not rules or len(rules) == len(kept):
-        return kept, left_out
-    if any(after - before > 2 for before, after in pairwise([-1, *rules, len(kept)])):
+    if len(rules) == len(kept):
+        return lines, []
+    if rules and any(after - before > 2 for before, after in pairwise([-1, *rules, len(kept)])):
         number, rule = kept[rules[0]]
         raise ConfigError(
             f"{name}, line {number}: {rule[:9]} parts groups of lines: write {GROUP_END} there if each group is of one "
             "video, or leave it out if each line is"
         )
-    return [line for i, line in enumerate(kept) if i not in rules], [*left_out, "the rules between them"]
+    kinds |= {kept[i][0]: "the rules between them" for i in rules}
+    (number, first), *others = [(n, line) for n, line in kept if n not in kinds]
+    if _are_listed([line for _, line in others]) and not (_NUMBERED.fullmatch(first) or _inner(_DASHED, [first])):
+        kinds[number] = "the title"
+    return {n: line for n, line in kept if n not in kinds}, [*dict.fromkeys(kinds.values())]
+
+
+def _are_listed(texts: Sequence[str]) -> bool:
+    return len(texts) > 1 and bool(_by_number(texts) or _inner(_DASHED, texts))
+
+
+def _unmarked(texts: Sequence[str]) -> list[int]:
+    """Returns the places of texts without the number or dash that most have: titles, or a text that goes on."""
+    for mark in (_NUMBERED, _pattern(_DASHED)):
+        marked = [*filter(mark.fullmatch, texts)]
+        if len(marked) > len(texts) / 2 and _are_listed(marked):
+            return [place for place, text in enumerate(texts) if not mark.fullmatch(text)]
+    return []
 
 
 # -- what belongs to texts ---------------------------------------------------------------------------------------------
@@ -203,9 +199,7 @@ def is_file(name: Any) -> bool:
 def head_by_content(rows: Sequence[Sequence[str]], of_videos: bool = False) -> list[str]:
     """Returns names for the columns of a table without a head, by what they hold; nothing if that is unclear.
 
-    Args:
-        rows: all of them.
-        of_videos: whether each must have a video; else each must have a text.
+    Each row must have a text or, in a table `of_videos`, a video.
 
     Example:
         >>> head_by_content([["7", "a cat", "x.mp4"], ["9", "a dog", "y.mp4"]])
@@ -226,84 +220,52 @@ def head_by_content(rows: Sequence[Sequence[str]], of_videos: bool = False) -> l
     return [titles.get(place, f"column {place + 1}") for place in range(len(columns))]
 
 
-def _by_file(texts: list[str]) -> Found:
+def _matches(pattern: re.Pattern[str], texts: Sequence[str]) -> list[re.Match[str]]:
+    """Returns the match of every text; nothing if one has none."""
+    found = [match for text in texts if (match := pattern.fullmatch(text))]
+    return found if len(found) == len(texts) else []
+
+
+def _by_file(texts: Sequence[str]) -> Found:
     """Returns the video before every text, if all have one of one kind."""
-    for named in _NAMED:
-        parts = [part for text in texts if (part := named.fullmatch(text))]
-        if texts and len({part[1] for part in parts}) == len(texts) and len({part[2].lower() for part in parts}) == 1:
+    for parts in (_matches(named, texts) for named in _NAMED):
+        if len({part[1] for part in parts}) == len(texts) and len({part[2].lower() for part in parts}) == 1:
             return {"prompt": [part[3] for part in parts], "video": [part[1] for part in parts]}
     return {}
 
 
-def _by_sign(texts: list[str], where: str) -> Found:
+def _by_sign(texts: Sequence[str], where: str) -> Found:
     """Returns the parts of texts that all have equally many of one of the `SIGNS`."""
     sign = next((sign for sign in SIGNS if len(texts) > 1 and all(sign in text for text in texts)), "")
     rows = [[cell.strip(BLANKS) for cell in text.split(sign)] for text in texts] if sign else []
     if len({*map(len, rows)}) != 1:
         return {}
-    head = head_by_content(rows)
-    if not head:
+    if not (head := head_by_content(rows)):
         raise ConfigError(
             f"{where}: several texts with {sign.strip() or 'a tab'} between them: write their names in a line above, "
             "such as prompt|note; or `prompt` alone if all is one text"
         )
-    columns = zip(head, zip(*rows, strict=True), strict=True)
-    return {title: [*cells] for title, cells in columns if title in ("id", "prompt", "video")}
+    return {title: cells for title, *cells in zip(head, *rows, strict=True) if title in ("id", "prompt", "video")}
 
 
-def _by_time(texts: list[str]) -> Found:
+# -- marks around texts ------------------------------------------------------------------------------------------------
+
+
+def _by_time(texts: Sequence[str]) -> Found:
     """Returns the times before all texts, from 0 on for each video, whose number is their id."""
-    parts = [part for text in texts if (part := _MOMENT.fullmatch(text)) and (part[1] or part[3] or part[4])]
+    parts = _matches(_MOMENT, texts)
     times = [60 * int(part[1] or 0) + float(part[2]) for part in parts]
-    begins = [time == 0 for time in times]
-    falls = any(after and after <= before for before, after in pairwise(times))
-    if len(parts) < max(len(texts), 2) or not begins[0] or all(begins) or falls:
+    falls = any(0 < after <= before for before, after in pairwise(times))
+    if times[:1] != [0] or not any(times) or falls or not all(any(part.group(1, 3, 4)) for part in parts):
         return {}
-    videos = [str(number) for number in accumulate(map(int, begins))]
+    videos = [str(number) for number in accumulate(int(time == 0) for time in times)]
     return {"prompt": [part[5] for part in parts], "at": [f"{time:g}s" for time in times], "id": videos}
-
-
-# -- what stands around texts ------------------------------------------------------------------------------------------
-
-
-def _strip_marks(found: Found, numbers: Sequence[int], name: str) -> list[str]:
-    """Takes away what stands around all texts, from outside to inside, and returns what that was.
-
-    Raises:
-        ConfigError: most texts have a number or a dash, and others do not: titles, or a text that goes on.
-    """
-    said = []
-    if numbered := _by_number(found["prompt"]):
-        found |= numbered
-        said.append("the numbers before them")
-    for kind, mark in _AROUND:
-        parts = [mark.fullmatch(text) for text in found["prompt"]]
-        if parts and all(parts):
-            found["prompt"] = [part[1] for part in parts if part]
-            said.append(kind)
-    for kind, without in (
-        ("the options behind them", _without_options),
-        ("the quotes around them", _without_quotes),
-        ("the marks behind them", _without_ends),
-    ):
-        if bare := without(found["prompt"]):
-            found["prompt"] = bare
-            said.append(kind)
-    for mark in (_NUMBERED, _DASHED):
-        marked = [mark.fullmatch(text) is not None for text in found["prompt"]]
-        with_mark = [text for text, has in zip(found["prompt"], marked, strict=True) if has]
-        if len(with_mark) > len(marked) / 2 and not all(marked) and (mark is _DASHED or _by_number(with_mark)):
-            raise ConfigError(
-                f"{name}, line {numbers[marked.index(False)]}: does not begin as most lines do: write each text on one "
-                "line, and # before titles"
-            )
-    return said
 
 
 def _by_number(texts: Sequence[str]) -> Found:
     """Returns texts without the numbers that count them, from the first again in a new part; or with these as ids."""
-    parts = [part for text in texts if (part := _NUMBERED.fullmatch(text))]
-    if len(parts) < max(len(texts), 2) or len({part[1] for part in parts}) > 1:
+    parts = _matches(_NUMBERED, texts)
+    if len(parts) < 2 or len({part[1] for part in parts}) > 1:
         return {}
     numbers = [int(unicodedata.numeric(part[2])) if len(part[2]) == 1 else int(part[2]) for part in parts]
     counted = all(number == last + 1 or number == numbers[0] <= 1 for last, number in pairwise(numbers))
@@ -315,21 +277,41 @@ def _by_number(texts: Sequence[str]) -> Found:
     return {}
 
 
-def _without_options(texts: Sequence[str]) -> list[str]:
-    bare = [_OPTIONS.sub("", _COMMAND.sub("", text)) for text in texts]
-    return bare if bare != [*texts] and all(bare) else []
+def _inner(pattern: str, texts: Sequence[str]) -> Found:
+    """Returns the group of a pattern in every text."""
+    parts = _matches(_pattern(pattern), texts)
+    return {"prompt": [part[1] for part in parts]} if parts else {}
 
 
-def _without_quotes(texts: Sequence[str]) -> list[str]:
-    """Returns texts without the quotes around each, and commas behind them; nothing if one has none."""
-    ends = [text.rstrip(",; ") for text in texts]
-    for opening, closing in QUOTES:
-        own = rf"(?:[^{opening}{closing}\\]|\\.|{closing}{closing}|(?<=\w){closing}(?=\w))+"
-        if all(re.fullmatch(f"{opening}{own}{closing}", text, re.DOTALL) for text in ends):
-            return [re.sub(rf"\\(.)|{closing}{closing}", lambda found: found[1] or found[0][0], t[1:-1]) for t in ends]
-    return []
+def _without_options(texts: Sequence[str]) -> Found:
+    bare = [_OPTIONS.sub("", text) for text in texts]
+    return {"prompt": bare} if bare != texts and all(bare) else {}
 
 
-def _without_ends(texts: Sequence[str]) -> list[str]:
-    signs = {text[-1] for text in texts[:-1]}
-    return [text.rstrip(",; ") for text in texts] if len(signs) == 1 and signs <= {",", ";"} else []
+def _without_quotes(texts: Sequence[str]) -> Found:
+    """Returns texts without the quotes around each, and commas behind them."""
+    for opening, closing in map(tuple, QUOTES):
+        inside = rf"(?:[^{opening}{closing}\\]|\\.|{closing}{closing}|(?<=\w){closing}(?=\w))+"
+        if found := _inner(f"{opening}({inside}){closing}[,; ]*", texts):
+            escaped = re.compile(rf"\\(.)|{closing}({closing})")
+            return {"prompt": [escaped.sub(r"\1\2", text) for text in found["prompt"]]}
+    return {}
+
+
+def _without_ends(texts: Sequence[str]) -> Found:
+    ends = {text[-1:] for text in texts[:-1]}
+    return {"prompt": [text.rstrip(",; ") for text in texts]} if ends in ({","}, {";"}) else {}
+
+
+_MARKS: Sequence[tuple[str, Callable[[Sequence[str]], Found]]] = (
+    ("the times before them, at which they change", _by_time),
+    ("the numbers before them", _by_number),
+    ("the dashes before them", partial(_inner, _DASHED)),
+    ("the titles before them", partial(_inner, r"\*\*[^*]+(?::\s*\*\*|\*\*\s*[:–—-])\s+(\S.*)")),
+    ("the stars around them", partial(_inner, r"\*+([^*]+)\*+")),
+    ("the word before them", partial(_inner, r"(?:/\w+\s+)?(?:prompt|caption|text)\s*[:=]\s*(\S.*)")),
+    ("the options behind them", _without_options),
+    ("the quotes around them", _without_quotes),
+    ("the marks behind them", _without_ends),
+)
+"""Marks that may stand around all texts, from outside to inside, and the functions that take them away."""

@@ -171,6 +171,23 @@ def around_text(name: str, prompt: str) -> tuple[list[str], list[str]]:
     return runs[: -best[1]], runs[best[2] :]
 
 
+def called_after_prompts(names: Collection[str], prompts: Sequence[str]) -> set[str]:
+    """Returns the names of folders that a prompt, its number or a seed gave them: `a cat`, `0003`, `seed42`."""
+    return {name for name in names if _says_number(name, len(prompts)) or says_prompt(name, prompts)}
+
+
+def says_prompt(name: str, prompts: Sequence[str]) -> bool:
+    """Returns whether a name is a prompt, whole or cut off, with numbers around it and no other word."""
+    (held,) = held_texts([name], prompts)
+    return any(not any(run.isalpha() for part in around_text(name, text) for run in part) for text in held)
+
+
+def _says_number(name: str, count: int) -> bool:
+    *label, number = runs_of(name) or [""]
+    counts_prompts = label in ([], ["prompt"], ["p"]) and number.isdecimal() and int(number) <= count
+    return counts_prompts or (label in (["seed"], ["sample"]) and number.isdecimal())
+
+
 def _as_written(name: str, prompts: Collection[str]) -> set[str]:
     """Returns the prompts that a name holds letter for letter, where some differ in capitals or marks only."""
     said = _joined(name)

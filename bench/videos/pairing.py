@@ -28,7 +28,7 @@ from pathlib import PurePath
 from bench.config.messages import printable
 from bench.errors import ConfigError
 from bench.videos.columns import SOURCES
-from bench.videos.folders import nothing_there
+from bench.videos.folders import refuse_nothing
 from bench.videos.lines import is_file
 from bench.videos.names import around_text, held_texts, letters, runs_of, words_in
 from bench.videos.timed_texts import whole_number
@@ -167,8 +167,8 @@ def pair(videos: Videos, listing: Listing, pattern: str = "") -> Pairing:
 
 def question(videos: Videos, listing: Listing, why: str) -> ConfigError:
     """Returns an error that shows the ways that always work: a pattern, the order, and names in the list."""
-    if slip := next(filter(None, map(nothing_there, videos.paths)), ""):
-        return ConfigError(f"{slip}; check the path")
+    for path in videos.paths:  # a slip in the command is the likelier cause
+        refuse_nothing(path)
     name, ending = PurePath(videos.names[0]).name, PurePath(videos.paths[0]).suffix if videos.paths else ".mp4"
     ways = [f"write names into the list: {printable(name + ending)}|{printable(listing.texts[0])}"]
     if len(videos.names) == len(listing.texts):
@@ -397,7 +397,7 @@ def _in_order(videos: Videos, listing: Listing, said: bool = False) -> Pairing:
             "each in order"
         )
     order = natural_order(videos.names)
-    if order.names != videos.names and (order.doubt or not said):
+    if order.doubt or (order.names != videos.names and not said):
         raise question(videos, listing, order.doubt or "the videos do not stand in the order of their numbers")
     text_of = dict(zip(order.names, listing.texts, strict=True))
     return Pairing(tuple(text_of[name] for name in videos.names), (), IN_ORDER)

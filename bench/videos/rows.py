@@ -19,7 +19,7 @@ from types import MappingProxyType
 from bench.config.messages import composed, one_line
 from bench.errors import ConfigError
 from bench.videos.manifest import VideoEntry
-from bench.videos.names import around_text, held_texts, runs_of
+from bench.videos.names import called_after_prompts, held_texts, says_prompt
 from bench.videos.pairing import Videos
 from metrics.decoding.sources import absolute
 
@@ -36,21 +36,16 @@ _JOB = re.compile(r"(?=.*\d)[0-9a-f]{8}[0-9a-f-]{3,}")
 def row_titles(
     videos: Sequence[VideoEntry], method: str = "", taken: Mapping[str, Collection[Path]] = MappingProxyType({})
 ) -> list[str]:
-    """Returns the title of every video's row: from the manifest, the command, or its folder.
+    """Returns the title of every video's row: from the manifest, the command's `method`, or its folder.
 
-    Args:
-        videos: at least one.
-        method: name of the row that the command gives; empty for none.
-        taken: where the videos of each row lie that the results hold already, by the row's name and by its title.
+    `taken` says where the videos of each row lie that the results hold already, by the row's name and by its title.
 
     Raises:
-        ConfigError: the manifest names rows, too.
+        ConfigError: both the manifest and the command name rows.
     """
     if method and any(video.method for video in videos):
         raise ConfigError("the manifest names the rows in its column `method`: leave out --method")
-    if method:
-        return [one_line(method)] * len(videos)
-    titles = [one_line(video.method) for video in videos]
+    titles = [one_line(method or video.method) for video in videos]
     if all(titles):
         return titles
     return [title or folder for title, folder in zip(titles, _folder_titles(videos, taken), strict=True)]
@@ -167,16 +162,15 @@ def by_model(videos: Sequence[VideoEntry], prompts: Sequence[str]) -> list[tuple
     names = {name for folder in rows for name in folder.parts}
     of_prompts = called_after_prompts(names, prompts) | {name for name in names if _JOB.fullmatch(name)}
     if len(rows) == 1:  # one folder such as `p1` or `2024` has all videos, and not those of a prompt
-        of_prompts = {name for name in names if _says_prompt(name, prompts)}
+        of_prompts = {name for name in names if says_prompt(name, prompts)}
     places: dict[Path, list[int]] = {}
     for i, video in enumerate(videos):
         places.setdefault(_first_above(video.row_folder, of_prompts), []).append(i)
-    models = []
-    for folder, own in places.items():
-        paths = [absolute(videos[i].path) for i in own]
-        names_of = _names(paths, folder, prompts)
-        models.append((Videos(folder.name, names_of, tuple(map(str, paths))), own))
-    return models
+    paths = {folder: [absolute(videos[i].path) for i in own] for folder, own in places.items()}
+    return [
+        (Videos(folder.name, _names(own, folder, prompts), tuple(map(str, own))), places[folder])
+        for folder, own in paths.items()
+    ]
 
 
 def _first_above(folder: Path, names: Collection[str]) -> Path:
@@ -184,29 +178,9 @@ def _first_above(folder: Path, names: Collection[str]) -> Path:
     return next((above for above in (folder, *folder.parents) if above.name not in names), folder)
 
 
-def called_after_prompts(names: Collection[str], prompts: Sequence[str]) -> set[str]:
-    """Returns the names of folders that a prompt, its number or a seed gave them: `a cat`, `0003`, `seed42`."""
-    return {name for name in names if _says_prompt(name, prompts) or _says_number(name, len(prompts))}
-
-
-def _says_prompt(name: str, prompts: Sequence[str]) -> bool:
-    """Returns whether a name is a prompt, whole or cut off, with numbers around it and no other word."""
-    (held,) = held_texts([name], prompts)
-    return any(not any(run.isalpha() for part in around_text(name, text) for run in part) for text in held)
-
-
-def _says_number(name: str, count: int) -> bool:
-    *label, number = runs_of(name) or [""]
-    if not number.isdecimal() or len(label) > 1:
-        return False
-    return label in (["seed"], ["sample"]) or (label in ([], ["prompt"], ["p"]) and int(number) <= count)
-
-
 def _names(paths: Sequence[Path], folder: Path, prompts: Sequence[str]) -> tuple[str, ...]:
-    below = [path.relative_to(folder) for path in paths]
-    parts = [
-        [*name.parent.parts, name.name if path.is_dir() else name.stem] for path, name in zip(paths, below, strict=True)
-    ]
+    """Returns paths below a folder without their endings, and without a last part that all share: `3/video`."""
+    parts = [[*path.relative_to(folder).parts[:-1], path.name if path.is_dir() else path.stem] for path in paths]
     while len(parts) > 1 and all(len(own) > 1 for own in parts) and len({own[-1] for own in parts}) == 1:
         if held_texts([parts[0][-1]], prompts)[0]:
             break
