@@ -18,7 +18,7 @@ from bench.videos.folders import Found, ask_for_models, entries_of, find, row_fo
 from bench.videos.manifest import VideoEntry, read_manifest
 from bench.videos.names import held_texts, letters
 from bench.videos.pairing import IN_ORDER, Listing, Pairing, Videos, counts_all, pair, question
-from bench.videos.prompt_lists import ListedPrompt, caption_of, read_prompts, read_scoring, read_text
+from bench.videos.prompt_lists import ListedPrompt, caption_of, read_prompts, read_text, scored_by
 from bench.videos.rows import by_model
 from bench.videos.table import ENDINGS
 from bench.videos.timed_texts import whole_number
@@ -113,7 +113,7 @@ def _listed(
     folder = absolute(Path(manifest).parent)
     videos = [replace(video, folder=folder) for video in read_manifest(Path(manifest))]
     if not prompts:
-        return _scored_by(score_prompt, videos)
+        return scored_by(score_prompt, videos, "videos")
     if any(video.prompt for video in videos):
         raise ConfigError(f"{printable(manifest)} gives the prompts itself: leave out --prompts")
     entries, label = read_prompts(prompts, score_prompt), _label(prompts)
@@ -162,17 +162,6 @@ def _refuse_numbers_of_rows(videos: Sequence[VideoEntry], given: Sequence[Listed
         )
 
 
-def _scored_by(score_prompt: str | Sequence[str], videos: list[VideoEntry]) -> list[VideoEntry]:
-    """Returns videos with the texts of a second list; as they are without one."""
-    if not score_prompt:
-        return videos
-    pairs = zip(videos, read_scoring(score_prompt, len(videos), "videos"), strict=True)
-    return [
-        replace(own, score_prompt=other.text, style=other.style or own.style, tags=other.tags or own.tags)
-        for own, other in pairs
-    ]
-
-
 # -- what lies beside videos -------------------------------------------------------------------------------------------
 
 
@@ -189,7 +178,7 @@ def _with_metadata(
     if others:
         unnamed = _names_of([video.path for video in others])
         say(f"warning: {printable(str(metadata))} does not name {unnamed}: scored without a prompt")
-    return [*_scored_by(score_prompt, named), *others]
+    return [*scored_by(score_prompt, named, "videos"), *others]
 
 
 def _captioned(videos: Sequence[VideoEntry]) -> list[VideoEntry]:
@@ -283,8 +272,5 @@ def _in_category(videos: Videos, listing: Listing) -> Pairing:
 def _texts_in_names(prompts: Sequence[ListedPrompt], names: Sequence[str]) -> list[str]:
     """Returns the text of each prompt that names may hold: many models extend a prompt, and call the video after it."""
     given = [prompt.text for prompt in prompts]
-    scored_by = [prompt.score_prompt or prompt.text for prompt in prompts]
-    if scored_by == given:
-        return given
-    held, by_score = (sum(map(bool, held_texts(names, texts))) for texts in (given, scored_by))
-    return scored_by if by_score > held else given
+    scoring = [prompt.score_prompt or prompt.text for prompt in prompts]
+    return given if scoring == given else max(given, scoring, key=lambda own: sum(map(bool, held_texts(names, own))))

@@ -1,4 +1,4 @@
-"""Says which column of a table is which: our names, and those that people give them.
+"""Says which column of a table is which: our names, and those that people give them (`columns.toml`).
 
 Example:
     >>> manifest = Columns("manifest", read=("path", "prompt"), needed=("path",))
@@ -11,52 +11,17 @@ from __future__ import annotations
 import difflib
 import functools
 import re
+import tomllib
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from importlib import resources
 
 from bench.config.messages import listed_words
 from bench.errors import ConfigError
 
-SYNONYMS: Mapping[str, tuple[str, ...]] = {
-    "path": ("file_name", "video", "video_path"),
-    "prompt": ("caption", "text", "prompt_en", "video_prompt"),
-    "method": ("model",),
-}
-"""Other names of columns that are read."""
-
-WORDS: Mapping[str, frozenset[str]] = {
-    "path": frozenset(
-        [
-            *("clip", "file", "filename", "filepath", "path", "video"),
-            *("datei", "dateiname", "fichier", "vidéo", "archivo", "файл", "видео"),
-            *("文件", "文件名", "视频", "路径", "ファイル", "ファイル名", "動画", "파일"),
-        ]
-    ),
-    "prompt": frozenset(
-        [
-            *("caption", "description", "prompt", "text"),
-            *("beschreibung", "texte", "invite", "légende", "descripción", "texto", "описание", "промпт", "текст"),
-            *("提示词", "描述", "文本", "プロンプト", "프롬프트"),
-        ]
-    ),
-    "method": frozenset(
-        [
-            *("method", "model", "methode", "modell", "méthode", "modèle", "modelo", "модель"),
-            *("模型", "方法", "モデル", "모델"),
-        ]
-    ),
-}
-"""Words of which the name of a column may be put together where no column has a known name, in several languages."""
-
-FILLING: Mapping[str, frozenset[str]] = {
-    "path": frozenset({"full", "generated", "name", "output", "result", "save"}),
-    "prompt": frozenset({"en", "english", "full", "generated", "input", "name", "original", "positive", "user"}),
-    "method": frozenset({"full", "id", "key", "name"}),
-}
-"""Words that may stand beside those."""
-
-SECOND: Mapping[str, set[str]] = {"prompt": {"generated"}, "method": {"id", "key"}}
-"""Words in the name of a column that gives way to another one: what a model made of a prompt, the id beside a name."""
+NAMES: Mapping[str, Mapping[str, Sequence[str]]] = tomllib.loads(
+    resources.files("bench.videos").joinpath("columns.toml").read_text(encoding="utf-8")
+)
 
 SOURCES = frozenset({"gt", "input", "original", "ref", "reference", "source", "src", "start", "truth"})
 """Words in the name of a column of videos that others were made from, or are compared with."""
@@ -95,7 +60,7 @@ class Columns:
 
     def meaning(self, name: str) -> str:
         """Returns which column goes by this name, or may be meant by its words, as by "Text Prompt"."""
-        return self.field(name) or _put_together(name, self.read)
+        return self.field(name) or self.field(_put_together(name))
 
     def meant(self, names: Collection[str]) -> set[str]:
         """Returns the columns that these names may mean."""
@@ -126,7 +91,7 @@ class Columns:
         return found
 
     def _rank(self, name: str, field: str) -> tuple[bool, ...]:
-        gives_way = bool(SECOND.get(field, set()) & words_of(name))
+        gives_way = bool(_words(name).intersection(_names(field, "second")))
         return name == field, plain(name) == plain(field), bool(self.field(name)), not gives_way
 
     def slips(self, names: Collection[str]) -> Iterator[str]:
@@ -141,7 +106,7 @@ class Columns:
 
     def wanted(self) -> str:
         """Returns which names a head must have, for messages."""
-        return listed_words([f"`{name}`" for field in self.needed for name in (field, *SYNONYMS.get(field, ()))], "or")
+        return listed_words([f"`{name}`" for field in self.needed for name in (field, *_names(field))], "or")
 
 
 @functools.lru_cache(maxsize=10_000)  # every row has the same columns
@@ -150,16 +115,24 @@ def plain(name: str) -> str:
     return re.sub(r"[\W_]+", "", re.sub(r"(?<=\w) ?#\Z", "number", name.casefold()))
 
 
-def words_of(name: str) -> set[str]:
-    """Returns the words of a name such as `Video Path` or `videoPath`, without capitals."""
+def _names(field: str, kind: str = "synonyms") -> Sequence[str]:
+    return NAMES.get(field, {}).get(kind, ())
+
+
+def _words(name: str) -> set[str]:
     return {word.casefold() for word in _WORD.findall(name)}
 
 
-def _put_together(name: str, read: Collection[str]) -> str:
-    words = words_of(name)
-    return next((f for f, own in WORDS.items() if f in read and words & own and words <= own | FILLING[f]), "")
+@functools.lru_cache(maxsize=10_000)
+def _put_together(name: str) -> str:
+    """Returns the column of whose words a name is put together; empty for none."""
+    words = _words(name)
+    fits = (
+        field for field, own in NAMES.items() if words & {*own["words"]} and words <= {*own["words"], *own["beside"]}
+    )
+    return next(fits, "")
 
 
 @functools.cache
 def _fields(read: Sequence[str]) -> Mapping[str, str]:
-    return {plain(name): field for field in read for name in (field, *SYNONYMS.get(field, ()))}
+    return {plain(name): field for field in read for name in (field, *_names(field))}

@@ -113,10 +113,10 @@ def texts_in(text: str, name: str) -> tuple[dict[int, dict[str, str]], list[str]
     found |= _by_file(found["prompt"])
     found |= _by_sign(found["prompt"], f"{name}, line {numbers[0]}")
     for kind, mark in _MARKS:
-        if taken := mark(found["prompt"]):
+        if "at" not in found and (taken := mark(found["prompt"])):  # behind a time all is text
             found |= taken
             said.append(kind)
-    if odd := _unmarked(found["prompt"]):
+    if "at" not in found and (odd := _unmarked(found["prompt"])):
         raise ConfigError(
             f"{name}, line {numbers[odd[0]]}: does not begin as most lines do: write each text on one line, and # "
             "before titles"

@@ -21,7 +21,7 @@ from urllib.parse import unquote
 
 from bench.config.messages import printable, say
 from bench.errors import ConfigError
-from bench.videos.columns import FILLING, SOURCES, WORDS, Columns, plain
+from bench.videos.columns import NAMES, SOURCES, Columns, plain
 from bench.videos.files import BLANKS
 from bench.videos.folders import VIDEOS
 from bench.videos.lines import is_file
@@ -95,9 +95,7 @@ def read_manifest(path: Path) -> list[VideoEntry]:
     if not rows:
         raise ConfigError(f"{name} names no videos: write one a row")
     videos = [_video(row) for row in rows]
-    stated = [video.path for video in videos]
-    of_one_model = not any(video.method for video in videos)
-    paths = _found(stated, _folder_of(stated, path.parent) if of_one_model else path.parent, name)
+    paths = _found(videos, path.parent, name)
     return [replace(video, path=own, paired_by=path.name) for video, own in zip(videos, paths, strict=True)]
 
 
@@ -148,34 +146,29 @@ def _cell(value: object) -> str:
 # -- where the videos are ----------------------------------------------------------------------------------------------
 
 
-def _folder_of(stated: Sequence[str], folder: Path) -> Path:
-    """Returns the folder of a manifest; or the one folder in it that has its videos, where it gives bare names."""
-    if any(re.search(r"[\\/]", own) or _beside(folder, own.strip(BLANKS)) for own in stated):
-        return folder
-    found = [below for below in folder.iterdir() if below.is_dir() and _beside(below, stated[0].strip(BLANKS))]
-    if len(found) != 1:
-        return folder
-    say(f"note: videos are taken from {printable(str(found[0]))}")
-    return found[0]
-
-
-def _found(stated: Sequence[str], folder: Path, name: str) -> list[str]:
+def _found(videos: Sequence[VideoEntry], folder: Path, name: str) -> list[str]:
     r"""Returns where the paths of a manifest lead; one written with `\`, or among blanks, is found here, too.
 
-    In place of links, and of all paths if none of them is here, stand the files beside the manifest that end like them.
+    In place of links, and of all paths if none of them is here, stand the files beside the manifest that end like them;
+    bare names of one model's videos may be those in one folder beside it.
 
     Raises:
         ConfigError: a link has no such file, or two paths have the same.
     """
-    paths = []
-    for own in stated:
-        ways = dict.fromkeys([own, own.strip(BLANKS), own.strip(BLANKS).replace("\\", "/")])
-        paths.append(next(filter(_exists, (str(folder / way) for way in ways)), "") or str(folder / own))
+    stated, paths = [video.path.strip(BLANKS) for video in videos], []
+    are_bare = not any(re.search(r"[\\/]", own) or _beside(folder, own) for own in stated)
+    if are_bare and not any(video.method for video in videos):
+        below = [entry for entry in folder.iterdir() if entry.is_dir() and _beside(entry, stated[0])]
+        if len(below) == 1:
+            (folder,) = below
+            say(f"note: videos are taken from {printable(str(folder))}")
+    for video, own in zip(videos, stated, strict=True):
+        ways = [str(folder / way) for way in (video.path, own, own.replace("\\", "/"))]
+        paths.append(next(filter(_exists, ways), ways[0]))
     lost = not any(map(_exists, paths))
-    here = {own: _beside(folder, own.strip(BLANKS)) for own in stated if lost or _LINK.match(own.strip(BLANKS))}
-    if away := next((own for own, file in here.items() if _LINK.match(own.strip(BLANKS)) and not file), ""):
-        raise ConfigError(f"{name}: {printable(away)} is a link: download it, and put the file beside the manifest")
-    found = {own: file for own, file in here.items() if file}
+    found = {own: file for own in stated if (lost or _LINK.match(own)) and (file := _beside(folder, own))}
+    if away := [own for own in stated if _LINK.match(own) and own not in found]:
+        raise ConfigError(f"{name}: {printable(away[0])} is a link: download it, and put the file beside the manifest")
     if len({*found.values()}) < len(found):
         raise ConfigError(f"{name}: several videos are called alike: put them into folders as the manifest has them")
     if found:
@@ -203,17 +196,14 @@ def _exists(path: str) -> bool:
 def _one_video_a_row(rows: Sequence[Row], folder: Path) -> list[Row]:
     """Returns a row for every cell that names a video; nothing if it cannot be known which columns hold them.
 
-    Videos that others were made from are left out. A folder that is called after a column may hold its videos.
-
-    Args:
-        rows: of a table without a column `path`.
-        folder: in which the table lies.
+    Videos that others were made from are left out. Beside the table, in `folder`, one that is called after a column may
+    hold its videos.
     """
     columns = dict.fromkeys(title for row in rows for title in row.columns)
     files = [title for title in columns if any(_is_video(row.columns.get(title)) for row in rows)]
     titles = [title for title in files if not {*runs_of(title)} & SOURCES]
     inputs = any(is_file(row.columns.get(title)) for row in rows for title in columns if title not in titles)
-    is_plain = len(titles) == 1 and bool({*runs_of(titles[0])} & (WORDS["path"] | FILLING["path"]))
+    is_plain = len(titles) == 1 and bool({*runs_of(titles[0])} & {*NAMES["path"]["words"], *NAMES["path"]["beside"]})
     if len(titles) == 1 and not (is_plain or inputs):  # a word for "file" that we do not know
         return []
     known = {column for row in rows for column in row.known}
@@ -234,10 +224,9 @@ def _one_video_a_row(rows: Sequence[Row], folder: Path) -> list[Row]:
 
 def _model_of(row: Row, title: str) -> dict[str, str]:
     """Returns the method that a column such as `left_model` or `Model A` gives the video in `left` or `Video A`."""
-    side = {*runs_of(title)} - WORDS["path"]
+    side, models = {*runs_of(title)} - {*NAMES["path"]["words"]}, {*NAMES["method"]["words"]}
     for name, cell in row.columns.items():
-        words = {*runs_of(name)}
-        if words & WORDS["method"] and words - WORDS["method"] == side:
+        if models & {*runs_of(name)} and {*runs_of(name)} - models == side:
             return {"method": str(cell)}
     return {}
 

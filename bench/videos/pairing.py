@@ -18,12 +18,13 @@ Example:
 from __future__ import annotations
 
 import re
-from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from itertools import chain
+from itertools import chain, combinations
 from operator import contains
 from pathlib import PurePath
+from typing import TypeVar
 
 from bench.config.messages import printable
 from bench.errors import ConfigError
@@ -72,8 +73,10 @@ _NUMBERS = re.compile(
 _ALONE = re.compile(r"(?<![^\W_])\d+(?![^\W_])")
 """A number that no letter touches: `t2v` and `480p` have none."""
 
-_PLACES = {"n": r"(\d+)", "n0": r"(\d+)", "seed": r"(\d+)", "prompt": r"(.+)", "_": r".*?"}
+_PLACES = {"n": r"(?P<n>\d+)", "n0": r"(?P<n0>\d+)", "seed": r"(?P<seed>\d+)", "prompt": "(?P<prompt>.+)", "_": ".*?"}
 """What the placeholders of `--names` stand for."""
+
+Key = TypeVar("Key")
 
 
 @dataclass(frozen=True)
@@ -140,15 +143,14 @@ def pair(videos: Videos, listing: Listing, pattern: str = "") -> Pairing:
     """
     if pattern:
         return _in_order(videos, listing, said=True) if pattern == "*" else _by_pattern(videos, listing, pattern)
-    listed = [*_by_list(videos, listing)]
-    whole = [(kind, pairing) for kind, pairing in listed if all(pairing.texts)]
-    partly = [pairing for kind, pairing in listed if kind != "input" and not all(pairing.texts)]
-    others = (pairing for kind, pairing in whole if kind == "other")
+    listed = _by_list(videos, listing)
+    own, other, inputs = ([found for found in listed[kind] if all(found.texts)] for kind in ("own", "other", "input"))
+    partly = [found for found in (*listed["own"], *listed["other"]) if not all(found.texts)]
     for readings in (
-        [pairing for kind, pairing in whole if kind == "own"],
+        own,
         _by_texts(videos, listing),
-        chain(others, _by_number(videos, listing), _by_words(videos, listing)),
-        [pairing for kind, pairing in whole if kind == "input"],
+        chain(other, _by_number(videos, listing), _by_words(videos, listing)),
+        inputs,
         _by_order(videos, listing),
     ):
         found: list[Pairing] = [*readings]
@@ -236,58 +238,86 @@ def _short(text: str) -> str:
 
 
 def _by_pattern(videos: Videos, listing: Listing, pattern: str) -> Pairing:
-    parts = re.split(r"(\{\w+\})", pattern)
-    fields = [part[1:-1] for part in parts[1::2]]
-    if not {"n", "n0", "prompt"} & {*fields} or not {*fields} <= _PLACES.keys():
+    """Returns the prompts and seeds that the placeholders of a pattern stand for in every name."""
+    parts = re.split(r"\{(\w+)\}", pattern)
+    said = [place for place in parts[1::2] if place != "_"]
+    if not {"n", "n0", "prompt"} & {*said} or len(_PLACES.keys() & said) < len(said):
         raise ConfigError(f"--names {pattern}: write {{n}}, {{n0}} or {{prompt}}, and {{seed}} or {{_}} for the rest")
-    regex = "".join(_PLACES[part[1:-1]] if i % 2 else re.escape(part) for i, part in enumerate(parts))
-    said = [name for name in fields if name != "_"]
+    regex = "".join(_PLACES[part] if i % 2 else re.escape(part) for i, part in enumerate(parts))
     texts, seeds = [], []
     for name in videos.names:
         found = re.fullmatch(regex, name) or re.fullmatch(regex, PurePath(name).name)
         if found is None:
             raise ConfigError(f"--names {pattern} does not fit {printable(name)!r}")
-        values = dict(zip(said, found.groups(), strict=True))
-        texts.append(_said(values, listing, name))
-        seeds.append(values.get("seed", ""))
+        texts.append(_said(found.groupdict(), listing.texts, name))
+        seeds.append(found.groupdict().get("seed", ""))
     return Pairing(tuple(texts), tuple(seeds), "--names")
 
 
-def _said(values: Mapping[str, str], listing: Listing, name: str) -> str:
-    """Returns the prompt that the placeholders of a pattern say."""
+def _said(values: Mapping[str, str], texts: Sequence[str], name: str) -> str:
     if "prompt" in values:
-        (texts,) = held_texts([values["prompt"]], listing.texts)
-        if len(texts) == 1:
-            return texts.pop()
-        raise ConfigError(f"--names: {printable(values['prompt'])!r} begins {len(texts) or 'no'} prompts of the list")
-    line, count = int(values["n0"]) if "n0" in values else int(values["n"]) - 1, len(listing.texts)
-    if not 0 <= line < count:
-        raise ConfigError(f"--names: {printable(name)!r} says number {line + ('n' in values)}, of {count} prompts")
-    return listing.texts[line]
+        (held,) = held_texts([values["prompt"]], texts)
+        if len(held) != 1:
+            raise ConfigError(
+                f"--names: {printable(values['prompt'])!r} begins {len(held) or 'no'} prompts of the list"
+            )
+        return held.pop()
+    number, first = (int(values["n0"]), 0) if "n0" in values else (int(values["n"]), 1)
+    if not 0 <= number - first < len(texts):
+        raise ConfigError(f"--names: {printable(name)!r} says number {number}, of {len(texts)} prompts")
+    return texts[number - first]
 
 
 # -- what the list says ------------------------------------------------------------------------------------------------
 
 
-def _by_list(videos: Videos, listing: Listing) -> Iterator[tuple[str, Pairing]]:
-    """Yields what the columns say that name all videos; of several of one kind the one that has more of their paths.
+def _by_list(videos: Videos, listing: Listing) -> Mapping[str, list[Pairing]]:
+    """Returns what the columns say that name videos, by kind; of several the ones that have most of their paths.
 
     A column has these videos ("own"), files of another folder ("other"), or what videos were made from ("input").
     """
-    found: list[tuple[str, int, Pairing]] = []
+    found: dict[str, dict[int, list[Pairing]]] = {kind: defaultdict(list) for kind in ("own", "other", "input")}
     for column, cells in listing.columns():
-        lines, shared, is_own = _files_in(cells, videos)
-        lines = lines or _names_in(cells, videos)
-        texts = [{listing.texts[line] for line in own} for own, _ in lines]
-        if any(len(own) == 1 for own in texts):
-            named = letters(column) == letters(videos.folder)
-            kind = "own" if named else "input" if _are_inputs(column, cells) else "own" if is_own else "other"
-            seeds = tuple(seed for _, seed in lines)
-            given = tuple(min(own) if len(own) == 1 else "" for own in texts)
-            found.append((kind, shared + named, Pairing(given, seeds if all(seeds) else (), BY_LIST)))
-    for kind, shared, pairing in found:
-        if shared == max(most for other, most, _ in found if other == kind):
-            yield kind, pairing
+        files = [(_ends(cell), text) for cell, text in zip(cells, listing.texts, strict=True) if is_file(cell)]
+        text_of = _text_of((end, text) for ends, text in files for end in ends)
+        paths = (videos.paths or videos.names) if files else ()
+        ends = [next((end for end in _ends(path) if end in text_of), ()) for path in paths]
+        by_files = Pairing(tuple(text_of.get(end, "") for end in ends), (), BY_LIST)
+        pairing = by_files if any(ends) else _by_names(videos, cells, listing.texts)
+        shared = min((len(end) for end in ends if end), default=0)
+        kind = "other" if shared == 1 and {*ends} - {(), *(own[0] for own, _ in files)} else "own"
+        is_named = letters(column) == letters(videos.folder)
+        if any(pairing.texts):
+            found["own" if is_named else "input" if _are_inputs(column, cells) else kind][shared + is_named].append(
+                pairing
+            )
+    return {kind: by_rank[max(by_rank, default=0)] for kind, by_rank in found.items()}
+
+
+def _by_names(videos: Videos, cells: Sequence[str], texts: Sequence[str]) -> Pairing:
+    """Returns the prompts whose cell stands in each name, and the number behind it; numbers alone name nothing."""
+    text_of = _text_of((" ".join(runs_of(_stem(cell))), text) for cell, text in zip(cells, texts, strict=True))
+    if "" in text_of or len(text_of) < 2 or all(word.replace(" ", "").isdecimal() for word in text_of):
+        return Pairing(())
+    given, seeds, around = [], [], set()
+    for runs in map(runs_of, videos.names):
+        spans = [(a, b) for a, b in combinations(range(len(runs) + 1), 2) if " ".join(runs[a:b]) in text_of]
+        start, stop = max(spans, key=lambda span: span[1] - span[0], default=(0, 0))
+        behind = [run for run in runs[stop:] if run.isdecimal()]
+        given.append(text_of.get(" ".join(runs[start:stop]), ""))
+        seeds.append(behind[0] if len(behind) == 1 else "")
+        around.add(tuple("#" if run.isdecimal() else run for run in (*runs[:start], "", *runs[stop:])))
+    if len(around) > 1:  # `clip` and `clip (3)` are no samples of one word
+        return Pairing(())
+    return Pairing(tuple(given), tuple(seeds) if all(seeds) else (), BY_LIST)
+
+
+def _text_of(pairs: Iterable[tuple[Key, str]]) -> dict[Key, str]:
+    """Returns the text of each key; empty for a key that has several."""
+    found: dict[Key, str] = {}
+    for key, text in pairs:
+        found[key] = text if found.get(key, text) == text else ""
+    return found
 
 
 def _are_inputs(column: str, cells: Sequence[str]) -> bool:
@@ -295,49 +325,14 @@ def _are_inputs(column: str, cells: Sequence[str]) -> bool:
     return bool({*runs_of(column)} & SOURCES) or any(cell.lower().endswith(tuple(PICTURES)) for cell in cells)
 
 
-def _files_in(cells: Sequence[str], videos: Videos) -> tuple[list[tuple[set[int], str]], int, bool]:
-    """Returns the lines whose file ends as the path of each video does, the longest such end first.
-
-    Then how many parts of their paths all have, and whether that is all that the list has of them.
-    """
-    places: dict[tuple[str, ...], set[int]] = {}
-    whole = {_parts(cell) for cell in cells if is_file(cell)}
-    for line, cell in enumerate(cells):
-        parts = _parts(cell) if is_file(cell) else ()
-        for stop in range(1, len(parts) + 1):
-            places.setdefault(parts[:stop], set()).add(line)
-    ends = []
-    for path in (videos.paths or videos.names) if places else ():
-        parts = _parts(path)
-        ends.append(next((parts[:stop] for stop in range(len(parts), 0, -1) if parts[:stop] in places), ()))
-    if not any(ends):
-        return [], 0, True
-    shared = min(len(end) for end in ends if end)
-    return [(places.get(end, set()), "") for end in ends], shared, shared > 1 or {*ends} <= {*whole, ()}
-
-
-def _parts(path: str) -> tuple[str, ...]:
-    """Returns a file without its ending, and its folders, from inside to outside."""
+def _ends(path: str) -> list[tuple[str, ...]]:
+    """Returns the parts of a path without its ending, then with ever fewer of its folders."""
     *folders, name = [part for part in re.split(r"[/\\]+", path) if part not in ("", ".")] or [""]
-    return (re.sub(r"\.[A-Za-z]\w{1,4}\Z", "", name), *reversed(folders))
+    return [(*folders[start:], re.sub(r"\.[A-Za-z]\w{1,4}\Z", "", name)) for start in range(len(folders) + 1)]
 
 
-def _names_in(cells: Sequence[str], videos: Videos) -> list[tuple[set[int], str]]:
-    """Returns the lines whose word stands in the name of each video, and the number behind it; numbers do not name."""
-    lines: dict[str, set[int]] = {}
-    for line, cell in enumerate(cells):
-        lines.setdefault(" ".join(runs_of(_parts(cell)[0])), set()).add(line)
-    if "" in lines or len(lines) < 2 or all(word.replace(" ", "").isdecimal() for word in lines):
-        return []
-    found, around = [], set()
-    for name in videos.names:
-        runs = runs_of(name)
-        ends = [(a, b) for a in range(len(runs)) for b in range(a + 1, len(runs) + 1) if " ".join(runs[a:b]) in lines]
-        start, stop = max(ends, key=lambda end: end[1] - end[0], default=(0, 0))
-        behind = [run for run in runs[stop:] if run.isdecimal()]
-        found.append((lines.get(" ".join(runs[start:stop]), set()), behind[0] if len(behind) == 1 else ""))
-        around.add(tuple("#" if run.isdecimal() else run for run in (*runs[:start], "", *runs[stop:])))
-    return found if len(around) == 1 else []  # `clip` and `clip (3)` are no samples of one word
+def _stem(path: str) -> str:
+    return _ends(path)[-1][0]
 
 
 # -- what names say ----------------------------------------------------------------------------------------------------
@@ -374,7 +369,7 @@ def _by_words(videos: Videos, listing: Listing) -> Iterator[Pairing]:
 def _by_order(videos: Videos, listing: Listing) -> Iterator[Pairing]:
     """Yields the prompts in their order, if names differ by one number or letter that says it."""
     names = [runs_of(name) for name in videos.names]
-    if len(names) != len(listing.texts) or len({*map(tuple, names)}) < len(names):
+    if len(names) != len(listing.texts) or len({*names}) < len(names):
         return
     shapes = [["#" if run.isdecimal() else run if len(run) > 1 else "letter" for run in runs] for runs in names]
     longest = max(shapes, key=len)
@@ -573,10 +568,10 @@ def _own_numbers(listing: Listing) -> Iterator[tuple[bool, dict[int, str]]]:
     """
     for column, cells in listing.columns():
         files = all(map(is_file, cells))
-        ids = [whole_number(_parts(cell)[0] if files else cell) for cell in cells]
-        numbers = [int(number) for number in ids if number.isdecimal()]
-        pairs = {*zip(numbers, listing.texts, strict=False)}
-        if len(numbers) < len(cells) or len(pairs) > len({*numbers}) or _are_inputs(column, cells):
+        ids = [whole_number(_stem(cell) if files else cell) for cell in cells]
+        if not all(map(str.isdecimal, ids)) or _are_inputs(column, cells):
             continue
-        if files or not column or _NUMBERS.search(column.lower().replace("_", " ")) or max(numbers) > 2 * len(cells):
-            yield not files or all(len(_parts(cell)) == 1 for cell in cells), dict(pairs)
+        text_of = _text_of(zip(map(int, ids), listing.texts, strict=True))
+        is_named = files or not column or _NUMBERS.search(column.lower().replace("_", " "))
+        if all(text_of.values()) and (is_named or max(text_of) > 2 * len(cells)):
+            yield not files or all(len(_ends(cell)) == 1 for cell in cells), text_of

@@ -6,7 +6,7 @@ Prompts and seeds come from a manifest or a prompt file; rows from the manifest,
 from __future__ import annotations
 
 import os
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -40,36 +40,29 @@ def place_in_run(named: Iterable[tuple[VideoEntry, str]], run: RunInfo) -> tuple
     texts = Counter(comparable(prompt.text) for prompt in run.prompts)
     by_text = {comparable(prompt.text): prompt for prompt in run.prompts if texts[comparable(prompt.text)] == 1}
     by_id = {prompt.id: prompt for prompt in run.prompts}
-    places, left_out = [], []
-    taken: dict[tuple[str, str], int] = {}
+    places, left_out, taken = [], [], Counter[tuple[str, str]]()
     for video, row in named:
-        prompt = by_id.get(video.prompt.strip()) or by_text.get(comparable(video.prompt))
-        prompt = prompt or by_text.get(comparable(video.score_prompt or video.prompt))
-        if prompt is not None and video.score_prompt:
-            prompt = replace(_prompt_of(video), id=prompt.id)
-        seed = None
-        if prompt is not None:
-            count = taken.setdefault((row, prompt.text_hash), 0)
-            taken[row, prompt.text_hash] += 1
-            seed = _stated_seed(video) if video.seed.strip() else dict(enumerate(run.seeds)).get(count)
+        text = video.prompt.strip()
+        prompt = by_id.get(text) or by_text.get(comparable(text)) or by_text.get(comparable(video.score_prompt))
         if prompt is None:
-            said = f"prompt {printable(video.prompt.strip())[:60]!r}" if video.prompt.strip() else "no prompt"
-            left_out.append(f"{printable(video.path)} ({said})")
-        elif seed not in run.seeds or seed is None:
-            left_out.append(f"{printable(video.path)} (seed {video.seed.strip() or taken[row, prompt.text_hash]})")
-        else:
+            left_out.append(f"{printable(video.path)} ({f'prompt {printable(text)[:60]!r}' if text else 'no prompt'})")
+            continue
+        prompt = replace(_prompt_of(video), id=prompt.id) if video.score_prompt else prompt
+        taken[row, prompt.text_hash] += 1
+        count = taken[row, prompt.text_hash]
+        seed = _stated_seed(video) if video.seed.strip() else dict(enumerate(run.seeds, start=1)).get(count)
+        if seed is not None and seed in run.seeds:
             places.append(Placement(video, row, prompt, seed))
+        else:
+            left_out.append(f"{printable(video.path)} (seed {video.seed.strip() or count})")
     if not places:
         raise ConfigError(
             f"none of these videos has a prompt and seed of {run.name} ({run.prompt_set}, seeds "
             f"{', '.join(map(str, run.seeds))}): {some_of(left_out)}. Name the run's prompts, by text or id, with "
             "--prompts or in a manifest, or choose another folder with --out"
         )
-    if not left_out:
-        return places, ()
-    return places, (
-        f"{len(left_out)} videos have no prompt and seed of {run.name} and are left out: {some_of(left_out)}",
-    )
+    note = f"{len(left_out)} videos have no prompt and seed of {run.name} and are left out: {some_of(left_out)}"
+    return places, (note,) if left_out else ()
 
 
 def place_alone(named: Sequence[tuple[VideoEntry, str]], run: RunInfo | None) -> list[Placement]:
@@ -78,22 +71,16 @@ def place_alone(named: Sequence[tuple[VideoEntry, str]], run: RunInfo | None) ->
     Seeds that are not stated are counted: the second video of a row and prompt has seed 1.
     """
     ids = {prompt.text_hash: prompt.id for prompt in run.prompts} if run is not None else {}
-    places = []
-    taken: dict[tuple[str, str], int] = {}
-    unknown: dict[str, list[str]] = {}
-    prompts = [_prompt_of(video) for video, _ in named]
+    prompts, unknown = [_prompt_of(video) for video, _ in named], defaultdict[str, list[str]](list)
     for (video, row), prompt in zip(named, prompts, strict=True):
         if not prompt.text:
-            unknown.setdefault(row, []).append(video.path)
-    names = {(row, path): name for row, paths in unknown.items() for path, name in _distinct_names(paths).items()}
+            unknown[row].append(video.path)
+    names = {row: _distinct_names(paths) for row, paths in unknown.items()}
+    places, taken = [], Counter[tuple[str, str]]()
     for (video, row), prompt in zip(named, prompts, strict=True):
-        text = prompt.text_hash if prompt.text else ""
-        if text and text not in ids:
-            ids[text] = f"p{len(ids) + 1:03d}"
-        count = taken.setdefault((row, text), 0)
-        taken[row, text] += bool(text)  # a video whose prompt is unknown has no sibling
-        seed = _stated_seed(video) if video.seed.strip() else count
-        name = ids[text] if text else names[row, video.path]
+        name = ids.setdefault(prompt.text_hash, f"p{len(ids) + 1:03d}") if prompt.text else names[row][video.path]
+        seed = _stated_seed(video) if video.seed.strip() else taken[row, prompt.text_hash]
+        taken[row, prompt.text_hash] += bool(prompt.text)  # a video whose prompt is unknown has no sibling
         places.append(Placement(video, row, replace(prompt, id=name), seed))
     return places
 

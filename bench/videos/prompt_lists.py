@@ -12,11 +12,13 @@ from __future__ import annotations
 
 import os
 import re
+from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from importlib import resources
 from pathlib import Path
+from typing import TypeVar
 
 from bench.config.messages import printable, say
 from bench.config.prompt import DIMENSION, Prompt, PromptSet, comparable
@@ -25,6 +27,7 @@ from bench.store.files import is_visible
 from bench.videos.columns import Columns
 from bench.videos.files import content_of, decoded
 from bench.videos.known_lists import known_label
+from bench.videos.manifest import VideoEntry
 from bench.videos.table import ENDINGS, LONGEST_TEXT, Row, read_table, row_of
 from bench.videos.timed_texts import CHUNKS, TimedText, text_changes, texts_of, unsaid_moments, whole_number
 from metrics.natural_order import natural_order
@@ -89,6 +92,9 @@ class ListedPrompt:
         return tuple(part for text in self.texts for part in (text.at, comparable(text.text)))
 
 
+Scored = TypeVar("Scored", ListedPrompt, VideoEntry)
+
+
 def packaged() -> tuple[str, ...]:
     """Returns the names of the packaged prompt sets, sorted."""
     files = (entry.name for entry in resources.files("prompts").iterdir())
@@ -148,36 +154,26 @@ def read_prompts(source: str | Sequence[str], score_prompt: str | Sequence[str] 
         ConfigError: an unknown name, a file that cannot be read, no prompts, or lists of different lengths.
     """
     entries = _entries(_rows(source), source if isinstance(source, str) else OWN)
-    if not score_prompt:
-        return entries
-    return tuple(
-        replace(
-            entry,
-            score_prompt=other.text,
-            tags=tuple(dict.fromkeys([*entry.tags, *other.tags])),
-            style=other.style or entry.style,
-        )
-        for entry, other in zip(entries, read_scoring(score_prompt, len(entries), "prompts"), strict=True)
-    )
+    return tuple(scored_by(score_prompt, entries, "prompts"))
 
 
-def read_scoring(source: str | Sequence[str], number: int, kind: str) -> tuple[ListedPrompt, ...]:
-    """Returns the entries of a list whose texts score videos.
-
-    Args:
-        source: as for `read_prompts`.
-        number: how many are needed.
-        kind: what they are for: "prompts" or "videos".
+def scored_by(source: str | Sequence[str], scored: Sequence[Scored], kind: str) -> list[Scored]:
+    """Returns prompts or videos, as `kind` says, with the texts of a second list; as they are without one.
 
     Raises:
-        ConfigError: there are more or fewer, one of them changes, or what `read_prompts` raises.
+        ConfigError: it has more or fewer, one of them changes, or what `read_prompts` raises.
     """
+    if not source:
+        return list(scored)
     entries = read_prompts(source)
-    if len(entries) != number:
-        raise ConfigError(f"--score-prompt has {len(entries)} texts for {number} {kind}: one for each")
+    if len(entries) != len(scored):
+        raise ConfigError(f"--score-prompt has {len(entries)} texts for {len(scored)} {kind}: one for each")
     if changing := [entry.where for entry in entries if len(entry.texts) > 1]:
         raise ConfigError(f"{changing[0]}: this text changes, and --score-prompt takes one text for each video")
-    return entries
+    return [
+        replace(own, score_prompt=by.text, tags=tuple(dict.fromkeys(own.tags + by.tags)), style=by.style or own.style)
+        for own, by in zip(scored, entries, strict=True)
+    ]
 
 
 def _label(source: str | Sequence[str], entries: Sequence[ListedPrompt]) -> str:
@@ -229,14 +225,12 @@ def _is_text(source: str) -> bool:
     return one_line and len(source.split()) > 1 and not _ENDING.search(source) and not os.path.lexists(source)
 
 
-def _entries(rows: Sequence[Row], source: str) -> tuple[ListedPrompt, ...]:
+def _entries(rows: Sequence[Row], source: str) -> list[ListedPrompt]:
     """Returns the prompts of a table; several rows may be the texts of one video.
 
     Lists repeat a prompt for another use: each has the tags and the style of all that have its text.
     """
-    if any(
-        {"group"} & row.known.keys() or "prompt_index" in row.known or {"at", "id"} <= row.known.keys() for row in rows
-    ):
+    if any({"group", "prompt_index"} & row.known.keys() or {"at", "id"} <= row.known.keys() for row in rows):
         rows = _joined(rows)
     entries = [_entry(row) for row in rows]
     if not entries:
@@ -245,14 +239,12 @@ def _entries(rows: Sequence[Row], source: str) -> tuple[ListedPrompt, ...]:
         raise ConfigError(
             f"{source} names files, such as {entries[0].text[:40]!r}, and no prompts: give a list of those"
         )
-    tags: dict[tuple[TimedText, ...], dict[str, None]] = {}
-    styles: dict[tuple[TimedText, ...], str] = {}
+    repeats = defaultdict(list)
     for entry in entries:
-        tags.setdefault(entry.texts, {}).update(dict.fromkeys(entry.tags))
-        styles[entry.texts] = styles.get(entry.texts) or entry.style
-    return tuple(
-        replace(entry, tags=tuple(tags[entry.texts]), style=entry.style or styles[entry.texts]) for entry in entries
-    )
+        repeats[entry.texts].append(entry)
+    tags = {texts: tuple(dict.fromkeys(tag for entry in own for tag in entry.tags)) for texts, own in repeats.items()}
+    styles = {entry.texts: entry.style for entry in reversed(entries) if entry.style}
+    return [replace(own, tags=tags[own.texts], style=own.style or styles.get(own.texts, "")) for own in entries]
 
 
 def _joined(rows: Sequence[Row]) -> list[Row]:

@@ -80,10 +80,10 @@ _MARKDOWN_LINK = re.compile(r"!?\[[^]\s]*(?: [^]\s]+)?\]\(([^)\s]+)\)")
 """A word or two that stand for where they lead, as `[video](a.mp4)`."""
 
 
-_JSON = re.compile(r"""\s*(?:\w+\s*=\s*)?(?:\[\s*(?:[][{"']|# |//)|\{\s*(?:["']|# |//|\d+:))""")
-"""Matches the start of a list or an object of JSON or Python, and not `[wide shot] a cat`."""
+_JSON = re.compile(r"""\s*(?:\w+\s*=\s*)?[\[{](?:[^\]}"'\r\n]*(?:["\r\n]|(?<!\w\w)')|[\W\d]*\Z)""")
+"""Matches a bracket that is open at the first quote or line end: JSON or Python, and not `[wide shot] a cat`."""
 
-_QUOTED = re.compile(r"(?:\s*'.*',)+\s*")
+_QUOTED = re.compile(r"\s*(?:'(?:[^'\\\n]|\\.)*', *(?:[\r\n]\s*|\Z))+")
 """Matches lines that were copied out of a list of Python."""
 
 Entry = dict[str, Any]

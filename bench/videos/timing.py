@@ -12,9 +12,9 @@ from __future__ import annotations
 
 import math
 from collections import defaultdict
-from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, replace
-from itertools import pairwise
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from itertools import product
 from pathlib import Path, PurePath
 
 from bench.config.messages import one_line, printable, say, some_of
@@ -28,7 +28,6 @@ from bench.videos.timed_texts import whole_number
 from metrics.decoding.sources import absolute
 
 TIMING = Columns("list of chunk times", ("path", "seconds", "frames", "hardware"), ("path",))
-
 
 LONGEST_WAIT = 24 * 3600.0
 """Seconds that a first chunk can take; clocks count from 1970, or from when the machine was started."""
@@ -51,28 +50,23 @@ def timing_of(file: Path, cells: Iterable[Cell]) -> dict[str, Timing]:
     Raises:
         ConfigError: what `read_timing` raises, or a name may be of several videos, or none is of any.
     """
-    by_stem: defaultdict[str, set[str]] = defaultdict(set)
+    called: defaultdict[PurePath, set[str]] = defaultdict(set)
     for video in (cell.external.path for cell in cells if cell.external is not None):
-        by_stem[PurePath(video).stem].add(video)
-        by_stem[PurePath(video).name].add(video)
-    found: dict[str, Timing] = {}
-    strange: list[str] = []
+        *folders, name = PurePath(video).parts
+        for start, last in product(range(len(folders) + 1), (name, PurePath(name).stem)):
+            called[PurePath(*folders[start:], last)].add(video)
+    found, strange = dict[str, Timing](), list[str]()
     for name, timing in read_timing(file).items():
         wanted = PurePath(name.replace("\\", "/"))
-        likely = by_stem[wanted.name]
-        whole = {str(absolute(str(file.parent / wanted))), str(absolute(str(wanted)))}
-        fits = (likely & whole) or {video for video in likely if _ends_with(PurePath(video), wanted)}
+        whole = {str(absolute(file.parent / wanted)), str(absolute(str(wanted)))}
+        fits = sorted(whole & called[PurePath(wanted.name)] or called[wanted])
         where = f"{TIMING.kind} {printable(str(file))}: {printable(name)!r}"
+        if len(fits) > 1:
+            raise ConfigError(f"{where} may be {printable(' and '.join(fits[:2]))}: write more of its path")
         if not fits:
             strange.append(printable(name))
-            continue
-        if len(fits) > 1:
-            several = " and ".join(printable(video) for video in sorted(fits)[:2])
-            raise ConfigError(f"{where} may be {several}: write more of its path")
-        (video,) = fits
-        if video in found:
-            raise ConfigError(f"{where} is a second name of {printable(video)}: call it the same in every row")
-        found[video] = timing
+        elif found.setdefault(fits[0], timing) is not timing:
+            raise ConfigError(f"{where} is a second name of {printable(fits[0])}: call it the same in every row")
     if strange:
         problem = f"{TIMING.kind} {printable(str(file))}: not among the videos that are scored: {some_of(strange)}"
         if not found:
@@ -87,50 +81,40 @@ def read_timing(file: Path) -> dict[str, Timing]:
     Raises:
         ConfigError: what `read_table` raises, or a row says no time, no number of frames, or contradicts another.
     """
-    found: dict[str, Timing] = {}
+    rows: defaultdict[str, list[Row]] = defaultdict(list)
     for row in read_table(file, TIMING).rows:
-        name = str(row.known.get("path", "")).strip(BLANKS)
-        if not name:
+        if not (name := str(row.known.get("path", "")).strip(BLANKS)):
             raise ConfigError(f"{row.where}: no `video`")
-        hardware = one_line(str(row.known.get("hardware", "")))
-        known = found.setdefault(name, Timing((), hardware))
-        if hardware not in ("", known.hardware) and known.chunks:
-            raise ConfigError(
-                f"{row.where}: {printable(name)!r} was made on {known.hardware or 'other hardware'} above"
-            )
-        chunk = _chunk(row)
-        if not known.chunks and chunk.seconds > LONGEST_WAIT:
-            raise ConfigError(
-                f"{row.where}: `seconds` is {chunk.seconds:.10g}, a time of the clock: write the seconds since the "
-                "method began"
-            )
-        found[name] = replace(known, chunks=(*known.chunks, chunk))
-        if any(later.seconds < earlier.seconds for earlier, later in pairwise(found[name].chunks[-2:])):
-            raise ConfigError(
-                f"{row.where}: `seconds` fall: they count from the moment the method begins, not from the chunk before"
-            )
-    if not found:
+        rows[name].append(row)
+    if not rows:
         raise ConfigError(f"{TIMING.kind} {printable(str(file))} is empty: write one chunk a row")
-    return found
+    return {name: _timing(name, own) for name, own in rows.items()}
 
 
-def _chunk(row: Row) -> ChunkTime:
-    seconds, frames = _number(row.known, "seconds"), _number(row.known, "frames")
-    if not 0 <= seconds < math.inf:
-        raise ConfigError(f"{row.where}: `seconds` must say when the chunk was ready, such as 2.5")
-    if not 1 <= frames <= LARGEST or frames != int(frames):
-        raise ConfigError(f"{row.where}: `frames` must say how many frames the chunk has, such as 16")
-    return ChunkTime(seconds, int(frames))
+def _timing(name: str, rows: Sequence[Row]) -> Timing:
+    chunks, hardware = list[ChunkTime](), [one_line(str(row.known.get("hardware", ""))) for row in rows]
+    for row, made_on in zip(rows, hardware, strict=True):
+        seconds, frames = _number(row, "seconds"), _number(row, "frames")
+        if made_on not in ("", hardware[0]):
+            problem = f"{printable(name)!r} was made on {hardware[0] or 'other hardware'} above"
+        elif not 0 <= seconds < math.inf:
+            problem = "`seconds` must say when the chunk was ready, such as 2.5"
+        elif not 1 <= frames <= LARGEST or frames != int(frames):
+            problem = "`frames` must say how many frames the chunk has, such as 16"
+        elif not chunks and seconds > LONGEST_WAIT:
+            problem = f"`seconds` is {seconds:.10g}, a time of the clock: write the seconds since the method began"
+        elif chunks and seconds < chunks[-1].seconds:
+            problem = "`seconds` fall: they count from the moment the method begins, not from the chunk before"
+        else:
+            chunks.append(ChunkTime(seconds, int(frames)))
+            continue
+        raise ConfigError(f"{row.where}: {problem}")
+    return Timing(tuple(chunks), hardware[0])
 
 
-def _number(known: Mapping[str, object], column: str) -> float:
+def _number(row: Row, column: str) -> float:
     """Returns a number as any program writes it; NaN for no number."""
     try:
-        return float(whole_number(str(known.get(column, ""))).replace(",", "."))
+        return float(whole_number(str(row.known.get(column, ""))).replace(",", "."))
     except ValueError:
         return math.nan
-
-
-def _ends_with(video: PurePath, name: PurePath) -> bool:
-    ends = video.parts[-len(name.parts) :]
-    return name.parts in (ends, (*ends[:-1], video.stem))

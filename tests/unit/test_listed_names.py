@@ -379,6 +379,7 @@ def test_marks_around_every_line_are_no_part_of_prompts(
         ["#1 fan of a team", "a cat"],
         ["a man -- a doctor -- runs", "a cat"],
         ["[wide shot] a cat", "[close] a dog"],
+        ["[bird's view] a 'red' cat", "{{a dog}}"],
         ["1.5 litres of milk", "2.5 litres of milk"],
         ["a cat, a dog", "text, neon, night"],
         ["'90s car", "a dog's bowl"],

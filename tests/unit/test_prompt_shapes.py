@@ -30,6 +30,8 @@ def save(folder: Path, name: str, text: str) -> str:
         ("p.csv", f'id,prompt,duration\n1,"{CAT}",120\n2,"{DOG}",240\n'),
         ("p.csv", f',prompt\n0,"{CAT}"\n1,"{DOG}"\n'),
         ("p.csv", f"prompt\n{CAT}\n{DOG}\n"),
+        ("p.csv", f"'{CAT}',\n'{DOG}',\n"),
+        ("p.txt", f"prompts = [  # animals\n({CAT!r}),\n({DOG!r}),\n]"),
         ("p.csv", f'prompt,concept,motion_level\n"{CAT}",animal,low\n"{DOG}",animal,high\n'),
         ("p.json", json.dumps([{"prompt_en": CAT, "dimension": ["a"]}, {"prompt_en": DOG, "dimension": []}])),
         ("p.json", json.dumps({"data": [{"caption": CAT, "video_path": "a", "num_frames": 61}, {"caption": DOG}]})),
