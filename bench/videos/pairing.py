@@ -278,20 +278,28 @@ def _by_list(videos: Videos, listing: Listing) -> Mapping[str, list[Pairing]]:
     """
     found: dict[str, dict[int, list[Pairing]]] = {kind: defaultdict(list) for kind in ("own", "other", "input")}
     for column, cells in listing.columns():
-        files = [(_ends(cell), text) for cell, text in zip(cells, listing.texts, strict=True) if is_file(cell)]
-        text_of = _text_of((end, text) for ends, text in files for end in ends)
-        paths = (videos.paths or videos.names) if files else ()
-        ends = [next((end for end in _ends(path) if end in text_of), ()) for path in paths]
-        by_files = Pairing(tuple(text_of.get(end, "") for end in ends), (), BY_LIST)
-        pairing = by_files if any(ends) else _by_names(videos, cells, listing.texts)
-        shared = min((len(end) for end in ends if end), default=0)
-        kind = "other" if shared == 1 and {*ends} - {(), *(own[0] for own, _ in files)} else "own"
-        is_named = letters(column) == letters(videos.folder)
+        by_files = _by_files(videos, cells, listing.texts)
+        pairing, shared, kind = by_files or (_by_names(videos, cells, listing.texts), 0, "own")
+        if letters(column) == letters(videos.folder):
+            shared, kind = shared + 1, "own"
+        elif _are_inputs(column, cells):
+            kind = "input"
         if any(pairing.texts):
-            found["own" if is_named else "input" if _are_inputs(column, cells) else kind][shared + is_named].append(
-                pairing
-            )
-    return {kind: by_rank[max(by_rank, default=0)] for kind, by_rank in found.items()}
+            found[kind][shared].append(pairing)
+    return {kind: by_parts[max(by_parts, default=0)] for kind, by_parts in found.items()}
+
+
+def _by_files(videos: Videos, cells: Sequence[str], texts: Sequence[str]) -> tuple[Pairing, int, str] | None:
+    """Returns the prompts whose files end as the videos' paths do, the parts that all share, and the files' kind."""
+    files = [(_ends(cell), text) for cell, text in zip(cells, texts, strict=True) if is_file(cell)]
+    text_of = _text_of((end, text) for ends, text in files for end in ends)
+    paths = (videos.paths or videos.names) if files else ()
+    ends = [next((end for end in _ends(path) if end in text_of), ()) for path in paths]
+    if not any(ends):
+        return None
+    shared, whole = min(len(end) for end in ends if end), {own[0] for own, _ in files}
+    kind = "own" if shared > 1 or {*ends} <= {*whole, ()} else "other"
+    return Pairing(tuple(text_of.get(end, "") for end in ends), (), BY_LIST), shared, kind
 
 
 def _by_names(videos: Videos, cells: Sequence[str], texts: Sequence[str]) -> Pairing:
