@@ -186,7 +186,7 @@ def row_folders(word: str, videos: Sequence[str]) -> list[Path]:
     root, depth = absolute(_split(word)[0]), _depth_of_models(word)
     if root not in absolute(videos[0]).parents:
         return [absolute(video).parent for video in videos]
-    models = [root.joinpath(*absolute(video).relative_to(root).parts[:depth]) for video in videos]
+    models = [root.joinpath(*absolute(video).relative_to(root).parts[:depth]) for video in videos] if depth else []
     return models if len({*models}) < len(models) else [root] * len(videos)
 
 
@@ -210,8 +210,9 @@ def ask_for_models(word: str, videos: Sequence[str], prompts: Sequence[str]) -> 
     Raises:
         ConfigError: the word is a folder, and no pattern that asks for one row.
     """
-    root = Path(os.path.commonpath([Path(video).parent for video in videos]))
-    folders = {below[0] for video in videos if len(below := Path(video).relative_to(root).parts) > 1}
+    parents = {Path(video).parent for video in videos}
+    root = Path(os.path.commonpath([*parents]))
+    folders = {parent.relative_to(root).parts[0] for parent in parents - {root}}
     of_prompts = called_after_prompts(folders, prompts) == folders
     each = printable(f"{shlex.quote(f'{root}/') if root.parts else ''}*")
     if folders and not _is_pattern(word) and not (prompts and of_prompts):

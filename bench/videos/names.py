@@ -70,7 +70,11 @@ def words_in(text: str) -> set[str]:
 
 def held_texts(names: Sequence[str], prompts: Sequence[str]) -> list[set[str]]:
     """Returns the prompts that each name can hold, whole or cut off; nothing for names that hold none."""
-    readings = (_indexed(tuple(prompts), dropped).held_by(names) for dropped in DROPPED)
+    readings = []
+    for dropped in DROPPED:
+        readings.append(_indexed(tuple(prompts), dropped).held_by(names))
+        if all(readings[-1]):
+            break
     return max(readings, key=lambda held: sum(map(bool, held)))
 
 

@@ -17,6 +17,7 @@ from pyarrow import parquet
 from bench.cli import main
 from bench.errors import ConfigError
 from bench.videos.manifest import MANIFEST, read_manifest
+from bench.videos.pairing import Listing, Videos, pair
 from bench.videos.prompt_lists import PROMPTS, load_prompts
 from bench.videos.table import LONGEST_TEXT, read_table
 from bench.videos.timed_texts import frame_rate
@@ -94,6 +95,14 @@ def test_a_list_of_many_lines_is_read_in_seconds(tmp_path: Path) -> None:
     began = time.process_time()
     assert len(load_prompts(str(many)).prompts) == 10_000
     assert time.process_time() - began < 30
+
+
+def test_many_prompts_that_differ_in_a_number_alone_are_paired_in_seconds() -> None:
+    """Without their digits all are alike; where every name is compared with each of those, it takes minutes."""
+    prompts = [f"a cat on roof {number} sleeps" for number in range(1_000)]
+    began = time.process_time()
+    found = pair(Videos("ours", tuple(f"{text}-0" for text in prompts)), Listing("list", prompts))
+    assert (found.texts, time.process_time() - began < 30) == (tuple(prompts), True)
 
 
 def test_coloured_cells_without_a_value_cost_nothing(tmp_path: Path) -> None:
