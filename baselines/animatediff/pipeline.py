@@ -106,17 +106,8 @@ def fuse_lora(unet: Any, tensors: Mapping[str, torch.Tensor], scale: float) -> N
 
 def read_lora(file: Path) -> dict[str, torch.Tensor]:
     """Returns the tensors of a LoRA file, safetensors or a torch checkpoint opened as data only."""
-    if file.suffix == ".safetensors":
-        from safetensors.torch import load_file
+    from generators.checkpoints import read_tensors
 
-        tensors: dict[str, torch.Tensor] = load_file(file)
-        return tensors
     if not file.is_file():
         raise MissingWeightsError(f"{file} is not a file: name the LoRA file itself, as in hub:OWNER/NAME/FILE")
-    import torch
-
-    from generators.pickles import open_pickle
-
-    stored = open_pickle(file)
-    stored = stored.get("state_dict", stored)
-    return {name: value for name, value in stored.items() if isinstance(value, torch.Tensor)}
+    return read_tensors(file, "state_dict")

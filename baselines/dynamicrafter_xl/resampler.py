@@ -6,7 +6,6 @@ network for IP-Adapter; here it gains DynamiCrafter's sizes and the names of its
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
 
 import torch
@@ -17,17 +16,21 @@ from diffusers.pipelines.stable_video_diffusion.pipeline_stable_video_diffusion 
 from torch import Tensor
 from transformers import CLIPVisionModel
 
+from generators.checkpoints import renamed
 from generators.streaming_t2v.encoders import clip_pixels
 
-_LAYER_PARTS = {
-    "0.norm1": "ln0",
-    "0.norm2": "ln1",
-    "0.to_q": "attn.to_q",
-    "0.to_out": "attn.to_out.0",
-    "1.0": "ff.0",
-    "1.1": "ff.1.net.0.proj",
-    "1.3": "ff.1.net.2",
+RENAMED: dict[str, str | tuple[str, ...]] = {
+    r"(layers\.\d+)\.0\.norm1": r"projection.\1.ln0",
+    r"(layers\.\d+)\.0\.norm2": r"projection.\1.ln1",
+    r"(layers\.\d+)\.0\.to_q": r"projection.\1.attn.to_q",
+    r"(layers\.\d+)\.0\.to_kv": (r"projection.\1.attn.to_k", r"projection.\1.attn.to_v"),
+    r"(layers\.\d+)\.0\.to_out": r"projection.\1.attn.to_out.0",
+    r"(layers\.\d+)\.1\.0": r"projection.\1.ff.0",
+    r"(layers\.\d+)\.1\.1": r"projection.\1.ff.1.net.0.proj",
+    r"(layers\.\d+)\.1\.3": r"projection.\1.ff.1.net.2",
+    r"(latents|proj_in|proj_out|norm_out)": r"projection.\1",
 }
+"""What the released names begin with, and those of `Resampler`."""
 
 
 @torch.no_grad()
@@ -89,19 +92,4 @@ class Resampler(ModelMixin, ConfigMixin):  # type: ignore[misc]
 
 def convert_resampler_keys(state_dict: Mapping[str, Tensor]) -> dict[str, Tensor]:
     """The tensors of a released image projection under the names of `Resampler`; none is left out."""
-    converted: dict[str, Tensor] = {}
-    for key, tensor in state_dict.items():
-        layer = re.fullmatch(r"(layers\.\d+)\.(.+)\.(weight|bias)", key)
-        if layer is None:
-            converted[f"projection.{key}"] = tensor
-            continue
-        block, part, parameter = layer.groups()
-        if part == "0.to_kv":  # one matrix for keys (upper half) and values
-            key_rows, value_rows = tensor.chunk(2)
-            converted[f"projection.{block}.attn.to_k.{parameter}"] = key_rows
-            converted[f"projection.{block}.attn.to_v.{parameter}"] = value_rows
-        elif part in _LAYER_PARTS:
-            converted[f"projection.{block}.{_LAYER_PARTS[part]}.{parameter}"] = tensor
-        else:
-            raise ValueError(f"{key} is not a tensor of DynamiCrafter's image projection; remove outer prefixes first")
-    return converted
+    return renamed(state_dict, RENAMED, "DynamiCrafter's image projection")

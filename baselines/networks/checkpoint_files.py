@@ -1,7 +1,4 @@
-"""Reads checkpoints in safetensors (one file or shards) or pickle format, and writes the miniatures' in the former.
-
-Checkpoints are untrusted input: from pickles only tensors are read, and no code in them is executed.
-"""
+"""Networks in folders as Open-Sora and OpenSoraPlan release them: a `config.json` beside a checkpoint."""
 
 from __future__ import annotations
 
@@ -11,35 +8,13 @@ from pathlib import Path
 from typing import Any, Self, TypeVar
 
 import torch
-from safetensors.torch import load_file, save_file
+from safetensors.torch import save_file
 from torch import Tensor, nn
 
-from generators.pickles import open_pickle
-from generators.streaming_t2v.storage import load_exactly
+from generators.checkpoints import load_exactly
 from generators.weights import MissingWeightsError
 
 N = TypeVar("N", bound=nn.Module)
-
-PICKLES = ("*.ckpt", "*.pt", "*.pth", "*.bin")
-"""File names of checkpoints that are not safetensors."""
-
-
-def read_checkpoint(folder: Path) -> dict[str, Any]:
-    """Returns what the checkpoint files in a folder hold, on the CPU: tensors by name, or what wraps them.
-
-    Several safetensors files are shards of one checkpoint and are joined.
-    """
-    shards = sorted(folder.glob("*.safetensors"))
-    if shards:
-        return {name: tensor for shard in shards for name, tensor in load_file(shard).items()}
-    files = sorted(file for pattern in PICKLES for file in folder.glob(pattern))
-    if len(files) != 1:
-        found = ", ".join(file.name for file in files) or "none"
-        raise MissingWeightsError(
-            f"{folder} must hold safetensors or one checkpoint file; found {found}: fetch it again"
-        )
-    checkpoint: dict[str, Any] = open_pickle(files[0])
-    return checkpoint
 
 
 def read_released_config(folder: Path) -> dict[str, Any]:

@@ -13,12 +13,13 @@ import numpy as np
 import torch
 from torch import Tensor
 
-from baselines.networks.checkpoint_files import load_released, read_checkpoint, read_released_config
+from baselines.networks.checkpoint_files import load_released, read_released_config
 from baselines.networks.text_embeddings import TextEmbedding
 from baselines.opensora.rectified_flow import Velocity, guided_velocity, sample, transformed_timesteps
 from baselines.opensora.stdit3 import STDiT3, STDiT3Config, without_repeats
 from baselines.opensora.vae import STRETCH_FRAMES, STRETCH_LATENTS, OpenSoraVAE, latent_frames
 from generators.api import Frames
+from generators.checkpoints import read_tensors
 from generators.frames import to_frames
 
 if TYPE_CHECKING:
@@ -27,7 +28,7 @@ if TYPE_CHECKING:
 
 def load_stdit3(folder: Path, device: str, dtype: torch.dtype) -> STDiT3:
     """Returns the transformer stored in a folder (config.json and safetensors), ready to run."""
-    tensors = without_repeats(read_checkpoint(folder))
+    tensors = without_repeats(read_tensors(folder))
     return load_released(lambda sizes: STDiT3(STDiT3Config.from_json(sizes)), folder, tensors, device, dtype)
 
 
@@ -40,10 +41,10 @@ def load_opensora_vae(folder: Path, device: str, dtype: torch.dtype, frame_vae: 
             that half.
     """
     config = read_released_config(folder)
-    state = read_checkpoint(folder)
+    state = read_tensors(folder)
     if frame_vae is not None:
         config |= {"vae_2d": read_released_config(frame_vae)}
-        state |= {f"spatial_vae.module.{name}": value for name, value in read_checkpoint(frame_vae).items()}
+        state |= {f"spatial_vae.module.{name}": value for name, value in read_tensors(frame_vae).items()}
     vae = OpenSoraVAE.from_json(config)
     vae.load_released(state)
     return vae.to(device, dtype).eval().requires_grad_(False)

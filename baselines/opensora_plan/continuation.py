@@ -13,13 +13,14 @@ import torch
 from diffusers import PNDMScheduler
 from torch import Tensor
 
-from baselines.networks.checkpoint_files import load_released, read_checkpoint
+from baselines.networks.checkpoint_files import load_released
 from baselines.networks.text_embeddings import TextEmbedding
 from baselines.opensora.continuation import as_video
 from baselines.opensora.vae import drawn
 from baselines.opensora_plan.transformer import InpaintTransformer, fold_mask, given_frames_mask
-from baselines.opensora_plan.vae import CausalVAE, CausalVAEConfig, Tiling, unwrapped
+from baselines.opensora_plan.vae import CausalVAE, CausalVAEConfig, Tiling
 from generators.api import Frames
+from generators.checkpoints import read_tensors
 from generators.frames import to_frames
 
 if TYPE_CHECKING:
@@ -28,12 +29,12 @@ if TYPE_CHECKING:
 
 def load_inpaint_transformer(folder: Path, device: str, dtype: torch.dtype) -> InpaintTransformer:
     """Returns the transformer stored in a folder (config.json and safetensors), ready to run."""
-    return load_released(InpaintTransformer.from_json, folder, read_checkpoint(folder), device, dtype)
+    return load_released(InpaintTransformer.from_json, folder, read_tensors(folder), device, dtype)
 
 
 def load_causal_vae(folder: Path, device: str, dtype: torch.dtype) -> CausalVAE:
     """Returns the autoencoder stored in a folder (config.json and a checkpoint), ready to run."""
-    tensors = unwrapped(read_checkpoint(folder))
+    tensors = read_tensors(folder, "ema_state_dict", "state_dict", "gen_model")  # modeling_causalvae.py, init_from_ckpt
     return load_released(lambda sizes: CausalVAE(CausalVAEConfig.from_json(sizes)), folder, tensors, device, dtype)
 
 

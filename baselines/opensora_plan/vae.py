@@ -18,7 +18,7 @@ from collections import OrderedDict
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from itertools import pairwise
-from typing import Any, ClassVar
+from typing import ClassVar
 
 import torch
 import torch.nn.functional as F
@@ -391,16 +391,3 @@ class CausalVAE(nn.Module):
         """Returns the video, [B, 3, 4 k + 1, H, W] in about -1..1, of latents [B, C, k + 1, H / 8, W / 8]."""
         tile = tiling and tiling.latent
         return in_tiles(lambda part: self.decoder(self.post_quant_conv(part)), latents, tile, 8.0)
-
-
-def unwrapped(checkpoint: Mapping[str, Any]) -> Mapping[str, Tensor]:
-    """Returns the autoencoder's tensors out of what its file holds: bare, or wrapped by the training code.
-
-    Source: modeling_causalvae.py, init_from_ckpt: averaged weights first, their names behind "module.".
-    """
-    if checkpoint.get("ema_state_dict"):
-        averaged: Mapping[str, Tensor] = checkpoint["ema_state_dict"]
-        return {name.removeprefix("module."): value for name, value in averaged.items()}
-    inner: Mapping[str, Any] = checkpoint.get("state_dict", checkpoint)
-    bare: Mapping[str, Tensor] = inner.get("gen_model", inner)
-    return bare

@@ -27,9 +27,10 @@ from baselines.opensora.continuation import as_video, beside_empty_text, draw_fr
 from baselines.opensora.stdit3 import FrameRotary, PatchEmbedder, STDiT3, STDiT3Config, STDiTBlock, kept_tokens
 from baselines.opensora.vae import OpenSoraVAE
 from generators.api import Frames
+from generators.checkpoints import CheckpointError
 from generators.streaming_t2v.apm import AnchoredCrossAttention, AnchorTokens
 from generators.streaming_t2v.cam import LOGIT_AT_START
-from generators.streaming_t2v.storage import CheckpointError, StoredNetwork, read_stored
+from generators.streaming_t2v.storage import StoredNetwork, read_stored
 
 if TYPE_CHECKING:
     from baselines.video_transformer import VideoTransformer
@@ -265,7 +266,7 @@ class StreamingSTDiT3(StoredNetwork):
     def load(
         cls, folder: Path, dtype: torch.dtype, device: str, base: Mapping[str, Tensor] | None = None
     ) -> StreamingSTDiT3:
-        """Returns the network `save` wrote, in evaluation mode, frozen.
+        """Returns the network `save_pretrained` wrote, in evaluation mode, frozen.
 
         Args:
             base: tensors of OpenSora's transformer, for a network that was saved without them.

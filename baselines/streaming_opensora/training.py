@@ -128,7 +128,7 @@ class StreamingOpenSoraTask(Task):
 
     def export(self, network: VelocityPredictor, weights: Path) -> None:
         """Writes what differs from OpenSora's transformer."""
-        network.network.save(weights / "streaming_opensora" / "network", torch.float16, self.base)
+        network.network.save_pretrained(weights / "streaming_opensora" / "network", torch.float16, self.base)
 
 
 def spoil_given(known: Tensor, memory: Tensor, random: torch.Generator) -> tuple[Tensor, Tensor]:

@@ -14,11 +14,11 @@ Example:
 from __future__ import annotations
 
 from dataclasses import replace
-from itertools import pairwise
 
 import torch
 from diffusers import UNet3DConditionModel
 from diffusers.models.attention_processor import Attention
+from diffusers.models.controlnets.controlnet import ControlNetConditioningEmbedding
 from torch import Tensor, nn
 
 from generators.streaming_t2v.unet import Encoded, EncoderHalf, VideoUNetConfig, encode, share_text_between_frames
@@ -122,8 +122,8 @@ def _per_pixel(clip: Tensor) -> Tensor:
     return clip.permute(0, 3, 4, 2, 1).flatten(0, 2)
 
 
-class FrameEncoder(nn.Module):
-    """E_cond: features at latent size of frames at pixel size.
+class FrameEncoder(ControlNetConditioningEmbedding):  # type: ignore[misc]
+    """E_cond: features at latent size of frames in -1..1; every level but the first halves their sides.
 
     The last convolution starts at zero, the others so that they preserve variance. That is our choice: with torch's
     default the signal vanishes over seven activations (to 1e-4 in the miniature network), and CAM learns nothing for
@@ -134,26 +134,10 @@ class FrameEncoder(nn.Module):
     """
 
     def __init__(self, channels: tuple[int, ...], out_channels: int, in_channels: int = 3) -> None:
-        super().__init__()
-        self.conv_in = nn.Conv2d(in_channels, channels[0], 3, padding=1)
-        self.blocks = nn.ModuleList()
-        for width, wider in pairwise(channels):
-            self.blocks.append(nn.Conv2d(width, width, 3, padding=1))
-            self.blocks.append(nn.Conv2d(width, wider, 3, padding=1, stride=2))
+        super().__init__(out_channels, in_channels, channels)
         for layer in (self.conv_in, *self.blocks):
             nn.init.normal_(layer.weight, std=(0.36 * layer.weight[0].numel()) ** -0.5)
             nn.init.zeros_(layer.bias)
-        self.conv_out = nn.Conv2d(channels[-1], out_channels, 3, padding=1)
-        start_at_zero(self.conv_out)
-        self.activation = nn.SiLU()
-
-    def forward(self, frames: Tensor) -> Tensor:
-        """Features [N, out_channels, H / s, W / s], s = 2 ** (levels - 1), of frames [N, 3, H, W] in -1..1."""
-        hidden = frames
-        for convolution in (self.conv_in, *self.blocks):
-            hidden = self.activation(convolution(hidden))
-        features: Tensor = self.conv_out(hidden)
-        return features
 
 
 def start_at_zero(layer: nn.Module) -> None:

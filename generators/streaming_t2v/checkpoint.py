@@ -13,7 +13,6 @@ from __future__ import annotations
 
 import argparse
 import hashlib
-import re
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -22,10 +21,16 @@ from diffusers import AutoencoderKL, UNet3DConditionModel
 from torch import Tensor, nn
 from transformers import CLIPTextConfig, CLIPTextModel, CLIPVisionConfig, CLIPVisionModelWithProjection
 
-from generators.pickles import named_tensors, open_pickle
+from generators.checkpoints import (
+    CheckpointError,
+    Tensors,
+    by_network,
+    read_tensors,
+    renamed,
+    write_networks,
+)
 from generators.streaming_t2v.lvdm_keys import convert_lvdm_keys
 from generators.streaming_t2v.network import NetworkConfig, StreamingNetwork
-from generators.streaming_t2v.storage import CheckpointError, load_exactly
 
 UNUSED = {
     r"image_encoder\.model\.(positional_embedding|token_embedding\.weight|ln_final\.(weight|bias)|text_projection)":
@@ -38,31 +43,32 @@ UNUSED = {
 
 _VISUAL, _LAYER = r"image_encoder\.model\.visual", r"image_encoder\.model\.visual\.transformer\.resblocks\.(\d+)"
 _VISION = "image_encoder.vision_model"
-RENAMED = (
-    (r"base_model\.cross_attention_merger_down_blocks\.(\d+)\.temporal_transformer", r"network.injector.skips.\1"),
-    (r"base_model\.cross_attention_merger_mid_block\.temporal_transformer", "network.injector.middle"),
-    (r"base_model\.(.+\.attn2)\.(conv|conv_ln|alpha)", r"network.unet.\1.processor.\2"),
-    (r"base_model", "network.unet"),
-    (r"unet\.controlnet_cond_embedding", "network.cam.controlnet_cond_embedding"),  # CAM is called unet there
-    (r"unet", "network.cam.encoder"),
-    (r"resampler", "network.anchor_tokens"),
-    (r"vae\.(.+\.attentions\.0)\.query", r"vae.\1.to_q"),  # in older files
-    (r"vae\.(.+\.attentions\.0)\.key", r"vae.\1.to_k"),
-    (r"vae\.(.+\.attentions\.0)\.value", r"vae.\1.to_v"),
-    (r"vae\.(.+\.attentions\.0)\.proj_attn", r"vae.\1.to_out.0"),
-    (r"vae", "vae"),
-    (r"text_encoder(?:\.text_model)?", "text_encoder"),
-    (rf"{_VISUAL}\.class_embedding", f"{_VISION}.embeddings.class_embedding"),
-    (rf"{_VISUAL}\.positional_embedding", f"{_VISION}.embeddings.position_embedding.weight"),
-    (rf"{_VISUAL}\.conv1", f"{_VISION}.embeddings.patch_embedding"),
-    (rf"{_VISUAL}\.proj", "image_encoder.visual_projection.weight"),
-    (rf"{_VISUAL}\.ln_pre", f"{_VISION}.pre_layrnorm"),  # transformers' spelling
-    (rf"{_VISUAL}\.ln_post", f"{_VISION}.post_layernorm"),
-    (rf"{_LAYER}\.ln_([12])", rf"{_VISION}.encoder.layers.\1.layer_norm\2"),
-    (rf"{_LAYER}\.mlp\.c_fc", rf"{_VISION}.encoder.layers.\1.mlp.fc1"),
-    (rf"{_LAYER}\.mlp\.c_proj", rf"{_VISION}.encoder.layers.\1.mlp.fc2"),
-    (rf"{_LAYER}\.attn", rf"{_VISION}.encoder.layers.\1.self_attn"),
-)
+RENAMED: dict[str, str | tuple[str, ...]] = {
+    r"base_model\.cross_attention_merger_down_blocks\.(\d+)\.temporal_transformer": r"network.injector.skips.\1",
+    r"base_model\.cross_attention_merger_mid_block\.temporal_transformer": "network.injector.middle",
+    r"base_model\.(.+\.attn2)\.(conv|conv_ln|alpha)": r"network.unet.\1.processor.\2",
+    r"base_model": "network.unet",
+    r"unet\.controlnet_cond_embedding": "network.cam.controlnet_cond_embedding",  # CAM is called unet there
+    r"unet": "network.cam.encoder",
+    r"resampler": "network.anchor_tokens",
+    r"vae\.(.+\.attentions\.0)\.query": r"vae.\1.to_q",  # in older files
+    r"vae\.(.+\.attentions\.0)\.key": r"vae.\1.to_k",
+    r"vae\.(.+\.attentions\.0)\.value": r"vae.\1.to_v",
+    r"vae\.(.+\.attentions\.0)\.proj_attn": r"vae.\1.to_out.0",
+    r"vae": "vae",
+    r"text_encoder(?:\.text_model)?": "text_encoder",
+    rf"{_VISUAL}\.class_embedding": f"{_VISION}.embeddings.class_embedding",
+    rf"{_VISUAL}\.positional_embedding": f"{_VISION}.embeddings.position_embedding.weight",
+    rf"{_VISUAL}\.conv1": f"{_VISION}.embeddings.patch_embedding",
+    rf"{_VISUAL}\.proj": "image_encoder.visual_projection.weight",
+    rf"{_VISUAL}\.ln_pre": f"{_VISION}.pre_layrnorm",  # transformers' spelling
+    rf"{_VISUAL}\.ln_post": f"{_VISION}.post_layernorm",
+    rf"{_LAYER}\.ln_([12])": rf"{_VISION}.encoder.layers.\1.layer_norm\2",
+    rf"{_LAYER}\.mlp\.c_fc": rf"{_VISION}.encoder.layers.\1.mlp.fc1",
+    rf"{_LAYER}\.mlp\.c_proj": rf"{_VISION}.encoder.layers.\1.mlp.fc2",
+    rf"{_LAYER}\.attn\.in_proj_(\w+)": tuple(rf"{_VISION}.encoder.layers.\1.self_attn.{x}_proj.\2" for x in "qkv"),
+    rf"{_LAYER}\.attn": rf"{_VISION}.encoder.layers.\1.self_attn",
+}
 """What released names begin with, and our names, which begin with the network's folder; the first that fits counts."""
 
 AUTOENCODER = {
@@ -74,38 +80,13 @@ AUTOENCODER = {
 }
 """Stable Diffusion's autoencoder. Source: ali-vilab/text-to-video-ms-1.7b, vae/config.json."""
 
-Parts = dict[str, Tensor]
 
-
-def map_checkpoint(state_dict: Mapping[str, Tensor]) -> dict[str, Parts]:
-    """The released tensors under our names, by network: "network", "vae", "text_encoder" and "image_encoder".
-
-    Raises:
-        CheckpointError: names that belong to none of the six networks; the first ten are listed.
-    """
-    networks: dict[str, Parts] = {"network": {}, "vae": {}, "text_encoder": {}, "image_encoder": {}}
-    unknown = []
-    for key, tensor in state_dict.items():
-        if any(re.fullmatch(pattern, key) for pattern in UNUSED):
-            continue
-        found = ((re.match(rf"{old}(?=\.|$)", key), new) for old, new in RENAMED)
-        name = next((match.expand(new) + key[match.end() :] for match, new in found if match), "")
-        network, _, name = name.partition(".")
-        if not network:
-            unknown.append(key)
-        elif ".in_proj_" in name:  # queries, keys and values in one
-            place, _, kind = name.partition("in_proj_")
-            networks[network] |= {
-                f"{place}{part}_proj.{kind}": one for part, one in zip("qkv", tensor.chunk(3), strict=True)
-            }
-        else:
-            networks[network][name] = tensor.T.contiguous() if name == "visual_projection.weight" else tensor
-    if unknown:
-        raise CheckpointError(
-            f"{len(unknown)} tensors belong to no part of StreamingT2V: {', '.join(unknown[:10])}; "
-            "is this streaming_t2v.ckpt?"
-        )
-    return networks
+def map_checkpoint(state_dict: Mapping[str, Tensor]) -> dict[str, Tensors]:
+    """The released tensors under our names, by network: "network", "vae", "text_encoder" and "image_encoder"."""
+    tensors = renamed(state_dict, dict.fromkeys(UNUSED, ()) | RENAMED, "StreamingT2V")
+    if (projection := "image_encoder.visual_projection.weight") in tensors:
+        tensors[projection] = tensors[projection].T.contiguous()
+    return by_network(tensors)
 
 
 def released_modules() -> dict[str, nn.Module]:
@@ -136,18 +117,11 @@ def refiner_module() -> UNet3DConditionModel:
         return UNet3DConditionModel(attention_head_dim=64, cross_attention_dim=1024)
 
 
-def read_pickle(path: Path, sha256: str = "") -> Parts:
-    """The tensors of a pickle, bare or in its entry "state_dict"; it is never allowed to run code.
-
-    Raises:
-        CheckpointError: no file, another hash than `sha256`, damaged, or not such a pickle.
-    """
+def read_pickle(path: Path, sha256: str = "") -> Tensors:
+    """The tensors of a released file, which must have this hash if one is given."""
     if not path.is_file():
         raise CheckpointError(f"{path} does not exist: give the downloaded checkpoint file")
-    try:
-        state = named_tensors(open_pickle(path), "state_dict")  # before the hash, for which all of the file is read
-    except ValueError as error:
-        raise CheckpointError(f"{path}: it is not a released checkpoint: {error}") from error
+    state = read_tensors(path, "state_dict")  # before the hash, for which all of the file is read
     with path.open("rb") as stream:
         digest = hashlib.file_digest(stream, "sha256").hexdigest() if sha256 else ""
     if digest != sha256.lower():
@@ -158,37 +132,16 @@ def read_pickle(path: Path, sha256: str = "") -> Parts:
 
 
 def convert_streaming(path: Path, out: Path, sha256: str = "") -> Path:
-    """Writes the networks of `streaming_t2v.ckpt` as folders below `out`, which is returned.
-
-    Raises:
-        CheckpointError: as `read_pickle`; or tensors missing, extra or misshapen, the first ten named.
-    """
-    released = map_checkpoint(read_pickle(path, sha256))
-    modules = released_modules()
-    for name, module in modules.items():
-        load_exactly(module, released[name], f"{path} ({name})")
-    for name, module in modules.items():
-        if isinstance(module, StreamingNetwork):
-            module.save(out / name)
-        else:
-            module.save_pretrained(out / name)  # type: ignore[operator]
+    """Writes the networks of `streaming_t2v.ckpt` as folders below `out`, which is returned."""
+    tensors = map_checkpoint(read_pickle(path, sha256))
+    write_networks(released_modules(), tensors, path, out)
     return out
 
 
 def convert_refiner(path: Path, out: Path, sha256: str = "") -> Path:
-    """Writes MS-Vid2Vid-XL's UNet to `out`/unet under diffusers' names and returns `out`.
-
-    Raises:
-        CheckpointError: as `convert_streaming`.
-    """
-    state = read_pickle(path, sha256)
-    try:
-        converted = convert_lvdm_keys(state)
-    except ValueError as error:
-        raise CheckpointError(f"{path}: {error}") from error
-    unet = refiner_module()
-    load_exactly(unet, converted, str(path))
-    unet.save_pretrained(out / "unet")
+    """Writes MS-Vid2Vid-XL's UNet to `out`/unet under diffusers' names and returns `out`."""
+    tensors = convert_lvdm_keys(read_pickle(path, sha256))
+    write_networks({"unet": refiner_module()}, {"unet": tensors}, path, out)
     return out
 
 

@@ -181,7 +181,7 @@ class StreamingTask(Task):
         return asdict(self.network.config)
 
     def export(self, network: nn.Module, weights: Path) -> None:
-        self.network.save(weights / "network")
+        self.network.save_pretrained(weights / "network")
 
 
 def warm_up_frame_encoder(

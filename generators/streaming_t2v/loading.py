@@ -24,13 +24,14 @@ from diffusers import AutoencoderKL, DDIMScheduler, UNet3DConditionModel
 from torch import Tensor
 from transformers import CLIPTextModel, CLIPTokenizer, CLIPVisionModelWithProjection
 
+from generators.checkpoints import CheckpointError
 from generators.pipelines import PipelineSettings, load_network, silenced, torch_dtype
 from generators.streaming_t2v.ablations import network_class
 from generators.streaming_t2v.checkpoint import convert_refiner, convert_streaming
 from generators.streaming_t2v.encoders import CLIP_MEAN, CLIP_STD, ImageEncoder, LatentCodec, TextEncoder
 from generators.streaming_t2v.network import NetworkConfig, StreamingNetwork
 from generators.streaming_t2v.refiner import pad_rows_when_downsampling
-from generators.streaming_t2v.storage import CONFIG_FILE, CheckpointError, needs_base, read_stored
+from generators.streaming_t2v.storage import CONFIG_FILE, needs_base, read_stored
 from generators.streaming_t2v.unet import VideoUNetConfig
 from generators.weights import MissingWeightsError, resolve_weights
 from generators.weights.converted import opened
@@ -42,11 +43,7 @@ FIXED_SIZES = {"transformer_in_heads": 8, "transformer_in_norm_groups": None, "t
 
 
 def find_component(name: str, folders: Sequence[Path]) -> Path:
-    """The first sub-folder `name` that holds a network.
-
-    Raises:
-        MissingWeightsError: none of the folders has it.
-    """
+    """The first sub-folder `name` that holds a network."""
     config = _CONFIG_FILES.get(name, "config.json")
     for folder in folders:
         if (folder / name / config).is_file():
@@ -72,11 +69,7 @@ def streaming_config(folder: Path) -> NetworkConfig:
 
 
 def read_config(path: Path) -> NetworkConfig:
-    """The configuration of a network in a JSON file.
-
-    Raises:
-        CheckpointError: the file holds something else.
-    """
+    """The configuration of a network in a JSON file."""
     try:
         values = json.loads(path.read_text(encoding="utf-8"), object_hook=_with_tuples)
         sizes = {name: size for name, size in values.pop("unet").items() if (name, size) not in FIXED_SIZES.items()}
@@ -97,7 +90,7 @@ def new_network(config: NetworkConfig, base: Mapping[str, Tensor]) -> StreamingN
 def read_network(
     folder: Path, dtype: torch.dtype = torch.float32, device: str = "cpu", base: Mapping[str, Tensor] | None = None
 ) -> StreamingNetwork:
-    """The network that `StreamingNetwork.save` wrote into a folder; arguments and errors as `storage.read_stored`."""
+    """The network that `save_pretrained` wrote into a folder; arguments and errors as `storage.read_stored`."""
 
     def build(file: Path) -> StreamingNetwork:
         config = read_config(file)

@@ -17,6 +17,8 @@ from collections.abc import Iterable, Mapping
 
 from torch import Tensor
 
+from generators.checkpoints import renamed
+
 _OUTSIDE_BLOCKS = {
     "time_embed.0": "time_embedding.linear_1",
     "time_embed.2": "time_embedding.linear_2",
@@ -41,37 +43,19 @@ _RESIDUAL = {
 
 
 def convert_lvdm_keys(state_dict: Mapping[str, Tensor]) -> dict[str, Tensor]:
-    """The same tensors under the names of diffusers' `UNet3DConditionModel`.
+    """The tensors of one network, without an outer prefix, under the names of diffusers' `UNet3DConditionModel`.
 
     The number of levels and of residual blocks a level is read off the names themselves. 1x1 convolutions around
     transformers become the linear layers diffusers has there. What diffusers has no place for keeps a plain name:
     `fps_embedding.linear_{1,2}` and the image keys `attn2.to_{k,v}_ip`.
 
-    Args:
-        state_dict: one network's tensors without outer prefix (`model.diffusion_model.` and the like removed).
-
-    Raises:
-        ValueError: names that are not of this family; the first ten are listed.
-
     Source: structure of ModelScope's unet_sd.py and of lvdm's openaimodel3d.py.
     """
-    names = _module_names(state_dict)
-    converted: dict[str, Tensor] = {}
-    unknown = []
-    for key, tensor in state_dict.items():
-        module = next((old for old in names if key.startswith(f"{old}.")), None)
-        if module is None:
-            unknown.append(key)
-            continue
-        name = names[module] + key.removeprefix(module)
-        flat = name.endswith(("proj_in.weight", "proj_out.weight"))
-        converted[name] = tensor.reshape(tensor.shape[:2]) if flat else tensor
-    if unknown:
-        raise ValueError(
-            f"{len(unknown)} tensors are not of an lvdm/ModelScope video network: {', '.join(unknown[:10])}; "
-            "pass one network's tensors with the outer prefix removed"
-        )
-    return converted
+    rules = {re.escape(old): new for old, new in _module_names(state_dict).items()}
+    return {
+        name: tensor.reshape(tensor.shape[:2]) if name.endswith(("proj_in.weight", "proj_out.weight")) else tensor
+        for name, tensor in renamed(state_dict, rules, "an lvdm/ModelScope video network").items()
+    }
 
 
 def _module_names(keys: Iterable[str]) -> dict[str, str]:

@@ -157,8 +157,8 @@ class StreamingT2V(PipelineSettings):
     @cached_property
     @loading_weights()
     def _stage(self) -> StreamingStage:
+        from generators.checkpoints import CheckpointError
         from generators.streaming_t2v import loading
-        from generators.streaming_t2v.storage import CheckpointError
         from generators.streaming_t2v.streaming import StreamingStage
 
         own = loading.streaming_folder(self.weights, self.weights_dir)

@@ -18,6 +18,7 @@ from safetensors import safe_open
 from safetensors.torch import load_file, save_file
 from torch import Tensor, nn
 
+from generators.checkpoints import CheckpointError, load_exactly
 from generators.weights import MissingWeightsError
 
 CONFIG_FILE = "config.json"
@@ -25,10 +26,6 @@ WEIGHTS_FILE = "diffusion_pytorch_model.safetensors"
 
 BASE_NOTE = "base_fingerprint"
 """Metadata key of a weights file that stores only the difference to its base model."""
-
-
-class CheckpointError(ValueError):
-    """Weights do not fit the network, or a file of weights is not what it should be."""
 
 
 class StoredNetwork(nn.Module, ABC):
@@ -46,7 +43,9 @@ class StoredNetwork(nn.Module, ABC):
         load_exactly(self, self.state_dict() | taken, "the base model")
         return self
 
-    def save(self, folder: Path, dtype: torch.dtype | None = None, base: Mapping[str, Tensor] | None = None) -> None:
+    def save_pretrained(
+        self, folder: Path, dtype: torch.dtype | None = None, base: Mapping[str, Tensor] | None = None
+    ) -> None:
         """Writes the configuration and the weights into a folder.
 
         Args:
@@ -76,7 +75,7 @@ def read_stored(
     device: str,
     base: Mapping[str, Tensor] | None,
 ) -> N:
-    """The network that `StoredNetwork.save` wrote into a folder, in evaluation mode.
+    """The network that `StoredNetwork.save_pretrained` wrote into a folder, in evaluation mode.
 
     Args:
         build: makes a network from the file of its configuration.
@@ -94,7 +93,14 @@ def read_stored(
     source = str(folder / WEIGHTS_FILE)
     state: dict[str, Tensor] = load_file(folder / WEIGHTS_FILE, device=device)
     if wanted := needs_base(folder):
-        state = network.inherited(_checked(base, wanted, source)) | state
+        if base is None:
+            raise CheckpointError(f"{source} holds only what differs from its base model: give the base model, too")
+        if (found := fingerprint(base)) != wanted:
+            raise CheckpointError(
+                f"{source} was trained over a base model with fingerprint {wanted}, but the one given has {found}: "
+                "point base_weights at that model, or train the network again over this one"
+            )
+        state = network.inherited(base) | state
         source += " with its base model"
     load_exactly(network, {name: value.to(device, dtype, copy=True) for name, value in state.items()}, source)
     return network.eval()
@@ -114,41 +120,3 @@ def fingerprint(base: Mapping[str, Tensor]) -> str:
         digest.update(name.encode())
         digest.update(base[name].detach().cpu().half().contiguous().numpy().tobytes())
     return digest.hexdigest()[:16]
-
-
-def _checked(base: Mapping[str, Tensor] | None, wanted: str, source: str) -> Mapping[str, Tensor]:
-    """The base model, which must be given and have the fingerprint that a file of weights asks for."""
-    if base is None:
-        raise CheckpointError(f"{source} holds only what differs from its base model: give the base model, too")
-    if (found := fingerprint(base)) != wanted:
-        raise CheckpointError(
-            f"{source} was trained over a base model with fingerprint {wanted}, but the one given has {found}: point "
-            "base_weights at that model, or train the network again over this one"
-        )
-    return base
-
-
-def load_exactly(module: nn.Module, state: Mapping[str, Tensor], source: str) -> None:
-    """Gives a module the tensors of a state dict that must fit it name by name and shape by shape (see `check_fit`)."""
-    check_fit(module.state_dict(), state, source)
-    module.load_state_dict(dict(state), strict=True, assign=True)
-
-
-def check_fit(expected: Mapping[str, Tensor], state: Mapping[str, Tensor], source: str) -> None:
-    """Raises CheckpointError, naming the first ten of each kind, unless both have the same names and shapes."""
-    problems = {
-        "missing": [name for name in expected if name not in state],
-        "extra": [name for name in state if name not in expected],
-        "misshapen": [
-            f"{name} {list(state[name].shape)} instead of {list(tensor.shape)}"
-            for name, tensor in expected.items()
-            if name in state and state[name].shape != tensor.shape
-        ],
-    }
-    told = [
-        f"{len(found)} {kind}: {', '.join(found[:10])}{', …' if len(found) > 10 else ''}"
-        for kind, found in problems.items()
-        if found
-    ]
-    if told:
-        raise CheckpointError(f"{source} does not fit the network: {'; '.join(told)}")

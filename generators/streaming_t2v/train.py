@@ -144,7 +144,7 @@ def main(arguments: list[str]) -> None:
         print(f"step {step}: loss {loss:.4f}", flush=True)
     process.wait_for_everyone()
     if options.export and process.is_main_process:
-        loading.read_network(options.out / "network").save(options.export / "network", torch.float16, base)
+        loading.read_network(options.out / "network").save_pretrained(options.export / "network", torch.float16, base)
 
 
 if __name__ == "__main__":

@@ -13,10 +13,10 @@ import torch
 from torch import Tensor
 from transformers import CLIPVisionConfig, CLIPVisionModelWithProjection
 
+from generators.checkpoints import CheckpointError, check_fit
 from generators.streaming_t2v.checkpoint import UNUSED, map_checkpoint, released_modules
 from generators.streaming_t2v.denoising import choose_trained, parameter_table
 from generators.streaming_t2v.network import StreamingNetwork
-from generators.streaming_t2v.storage import CheckpointError, check_fit
 from tests.conftest import golden
 
 FILE = golden("streamingt2v", "checkpoint_keys.json")

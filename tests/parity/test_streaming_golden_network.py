@@ -13,11 +13,11 @@ from diffusers import AutoencoderKL, DDIMScheduler
 from safetensors.torch import load_file
 from torch import Tensor
 
+from generators.checkpoints import load_exactly
 from generators.streaming_t2v.apm import AnchoredCrossAttention
 from generators.streaming_t2v.checkpoint import map_checkpoint
 from generators.streaming_t2v.encoders import LatentCodec, clip_pixels
 from generators.streaming_t2v.network import NetworkConfig, StreamingNetwork
-from generators.streaming_t2v.storage import load_exactly
 from generators.streaming_t2v.streaming import StreamingStage
 from generators.streaming_t2v.unet import VideoUNetConfig, encode, text_attentions
 from tests.conftest import golden_folders

@@ -5,9 +5,9 @@ from __future__ import annotations
 import torch
 from diffusers import UNet3DConditionModel
 
+from generators.checkpoints import load_exactly
 from generators.streaming_t2v.lvdm_keys import convert_lvdm_keys
 from generators.streaming_t2v.refiner import pad_rows_when_downsampling
-from generators.streaming_t2v.storage import load_exactly
 from generators.streaming_t2v.unet import decode, encode, share_text_between_frames
 from tests.parity.goldens import Golden, attention_levels, block_types
 

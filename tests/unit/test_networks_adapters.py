@@ -21,10 +21,11 @@ from baselines.dynamicrafter_xl.method import DynamiCrafterXl
 from baselines.dynamicrafter_xl.network import DynamiCrafterUNet
 from baselines.dynamicrafter_xl.resampler import Resampler, encode_image
 from baselines.networks import checkpoints
-from baselines.networks.checkpoints import split_lvdm, write_seine
+from baselines.networks.checkpoints import LVDM_PARTS, write_seine
 from baselines.seine.method import Seine
 from baselines.seine.network import SeineUNet
 from generators.api import Request, Start
+from generators.checkpoints import by_network, renamed
 from generators.pipelines import PipelineSettings, clip_token_ids
 from generators.streaming_t2v.encoders import CLIP_MEAN, CLIP_STD
 from generators.streaming_t2v.loading import load_text_encoder
@@ -274,14 +275,14 @@ def test_files_that_are_not_the_released_one_leave_nothing_behind(
 def test_lvdm_checkpoints_are_split_by_network() -> None:
     tensor = torch.zeros(1)
     keys = ["model.diffusion_model.out.0.bias", "first_stage_model.a.b", "image_proj_model.c", "embedder.d", "betas"]
-    parts = split_lvdm(dict.fromkeys([*keys, "cond_stage_model.e"], tensor))
+    parts = by_network(renamed(dict.fromkeys([*keys, "cond_stage_model.e"], tensor), LVDM_PARTS, "lvdm"))
     assert {prefix: list(part) for prefix, part in parts.items()} == {
-        "model.diffusion_model.": ["out.0.bias"],
-        "first_stage_model.": ["a.b"],
-        "image_proj_model.": ["c"],
+        "unet": ["out.0.bias"],
+        "vae": ["a.b"],
+        "image_projection": ["c"],
     }
     with pytest.raises(ValueError, match=r"adapter\.weight"):
-        split_lvdm({"adapter.weight": tensor})
+        renamed({"adapter.weight": tensor}, LVDM_PARTS, "lvdm")
 
 
 def ldm_name(key: str) -> str:
@@ -308,8 +309,6 @@ def test_deepspeed_file_of_dynamicrafter_is_converted(
     first_stage = {ldm_name(key): as_released(key, tensor) for key, tensor in vae.state_dict().items()}
     state = {f"_forward_module.first_stage_model.{key}": tensor for key, tensor in first_stage.items()}
     torch.save({"module": state}, tmp_path / "model.ckpt")
-    read = checkpoints.split_lvdm(checkpoints.read_state_dict(tmp_path / "model.ckpt", "state_dict", "module"))
     monkeypatch.setattr(checkpoints, "AUTOENCODER", AUTOENCODER)
-    checkpoints.write_autoencoder(read[checkpoints.VAE], tmp_path / "vae")
-    loaded = AutoencoderKL.from_pretrained(tmp_path / "vae").state_dict()
+    loaded = checkpoints.read_lvdm(tmp_path / "model.ckpt")["vae"]
     assert all(torch.equal(loaded[key], tensor) for key, tensor in vae.state_dict().items())

@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 from safetensors.torch import save_file
 from torch import Tensor
 
-from baselines.networks.checkpoint_files import read_checkpoint, read_released_config, write_checkpoint
+from baselines.networks.checkpoint_files import read_released_config, write_checkpoint
 from baselines.opensora.continuation import load_stdit3
 from baselines.opensora.rectified_flow import guided_velocity, sample, transform_timesteps, transformed_timesteps
 from baselines.opensora.stdit3 import STDiT3, STDiT3Config
@@ -28,9 +28,8 @@ from baselines.opensora_plan.vae import (
     CausalVAEConfig,
     Tiling,
     in_tiles,
-    unwrapped,
 )
-from generators.streaming_t2v.storage import CheckpointError
+from generators.checkpoints import CheckpointError, read_tensors
 from generators.weights import MissingWeightsError
 from tests.conftest import handed
 
@@ -282,12 +281,12 @@ def test_causal_vae_config_names_what_it_cannot_build() -> None:
         CausalVAE(tiny_causal_config(decoder_attention="LinAttnBlock"))
 
 
-def test_training_checkpoints_are_unwrapped() -> None:
-    weight = torch.ones(1)
-    assert unwrapped({"ema_state_dict": {"module.a": weight}, "state_dict": {}}) == {"a": weight}
-    assert unwrapped({"ema_state_dict": {}, "state_dict": {"gen_model": {"a": weight}}}) == {"a": weight}
-    assert unwrapped({"state_dict": {"a": weight}}) == {"a": weight}
-    assert unwrapped({"a": weight}) == {"a": weight}
+def test_training_checkpoints_are_unwrapped(tmp_path: Path) -> None:
+    bare = {"a": torch.ones(1)}
+    averaged = {"ema_state_dict": {"module.a": bare["a"]}, "state_dict": {}}
+    for content in (averaged, {"ema_state_dict": {}, "state_dict": {"gen_model": bare}}, {"state_dict": bare}, bare):
+        torch.save(content, tmp_path / "a.ckpt")
+        assert read_tensors(tmp_path, "ema_state_dict", "state_dict", "gen_model") == bare
 
 
 @pytest.mark.parametrize(("frames", "height", "width"), [(93, 480, 64), (29, 512, 512), (1, 720, 1280), (33, 64, 520)])
@@ -327,19 +326,19 @@ def test_small_videos_are_not_tiled() -> None:
 
 def test_checkpoints_are_data(tmp_path: Path) -> None:
     with pytest.raises(MissingWeightsError, match="found none"):
-        read_checkpoint(tmp_path)
+        read_tensors(tmp_path)
     torch.save({"ema_state_dict": {"module.a": torch.ones(2)}}, tmp_path / "a.ckpt")
-    assert torch.equal(read_checkpoint(tmp_path)["ema_state_dict"]["module.a"], torch.ones(2))
+    assert torch.equal(read_tensors(tmp_path, "ema_state_dict")["a"], torch.ones(2))
     (tmp_path / "b.ckpt").write_bytes(pickle.dumps(Path("x")))
     with pytest.raises(MissingWeightsError, match=r"a\.ckpt, b\.ckpt"):
-        read_checkpoint(tmp_path)
+        read_tensors(tmp_path)
     torch.save({"path": os.mkdir}, tmp_path / "a.ckpt")
     (tmp_path / "b.ckpt").unlink()
     with pytest.raises(ValueError, match="more than tensors"):
-        read_checkpoint(tmp_path)
+        read_tensors(tmp_path)
     save_file({"a": torch.ones(1)}, tmp_path / "model-00001-of-00002.safetensors")
     save_file({"b": torch.ones(1)}, tmp_path / "model-00002-of-00002.safetensors")
-    assert set(read_checkpoint(tmp_path)) == {"a", "b"}
+    assert set(read_tensors(tmp_path)) == {"a", "b"}
 
 
 def test_config_files_are_checked(tmp_path: Path) -> None:

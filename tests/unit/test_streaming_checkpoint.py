@@ -12,12 +12,12 @@ import pytest
 import torch
 from diffusers import UNet3DConditionModel
 
+from generators.checkpoints import CheckpointError
 from generators.streaming_t2v import checkpoint
 from generators.streaming_t2v.checkpoint import convert_refiner, convert_streaming, map_checkpoint, read_pickle
 from generators.streaming_t2v.loading import read_network
 from generators.streaming_t2v.lvdm_keys import convert_lvdm_keys
 from generators.streaming_t2v.network import NetworkConfig, StreamingNetwork
-from generators.streaming_t2v.storage import CheckpointError
 from generators.streaming_t2v.unet import VideoUNetConfig
 from tests.rehearsal.checkpoints import lvdm_name, streaming_network
 
@@ -94,7 +94,7 @@ def test_first_names_become_diffusers_names() -> None:
     converted = convert_lvdm_keys(first)
     assert converted.keys() == own.keys()
     assert all(torch.equal(converted[key], own[key]) for key in own)
-    with pytest.raises(ValueError, match=r"2 tensors are not .*: ema\.decay, input_blocks\.1\.7\.x"):
+    with pytest.raises(ValueError, match=r"2 tensors belong to no part .*: ema\.decay, input_blocks\.1\.7\.x"):
         convert_lvdm_keys(first | {"ema.decay": torch.zeros(1), "input_blocks.1.7.x": torch.zeros(1)})
 
 

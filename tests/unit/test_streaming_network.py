@@ -15,11 +15,12 @@ from diffusers import UNet3DConditionModel
 from safetensors.torch import load_file, save_file
 from torch import Tensor
 
+from generators.checkpoints import CheckpointError
 from generators.streaming_t2v.ablations import frame_positions, number_frames
 from generators.streaming_t2v.cam import FrameEncoder, TemporalAttention
 from generators.streaming_t2v.loading import new_network, read_network
 from generators.streaming_t2v.network import Conditioning, NetworkConfig, ShortTerm, StreamingNetwork
-from generators.streaming_t2v.storage import BASE_NOTE, CONFIG_FILE, WEIGHTS_FILE, CheckpointError, needs_base
+from generators.streaming_t2v.storage import BASE_NOTE, CONFIG_FILE, WEIGHTS_FILE, needs_base
 from generators.streaming_t2v.unet import VideoUNetConfig
 from generators.weights import MissingWeightsError
 
@@ -128,7 +129,7 @@ def test_the_copied_encoder_is_a_copy() -> None:
 
 def test_save_and_load(tmp_path: Path) -> None:
     network = shaken(StreamingNetwork(SIZES))
-    network.save(tmp_path)
+    network.save_pretrained(tmp_path)
     again = read_network(tmp_path)
     assert again.config == SIZES
     own = network.state_dict()
@@ -140,7 +141,7 @@ def test_save_and_load(tmp_path: Path) -> None:
 
 
 def test_loading_names_what_does_not_fit(tmp_path: Path) -> None:
-    StreamingNetwork(SIZES).save(tmp_path)
+    StreamingNetwork(SIZES).save_pretrained(tmp_path)
     state = load_file(tmp_path / WEIGHTS_FILE)
     del state["unet.conv_in.bias"]
     state["surprise"] = torch.zeros(1)
@@ -160,8 +161,8 @@ def test_what_the_base_model_has_need_not_be_stored_twice(tmp_path: Path, short_
     for name, parameter in network.named_parameters():  # as after training: memories moved, the base model as it was
         if not name.startswith("unet.") or ".attn2.processor." in name:
             parameter.data = (parameter + 0.01 * torch.randn_like(parameter)).half().float()
-    network.save(tmp_path / "whole")
-    network.save(tmp_path / "small", torch.float16, base)
+    network.save_pretrained(tmp_path / "whole")
+    network.save_pretrained(tmp_path / "small", torch.float16, base)
     stored = load_file(tmp_path / "small" / WEIGHTS_FILE)
     assert not any(key.startswith("unet.up_blocks.0.resnets") for key in stored)
     assert {value.dtype for value in stored.values()} == {torch.float16}
@@ -173,7 +174,7 @@ def test_what_the_base_model_has_need_not_be_stored_twice(tmp_path: Path, short_
 
 def test_a_network_without_its_base_model_or_over_another(tmp_path: Path) -> None:
     base = base_model().state_dict()
-    new_network(SIZES, base).save(tmp_path, base=base)
+    new_network(SIZES, base).save_pretrained(tmp_path, base=base)
     with pytest.raises(CheckpointError, match="give the base model, too"):
         read_network(tmp_path)
     other = base | {"conv_out.bias": base["conv_out.bias"] + 1}
@@ -187,7 +188,7 @@ def test_a_network_without_its_base_model_or_over_another(tmp_path: Path) -> Non
 
 
 def test_only_the_first_ten_names_are_listed(tmp_path: Path) -> None:
-    StreamingNetwork(SIZES).save(tmp_path)
+    StreamingNetwork(SIZES).save_pretrained(tmp_path)
     save_file({f"extra.{index:02}": torch.zeros(1) for index in range(12)}, tmp_path / WEIGHTS_FILE)
     with pytest.raises(CheckpointError, match=r"12 extra: .*extra\.09, …") as error:
         read_network(tmp_path)
@@ -197,7 +198,7 @@ def test_only_the_first_ten_names_are_listed(tmp_path: Path) -> None:
 def test_loading_from_an_empty_folder_and_a_torn_config(tmp_path: Path) -> None:
     with pytest.raises(MissingWeightsError, match=r"holds no config\.json"):
         read_network(tmp_path)
-    StreamingNetwork(SIZES).save(tmp_path)
+    StreamingNetwork(SIZES).save_pretrained(tmp_path)
     (tmp_path / CONFIG_FILE).write_text("{")
     with pytest.raises(CheckpointError, match="not the configuration"):
         read_network(tmp_path)

@@ -42,11 +42,11 @@ from baselines.streaming_opensora.training import (
     spoil_given,
 )
 from generators.api import Request, Start
+from generators.checkpoints import CheckpointError
 from generators.mini.denoising import WEIGHTS
 from generators.mini.latents import SHARED, Library
 from generators.mini.rendered import scene_of
 from generators.mini.windows import Views
-from generators.streaming_t2v.storage import CheckpointError
 from generators.training import Recipe, StepRandom, trained
 from generators.weights import MissingWeightsError, resolve_weights
 from tests.training import trained_by
@@ -177,7 +177,7 @@ def test_only_what_differs_is_stored(tmp_path: Path) -> None:
     network, state = woken(), base().state_dict()
     with torch.no_grad():
         next(network.cam.temporal_blocks[1].parameters()).add_(1)
-    network.save(tmp_path, base=state)
+    network.save_pretrained(tmp_path, base=state)
     again = StreamingSTDiT3.load(tmp_path, torch.float32, "cpu", state)
     assert again.config == SIZES
     assert all(torch.equal(value, again.state_dict()[name]) for name, value in network.state_dict().items())
@@ -194,7 +194,7 @@ def test_only_what_differs_is_stored(tmp_path: Path) -> None:
 def test_damaged_files_are_named(tmp_path: Path) -> None:
     with pytest.raises(MissingWeightsError, match="nobody has released such a network"):
         StreamingSTDiT3.load(tmp_path, torch.float32, "cpu")
-    fresh().save(tmp_path)
+    fresh().save_pretrained(tmp_path)
     (tmp_path / "config.json").write_text('{"pairs": 2}')
     with pytest.raises(CheckpointError, match="is not the configuration of a streaming transformer"):
         StreamingSTDiT3.load(tmp_path, torch.float32, "cpu")
@@ -228,7 +228,7 @@ def test_at_initialisation_the_method_makes_opensoras_video(tmp_path: Path) -> N
     """With all of the memory's latents given, as OpenSora gives them."""
     transformer = load_stdit3(WEIGHTS / "opensora" / "transformer", "cpu", torch.float32)
     network, state = miniature(replace(miniature_sizes(transformer.config), known_latents=5))
-    network.save(tmp_path / "network", base=state)
+    network.save_pretrained(tmp_path / "network", base=state)
     ours = made(StreamingOpenSora(**SETTINGS, memories=str(tmp_path), image_weights="mini:svd"))
     theirs = made(OpenSora(**SETTINGS))
     assert [len(chunk) for chunk in ours] == [len(chunk) for chunk in theirs]

@@ -17,13 +17,13 @@ from torch import Tensor
 from transformers import CLIPTextConfig, CLIPTextModel, CLIPTokenizer, CLIPVisionConfig, CLIPVisionModelWithProjection
 
 from generators.api import Request, Start, TextChange
+from generators.checkpoints import CheckpointError
 from generators.frames import resize, to_frames, to_tensor
 from generators.streaming_t2v import method
 from generators.streaming_t2v.ablations import network_class
 from generators.streaming_t2v.method import StreamingT2V, StreamingT2VNoApm, StreamingT2VRefined
 from generators.streaming_t2v.network import NetworkConfig
 from generators.streaming_t2v.refiner import Placement, check_latent_size
-from generators.streaming_t2v.storage import CheckpointError
 from generators.streaming_t2v.streaming import StreamState
 from generators.streaming_t2v.unet import VideoUNetConfig
 from generators.weights import MissingWeightsError
@@ -67,7 +67,7 @@ def weights(tmp_path_factory: pytest.TempPathFactory) -> Path:
     for name, config in VARIANTS.items():
         network = network_class(config)(config)
         alive(network)
-        network.save(root / name / "network")
+        network.save_pretrained(root / name / "network")
     base = root / "base"
     AutoencoderKL(
         block_out_channels=(8,) * 4, down_block_types=("DownEncoderBlock2D",) * 4,
