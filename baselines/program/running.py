@@ -49,12 +49,6 @@ class Running:
         """Returns whether the program has not ended; what it started may go on nevertheless."""
         return self.process.poll() is None
 
-    def pipes(self) -> tuple[int, int]:
-        """Returns the descriptors of its standard input and output, where both are pipes."""
-        assert self.process.stdin is not None
-        assert self.process.stdout is not None
-        return self.process.stdin.fileno(), self.process.stdout.fileno()
-
     def finish(self) -> int:
         """Closes the program's standard input, lets it end by itself, and returns its exit code."""
         if self.process.stdin is not None:
@@ -74,8 +68,6 @@ class Running:
         self._send(signal.SIGKILL)
         self._guard.kill()
         self._guard.communicate()
-        if self.process.stdout is not None:
-            self.process.stdout.close()
         self._ended = True
         return self.process.wait()
 

@@ -10,21 +10,23 @@ Any other line on its standard output belongs to its log, and so does its standa
 
 from __future__ import annotations
 
+import contextlib
 import fcntl
 import json
 import os
+import queue
 import re
 import struct
 import subprocess
 import tempfile
 import termios
+import threading
 import time
 import weakref
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from multiprocessing.connection import wait
 from pathlib import Path
-from typing import Any
+from typing import IO, Any
 
 from baselines.program.running import Running, last_lines
 
@@ -33,9 +35,6 @@ ANSWERS = frozenset({"ready", "frames", "done", "error"})
 
 GLANCE = 0.2
 """Seconds of silence after which a program is looked after: what it started can hold its output open when it ends."""
-
-PIPE_BYTES = 65536
-"""Bytes that a pipe holds on Linux."""
 
 LONGEST_ANSWER = 16384
 """Bytes of a line that may be an answer, counted from its end."""
@@ -58,10 +57,6 @@ class Served:
     chunks: Sequence[tuple[float, int]]
     loading_seconds: float | None
     cold: bool
-
-
-class EndedError(Exception):
-    """The program ended, or closed its standard output."""
 
 
 class UnreadError(Exception):
@@ -90,19 +85,24 @@ class ServedProgram:
         folder: tempfile.TemporaryDirectory[str],
     ) -> None:
         self._name, self._log, self._timeout = argv[0], log, timeout
-        self._began, self._loaded, self._rest = time.perf_counter(), False, b""
+        self._began, self._loaded, self._heard = time.perf_counter(), False, queue.SimpleQueue[dict[str, Any]]()
         log.write_bytes(b"")
         with log.open("ab") as errors:  # both of us append
             self._running = Running(argv, cwd, env, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors)
-        self._input, self._output = self._running.pipes()
+        process = self._running.process
+        assert process.stdin is not None
+        self._input = process.stdin.fileno()
+        self._listener = threading.Thread(
+            target=_listen, args=(process.stdout, log.open("ab", buffering=0), self._heard), daemon=True
+        )
+        self._listener.start()
         weakref.finalize(self, _leave, self._running, folder)
 
     def waits(self) -> bool:
-        """Returns whether the program still runs; what it has said since its last video goes to the log."""
-        if not self._running.runs():
-            return False
-        self._note_rest()
-        return True
+        """Returns whether the program is still there; what it has answered since its last video is forgotten."""
+        while not self._heard.empty():
+            self._heard.get()
+        return self._running.runs() and self._listener.is_alive()
 
     def make(self, request: Mapping[str, Any]) -> Served:
         """Sends the request of a video and returns what the program said of it, once the video is done.
@@ -115,10 +115,10 @@ class ServedProgram:
         since = self._log.stat().st_size if loaded else 0
         try:
             return self._answers(json.dumps(request).encode() + b"\n")
-        except (EndedError, BrokenPipeError) as end:
+        except (EOFError, BrokenPipeError) as end:
             unread = isinstance(end, BrokenPipeError) or self._unread()
-            self._note_rest()
             code = self._running.finish()
+            self._listener.join(GLANCE)
             if unread and loaded:
                 raise UnreadError from None
             problem = f"ended with exit code {code} before " + ("it read a request" if unread else "the video was done")
@@ -139,10 +139,9 @@ class ServedProgram:
         os.write(self._input, request)
         until = began + self._timeout
         while True:
-            line = self._line(until)
-            now, said = time.perf_counter(), answer_in(line)
+            said, now = self._next(until), time.perf_counter()
             if not said:
-                self._note(line + b"\n")
+                raise EOFError
             if "ready" in said and not self._loaded:
                 self._loaded, loading, began, until = True, now - self._began, now, now + self._timeout
             if "frames" in said:
@@ -158,38 +157,32 @@ class ServedProgram:
             return frames
         raise ValueError(f'{self._name} said "frames": {frames!r}: say how many more frames are ready')
 
-    def _line(self, until: float) -> bytes:
-        """Returns the next line of the program's output."""
-        while b"\n" not in self._rest and len(self._rest) < LONGEST_LINE:
-            left = until - time.perf_counter()
-            if left <= 0:
-                raise TimeoutError
-            said = b""
-            if wait([self._output], min(left, GLANCE)):
-                said = os.read(self._output, PIPE_BYTES)
-            elif self._running.runs():
-                continue
-            if not said and not self._rest:
-                raise EndedError
-            self._rest += said or b"\n"  # the last line may have no end
-        line, _, self._rest = self._rest.partition(b"\n")
-        return line
-
-    def _note(self, said: bytes) -> None:
-        with self._log.open("ab") as log:
-            log.write(said)
-
-    def _note_rest(self) -> None:
-        """Puts into the log what the program has said and nobody has asked for."""
-        if wait([self._output], 0):
-            self._rest += os.read(self._output, PIPE_BYTES)
-        self._note(self._rest)
-        self._rest = b""
+    def _next(self, until: float) -> dict[str, Any]:
+        """Returns the program's next answer; an empty one if it has ended, or closed its standard output."""
+        while time.perf_counter() < until:
+            if ended := not self._running.runs():
+                self._running.end()  # and what it started, so that its output ends
+            with contextlib.suppress(queue.Empty):
+                return self._heard.get(timeout=GLANCE)
+            if ended:
+                return {}
+        raise TimeoutError
 
     def _unread(self) -> bool:
         """Returns whether the program left some of its standard input unread."""
         (count,) = struct.unpack("i", fcntl.ioctl(self._input, termios.FIONREAD, bytes(4)))
         return bool(count)
+
+
+def _listen(output: IO[bytes], log: IO[bytes], heard: queue.SimpleQueue[dict[str, Any]]) -> None:
+    """Passes on the answers among a program's lines, and an empty one at their end; other lines go to the log."""
+    with output, log:
+        while line := output.readline(LONGEST_LINE):
+            if said := answer_in(line):
+                heard.put(said)
+            else:
+                log.write(line)
+    heard.put({})
 
 
 def _leave(program: Running, folder: tempfile.TemporaryDirectory[str]) -> None:
