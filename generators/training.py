@@ -2,10 +2,6 @@
 
 A task says what is built, how wrong it is on fresh data, and where the finished network goes. Every network call draws
 its data from a generator seeded by (task, call), so a run that was stopped goes on as if it had not been.
-
-Example:
-    for step, loss in train(task, Path("run"), Path("weights")):
-        print(step, loss)
 """
 
 from __future__ import annotations
@@ -182,11 +178,11 @@ class Average(EMAModel):  # type: ignore[misc]
         super().load_state_dict(state)
 
 
+@dataclass
 class Progress:
     """How many optimiser steps a run has made."""
 
-    def __init__(self) -> None:
-        self.step = 0
+    step: int = 0
 
     def state_dict(self) -> dict[str, int]:
         return {"step": self.step}

@@ -6,7 +6,6 @@ cross attention through keys and values of their own.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -18,8 +17,9 @@ from baselines.dynamicrafter_xl.network import DynamiCrafterUNet, ImageCrossAtte
 from baselines.dynamicrafter_xl.resampler import Resampler, encode_image
 from baselines.freenoise.training import CONFIG, TRAINING_FPS, start_video_network, trailing_alphas
 from generators.mini.denoising import WEIGHTS, Batch, DenoisingTask, draw_from_looks
-from generators.mini.latents import LOOK_EVERY, SHARED, Library, frozen
+from generators.mini.latents import SHARED, frozen
 from generators.mini.tokenizer import LENGTH as TEXT_TOKENS
+from generators.pipelines import load_network
 from generators.streaming_t2v.loading import load_codec
 from generators.training import StepRandom, save_halved
 
@@ -53,7 +53,8 @@ class DynamiCrafterXlTask(DenoisingTask):
 
     def __init__(self) -> None:
         super().__init__()
-        self.first_frames = FirstFrames(self.library)
+        self.codec = load_codec([(WEIGHTS / SHARED).parent], frozen(), batch=64)
+        self.tower = load_network(CLIPVisionModel, WEIGHTS / "svd" / "image_encoder", frozen()).to(frozen().device)
 
     def schedule(self) -> Tensor:
         return trailing_alphas()
@@ -68,14 +69,12 @@ class DynamiCrafterXlTask(DenoisingTask):
         return nn.ModuleDict({"unet": unet, "image_projection": Resampler(**RESAMPLER)})
 
     def draw(self, random: StepRandom) -> Batch:
-        # From few places of a clip, so that few different first frames have to be decoded and looked at.
-        clips, captions, rows, columns = draw_from_looks(self.library, random, self.recipe.batch, self.num_frames)
+        clips, captions, _, _ = draw_from_looks(self.library, random, self.recipe.batch, self.num_frames)
         chance = random.scenes.random(len(clips))
         told = [text if c >= 2 * IMAGE_LEFT_OUT else "" for text, c in zip(captions, chance, strict=True)]
-        shown = [c < IMAGE_LEFT_OUT or c >= 3 * IMAGE_LEFT_OUT for c in chance]
-        places = zip(rows.tolist(), (LOOK_EVERY * columns).tolist(), shown, strict=True)
-        tokens = self.first_frames.tokens([(row, frame) if known else None for row, frame, known in places])
-        return Batch(clips.transpose(1, 2), told, tokens)
+        grey = torch.as_tensor((chance >= IMAGE_LEFT_OUT) & (chance < 3 * IMAGE_LEFT_OUT))
+        first = self.codec.decode(clips[:, 0]).masked_fill(grey[:, None, None, None], 0.0)
+        return Batch(clips.transpose(1, 2), told, encode_image(self.tower, first))
 
     def predict(self, network: Any, noisy: Tensor, times: Tensor, context: Tensor, clip: Batch) -> Tensor:
         beside_first = torch.cat([noisy, clip.clean[:, :, :1].expand_as(clip.clean)], dim=1)
@@ -86,29 +85,3 @@ class DynamiCrafterXlTask(DenoisingTask):
     def export(self, network: Any, weights: Path) -> None:
         for part in ("unet", "image_projection"):
             save_halved(network[part], weights / self.folder / part)
-
-
-class FirstFrames:
-    """Image embeddings of frames in the library, computed on first use and cached."""
-
-    def __init__(self, library: Library, weights: Path = WEIGHTS) -> None:
-        self._library = library
-        self._codec = load_codec([(weights / SHARED).parent], frozen(), batch=64)
-        tower = CLIPVisionModel.from_pretrained(weights / "svd" / "image_encoder", torch_dtype=torch.float32)
-        self._tower = tower.eval().to(torch.get_default_device())
-        self._known: dict[tuple[int, int] | None, Tensor] = {}
-
-    @torch.no_grad()
-    def tokens(self, places: Sequence[tuple[int, int] | None]) -> Tensor:
-        """Returns the image tokens [len(places), 65, 96] of frames given as (clip, frame); None is a grey frame."""
-        missing = [place for place in dict.fromkeys(places) if place not in self._known]
-        if missing:
-            seen = encode_image(self._tower, self._frames(missing))
-            self._known.update(zip(missing, seen, strict=True))
-        return torch.stack([self._known[place] for place in places])
-
-    def _frames(self, places: Sequence[tuple[int, int] | None]) -> Tensor:
-        rows, columns = zip(*(place or (0, 0) for place in places), strict=True)
-        frames = self._codec.decode(self._library.clips[list(rows), list(columns)].float())
-        grey = torch.as_tensor([place is None for place in places])
-        return frames.masked_fill(grey[:, None, None, None], 0.0)

@@ -15,11 +15,10 @@ from collections.abc import Callable
 import torch
 from torch import Tensor
 
+from baselines.opensora.vae import STRETCH_FRAMES, STRETCH_LATENTS
+
 NUM_TIMESTEPS = 1000
 """Time step of pure noise. Source: rf/__init__.py, num_timesteps."""
-
-_VAE_FRAMES, _VAE_LATENTS = 17, 5
-"""Frames and latent frames of one stretch of the autoencoder. Source: rectified_flow.py, timestep_transform."""
 
 Velocity = Callable[[Tensor, Tensor, Tensor | None], Tensor]
 """(latents [B, C, T, h, w], time steps [B], live frames, bool [B, T] or None) -> velocity [B, C, T, h, w]."""
@@ -32,9 +31,9 @@ def transform_timesteps(timesteps: Tensor, height: float, width: float, num_fram
     the second root being 1 for a single frame. Source: rectified_flow.py, timestep_transform. Rounding may carry the
     first step a hair above 1000, where no frame would count as live; the minimum prevents that and nothing else.
     """
-    if 1 < num_frames < _VAE_FRAMES:
-        raise ValueError(f"Open-Sora makes 1 frame or at least {_VAE_FRAMES}, not {num_frames}; ask for more frames")
-    latent_frames = 1 if num_frames == 1 else num_frames // _VAE_FRAMES * _VAE_LATENTS
+    if 1 < num_frames < STRETCH_FRAMES:
+        raise ValueError(f"Open-Sora makes 1 frame or at least {STRETCH_FRAMES}, not {num_frames}: ask for more")
+    latent_frames = 1 if num_frames == 1 else num_frames // STRETCH_FRAMES * STRETCH_LATENTS
     ratio = math.sqrt(height * width / 512**2) * math.sqrt(latent_frames)
     share = timesteps / NUM_TIMESTEPS
     return (ratio * share / (1 + (ratio - 1) * share) * NUM_TIMESTEPS).clamp(max=NUM_TIMESTEPS)
@@ -49,9 +48,7 @@ def transformed_timesteps(num_inference_steps: int, *, height: float, width: flo
     return transform_timesteps(torch.tensor(steps), height, width, num_frames)
 
 
-def guided_velocity(
-    network: Callable[[Tensor, Tensor, Tensor | None], Tensor], guidance_scale: float
-) -> Callable[[Tensor, Tensor, Tensor | None], Tensor]:
+def guided_velocity(network: Velocity, guidance_scale: float) -> Velocity:
     """Returns a velocity with classifier-free guidance, null + guidance_scale (conditional - null).
 
     Args:
@@ -69,11 +66,7 @@ def guided_velocity(
 
 
 def sample(
-    velocity: Velocity,
-    z: Tensor,
-    mask: Tensor | None,
-    timesteps: Tensor,
-    draw_noise: Callable[[Tensor], Tensor],
+    velocity: Velocity, z: Tensor, mask: Tensor | None, timesteps: Tensor, draw_noise: Callable[[Tensor], Tensor]
 ) -> Tensor:
     """Returns the latents of the finished video, [B, C, T, h, w].
 

@@ -8,6 +8,7 @@ them. The text encoder is trained with it.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -108,17 +109,11 @@ class OpenSoraTask(TransformerTask):
     still_steps = 2000
 
     def __init__(self) -> None:
-        library = load_library(CACHE, WEIGHTS)
-        vae = load_opensora_vae(
-            WEIGHTS / "opensora" / "vae",
-            str(torch.get_default_device()),
-            torch.float32,
-            frame_vae=WEIGHTS / SHARED,
-        )
-        stretches = torch.split(library.clips[:, :NUM_FRAMES].transpose(1, 2), STRETCH_FRAMES, dim=2)
+        library, vae = load_library(CACHE, WEIGHTS), miniature_vae(WEIGHTS)
+        images = {"stills": library.stills[:, :, None], "chunks": library.clips[:, :NUM_FRAMES].transpose(1, 2)}
         self.latents = {
-            "stills": unit_latents(vae, library.stills[:, :, None]),
-            "chunks": torch.cat([unit_latents(vae, stretch) for stretch in stretches], dim=2),
+            kind: torch.cat([vae.compress(part.float()) for part in torch.split(frames, 500)])
+            for kind, frames in images.items()
         }
         self.captions = {"stills": library.still_captions, "chunks": library.clip_captions}
 
@@ -135,28 +130,40 @@ class OpenSoraTask(TransformerTask):
             kinds, odds = zip(*GIVEN_SHARES, strict=True)
             given = torch.as_tensor(random.scenes.choice(kinds, size=count, p=odds))
             live = torch.arange(frames) >= given[:, None]
-        y, keep = self._text(network, random, captions)
-        times = 1000 * torch.rand(count, generator=random.noise)
-        if frames > 1:  # 64 x 64 stills would be moved to where hardly any noise is left
-            times = transform_timesteps(times, SIZE, SIZE, NUM_FRAMES)
-        share = times.view(-1, 1, 1, 1, 1) / 1000
-        noise = torch.randn(clean.shape, generator=random.noise)
-        moving = live[:, None, :, None, None]
-        noisy = torch.where(moving, (1 - share) * clean + share * noise, clean)
-        fps = torch.full((count,), FPS)
-        velocity = network["transformer"](noisy, times, y, keep, fps, SIZE, SIZE, x_mask=live)[:, : clean.shape[1]]
-        error = (velocity - (clean - noise)).square() * moving
-        return error.sum() / (moving.sum() * clean[0, :, 0].numel()), {"latent_frames": frames}
-
-    def _text(self, network: Any, random: StepRandom, captions: list[str]) -> tuple[Tensor, Tensor]:
         tokens, keep = encode_captions(network["text"], self.tokenizer, captions)
-        dropped = torch.as_tensor(random.scenes.random(len(captions)) < 0.1)[:, None, None]
+        dropped = torch.as_tensor(random.scenes.random(count) < 0.1)[:, None, None]
         empty = network["transformer"].y_embedder.y_embedding  # stands under the mask of the prompt, as when sampling
-        return torch.where(dropped, empty, tokens)[:, None], keep
+        y, fps = torch.where(dropped, empty, tokens)[:, None], torch.full((count,), FPS)
+
+        def predict(noisy: Tensor, times: Tensor) -> Any:
+            return network["transformer"](noisy, times, y, keep, fps, SIZE, SIZE, x_mask=live)
+
+        return flow_loss(predict, clean, live, random.noise), {"latent_frames": frames}
 
 
-@torch.no_grad()
-def unit_latents(vae: OpenSoraVAE, frames: Tensor) -> Tensor:
-    """Returns latents [N, 4, T', 8, 8], normalised as the transformer takes them, of stretches [N, 4, T, 8, 8]."""
-    parts = [vae.temporal_vae.encode(part.float())[0] for part in torch.split(frames, 500)]
-    return (torch.cat(parts) - vae.shift) / vae.scale
+def flow_loss(
+    predict: Callable[[Tensor, Tensor], Tensor], clean: Tensor, live: Tensor, random: torch.Generator
+) -> Tensor:
+    """Returns the mean squared error of the velocity from noise to data, at a random time for each sample.
+
+    Args:
+        predict: the network, given noisy latents and times.
+        clean: latents [B, C, T, h, w].
+        live: [B, T], which of them get noise and count; the others are given.
+
+    Source: Open-Sora branch opensora/v1.2, opensora/schedulers/rf/rectified_flow.py (training_losses).
+    """
+    times = 1000 * torch.rand(len(clean), generator=random)
+    if clean.shape[2] > 1:  # 64 x 64 stills would be moved to where hardly any noise is left
+        times = transform_timesteps(times, SIZE, SIZE, NUM_FRAMES)
+    share, moving = times.view(-1, 1, 1, 1, 1) / 1000, live[:, None, :, None, None]
+    noise = torch.randn(clean.shape, generator=random)
+    velocity = predict(torch.where(moving, (1 - share) * clean + share * noise, clean), times)[:, : clean.shape[1]]
+    error = (velocity.float() - (clean - noise)).square() * moving
+    return error.sum() / (moving.sum() * clean[0, :, 0].numel())
+
+
+def miniature_vae(weights: Path) -> OpenSoraVAE:
+    """Returns both halves of the miniature's autoencoder, frozen, on the default device."""
+    device = str(torch.get_default_device())
+    return load_opensora_vae(weights / "opensora" / "vae", device, torch.float32, frame_vae=weights / SHARED)

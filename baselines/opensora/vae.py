@@ -279,11 +279,12 @@ class OpenSoraVAE(nn.Module):
             video: [B, 3, T, H, W] in -1..1, H and W multiples of 8.
             generator: draws from both posteriors, as the original does; None takes their means.
         """
-        frames = self.spatial_vae.encode(video, generator)
-        parts = [
-            drawn(*self.temporal_vae.encode(stretch), generator)
-            for stretch in torch.split(frames, STRETCH_FRAMES, dim=2)
-        ]
+        return self.compress(self.spatial_vae.encode(video, generator), generator)
+
+    def compress(self, images: Tensor, generator: torch.Generator | None = None) -> Tensor:
+        """Returns normalised latents of image latents [B, 4, T, h, w]: the temporal half of `encode`."""
+        stretches = torch.split(images, STRETCH_FRAMES, dim=2)
+        parts = [drawn(*self.temporal_vae.encode(stretch), generator) for stretch in stretches]
         return (torch.cat(parts, dim=2) - self.shift) / self.scale
 
     def decode(self, latents: Tensor, num_frames: int) -> Tensor:

@@ -9,7 +9,6 @@ trained with it.
 from __future__ import annotations
 
 import math
-import re
 from collections.abc import Mapping
 from functools import partial
 from pathlib import Path
@@ -18,6 +17,7 @@ from typing import Any
 import numpy as np
 import torch
 from diffusers import AutoencoderKL, PNDMScheduler
+from diffusers.loaders.single_file_utils import convert_ldm_vae_checkpoint
 from torch import Tensor, nn
 
 from baselines.networks.checkpoint_files import write_checkpoint
@@ -30,12 +30,13 @@ from baselines.opensora_plan.transformer import (
     fold_mask,
     given_frames_mask,
 )
-from baselines.opensora_plan.vae import CausalVAE, CausalVAEConfig
+from baselines.opensora_plan.vae import CausalConv3d, CausalVAE, CausalVAEConfig
 from generators.frames import to_tensor
 from generators.mini.denoising import CACHE, WEIGHTS, Numbers, consecutive_frames, left_out, levels
 from generators.mini.latents import SHARED, kept
 from generators.mini.rendered import CLIPS as CLIPS_RENDERED
 from generators.mini.rendered import STILLS, load_captions, load_rendered
+from generators.mini.tasks.autoencoder import LIGHT_CONFIG
 from generators.training import Recipe, StepRandom, Task
 
 # Widths and blocks are those of the shared autoencoder, so that its weights can start it. Blocks of a level work frame
@@ -132,63 +133,34 @@ def start_from_images(network: CausalVAE, image: Mapping[str, Tensor], factor: f
     Source: Open-Sora-Plan v1.0, docs/CausalVideoVAE.md ("tail initialization" from Stable Diffusion's autoencoder); the
         further channels are ours.
     """
-    own = network.state_dict()  # views of the parameters
-    for tensor in own.values():
-        if tensor.ndim == 5:
-            tensor[:, :, :-1] = 0
+    flat = network.state_dict()  # becomes views as a latent-diffusion autoencoder has them, whose names diffusers knows
+    for name, layer in network.named_modules():
+        if isinstance(layer, CausalConv3d):
+            earlier, last = flat.pop(f"{name}.conv.weight").tensor_split([-1], dim=2)
+            earlier.zero_()
+            flat |= {f"{name}.weight": last[:, :, 0], f"{name}.bias": flat.pop(f"{name}.conv.bias")}
     ends = ("encoder.conv_out.", "quant_conv.", "post_quant_conv.", "decoder.conv_in.")
-    for name, tensor in image.items():
+    for name, target in convert_ldm_vae_checkpoint(flat, LIGHT_CONFIG).items():
         if not name.startswith(ends):
-            target = _last_in_time(own[_causal_name(name, own)])
-            target.copy_(tensor.reshape(target.shape))
+            target.copy_(image[name])
     known, wide = image["post_quant_conv.weight"].shape[0], network.config.embed_dim
     moments = torch.tensor([*range(known), *range(wide, wide + known)])  # means, then log variances
-    own["encoder.conv_out.conv.weight"].mul_(3.0)  # about unit variance, too
-    own["encoder.conv_out.conv.bias"][wide:] = QUIET
-    own["decoder.conv_in.conv.weight"].mul_(0.1)
-    for side in ("quant_conv.conv", "post_quant_conv.conv"):
-        nn.init.dirac_(own[f"{side}.weight"])
-        own[f"{side}.bias"].zero_()
-    for kind in ("weight", "bias"):
-        _last_in_time(own[f"encoder.conv_out.conv.{kind}"])[moments] = image[f"encoder.conv_out.{kind}"]
-    _last_in_time(own["decoder.conv_in.conv.weight"])[:, :known] = image["decoder.conv_in.weight"]
-    own["decoder.conv_in.conv.bias"].copy_(image["decoder.conv_in.bias"])
+    flat["encoder.conv_out.weight"].mul_(3.0)  # about unit variance, too
+    flat["encoder.conv_out.bias"][wide:] = QUIET
+    flat["decoder.conv_in.weight"].mul_(0.1)
+    for side in ("quant_conv", "post_quant_conv"):
+        nn.init.dirac_(flat[f"{side}.weight"])
+        flat[f"{side}.bias"].zero_()
+    for name in ("encoder.conv_out.weight", "encoder.conv_out.bias"):
+        flat[name][moments] = image[name]
+    flat["decoder.conv_in.weight"][:, :known] = image["decoder.conv_in.weight"]
+    flat["decoder.conv_in.bias"].copy_(image["decoder.conv_in.bias"])
     scale = torch.tensor([factor] * known + [1.0] * known)
-    own["quant_conv.conv.weight"][moments[:, None], moments, 0] = image["quant_conv.weight"] * scale.view(-1, 1, 1, 1)
+    flat["quant_conv.weight"][moments[:, None], moments] = image["quant_conv.weight"] * scale.view(-1, 1, 1, 1)
     shift = torch.tensor([0.0] * known + [2 * math.log(factor)] * known)
-    own["quant_conv.conv.bias"][moments] = image["quant_conv.bias"] * scale + shift
-    own["post_quant_conv.conv.weight"][:known, :known, 0] = image["post_quant_conv.weight"] / factor
-    own["post_quant_conv.conv.bias"][:known] = image["post_quant_conv.bias"]
-
-
-def _last_in_time(tensor: Tensor) -> Tensor:
-    """Returns a view of what a causal kernel does to the latest frame; any other tensor as it is."""
-    return tensor[:, :, -1] if tensor.ndim == 5 else tensor
-
-
-_CAUSAL_WORDS = (
-    (r"down_blocks\.(\d)\.resnets", r"down.\1.block"),
-    (r"down_blocks\.(\d)\.downsamplers\.0", r"down.\1.downsample"),
-    (r"mid_block\.resnets\.0", "mid.block_1"),
-    (r"mid_block\.resnets\.1", "mid.block_2"),
-    (r"mid_block\.attentions\.0", "mid.attn_1"),
-    (r"up_blocks\.(\d)\.resnets", lambda found: f"up.{3 - int(found[1])}.block"),
-    (r"up_blocks\.(\d)\.upsamplers\.0", lambda found: f"up.{3 - int(found[1])}.upsample"),
-    (r"conv_shortcut", "nin_shortcut"),
-    (r"conv_norm_out", "norm_out"),
-    (r"group_norm", "norm"),
-    (r"to_([qkv])\.", r"\1."),
-    (r"to_out\.0", "proj_out"),
-)
-"""Words of diffusers' names of tensors, and what they are called here; its decoder counts levels from the lowest."""
-
-
-def _causal_name(name: str, own: Mapping[str, Tensor]) -> str:
-    """Returns the name here of a tensor of diffusers' `AutoencoderKL`; causal convolutions wrap one of torch."""
-    for pattern, word in _CAUSAL_WORDS:
-        name = re.sub(pattern, word, name)
-    stem, _, kind = name.rpartition(".")
-    return name if name in own else f"{stem}.conv.{kind}"
+    flat["quant_conv.bias"][moments] = image["quant_conv.bias"] * scale + shift
+    flat["post_quant_conv.weight"][:known, :known] = image["post_quant_conv.weight"] / factor
+    flat["post_quant_conv.bias"][:known] = image["post_quant_conv.bias"]
 
 
 class OpenSoraPlanTask(TransformerTask):

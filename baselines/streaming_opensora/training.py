@@ -19,18 +19,18 @@ from torch import Tensor, nn
 from transformers import T5EncoderModel
 
 from baselines.networks.miniature_t5 import build_t5_tokenizer, encode_captions
-from baselines.opensora.continuation import load_opensora_vae, load_stdit3
-from baselines.opensora.rectified_flow import transform_timesteps
+from baselines.opensora.continuation import load_stdit3
 from baselines.opensora.stdit3 import STDiT3Config
-from baselines.opensora.training import FPS, NUM_FRAMES, SIZE
+from baselines.opensora.training import FPS, NUM_FRAMES, SIZE, flow_loss, miniature_vae
 from baselines.opensora.vae import STRETCH_FRAMES, OpenSoraVAE
 from baselines.streaming_opensora.network import MemoryConfig, StreamingSTDiT3, Text, VideoFormat, known_frames
 from generators.api import Frames
 from generators.frames import to_tensor
 from generators.mini.denoising import CACHE, WEIGHTS
-from generators.mini.latents import SHARED, kept, load_library
+from generators.mini.latents import SHARED, frozen, kept, load_library
 from generators.mini.rendered import by_all_cores, scene_of
 from generators.mini.windows import load_views
+from generators.pipelines import load_network
 from generators.training import Recipe, StepRandom, Task, trained
 
 TOGETHER = 100
@@ -68,9 +68,8 @@ class VelocityPredictor(nn.Module):
     def forward(
         self, noisy: Tensor, times: Tensor, live: Tensor, latents: Tensor, image: Tensor, text: Text, video: VideoFormat
     ) -> Tensor:
-        """Returns the velocity [B, C, T, h, w]; arguments as `StreamingSTDiT3.remember` and `.forward`."""
-        memory = self.network.remember(latents, image, text, video)
-        velocity: Tensor = self.network(noisy, times, memory, live)[:, : noisy.shape[1]]
+        """Returns what the network does; arguments as `StreamingSTDiT3.remember` and `.forward`."""
+        velocity: Tensor = self.network(noisy, times, self.network.remember(latents, image, text, video), live)
         return velocity
 
 
@@ -101,30 +100,22 @@ class StreamingOpenSoraTask(Task):
         return asdict(self.config)
 
     def loss(self, network: Any, random: StepRandom) -> tuple[Tensor, dict[str, float | Tensor]]:
-        """Returns the mean squared error of the velocity of what is not given, of a batch of fresh windows.
-
-        Source: Open-Sora branch opensora/v1.2, opensora/schedulers/rf/rectified_flow.py (training_losses).
-        """
         data, batch = self.data, self.recipe.batch
         rows = torch.as_tensor(random.scenes.integers(len(data.latents), size=batch))
         anchors = torch.as_tensor(random.scenes.integers(data.anchors.shape[1], size=batch))
         clean = data.latents[rows].float()
         known, memory = spoil_given(data.known[rows].float(), data.memory[rows].float(), random.noise)
-        times = 1000 * torch.rand(batch, generator=random.noise)
-        times = transform_timesteps(times, SIZE, SIZE, NUM_FRAMES)
-        noise = torch.randn(clean.shape, generator=random.noise)
-        share = times.view(-1, 1, 1, 1, 1) / 1000
-        noisy = (1 - share) * clean + share * noise
-        noisy[:, :, : known.shape[2]] = known
-        live = torch.ones(batch, clean.shape[2], dtype=torch.bool)
-        live[:, : known.shape[2]] = False
-        dropped = torch.rand(batch, generator=random.noise) < 0.1
-        tokens = torch.where(dropped[:, None, None], self.empty, data.tokens[rows])[:, None]
-        image = torch.where(dropped[:, None], data.grey, data.anchors[rows, anchors])
+        clean[:, :, : known.shape[2]] = known
+        live = (torch.arange(clean.shape[2]) >= known.shape[2]).expand(batch, -1)
         video = VideoFormat(torch.full((batch,), FPS), SIZE, SIZE)
-        velocity = network(noisy, times, live, memory, image, Text(tokens, data.mask[rows]), video)
-        error: Tensor = (velocity.float() - (clean - noise)).square()
-        return error[:, :, known.shape[2] :].mean(), {}
+
+        def predict(noisy: Tensor, times: Tensor) -> Any:
+            dropped = torch.rand(batch, generator=random.noise) < 0.1
+            tokens = torch.where(dropped[:, None, None], self.empty, data.tokens[rows])[:, None]
+            image = torch.where(dropped[:, None], data.grey, data.anchors[rows, anchors])
+            return network(noisy, times, live, memory, image, Text(tokens, data.mask[rows]), video)
+
+        return flow_loss(predict, clean, live, random.noise), {}
 
     def export(self, network: VelocityPredictor, weights: Path) -> None:
         """Writes what differs from OpenSora's transformer."""
@@ -181,7 +172,8 @@ def load_windows(sizes: MemoryConfig, cache: Path, weights: Path) -> FlowWindows
     networks = (weights / "opensora" / "vae", weights / SHARED)
     make = partial(_make, weights, library.clips[:count], STRETCH_FRAMES - known_frames(sizes.known_latents))
     state = kept(cache, f"streaming_opensora_{sizes.known_latents}", networks, make)
-    tokens, mask = _read_captions(library.clip_captions[:count], weights / "opensora" / "text_encoder")
+    encoder = load_network(T5EncoderModel, weights / "opensora" / "text_encoder", frozen()).requires_grad_(False)
+    tokens, mask = encode_captions(encoder.to(frozen().device), build_t5_tokenizer(), library.clip_captions[:count])
     return FlowWindows(**state, tokens=tokens, mask=mask, anchors=views.anchors.float(), grey=views.grey.float())
 
 
@@ -192,12 +184,7 @@ def render_before(numbers: Sequence[int], frames: int) -> Frames:
 
 @torch.no_grad()
 def _make(weights: Path, clips: Tensor, before: int) -> dict[str, Tensor]:
-    vae = load_opensora_vae(
-        weights / "opensora" / "vae",
-        str(torch.get_default_device()),
-        torch.float32,
-        frame_vae=weights / SHARED,
-    )
+    vae = miniature_vae(weights)
     earlier = np.concatenate(by_all_cores(partial(render_before, frames=before), len(clips))) if before else None
     parts: dict[str, list[Tensor]] = {"latents": [], "known": [], "memory": []}
     for begin in range(0, len(clips), TOGETHER):
@@ -217,28 +204,7 @@ def encode_before(vae: OpenSoraVAE, frames: Tensor) -> Tensor:
 
 
 def encode_window(vae: OpenSoraVAE, images: Tensor, before: int) -> dict[str, Tensor]:
-    """Returns `latents`, `known` and `memory` of image latents [B, 4, before + frames of a window, h, w].
-
-    Args:
-        before: frames of the memory's stretch that lie before the window.
-    """
-
-    def encode(frames: Tensor) -> Tensor:
-        mean: Tensor = vae.temporal_vae.encode(frames)[0]
-        return (mean - vae.shift) / vae.scale
-
+    """Returns `latents`, `known` and `memory` of image latents [B, 4, T, h, w], whose window begins at `before`."""
     shown = vae.temporal_vae.decode(vae.temporal_vae.encode(images[:, :, :STRETCH_FRAMES])[0], STRETCH_FRAMES)
-    stretches = torch.split(images[:, :, before:], STRETCH_FRAMES, dim=2)
-    return {
-        "latents": torch.cat([encode(stretch) for stretch in stretches], dim=2),
-        "known": encode(shown[:, :, before:]),
-        "memory": encode(shown),
-    }
-
-
-@torch.no_grad()
-def _read_captions(captions: list[str], folder: Path) -> tuple[Tensor, Tensor]:
-    encoder = T5EncoderModel.from_pretrained(folder, torch_dtype=torch.float32).eval().to(torch.get_default_device())
-    tokenizer = build_t5_tokenizer()
-    parts = [encode_captions(encoder, tokenizer, captions[i : i + 500]) for i in range(0, len(captions), 500)]
-    return torch.cat([tokens for tokens, _ in parts]), torch.cat([mask for _, mask in parts])
+    parts = {"latents": images[:, :, before:], "known": shown[:, :, before:], "memory": shown}
+    return {name: vae.compress(part) for name, part in parts.items()}

@@ -90,17 +90,28 @@ class DenoisingTask(Task):
         clips, captions = draw_clips(self.library, random, self.recipe.batch, self.num_frames)
         return Batch(clips.transpose(1, 2), left_out(captions, random))
 
+    def context(self, network: Any, captions: Sequence[str]) -> Tensor:
+        """Returns the text as the network reads it, [B, 32, 96]."""
+        return self.text.encode(captions, self.penultimate)
+
+    def times(self, clean: Tensor, random: StepRandom) -> Tensor:
+        """Returns the timestep of each clip, [B]."""
+        return torch.randint(0, len(self.alphas), (len(clean),), generator=random.noise)
+
     def predict(self, network: Any, noisy: Tensor, times: Tensor, context: Tensor, clip: Batch) -> Tensor:
-        """Returns v as the network sees it, shaped like the noisy latents; `context` is the text [B, 32, 96]."""
+        """Returns v as the network sees it, shaped like the noisy latents."""
         v: Tensor = network(noisy, times, context).sample
         return v
 
     def loss(self, network: Any, random: StepRandom) -> tuple[Tensor, Mapping[str, float | Tensor]]:
-        """Returns the mean squared error of v on one batch."""
+        """Returns the mean squared error of v on one batch. Source: Salimans and Ho (arXiv:2202.00512), appendix D."""
         clip = self.draw(random)
-        context = self.text.encode(clip.captions, self.penultimate)
-        noisy, times, velocity = noised(clip.clean, self.alphas, random)
-        return (self.predict(network, noisy, times, context, clip) - velocity).square().mean(), {}
+        noise = torch.randn(clip.clean.shape, generator=random.noise)
+        times = self.times(clip.clean, random)
+        signal, spread = levels(self.alphas, times, noise.ndim)
+        noisy, velocity = signal * clip.clean + spread * noise, signal * noise - spread * clip.clean
+        predicted = self.predict(network, noisy, times, self.context(network, clip.captions), clip)
+        return (predicted - velocity).square().mean(), {}
 
     def export(self, network: Any, weights: Path) -> None:
         """Writes the network; text encoder and autoencoder are shared."""
@@ -178,17 +189,6 @@ def levels(alphas: Tensor, times: Tensor, dims: int) -> tuple[Tensor, Tensor]:
     """Returns the factors (signal, spread) of clean latents and noise, [B, 1, ...] with `dims` axes."""
     alpha = alphas[times].view(-1, *[1] * (dims - 1))
     return alpha.sqrt(), (1 - alpha).sqrt()
-
-
-def noised(clean: Tensor, alphas: Tensor, random: StepRandom) -> tuple[Tensor, Tensor, Tensor]:
-    """Returns latents with noise, the random step [B] that each is at, and the velocity v to predict, for one batch.
-
-    Source: Salimans and Ho (arXiv:2202.00512), appendix D.
-    """
-    noise = torch.randn(clean.shape, generator=random.noise)
-    times = torch.randint(0, len(alphas), (len(clean),), generator=random.noise)
-    signal, spread = levels(alphas, times, clean.ndim)
-    return signal * clean + spread * noise, times, signal * noise - spread * clean
 
 
 def start_from_image_model(

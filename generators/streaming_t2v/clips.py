@@ -1,9 +1,4 @@
-"""Training samples of the streaming network, cut from captioned clips.
-
-Example:
-    data = EncodedClips(clips, codec, encode_text, encode_image, config)   # clips: len() and [i] -> (frames, caption)
-    sample = data.sample(np.random.default_rng(0))                         # window, conditioning frames, text, anchor
-"""
+"""Training samples of the streaming network, cut from captioned clips."""
 
 from __future__ import annotations
 

@@ -3,12 +3,6 @@
 A clip is cut in three: an anchor frame from its first part, the conditioning frames, and the window, whose first frames
 are the conditioning frames. The network learns to denoise the window. At initialisation its output equals that of the
 base model, since the layers that add the memories start at zero.
-
-Example:
-    network = new_network(config, base.state_dict())
-    data = EncodedClips(clips, codec, encode_text, encode_image, config)
-    for step, loss in train(StreamingTask(network, data, scheduler, recipe), out, out):
-        print(step, loss)
 """
 
 from __future__ import annotations

@@ -114,13 +114,3 @@ def test_later_frames_are_numbered() -> None:
     assert torch.equal(latents[:, :, :1], first)
     assert latents[0, 0, 1:, 0, 0].tolist() == [0.25, 0.5, 0.75, 1.0]
     assert latents[1, 3, 1:, 7, 7].tolist() == [0.25, 0.5, 0.75, 1.0]
-
-
-def test_first_frames_are_seen_once(library: Library) -> None:
-    frames = dynamicrafter_training.FirstFrames(library)
-    seen = frames.tokens([(3, 0), None, (1, 5), (3, 0)])
-    assert seen.shape == (4, 65, 96)
-    assert torch.equal(seen[0], seen[3])
-    assert not torch.equal(seen[0], seen[1])
-    library.clips.zero_()
-    assert torch.equal(frames.tokens([(1, 5)])[0], seen[2])

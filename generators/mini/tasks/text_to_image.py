@@ -6,14 +6,16 @@ trained jointly and frozen afterwards: one trained contrastively on single frame
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
+import torch
 from diffusers import UNet2DConditionModel
 from torch import Tensor, nn
 from transformers import CLIPTextConfig, CLIPTextModel
 
-from generators.mini.denoising import DenoisingTask, draw_stills, left_out, noised
+from generators.mini.denoising import Batch, DenoisingTask, draw_stills, left_out
 from generators.mini.tasks.clip import IMAGE_ENCODER_TEXT
 from generators.mini.tokenizer import LENGTH, build_tokenizer
 from generators.pipelines import clip_token_ids
@@ -50,14 +52,16 @@ class TextToImageTask(DenoisingTask):
         """Returns the denoiser and its text encoder at initialisation."""
         return nn.ModuleDict({"unet": UNet2DConditionModel(**CONFIG), "text": CLIPTextModel(CLIPTextConfig(**TEXT))})
 
-    def loss(self, network: Any, random: StepRandom) -> tuple[Tensor, dict[str, float]]:
-        clean, captions = draw_stills(self.library, random, self.recipe.batch)
-        told = left_out(captions, random)
-        tokens = clip_token_ids(self.tokenizer, told, "tokenizer").to(clean.device)
-        context = network["text"](tokens).last_hidden_state
-        noisy, times, velocity = noised(clean, self.alphas, random)
-        v = network["unet"](noisy, times, context).sample
-        return (v - velocity).square().mean(), {}
+    def draw(self, random: StepRandom) -> Batch:
+        stills, captions = draw_stills(self.library, random, self.recipe.batch)
+        return Batch(stills, left_out(captions, random))
+
+    def context(self, network: Any, captions: Sequence[str]) -> Any:
+        tokens = clip_token_ids(self.tokenizer, captions, "tokenizer")
+        return network["text"](tokens.to(torch.get_default_device())).last_hidden_state
+
+    def predict(self, network: Any, noisy: Tensor, times: Tensor, context: Tensor, clip: Batch) -> Tensor:
+        return super().predict(network["unet"], noisy, times, context, clip)
 
     def export(self, network: Any, weights: Path) -> None:
         """Writes `text_to_image/unet` and, for every method to share, `text_to_video/{text_encoder,tokenizer}`."""

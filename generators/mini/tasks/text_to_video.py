@@ -19,11 +19,11 @@ from torch import Tensor, nn
 
 from generators.mini.denoising import (
     SCHEDULE,
+    Batch,
     DenoisingTask,
     draw_clips,
     draw_stills,
     left_out,
-    levels,
     start_from_image_model,
     write_index,
 )
@@ -68,21 +68,16 @@ class TextToVideoTask(DenoisingTask):
         silence_temporal(network)
         return network
 
-    def loss(self, network: Any, random: StepRandom) -> tuple[Tensor, dict[str, float]]:
-        """Returns the mean squared error of v on one batch of stills or clips."""
+    def draw(self, random: StepRandom) -> Batch:
         if random.step % self.still_every == 0:
             stills, captions = draw_stills(self.library, random, self.recipe.batch * self.num_frames)
-            clean = stills.unsqueeze(2)
-        else:
-            clips, captions = draw_clips(self.library, random, self.recipe.batch, self.num_frames, self.odds)
-            clean = clips.transpose(1, 2)
-        context = self.text.encode(left_out(captions, random))
-        noise = torch.randn(clean.shape, generator=random.noise)
+            return Batch(stills.unsqueeze(2), left_out(captions, random))
+        clips, captions = draw_clips(self.library, random, self.recipe.batch, self.num_frames, self.odds)
+        return Batch(clips.transpose(1, 2), left_out(captions, random))
+
+    def times(self, clean: Tensor, random: StepRandom) -> Tensor:
         drawn = torch.rand(len(clean), generator=random.noise)
-        times = (1000 * (drawn if clean.shape[2] == 1 else drawn.sqrt())).long()
-        signal, spread = levels(self.alphas, times, clean.ndim)
-        v = network(signal * clean + spread * noise, times, context).sample
-        return (v - (signal * noise - spread * clean)).square().mean(), {"frames": float(clean.shape[2])}
+        return (1000 * (drawn if clean.shape[2] == 1 else drawn.sqrt())).long()
 
     def export(self, network: Any, weights: Path) -> None:
         super().export(network, weights)
