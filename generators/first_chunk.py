@@ -5,10 +5,6 @@ without memory is the floor `naive` in baselines/naive.py.
 
 Source: StreamingT2V section 5.1 (one first chunk for all methods) and Picsart-AI-Research/StreamingT2V,
 t2v_enhanced/model_init.py and model_func.py (DPM-Solver++, 50 steps, guidance 9, 256x256, no negative prompt).
-
-Example:
-    >>> FirstChunk(weights="mini:text_to_video", base_height=64, base_width=64).num_frames
-    16
 """
 
 from __future__ import annotations

@@ -184,10 +184,6 @@ def load_part(pipeline_class: Any, name: str, folder: Path, settings: PipelineSe
 
     A network's configuration names its class; where that is unknown, as after a renaming, and for any other part it is
     the class that the pipeline expects.
-
-    Raises:
-        MissingWeightsError: the folder does not hold such a part.
-        ValueError: the pipeline has no part of that name.
     """
     expected = inspect.signature(pipeline_class).parameters
     if name not in expected:
@@ -264,11 +260,7 @@ def make_movable(checker: Any) -> None:
 
 
 def compile_blocks(pipeline: Any) -> None:
-    """Compiles the blocks that a pipeline's networks repeat, each kind once; the first call then takes minutes.
-
-    Raises:
-        ValueError: diffusers knows no such blocks of its networks.
-    """
+    """Compiles the blocks that a pipeline's networks repeat, each kind once; the first call then takes minutes."""
     networks = [part for part in pipeline.components.values() if getattr(part, "_repeated_blocks", None)]
     if not networks:
         raise ValueError(f"compile = true: no network of {type(pipeline).__name__} can be compiled block by block")
@@ -296,9 +288,6 @@ def use_scheduler(
         name: a solver's class name in diffusers; empty keeps the checkpoint's own.
         overrides: entries of the scheduler's configuration to change.
         where_known: likewise entries that not every solver has.
-
-    Raises:
-        ValueError: diffusers has no such solver, or the solver no such entry (which it would ignore).
     """
     if not name and not overrides:
         return

@@ -240,11 +240,7 @@ def latest_checkpoint(folder: Path) -> Path | None:
 
 
 def _load_single_file(file: Path, network: nn.Module, average: Average, optimiser: torch.optim.Optimizer) -> int:
-    """Loads the checkpoint of a miniature network as release 0.2.0 and those before wrote it, and returns its step.
-
-    Raises:
-        ValueError: it is of another network.
-    """
+    """Loads the checkpoint of a miniature network as release 0.2.0 and those before wrote it, and returns its step."""
     state = torch.load(file, map_location=torch.get_default_device(), weights_only=True)
     try:
         network.load_state_dict(state["average"])

@@ -54,11 +54,7 @@ def write_pictures(folder: Path, frames: Frames) -> None:
 
 
 def answer_frames(path: Path) -> Iterator[Frames]:
-    """Yields the frames [H, W, 3] of a video file, or of a folder of pictures in the order of their numbers.
-
-    Raises:
-        ValueError: there is no frame, or frames differ in size.
-    """
+    """Yields the frames [H, W, 3] of a video file, or of a folder of pictures in the order of their numbers."""
     size: tuple[int, ...] = ()
     for frame in _pictures(path) if path.is_dir() else _video(path):
         if frame.shape != (size or frame.shape):

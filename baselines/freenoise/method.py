@@ -128,8 +128,7 @@ class FreeNoise(FreeNoiseSettings, VideoCrafterModel):
 
         from baselines.freenoise.windows import encode_start
 
-        vae = self.parts.vae
-        factor = 2 ** (len(vae.config.block_out_channels) - 1)
+        vae, factor = self.parts.vae, self.codec.factor
         shape = (1, vae.config.latent_channels, self.context_length, height // factor, width // factor)
         noise = torch.randn(shape, generator=generator).to(self.device)
         if self.shared_start == "none":

@@ -15,6 +15,8 @@ from torch import Tensor, nn
 
 from baselines.padding import letterbox
 from generators.api import Start
+from generators.frames import to_tensor
+from generators.streaming_t2v.encoders import LatentCodec
 
 WINDOW, STRIDE = 16, 4
 """Released settings. Source: FreeNoise scripts/run_text2video_freenoise_512.sh."""
@@ -63,12 +65,8 @@ def encode_start(vae: Any, start: Start, window: int, height: int, width: int, d
             f'shared_start = "noised" needs {window} frames and the first chunk has {len(start.frames)}: set '
             f"context_length = {len(start.frames)}"
         )
-    pixels = torch.from_numpy(letterbox(start.frames[:window], height, width)).permute(0, 3, 1, 2)
-    with torch.no_grad():
-        images = pixels.to(device, vae.dtype) / 127.5 - 1
-        latents = torch.cat([vae.encode(image[None]).latent_dist.mode() for image in images])
-    scaled: Tensor = (latents * vae.config.scaling_factor).transpose(0, 1)[None]
-    return scaled
+    pixels = to_tensor(letterbox(start.frames[:window], height, width))
+    return LatentCodec(vae, 1, device).encode(pixels).transpose(0, 1)[None]
 
 
 class WindowedAttention:

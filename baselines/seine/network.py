@@ -212,22 +212,13 @@ def convert_seine_keys(state_dict: Mapping[str, Tensor]) -> dict[str, Tensor]:
 
 def _normalise_over_clips(unet: UNet2DConditionModel, num_frames: int) -> None:
     """Replaces the norms of the residual blocks and the last one; the transformers keep theirs, per frame."""
-    outside = [name for name, module in unet.named_modules() if isinstance(module, nn.GroupNorm)]
-    for name in outside:
-        parent_name, _, child = name.rpartition(".")
-        if child == "norm":  # the entry of a spatial transformer
-            continue
-        old = unet.get_submodule(name)
-        new = ClipGroupNorm(old.num_groups, old.num_channels, old.eps, num_frames)
-        setattr(unet.get_submodule(parent_name), child, new)
+    for name, old in list(unet.named_modules()):
+        if isinstance(old, nn.GroupNorm) and not name.endswith(".norm"):  # that is the entry of a spatial transformer
+            unet.set_submodule(name, ClipGroupNorm(old.num_groups, old.num_channels, old.eps, num_frames))
 
 
 def _attend_over_time(unet: UNet2DConditionModel, num_frames: int) -> None:
-    blocks = [name for name, module in unet.named_modules() if isinstance(module, BasicTransformerBlock)]
-    for name in blocks:
-        parent_name, _, child = name.rpartition(".")
-        old = unet.get_submodule(name)
-        new = TemporalBlock(
-            old.dim, old.num_attention_heads, old.attention_head_dim, old.cross_attention_dim, num_frames
-        )
-        unet.get_submodule(parent_name)[int(child)] = new
+    for name, old in list(unet.named_modules()):
+        if isinstance(old, BasicTransformerBlock):
+            sizes = (old.dim, old.num_attention_heads, old.attention_head_dim, old.cross_attention_dim)
+            unet.set_submodule(name, TemporalBlock(*sizes, num_frames))

@@ -29,14 +29,12 @@ from baselines.opensora.vae import OpenSoraVAE
 from generators.api import Frames
 from generators.checkpoints import CheckpointError
 from generators.streaming_t2v.apm import AnchoredCrossAttention, AnchorTokens
-from generators.streaming_t2v.cam import LOGIT_AT_START
+from generators.streaming_t2v.cam import LOGIT_AT_START, start_at_zero
+from generators.streaming_t2v.network import named
 from generators.streaming_t2v.storage import StoredNetwork, read_stored
 
 if TYPE_CHECKING:
     from baselines.video_transformer import VideoTransformer
-
-COPIED = ("x_embedder.", "spatial_blocks.", "temporal_blocks.")
-"""Parts of the base model that CAM copies: where their names begin."""
 
 
 @dataclass(frozen=True)
@@ -139,8 +137,7 @@ class LatentMerger(nn.Module):
         nn.init.zeros_(self.proj_in.bias)
         with torch.no_grad():
             self.to_q.weight.mul_(LOGIT_AT_START / (channels / num_heads) ** 0.5)
-        nn.init.zeros_(self.proj_out.weight)
-        nn.init.zeros_(self.proj_out.bias)
+        start_at_zero(self.proj_out)
 
     def forward(
         self, tokens: Tensor, feature: Tensor, frames: tuple[int, int], rotary: FrameRotary | None, first: int
@@ -201,13 +198,7 @@ class StreamingSTDiT3(StoredNetwork):
 
     def inherited(self, base: Mapping[str, Tensor]) -> dict[str, Tensor]:
         """Returns the transformer's tensors, and for CAM those of what it copies."""
-        copied = {
-            f"cam.{name}": value
-            for name, value in base.items()
-            if name.startswith(COPIED)
-            and (name.startswith("x_embedder.") or int(name.split(".")[1]) < self.config.pairs)
-        }
-        return {f"base.{name}": value for name, value in base.items()} | copied
+        return named("base.", base) | named("cam.", {name: base[name] for name in self.cam.state_dict()})
 
     def remember(self, latents: Tensor, image: Tensor, text: Text, video: VideoFormat) -> Memory:
         """Returns what conditions a window; call it once per window.

@@ -1,11 +1,6 @@
 """What the paper compares its parts with: other short-term memories, and chunks that do not share their noise.
 
 Each network here is `StreamingNetwork` with something else in the place of CAM. docs/ablations.md measures them.
-
-Example:
-    >>> from generators.streaming_t2v.network import NetworkConfig
-    >>> network_class(NetworkConfig(short_term="concat")).__name__
-    'Concatenation'
 """
 
 from __future__ import annotations

@@ -162,11 +162,7 @@ class ChunkedDenoising:
 
 
 def cut(frames: Iterable[Tensor], chunk: int, overlap: int) -> Iterator[LatentChunk]:
-    """Yields the chunks of a stream of latent frames [C, h, w]; a tail that fills no chunk becomes a shorter one.
-
-    Raises:
-        ValueError: the overlap is more than half a chunk, so that a frame would lie in three.
-    """
+    """Yields the chunks of a stream of latent frames [C, h, w]; a tail that fills no chunk becomes a shorter one."""
     if chunk < 1 or not 0 <= 2 * overlap <= chunk:
         raise ValueError(
             f"chunks of {chunk} frames cannot overlap by {overlap}: choose an overlap from 0 to {max(chunk, 0) // 2}"

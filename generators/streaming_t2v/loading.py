@@ -3,12 +3,6 @@
 A folder of weights holds one sub-folder per network (`network`, `vae`, `text_encoder`, `image_encoder`, …). What the
 method's own folder lacks is loaded from the base model's, which has the same frozen networks. A folder with the
 released checkpoint is converted first (`generators.weights.converted`).
-
-Example:
-    >>> from pathlib import Path
-    >>> find_component("vae", [Path("nowhere")])
-    Traceback (most recent call last):
-    generators.weights.locations.MissingWeightsError: no folder "vae" with a config.json in nowhere: ...
 """
 
 from __future__ import annotations

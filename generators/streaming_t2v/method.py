@@ -1,12 +1,6 @@
 """StreamingT2V as a method of the benchmark, and four ablations of it.
 
 Importing this file does not import torch; the first `generate` loads the networks.
-
-Example:
-    >>> StreamingT2V.info.name, StreamingT2V().num_inference_steps
-    ('streaming_t2v', 50)
-    >>> StreamingT2VNoCam.info.group
-    'ablations'
 """
 
 from __future__ import annotations

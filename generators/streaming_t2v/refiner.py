@@ -2,10 +2,6 @@
 
 SDEdit with MS-Vid2Vid-XL: enlarge, add noise, denoise with randomized blending. Frames go in and come out as a stream;
 the number of frames never changes.
-
-Example:
-    for frame in refiner.refine(frames, "a red ball", height=720, width=720, seed=7):
-        show(frame)
 """
 
 from __future__ import annotations
@@ -174,11 +170,7 @@ class Refiner:
             yield (place.crop(canvas).float() + 1) / 2
 
     def placement(self, height: int, width: int) -> Placement:
-        """Where frames of height x width pixels lie on the canvas.
-
-        Raises:
-            ValueError: sizes the network or its canvas cannot take.
-        """
+        """Where frames of height x width pixels lie on the canvas."""
         factor, levels = self.codec.factor, len(self.unet.config.block_out_channels)
         check_latent_size(self.canvas_height // factor, self.canvas_width // factor, levels)
         return Placement(height, width, self.canvas_height, self.canvas_width)

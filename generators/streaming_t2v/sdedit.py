@@ -64,9 +64,6 @@ def solver_sigmas(schedule: Tensor, start: int, steps: int) -> Tensor:
     one more time at the lower end (as for 6 steps from 599), there is one more call, as in the released code.
 
     Source: ModelScope's video_to_video, diffusion_sdedit.py ("trailing" discretization).
-
-    Raises:
-        ValueError: no step, or a start that is no timestep of the schedule.
     """
     if steps < 1 or not 0 <= start < len(schedule) - 1:
         raise ValueError(f"{steps} steps from level {start}: need at least 1 step and 0 <= level < {len(schedule) - 1}")

@@ -81,10 +81,6 @@ def read_stored(
         build: makes a network from the file of its configuration.
         remedy: what to do where the folder holds none.
         base: tensors of the base model, for a network that was saved without them (see `needs_base`).
-
-    Raises:
-        MissingWeightsError: the folder holds no network.
-        CheckpointError: its files do not fit together or do not fit the base model.
     """
     if not (folder / CONFIG_FILE).is_file() or not (folder / WEIGHTS_FILE).is_file():
         raise MissingWeightsError(f"{folder} holds no {CONFIG_FILE} with {WEIGHTS_FILE}: {remedy}")

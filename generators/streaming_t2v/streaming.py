@@ -3,11 +3,6 @@
 Every window has sixteen frames. Its first eight repeat the end of the video so far, which conditions it through CAM;
 its last eight are new. The anchor frame of the first chunk conditions all windows through APM. Text and anchor are
 encoded once per video, conditioning frames once per window, and only new frames are decoded.
-
-Example:
-    state = stage.begin(start_frames, seed=7)
-    for window in stage.stream("a red ball", state, new_frames=224):
-        show(window.frames)          # keep window.state to go on from here another day
 """
 
 from __future__ import annotations
@@ -71,11 +66,7 @@ class StreamingStage:
     negative_prompt: str = ""
 
     def begin(self, start: Tensor, seed: int) -> StreamState:
-        """The state after a first chunk [T, 3, H, W] in -1..1; its frame 0 is the anchor.
-
-        Raises:
-            ValueError: fewer frames than a window has, or a size the networks cannot take.
-        """
+        """The state after a first chunk [T, 3, H, W] in -1..1; its frame 0 is the anchor."""
         config = self.network.config
         frames, _, height, width = start.shape
         if frames < config.window:

@@ -71,11 +71,7 @@ def parser() -> argparse.ArgumentParser:
 
 
 def load_function(name: str, option: str) -> Callable[..., Any]:
-    """The function at `module:function`.
-
-    Raises:
-        ValueError: no such function.
-    """
+    """The function at `module:function`."""
     module, _, function = name.partition(":")
     try:
         found: Callable[..., Any] = getattr(importlib.import_module(module), function)

@@ -1,9 +1,4 @@
-"""The table of released weights: reads `paper.toml` and `modern.toml` and checks their types.
-
-Example:
-    >>> weights_table()[0].repository
-    'ali-vilab/text-to-video-ms-1.7b'
-"""
+"""The table of released weights: reads `paper.toml` and `modern.toml` and checks their types."""
 
 from __future__ import annotations
 
