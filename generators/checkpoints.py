@@ -58,10 +58,10 @@ def read_tensors(path: Path, *entries: str) -> Tensors:
         path: a file, or a folder with one pickle or with the shards of safetensors.
         entries: where a trainer may have put them, outermost first; one that is absent or empty is passed over.
     """
-    if path.is_dir():
+    if not path.is_file():
         if shards := sorted(path.glob("*.safetensors")):
             return {name: tensor for shard in shards for name, tensor in load_file(shard).items()}
-        files = sorted(file for file in path.iterdir() if file.suffix in PICKLES)
+        files = sorted(file for file in path.glob("*") if file.suffix in PICKLES)
         if len(files) != 1:
             found = ", ".join(file.name for file in files) or "none"
             raise MissingWeightsError(

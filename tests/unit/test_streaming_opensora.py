@@ -375,7 +375,7 @@ def test_windows_are_made_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
     assert 0.5 < float(made_once.latents.float().std()) < 1.5
     near = (made_once.known - made_once.latents[:, :, :3]).float().square().mean()
     assert float(near) < 0.5 * float(made_once.latents.float().var())  # the same frames, seen once more
-    monkeypatch.setattr(windows, "load_opensora_vae", None)  # the second time nothing is encoded
+    monkeypatch.setattr(windows, "miniature_vae", None)  # the second time nothing is encoded
     assert torch.equal(load_windows(sizes, tmp_path, WEIGHTS).memory, made_once.memory)
 
 
