@@ -1,7 +1,7 @@
 """The list of breaks against ground truth: how many faults it finds, how soon, and what it finds where there is none.
 
 Example:
-    $ python -m bench.validate.breaks --clips FOLDER
+    $ python -m bench.validate.breaks --clips FOLDER --runs results/published/mini-50.zip
 """
 
 from __future__ import annotations
@@ -15,9 +15,10 @@ import numpy as np
 import pandas as pd
 
 from bench.analysis.over_time import breaks as rule
-from bench.analysis.over_time.breaks import KINDS, Break, Kind, breaks_of
+from bench.analysis.over_time.breaks import GAUGES, KINDS, Break, Kind, breaks_of
 from bench.analysis.over_time.single_video import MEASURED, SubjectAtAGlance, scored_breaks
 from bench.errors import ConfigError
+from bench.store.bundles import open_records
 from bench.validate.doses import DOSE_FRAMES, SEAMS, STRENGTHS, dose, drawn_scene
 from bench.validate.instruments import instruments
 from bench.validate.markdown import page
@@ -120,8 +121,32 @@ def clip_rows(path: Path, number: int) -> Rows:
     return [{"videos": where, "minutes": minutes, "jumps": len(jumps), "found": seen, **_by_kind(alarms)}]
 
 
-def card(faults: pd.DataFrame, alarms: pd.DataFrame) -> str:
-    """Returns the card from the rows of `fault_rows`, and those of `sound_rows` and `clip_rows`."""
+def run_rows(run: Path) -> Rows:
+    """Returns for every video of a run and kind of drift whether the list agrees with the video's ends.
+
+    A drift is plain where the first and the last five seconds differ by twice what counts; one that is listed is false
+    where they do not differ its way by half of that.
+    """
+    rows, store = Rows(), open_records(str(run))
+    for video in store.records():
+        series, end = {name: score.series for name, score in video.scores.items()}, round(5 * video.fps)
+        listed = {one.kind: np.sign(one.size) for one in breaks_of(series, video.fps, video.seams)}
+        ends = []
+        for gauge in (gauge for gauge in GAUGES if gauge.metric in series and gauge.unless not in series[gauge.metric]):
+            values = np.array(series[gauge.metric][gauge.mean or gauge.series], dtype=float)
+            seen = np.log2(values) if gauge.relative else gauge.scale * values
+            ends.append((gauge, (seen[-end:].mean() - seen[:end].mean()) / gauge.least))
+        for kind in {gauge.kind for gauge, _ in ends}:
+            own = [(gauge.worse or np.sign(change), change) for gauge, change in ends if gauge.kind == kind]
+            plain, found = any(worse * change >= 2 for worse, change in own), kind in listed
+            false = found and all(listed[kind] * change < 0.5 for _, change in own)
+            counts = {"plain drifts": plain, "of these listed": plain and found, "all listed": found, "false": false}
+            rows.append({"run": f"`{run.name}`", **counts})
+    return rows
+
+
+def card(faults: pd.DataFrame, alarms: pd.DataFrame, runs: pd.DataFrame) -> str:
+    """Returns the card from the rows of `fault_rows`, of `sound_rows` and `clip_rows`, and of `run_rows`."""
     found = {}
     for fault, own in faults.groupby("fault", sort=False):
         shares = own.groupby("strength")[["soon", "at_all"]].mean()
@@ -140,6 +165,7 @@ def card(faults: pd.DataFrame, alarms: pd.DataFrame) -> str:
         found=pd.DataFrame(found).T.rename_axis("fault"),
         sums=sums,
         alarms=often.rename_axis("kind"),
+        runs=runs if runs.empty else runs.groupby("run", sort=False).sum(),
         rule=rule,
     )
 
@@ -149,6 +175,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m bench.validate.breaks", description=__doc__)
     parser.add_argument("--out", type=Path, default=Path("docs/metric-cards/breaks.md"))
     parser.add_argument("--clips", type=Path, help="folder of real clips")
+    parser.add_argument("--runs", type=Path, nargs="*", default=[], help="folders or bundles with real drifts")
     parser.add_argument("--scenes", type=int, default=12)
     parser.add_argument("--workers", type=int, default=0, help="processes; 0 for one per core")
     options = parser.parse_args()
@@ -158,7 +185,9 @@ def main() -> None:
     faults = [partial(fault_rows, number, fault) for fault in SHOWN_AS for number in scenes]
     sound = [partial(sound_rows, number) for number in scenes]
     sound += [partial(clip_rows, path, number) for number, path in enumerate(videos)]
-    text = card(measured("faults", faults, options.workers), measured("false alarms", sound, options.workers))
+    runs = [partial(run_rows, run) for run in options.runs]
+    parts = {"faults": faults, "false alarms": sound, "runs": runs}
+    text = card(*(measured(title, tasks, options.workers) for title, tasks in parts.items()))
     options.out.write_text(text, encoding="utf-8")
 
 

@@ -123,6 +123,16 @@ def test_what_every_chunk_loses_is_a_drift_only_if_the_next_one_goes_on_from_the
     assert ("text" in kinds(found)) == drifts
 
 
+@pytest.mark.parametrize("lost", [0.0, 0.6])
+def test_a_text_that_is_lost_at_the_seams_of_a_long_video_is_found_where_that_began(lost: float) -> None:
+    """Every chunk has a level of its own, and the steps between them were taken out with the drift in them."""
+    seams, chunks = range(16, 1200, 16), np.arange(1200) // 16
+    cosine = 0.9 - lost * np.clip((chunks - 10) / 15, 0, 1) + np.random.default_rng(0).normal(0, 0.08, 75)[chunks]
+    difference = [30.0 if frame in seams else 2.0 for frame in range(1, 1200)]
+    found = kinds(breaks_of({"clip": {"cosine": cosine.tolist()}, "stillness": {"difference": difference}}, 10.0))
+    assert found.get("text") == (pytest.approx(176, abs=32) if lost else None)
+
+
 def test_a_weak_drift_shows_where_the_camera_moves() -> None:
     scene = parse("a red circle sliding left and right at sea, the camera pans left")
     sound, brighter = (

@@ -39,9 +39,7 @@ def bent_line(values: Array, lengths: tuple[float, ...] = LASTING) -> tuple[int,
     best which follows them from frame to frame: generalised least squares with errors of first order.
     """
     every = 1 + (len(values) - 1) // MOST_POINTS
-    points = np.add.reduceat(values, np.arange(0, len(values), every)) / every if every > 1 else values
-    if every > 1:
-        points = points[: len(values) // every]  # the last one may lack frames
+    points = values[: len(values) // every * every].reshape(-1, every).mean(axis=1)
     centred = points - points.mean()
     spread = float(centred @ centred)
     if not spread:

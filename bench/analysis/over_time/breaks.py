@@ -17,6 +17,7 @@ from types import MappingProxyType
 from typing import Literal
 
 import numpy as np
+import pandas as pd
 
 from bench.analysis.over_time.bent_lines import ENDING, LASTING, bent_line, change_from, explained_by_a_step
 from bench.analysis.statistics import Array
@@ -158,6 +159,9 @@ SHARED = 0.6
 """Least share of a drift that has to show in the mean of the whole picture, too (white ground cannot brighten), and in
 a series with its steps at several jumps."""
 
+MANY = 5
+"""Jumps from which on their steps stay in a series: so many would add up to a drift, or are the way it drifts."""
+
 STEADY_SECONDS = 5.0
 """Length from which on a video shows what is lasting. One movement changes as much as a slow drift, and fills a shorter
 video: what counts there is larger in proportion."""
@@ -222,30 +226,22 @@ def _jumps(series: SeriesByMetric, seams: Sequence[int]) -> Iterator[_Found]:
     ratios, largest = (difference + FLOOR) / (_medians(around) + FLOOR), np.fmax.reduce(around, axis=1)
     alone = difference >= np.maximum(ALONE * largest, largest + CODED)
     back = _returns(_numbers(series, "collapse", "distance"))
-    contrasts = _contrasts(series)
+    declared = series.get("seams", {})
+    contrasts = dict(zip(declared.get("seam", ()), declared.get("contrast", ()), strict=True))
     for frame, ratio in enumerate(ratios.tolist(), start=1):
-        contrast = contrasts.get(frame, 0.0)
+        contrast = contrasts.get(frame) or 0.0
         if frame in back and ratio >= LOOP_JUMP:
             yield frame, "loop", back[frame] / RETURNED, "collapse", 100 * back[frame], "% of the way back"
         elif contrast >= SEAM_CONTRAST:
             yield frame, "seam", contrast / SEAM_CONTRAST, "seams", contrast, "× inside of chunks"
         elif ratio >= JUMP and (alone[frame - 1] or _is_seen(frame, found, ratios)):
-            kind: Kind = "seam" if frame in seams else "cut"
-            yield frame, kind, ratio / JUMP, "stillness", ratio, USUAL
+            yield frame, "seam" if frame in seams else "cut", ratio / JUMP, "stillness", ratio, USUAL
 
 
 def _is_seen(frame: int, cuts: Collection[int], ratios: Array) -> bool:
     """Returns whether detectors see a cut at a frame, or next to it where the picture changes less."""
-    return (
-        any(abs(cut - frame) <= 1 for cut in cuts) and ratios[frame - 1] == ratios[max(0, frame - 3) : frame + 2].max()
-    )
-
-
-def _contrasts(series: SeriesByMetric) -> dict[int, float]:
-    """Returns the contrast of every declared seam that has one, by its frame."""
-    own = series.get("seams", {})
-    pairs = zip(own.get("seam", ()), own.get("contrast", ()), strict=True)
-    return {int(seam): contrast for seam, contrast in pairs if seam is not None and contrast is not None}
+    near = any(abs(cut - frame) <= 1 for cut in cuts)
+    return near and ratios[frame - 1] == ratios[max(0, frame - 3) : frame + 2].max()
 
 
 def _around(difference: Array) -> Array:
@@ -287,7 +283,7 @@ def _freezes(series: SeriesByMetric, fps: float) -> Iterator[_Found]:
 
 
 def _drifts(series: SeriesByMetric, fps: float, jumps: Sequence[int]) -> Iterator[_Found]:
-    """Yields where series leave their level for good, the clearest of each kind; steps at jumps are taken out."""
+    """Yields where series leave their level for good, the clearest of each kind."""
     clearest: dict[Kind, _Found] = {}
     for gauge in GAUGES:
         stored = series.get(gauge.metric, {})
@@ -310,9 +306,8 @@ def _other_subjects(series: SeriesByMetric, jumps: Sequence[int]) -> Iterator[_F
     level = _without_steps(seen, jumps)
     bend, change, explained = bent_line(level, ENDING)
     share = explained * float(level.var())
-    if share < ONE_WAY or any(abs(bend - jump) <= AROUND for jump in jumps):  # another scene has another subject
-        return
-    if _is_taken_back(bend, change, seen, jumps):
+    other_scene = any(abs(bend - jump) <= AROUND for jump in jumps)  # which has another subject
+    if share < ONE_WAY or other_scene or _is_taken_back(bend, change, seen, jumps):
         return
     colours = _numbers(series, "exposure", "palette")
     if colours is not None:
@@ -326,8 +321,8 @@ def _drift(gauge: Gauge, series: SeriesByMetric, fps: float, jumps: Sequence[int
     if values is None or len(values) < SHORTEST_DRIFT or not np.isfinite(values).all():
         return None
     seen = np.log2(values) if gauge.relative else gauge.scale * values
-    level = _without_steps(seen, jumps)
-    bend, change, explained = bent_line(level, ENDING if gauge.kind == "sharpness" else LASTING)
+    level = _level(seen, jumps)
+    bend, change, explained = bent_line(level, ENDING if gauge.kind == "sharpness" or len(jumps) >= MANY else LASTING)
     least = gauge.least * max(1.0, STEADY_SECONDS * (fps or USUAL_RATE) / len(values))
     if abs(change) < least or explained < EXPLAINED or change * gauge.worse < 0:
         return None
@@ -338,7 +333,7 @@ def _drift(gauge: Gauge, series: SeriesByMetric, fps: float, jumps: Sequence[int
     if gauge.kind in SLOW and explained < explained_by_a_step(level):
         return None
     mean = _numbers(series, gauge.metric, gauge.mean)
-    if mean is not None and change_from(bend, _without_steps(gauge.scale * mean, jumps)) / change < SHARED:
+    if mean is not None and change_from(bend, _level(gauge.scale * mean, jumps)) / change < SHARED:
         return None
     return bend, gauge.kind, abs(change) / least, gauge.metric, change, gauge.unit
 
@@ -349,6 +344,13 @@ def _is_taken_back(bend: int, change: float, seen: Array, jumps: Sequence[int]) 
     Every chunk may lose a little and the next one begin afresh: without the steps, these losses add up.
     """
     return len(jumps) > 1 and change_from(bend, seen) / change < SHARED
+
+
+def _level(values: Array, jumps: Sequence[int]) -> Array:
+    """Returns a series without its steps at a few jumps; among `MANY`, the running median of a twelfth of it."""
+    if len(jumps) < MANY:
+        return _without_steps(values, jumps)
+    return np.asarray(pd.Series(values).rolling(len(values) // 12 | 1, min_periods=1, center=True).median())
 
 
 def _without_steps(values: Array, jumps: Sequence[int]) -> Array:
