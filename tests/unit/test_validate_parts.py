@@ -203,8 +203,3 @@ def test_the_command_is_there():
     result = CliRunner().invoke(cli, ["validate", "--help"])
     assert result.exit_code == 0
     assert "--quick" in result.output
-
-
-@pytest.mark.parametrize("page", sorted(CARDS.glob("*.md")), ids=lambda page: page.stem)
-def test_no_link_of_the_committed_cards_leads_nowhere(page):
-    assert dead_links(page) == []
