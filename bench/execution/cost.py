@@ -4,12 +4,12 @@ Time is taken around the method's own work, never around writing, scoring or loa
 process grows by during that work.
 
 Example:
-    >>> meter = Meter(warm=True)
     >>> import numpy as np
+    >>> meter = Meter()
     >>> with meter.step():
     ...     chunk = np.zeros((8, 32, 32, 3), np.uint8)
     >>> meter.add(chunk)
-    >>> sorted(meter.cost(metric_seconds=0.0))[:2]
+    >>> sorted(meter.finish(metric_seconds=0.0))[:2]
     ['cold', 'generation_seconds']
 """
 
@@ -66,13 +66,13 @@ class Growth:
 
 
 class Footprint:
-    """The memory of a method as long as it is loaded, and that on a CUDA device such as "cuda:1" if one is named."""
+    """The memory of a method as long as it is loaded, and that on its device if this is a GPU such as "cuda:1"."""
 
-    def __init__(self, *, gpu: str = "") -> None:
+    def __init__(self, device: str) -> None:
         import psutil
 
-        self.ram, self.gpu = Growth(), Growth() if gpu else None
-        self._device = gpu
+        self.ram, self.gpu = Growth(), Growth() if _is_gpu(device) else None
+        self._device = device
         self._process = psutil.Process()
 
     @contextmanager
@@ -107,41 +107,32 @@ class Footprint:
 
 
 class Meter:
-    """Clock of one cell.
+    """Measures one video after another of a method, as long as that is loaded on a device."""
 
-    Args:
-        warm: the method's weights were loaded before this cell.
-        footprint: of the method; None for that of one that is loaded now.
-        counts: count the network operations of the first chunk, which takes time of its own.
-        loading: takes the seconds of every loading of weights in our process; what an earlier try took stands in it.
-    """
+    def __init__(self, device: str = "") -> None:
+        self._footprint = Footprint(device)
+        self._loading: list[float] = []  # seconds of every loading of weights that no finished video has had
+        self._has_finished = False
+        self.begin()
 
-    def __init__(
-        self,
-        *,
-        warm: bool,
-        footprint: Footprint | None = None,
-        counts: bool = False,
-        loading: list[float] | None = None,
-    ) -> None:
-        self._warm, self._counts = warm and not counts, counts
+    def begin(self, *, counts: bool = False) -> None:
+        """Begins a try; `counts` the network operations of its first chunk, which takes time of its own."""
+        self._warm = (self._has_finished or bool(self._loading)) and not counts
+        self._counts = counts
         self._count: Count | None = None
-        self._footprint = footprint or Footprint()
-        self.loading = [] if loading is None else loading
         self._seconds: list[float] = []
         self._frames: list[int] = []
-        self._programs = 0.0
         self._told: list[Times] = []  # by the program that made the chunks
-        self._step_seconds = 0.0
+        self._programs = self._step_seconds = 0.0
 
     @contextmanager
     def step(self) -> Iterator[None]:
         """Returns a context around a step of the method, which counts if `add` is given its chunk."""
         counted = operations() if self.counting else nullcontext(self._count)
-        with self._footprint.step(), load_times(self.loading), counted as self._count:
-            programs, loaded, began = _program_seconds(), len(self.loading), time.perf_counter()
+        with self._footprint.step(), load_times(self._loading), counted as self._count:
+            programs, loaded, began = _program_seconds(), len(self._loading), time.perf_counter()
             yield
-            self._step_seconds = time.perf_counter() - began - sum(self.loading[loaded:])
+            self._step_seconds = time.perf_counter() - began - sum(self._loading[loaded:])
         self._programs += _program_seconds() - programs
 
     def add(self, chunk: Frames) -> None:
@@ -154,8 +145,8 @@ class Meter:
         self._seconds.append(times.seconds if times else self._step_seconds)
         self._frames.append(len(chunk))
 
-    def cost(self, metric_seconds: float) -> dict[str, float | None]:
-        """Returns the figures of the cell by name; None where a figure is unknown.
+    def finish(self, metric_seconds: float) -> dict[str, float | None]:
+        """Returns the figures of a try that has succeeded, by name; None where a figure is unknown.
 
         - generation_seconds: all of the method's own work, s.
         - loading_seconds: loading the weights, s, where that was for this cell and somebody timed it: a method in our
@@ -172,7 +163,7 @@ class Meter:
         here = not self._told and self._programs <= PROGRAM_SHARE * sum(self._seconds)
         cold = any(times.cold for times in self._told) if self._told else not self._warm
         told = [times.loading_seconds for times in self._told if times.loading_seconds is not None]
-        loading = self.loading + told
+        loading, self._loading, self._has_finished = self._loading + told, [], True
         later = slice(1, None) if len(self._seconds) > 1 and cold else slice(0, None)
         frames, seconds = sum(self._frames[later]), sum(self._seconds)
         gpu = self._footprint.gpu
@@ -197,6 +188,15 @@ class Meter:
     def counting(self) -> bool:
         """Whether operations are counted in the chunk under way, or the next one: the first."""
         return self._counts and not self._seconds
+
+
+def _is_gpu(device: str) -> bool:
+    """Returns whether a device is a GPU that is here."""
+    if not device.startswith("cuda"):
+        return False
+    import torch
+
+    return torch.cuda.is_available()
 
 
 def _program_seconds() -> float:

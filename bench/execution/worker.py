@@ -31,9 +31,9 @@ from bench.execution.contracts import checked_frames, new_frames
 from bench.execution.cost import Meter, machine_facts
 from bench.execution.external import score_external
 from bench.execution.isolation import contained, plugin_step, put_back, seed_generators, seed_of
-from bench.execution.methods import LoadedMethods
+from bench.execution.methods import KeptMethod, give_memory_back
 from bench.execution.scorer import Scorer
-from bench.grid.grid import FIRST_CHUNK, Grid, empty_record
+from bench.grid.grid import FIRST_CHUNK, Grid, empty_record, first_chunk_class
 from bench.grid.readiness import missing_reason
 from bench.grid.task import Outcome, Task, Wanted
 from bench.store.cell import Cell
@@ -56,7 +56,8 @@ class Worker:
         self.grid = grid
         self.store = store.settled()  # a plugin may change the working directory
         self._catalog = find_plugins(grid.plugins).with_sections(grid.profile.methods)
-        self._methods = LoadedMethods(self._catalog, grid)
+        self._methods: dict[str, KeptMethod] = {}
+        self._latest = ""  # name of the one that was at work last
         self._scorer = Scorer(self._catalog, grid.profile.run.weights_dir, grid.profile.name)
         self._damage: list[str] = []  # sentences about files that the task under way made again
         self._warnings = self._scorer.warnings  # likewise about what plugins changed
@@ -121,7 +122,7 @@ class Worker:
                 try:
                     record = self._write_and_score(cell, start, record)
                 except MethodFailure as error:  # until the block ends, the traceback holds every tensor of this try
-                    self._methods.prepare_retry(cell.method, error)
+                    self._methods[cell.method].prepare_retry(error)
         except MissingWeightsError as missing:
             reason = missing_reason(missing, cell.method, self.grid.profile.run.weights_dir)
             record = replace(record, status="skipped", reason=reason)
@@ -129,20 +130,20 @@ class Worker:
             record = replace(record, status="skipped", reason=str(refusal), refused=True)
         except MethodFailure as error:
             record = replace(record, reason=str(error), traceback=traceback_of(error))
-        return replace(record, memory=self._methods.memory(cell.method), machine=self._machine)
+        memory = self._methods[cell.method].memory if cell.method in self._methods else ""
+        return replace(record, memory=memory, machine=self._machine)
 
     def _write_and_score(self, cell: Cell, start: Start, record: Record) -> Record:
         """Writes the video chunk by chunk and shows each chunk to the metrics; returns the finished record."""
         seed_generators(self._seed)
         video, info = self.grid.profile.video, self._catalog.methods[cell.method].info
         scored = self._scorer.begin(self.grid.metrics, cell.prompt.scored_text, video.fps)
-        meter = self._methods.meter(cell.method, counts=cell.counts_flops)
+        meter = self._turn_to(cell.method).meter(counts=cell.counts_flops)
         shared = start.frames[: video.num_frames if info.continues_start else 0]
         with VideoWriter(self.store.cell_video(cell), video.fps) as writer:
             for frames in self._chunks(cell, start, shared, meter):
                 writer.write(frames)
                 scored.update(frames)
-        self._methods.finished()
         ends = accumulate([len(shared), *(chunk.frames for chunk in meter.chunks)])
         seams = tuple(end for end in ends if 0 < end < video.num_frames)
         scores = scored.scores(seams)
@@ -156,7 +157,7 @@ class Worker:
             seams=seams,
             video_sha256=file_digest(writer.path),
             video_bytes=writer.path.stat().st_size,
-            cost=meter.cost(sum(scored.seconds.values())),
+            cost=meter.finish(sum(scored.seconds.values())),
             scores=scores,
             chunks=meter.chunks,
             follows_prompts=info.follows_prompts,
@@ -171,7 +172,7 @@ class Worker:
             return
         settings: dict[str, Any] = {}  # of torch and NumPy, as the method left them at its last step
         with plugin_step(settings), wrap_errors(MethodFailure, name, passing=SKIPPING):
-            chunks = new_frames(self._methods.load(name), name, request, start, len(shared))
+            chunks = new_frames(self._methods[name].instance(), name, request, start, len(shared))
         while True:
             with meter.step(), plugin_step(settings), wrap_errors(MethodFailure, name, passing=SKIPPING):
                 chunk = next(chunks, None)
@@ -218,20 +219,20 @@ class Worker:
 
     def _draw(self, cell: Cell) -> None:
         request, name, start = self._request(cell), "first chunk", None
+        model = self._turn_to(FIRST_CHUNK)
         while start is None:
             seed_generators(self._seed)
-            meter = self._methods.meter(FIRST_CHUNK)
+            meter = model.meter()
             try:
                 with meter.step(), plugin_step(), wrap_errors(MethodFailure, name, passing=(MissingWeightsError,)):
-                    drawn: Start = self._methods.load(FIRST_CHUNK).draw(request)
+                    drawn: Start = model.instance().draw(request)
                     start = Start(np.asarray(checked_frames(drawn.frames, request, name)), drawn.base)
             except MissingWeightsError as missing:
                 raise MissingWeightsError(f"{name}: {missing}") from None
             except MethodFailure as error:
-                self._methods.prepare_retry(FIRST_CHUNK, error)
+                model.prepare_retry(error)
         meter.add(start.frames)
-        self._methods.finished()
-        self.store.save_start(cell.start_key, start, request.fps, meter.cost(0.0), self._methods.memory(FIRST_CHUNK))
+        self.store.save_start(cell.start_key, start, request.fps, meter.finish(0.0), model.memory)
 
     def _stored_start(self, cell: Cell) -> tuple[Start, str]:
         """Returns the first chunk and its hash, an empty one where the method reads none; draws a damaged one again."""
@@ -246,6 +247,19 @@ class Worker:
         return self.store.load_start(cell.start_key)
 
     # -- what a worker keeps -------------------------------------------------------------------------------------------
+
+    def _turn_to(self, name: str) -> KeptMethod:
+        """Returns a method, or the model of `FIRST_CHUNK`; the one before is unloaded, unless all fit together."""
+        if name != self._latest:
+            if self._latest and not self.grid.together:
+                self._methods[self._latest].unload()
+            give_memory_back()
+            self._latest = name
+        if name == FIRST_CHUNK:
+            cls, settings = first_chunk_class(self._catalog, self.grid.profile), self.grid.first_chunk
+        else:
+            cls, settings = self._catalog.methods[name].cls, self.grid.methods[name]
+        return self._methods.setdefault(name, KeptMethod(name, cls, settings))
 
     @cached_property
     def _wanted(self) -> Wanted:

@@ -10,6 +10,8 @@ Example:
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -51,63 +53,46 @@ class Verification:
             f"{', '.join(problems) or 'all whole'}"
         )
 
-    def note(self, error: StoreError) -> None:
-        """Adds the sentence of an error to `damage` or `unread`."""
-        (self.damage if isinstance(error, CorruptFileError) else self.unread).append(str(error))
+    @contextmanager
+    def noting(self) -> Iterator[None]:
+        """Returns a context that an error of the store ends; its sentence goes to `damage` or `unread`."""
+        try:
+            yield
+        except StoreError as error:
+            (self.damage if isinstance(error, CorruptFileError) else self.unread).append(str(error))
 
 
 def verify(store: Store) -> Verification:
     """Reads every file of a run."""
     if not any(find_file(store.path / name) for name in ("run.json", "cells")):
         raise StoreError(f"{store.path}: no run there; name the folder of a run")
-    found = Verification()
-    planned: set[str] = set()
-    try:
-        planned = set(store.info().cells)
-    except StoreError as error:
-        found.note(error)
-    for folder in _entries(store.path / "cells", found):
-        for path in _json_files(folder, found):
-            _verify_cell(store, path, found, planned)
-    for path in _json_files(store.path / "starts", found):
-        try:
+    found, unfinished = Verification(), set[str]()
+    with found.noting():
+        unfinished = set(store.info().cells)
+    for path in (path for row in _entries(store.path / "cells", "*", found) for path in _entries(row, "*.json", found)):
+        with found.noting():
+            record = read_record(path)
+            found.records += 1
+            unfinished.discard(f"{record.method}/{record.key}")
+            if record.status == "ok" and record.source and not is_there(store.video_path(record)):
+                name = printable(record.source)
+                found.away.append(f"{name}: not there any more; its scores are whole, and `score` takes its new path")
+            elif record.status == "ok":
+                store.verified_video(record)
+                found.videos += 1
+    for path in _entries(store.path / "starts", "*.json", found):
+        with found.noting():
             store.load_start(path.stem)
             found.starts += 1
-        except StoreError as error:
-            found.note(error)
-    found.unfinished = len(planned)
+    found.unfinished = len(unfinished)
     return found
 
 
-def _verify_cell(store: Store, path: Path, found: Verification, planned: set[str]) -> None:
-    """Reads a record and its video, and takes the cell off those that are `planned`."""
-    try:
-        record = read_record(path)
-        found.records += 1
-        planned.discard(f"{record.method}/{record.key}")
-        if record.status != "ok":
-            return
-        if record.source and not is_there(store.video_path(record)):
-            name = printable(record.source)
-            found.away.append(f"{name}: not there any more; its scores are whole, and `score` takes its new path")
-            return
-        store.verified_video(record)
-        found.videos += 1
-    except StoreError as error:
-        found.note(error)
-
-
-def _json_files(folder: Path, found: Verification) -> list[Path]:
-    """Returns the JSON files of a folder."""
-    return [path for path in _entries(folder, found) if path.suffix == ".json"]
-
-
-def _entries(folder: Path, found: Verification) -> list[Path]:
+def _entries(folder: Path, pattern: str, found: Verification) -> list[Path]:
     """Returns what lies in a folder without temporary and other hidden files; archives leave out an empty one."""
-    try:
+    entries: list[Path] = []
+    with found.noting():
         if (folder.is_symlink() or is_there(folder)) and not folder.is_dir():
             raise CorruptFileError(f"{folder}: not a folder; move it away, and `run` makes it anew")
-        return visible(folder)
-    except StoreError as error:
-        found.note(error)
-        return []
+        entries += visible(folder, pattern)
+    return entries

@@ -285,12 +285,13 @@ def test_answers_are_found_among_prints() -> None:
 
 
 def test_costs_are_those_that_the_program_had() -> None:
-    meter = Meter(warm=False, counts=True)
+    meter = Meter()
+    meter.begin(counts=True)
     for times in (Times(2.0, loading_seconds=60.0), Times(1.0)):
         with meter.step():
             chunk = TimedFrames(np.zeros((8, 1, 1, 3), np.uint8), times)
         meter.add(chunk)
-    cost = meter.cost(0.0)
+    cost = meter.finish(0.0)
     assert [chunk.seconds for chunk in meter.chunks] == [2.0, 3.0]
     assert (cost["loading_seconds"], cost["cold"], cost["seconds_per_frame"]) == (60.0, 0.0, 3 / 16)
     assert (cost["peak_rss_mb"], cost["gflops_per_frame"]) == (None, None)

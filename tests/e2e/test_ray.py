@@ -255,7 +255,7 @@ def test_what_a_cluster_cannot_do_is_said_before_work_starts(
 @pytest.mark.parametrize(
     ("raised", "words"),
     [
-        (Exception("The current node timed out"), "a cluster, raised Exception: The current node timed out"),
+        (Exception("The current node timed out"), r"a Ray cluster \(The current node timed out\)"),
         (ConnectionError("no\nand a paragraph"), r"--address local: no connection to a Ray cluster \(no\)"),
     ],
 )

@@ -13,14 +13,11 @@ import torch
 from torch import nn
 from torch.utils.flop_counter import FlopCounterMode
 
-from bench.config.catalog import find_plugins
-from bench.config.profile import load_profile
 from bench.config.provenance import provenance
 from bench.execution.cost import Footprint, Meter
 from bench.execution.executors.processes import MEMORY
-from bench.execution.methods import LoadedMethods
+from bench.execution.methods import KeptMethod
 from bench.execution.operations import operations
-from bench.grid.grid import plan
 from generators.load_times import loading_weights
 from generators.pipelines import silenced
 
@@ -96,14 +93,14 @@ def test_counting_takes_no_time_of_other_operations() -> None:
 def test_time_per_frame_leaves_out_the_first_chunk(monkeypatch: pytest.MonkeyPatch) -> None:
     now = [100.0]
     monkeypatch.setattr("bench.execution.cost.time", SimpleNamespace(perf_counter=lambda: now[0]))
-    meter = Meter(warm=False)
+    meter = Meter()
     for seconds in (8.0, 1.0, 2.0):
         with making(meter, 2):
             now[0] += seconds
         now[0] += 64.0  # what is between two chunks is not the method's
     with meter.step():
         now[0] += 16.0  # the method looks for a further chunk and has none
-    cost = meter.cost(metric_seconds=3.0)
+    cost = meter.finish(metric_seconds=3.0)
     assert (cost["seconds_to_first_chunk"], cost["seconds_per_frame"], cost["generation_seconds"]) == (8.0, 0.75, 11.0)
     assert (cost["metric_seconds"], cost["cold"], cost["peak_gpu_mb"]) == (3.0, 1.0, None)
     assert cost["peak_rss_mb"] is not None
@@ -125,30 +122,32 @@ def test_weights_that_a_method_loads_count_once_and_for_the_video_they_were_load
         if parts:
             load(parts - 1)
 
-    failed = Meter(warm=False)
-    with making(failed, 2):
-        load(parts=1)
-    meter = Meter(warm=tried, loading=failed.loading if tried else None)
+    meter = Meter()
+    if tried:
+        with making(meter, 2):
+            load(parts=1)
+        meter.begin()
     for _ in range(2):
         with making(meter, 2):
             load(parts=0)
             now[0] += 1.0
     load(parts=0)  # of somebody else
-    cost = meter.cost(metric_seconds=0.0)
+    cost = meter.finish(metric_seconds=0.0)
     assert (cost["loading_seconds"], cost["generation_seconds"]) == (16.0 if tried else 8.0, 2.0)
-    later = Meter(warm=True)
-    with making(later, 2):
+    meter.begin()
+    with making(meter, 2):
         pass
-    assert later.cost(0.0)["loading_seconds"] is None
+    later = meter.finish(0.0)
+    assert (cost["cold"], later["cold"], later["loading_seconds"]) == (float(not tried), 0.0, None)
 
 
 def test_a_video_that_loads_nothing_has_no_time_of_loading() -> None:
     with silenced():  # imports diffusers, if nobody has
         pass
-    meter = Meter(warm=True)
+    meter = Meter()
     with making(meter, 2), silenced():
         pass
-    assert meter.cost(0.0)["loading_seconds"] is None
+    assert meter.finish(0.0)["loading_seconds"] is None
 
 
 def test_only_the_first_chunk_is_counted_though_an_inference_mode_outlives_it() -> None:
@@ -159,11 +158,12 @@ def test_only_the_first_chunk_is_counted_though_an_inference_mode_outlives_it() 
         yield torch.ones(4, 4) @ torch.ones(4, 4)
 
     made = steps()
-    meter = Meter(warm=True, counts=True)
+    meter = Meter()
+    meter.begin(counts=True)
     for length in (2, 8, 8):
         with making(meter, length):
             next(made)
-    assert meter.cost(0.0)["gflops_per_frame"] == 2 * 2 * 3 * 5 / 2 / 1e9
+    assert meter.finish(0.0)["gflops_per_frame"] == 2 * 2 * 3 * 5 / 2 / 1e9
     assert torch.ones(2, 2).sum() == 4
 
 
@@ -171,19 +171,19 @@ def test_memory_is_what_the_method_takes_in_its_own_steps() -> None:
     """In a process of its own: from one that holds a gigabyte of earlier tests, the system takes idle pages away."""
     program = """
 import numpy as np
-from bench.execution.cost import Footprint, Meter
+from bench.execution.cost import Meter
 
-footprint, held = Footprint(), []
-meter = Meter(warm=False, footprint=footprint)
+meter, held = Meter(), []
 with meter.step():
     held.append(np.ones(12_000_000))  # 96 MB
 held.append(np.ones(50_000_000))  # of a metric
 with meter.step():
     held.append(np.ones(6_000_000))
-again = Meter(warm=True, footprint=footprint)
-with again.step():
+first = meter.finish(0.0)
+meter.begin()
+with meter.step():
     held.clear()
-print(*(found.cost(0.0)["peak_rss_mb"] for found in (meter, again)))
+print(first["peak_rss_mb"], meter.finish(0.0)["peak_rss_mb"])
 """
     found = subprocess.run([sys.executable, "-c", program], check=True, capture_output=True, text=True)
     first, later = map(float, found.stdout.split())
@@ -208,11 +208,9 @@ print(resource.getrusage(resource.RUSAGE_SELF).ru_minflt - before)
 
 
 def test_what_torch_compiles_is_not_counted() -> None:
-    catalog = find_plugins()
-    for option, counted in (("false", True), ("true", False)):
-        profile = load_profile("mini", [f"methods.streaming_t2v.compile={option}"])
-        methods = LoadedMethods(catalog, plan(catalog, profile, methods="streaming_t2v", prompts="1"))
-        assert methods.meter("streaming_t2v", counts=True).counting is counted
+    for compiled in (False, True):
+        method = KeptMethod("mine", object, {"device": "cpu", "compile": compiled})
+        assert method.meter(counts=True).counting is not compiled
 
 
 def test_on_a_gpu_the_networks_of_metrics_do_not_count(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -232,7 +230,8 @@ def test_on_a_gpu_the_networks_of_metrics_do_not_count(monkeypatch: pytest.Monke
     monkeypatch.setattr(torch.cuda.memory, "is_initialized", lambda: bool(initialised))
     monkeypatch.setattr(torch._C, "_cuda_memoryStats", stats, raising=False)
     monkeypatch.setattr(torch._C, "_cuda_resetPeakMemoryStats", reset, raising=False)
-    footprint = Footprint(gpu="cuda:1")
+    monkeypatch.setattr(torch.cuda, "is_available", lambda: True)
+    footprint = Footprint("cuda:1")
     for own, of_metrics in ((300, 2000), (20, 0)):
         with footprint.step():
             allocated[0] += own
@@ -243,22 +242,19 @@ def test_on_a_gpu_the_networks_of_metrics_do_not_count(monkeypatch: pytest.Monke
 
 def test_the_gpu_that_a_method_runs_on_is_the_one_watched(monkeypatch: pytest.MonkeyPatch) -> None:
     watched: list[str] = []
-    monkeypatch.setattr(torch.cuda, "is_available", lambda: True)
-    monkeypatch.setattr("bench.execution.methods.Footprint", lambda gpu: watched.append(gpu))
-    catalog = find_plugins()
-    spec = plan(catalog, load_profile("mini", ["run.device=cuda:1"]), methods="svd,still", prompts="1")
-    loaded = LoadedMethods(catalog, spec)
-    for name in ("svd", "still"):
-        loaded.meter(name)
+    monkeypatch.setattr("bench.execution.cost.Footprint", watched.append)
+    for settings in ({"device": "cuda:1"}, {}):
+        KeptMethod("mine", object, settings).meter()
     assert watched == ["cuda:1", ""]
 
 
 def test_what_another_program_takes_is_unknown() -> None:
     busy = [sys.executable, "-c", "sum(range(10**7))"]
-    meter = Meter(warm=True, counts=True)
+    meter = Meter()
+    meter.begin(counts=True)
     with making(meter, 1):
         subprocess.run(busy, check=True)
-    cost = meter.cost(0.0)
+    cost = meter.finish(0.0)
     assert (cost["peak_rss_mb"], cost["gflops_per_frame"]) == (None, None)
     assert cost["seconds_per_frame"] is not None
 

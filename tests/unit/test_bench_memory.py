@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from dataclasses import replace
 from pathlib import Path
 
 import numpy as np
@@ -165,6 +166,14 @@ def test_methods_that_cannot_save_memory_say_so(file: str, tmp_path: Path, metho
 def test_memory_that_only_counting_takes_is_not_the_methods(file: str, tmp_path: Path) -> None:
     run, spec = worker(file, tmp_path, "counted")
     assert [(record.status, record.memory) for record in records(run, spec)] == [("ok", "")] * 3
+
+
+@pytest.mark.parametrize("together", [False, True])
+def test_a_method_is_unloaded_before_the_next_one_unless_all_fit(file: str, tmp_path: Path, together: bool) -> None:
+    _, spec = worker(file, tmp_path, "hungry,counted", "methods.hungry.too_much=''")
+    run = Worker(replace(spec, together=together), Store(tmp_path / "results"))
+    made = [run.run(Task("video", spec.cells[place])).record for place in (0, 1, 3, 2)]
+    assert [record.cost["cold"] for record in made] == [1.0, 0.0, 1.0, 0.0 if together else 1.0]
 
 
 def test_streaming_t2v_refuses_to_offload() -> None:

@@ -97,7 +97,7 @@ def test_every_figure_has_a_column() -> None:
 def test_the_meter_keeps_when_each_chunk_was_ready(monkeypatch: pytest.MonkeyPatch) -> None:
     now = [100.0]
     monkeypatch.setattr("bench.execution.cost.time", SimpleNamespace(perf_counter=lambda: now[0]))
-    meter = Meter(warm=True)
+    meter = Meter()
     for seconds in (2.0, 0.5):
         with meter.step():
             now[0] += seconds

@@ -27,7 +27,7 @@ from typing import Any
 from bench.config.cores import usable_cores
 from bench.config.profile import Run
 from bench.config.provenance import installed
-from bench.errors import ConfigError, StoreError, wrap_errors
+from bench.errors import ConfigError, StoreError
 from bench.execution.executors.pool import Pool, WorkerLost
 from bench.execution.worker import Worker
 from bench.grid.grid import Grid
@@ -194,12 +194,9 @@ def connect(address: str, workers: int, need: Mapping[str, float]) -> Iterator[N
     own: dict[str, Any] = {}
     if address == "local":
         own = {"include_dashboard": False, "num_cpus": max(usable_cores(), workers * int(need["CPU"]))}
-    known = (ConnectionError, TimeoutError, RuntimeError, ValueError, ray.exceptions.RayError)
     try:
-        # On a machine that is too busy Ray raises a bare Exception.
-        with wrap_errors(ConfigError, f"--address {address}: Ray, starting or joining a cluster,", passing=known):
-            ray.init(address=address, log_to_driver=False, logging_level=logging.ERROR, **own)
-    except known as cause:
+        ray.init(address=address, log_to_driver=False, logging_level=logging.ERROR, **own)
+    except Exception as cause:  # on a machine that is too busy Ray raises this very class
         first_line = (str(cause).strip().splitlines() or [type(cause).__name__])[0]
         raise ConfigError(f"--address {address}: no connection to a Ray cluster ({first_line})") from cause
     try:
