@@ -18,6 +18,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from decimal import Decimal
 from fractions import Fraction
 from itertools import pairwise
 from pathlib import PurePath
@@ -25,7 +26,7 @@ from pathlib import PurePath
 _WHOLE = re.compile(r"([0-9]+)")
 _DECIMAL = re.compile(r"([0-9]+(?:\.[0-9]+)?)")
 
-SortKey = tuple[tuple[str | Fraction, ...], ...]
+SortKey = tuple[tuple[str | Decimal, ...], ...]
 """Of every part of a path: text and numbers in turn, text first."""
 
 
@@ -67,8 +68,8 @@ def _key(name: str, numbers: re.Pattern[str]) -> SortKey:
     return tuple(_pieces(part, numbers) for part in (*path.parts[:-1], *last))
 
 
-def _pieces(text: str, numbers: re.Pattern[str]) -> tuple[str | Fraction, ...]:
-    convert: tuple[Callable[[str], str], type[Fraction]] = str, Fraction
+def _pieces(text: str, numbers: re.Pattern[str]) -> tuple[str | Decimal, ...]:
+    convert: tuple[Callable[[str], str], type[Decimal]] = str, Decimal
     return tuple(convert[i % 2](piece) for i, piece in enumerate(numbers.split(text)))
 
 
@@ -88,7 +89,7 @@ def _has_equal_steps(ordered: Sequence[str], numbers: re.Pattern[str]) -> bool:
     if len({len(pieces) for pieces in flat}) != 1:
         return False
     moving = [column for column in zip(*flat, strict=True) if len(set(column)) > 1]
-    values = [value for column in moving for value in column if isinstance(value, Fraction)]
+    values = [Fraction(value) for column in moving for value in column if isinstance(value, Decimal)]
     if len(moving) != 1 or len(values) != len(ordered):
         return False
     steps = [b - a for a, b in pairwise(values)]

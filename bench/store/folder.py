@@ -35,6 +35,9 @@ AT_ONCE = 128
 LASTING = (PermissionError, FileNotFoundError, ValueError, TypeError, NotImplementedError)
 """Answers that no second request changes."""
 
+NO_CREDENTIALS = "CredentialsError"
+"""End of the names of errors by which the clients of S3 and Google say that nobody gave them any."""
+
 EXPIRED = "xpired"
 """Part of what storages say of credentials that have run out: whoever gives them out renews them, too."""
 
@@ -222,9 +225,11 @@ class ObjectStorage(Folder):
                 self._objects.invalidate_cache()  # of lists: other commands write here, too
                 yield
         except StoreError as error:
-            if isinstance(error.__cause__, LASTING) and EXPIRED not in str(error.__cause__):
+            cause = error.__cause__
+            lasts = isinstance(cause, LASTING) or type(cause).__name__.endswith(NO_CREDENTIALS)
+            if lasts and EXPIRED not in str(cause):
                 raise
-            raise PassingError(str(error)) from error.__cause__
+            raise PassingError(str(error)) from cause
 
 
 def _state(about: Mapping[str, Any]) -> FileState:

@@ -12,6 +12,7 @@ from collections.abc import Callable
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
+from unittest.mock import Mock
 
 import fsspec
 import numpy as np
@@ -27,7 +28,7 @@ from bench.grid.grid import Grid
 from bench.grid.task import rename
 from bench.store.cell import Cell, ExternalVideo
 from bench.store.files import check_output, file_digest, replacing
-from bench.store.folder import LOCAL, _state
+from bench.store.folder import LOCAL, ObjectStorage, _state
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import SCHEMA, RunInfo
 from bench.store.store import Store, latest, open_store
@@ -436,3 +437,15 @@ def test_objects_that_do_not_arrive_are_not_called_damaged(tmp_path: Path, monke
 @pytest.mark.parametrize("key", ["ETag", "etag", "LastModified", "last_modified"])
 def test_every_kind_of_storage_has_a_mark_of_change(key: str) -> None:
     assert _state({"size": 3, key: "a"}) != _state({"size": 3, key: "b"})
+
+
+@pytest.mark.usefixtures("impatient")
+@pytest.mark.parametrize(("name", "tries"), [("NoCredentialsError", 1), ("EndpointConnectionError", 4)])
+def test_a_bucket_is_not_waited_for_where_nobody_gave_credentials(
+    monkeypatch: pytest.MonkeyPatch, name: str, tries: int
+) -> None:
+    find = Mock(side_effect=type(name, (Exception,), {})("no answer"))
+    monkeypatch.setattr("fsspec.implementations.memory.MemoryFileSystem.find", find)
+    with pytest.raises(StoreError, match="no answer"):
+        ObjectStorage("memory://locked/run")
+    assert find.call_count == tries
