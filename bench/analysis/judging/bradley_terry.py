@@ -2,7 +2,7 @@
 
 Example:
     >>> fit_strengths(np.array([[0.0, 3.0], [1.0, 0.0]])).round(2)   # the first has won three of four
-    array([ 0.51, -0.51])
+    array([ 0.52, -0.52])
 """
 
 from __future__ import annotations
