@@ -13,7 +13,7 @@ import argparse
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from functools import partial
+from functools import cache, partial
 
 import numpy as np
 import pandas as pd
@@ -96,10 +96,15 @@ def compared(old: Sequence[Task], new: Sequence[Task], scores: ScoresByTask) -> 
             prompt = Prompt(f"p{task.scene}", f"prompt {task.scene}")
             video = Record(f"{side}-{prompt.id}", side, side, prompt, 0, "ok", num_frames=FRAMES, fps=FPS)
             records.append(replace(video, scores=scores[task]))
-    metrics = tuple(find_plugins().metrics[metric].info for metric in metrics_of(PROFILE, ()))
+    return compare_versions(Sources(_run_info(), tuple(records), {}), CompareOptions())
+
+
+@cache
+def _run_info() -> RunInfo:
+    known = find_plugins().metrics
+    metrics = tuple(known[name].info for name in metrics_of(PROFILE, ()))
     rows = {side: external_method_info(side, side) for side in SIDES}
-    info = RunInfo(SCHEMA, PROFILE, "", "", SIDES, metrics, (), (0,), PROFILE, {}, {}, method_infos=rows)
-    return compare_versions(Sources(info, tuple(records), {}), CompareOptions())
+    return RunInfo(SCHEMA, PROFILE, "", "", SIDES, metrics, (), (0,), PROFILE, {}, {}, method_infos=rows)
 
 
 def failures(scores: ScoresByTask, fault: tuple[str, float], prompts: int, times: int) -> Counter[str]:
