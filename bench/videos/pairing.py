@@ -172,7 +172,8 @@ def question(videos: Videos, listing: Listing, why: str) -> ConfigError:
     for path in videos.paths:  # a slip in the command is the likelier cause
         refuse_nothing(path)
     name, ending = PurePath(videos.names[0]).name, PurePath(videos.paths[0]).suffix if videos.paths else ".mp4"
-    ways = [f"write names into the list: {printable(name + ending)}|{printable(listing.texts[0])}"]
+    likeliest = max(listing.texts, key=lambda text: len(words_in(name) & words_in(text)))
+    ways = [f"write names into the list: {printable(name + ending)}|{printable(likeliest)}"]
     if len(videos.names) == len(listing.texts):
         ways.insert(0, "take the order of the list: --names '*'")
     if example := _example(videos.names):

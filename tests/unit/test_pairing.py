@@ -247,3 +247,8 @@ def test_the_pattern_that_a_question_shows_is_the_likely_one(names: list[str], p
 
 def test_names_may_count_all_lines_of_a_list_that_has_other_ids() -> None:
     assert paired(["0", "1", "2"], TEXTS[:3], [17, 5, 230]).texts == tuple(TEXTS[:3])
+
+
+def test_the_line_to_copy_has_the_likeliest_prompt() -> None:
+    with pytest.raises(ConfigError, match=r"bedroom\.mp4\|children in a bedroom"):
+        paired(["bedroom", "dog"], ["a dog runs", "children in a bedroom", "bikes in a street"])
