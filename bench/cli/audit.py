@@ -37,6 +37,8 @@ def audit(table: str, profile: str, named: tuple[str, ...]) -> None:
     if not checks:
         others = f"Other totals are those of --profile {profiles}."
         raise ConfigError(" ".join([f"{table}: no total of {profile} can be checked.", *notes, others]))
+    if unchecked := [system for system in printed.index if all(check.system != system for check in checks)]:
+        notes = [*notes, f"Not checked, for lack of a total or of one of its columns: {', '.join(unchecked)}."]
     wrong = sum(check.verdict == auditing.WRONG for check in checks)
     result = f"{wrong} of {len(checks)} totals do not come out." if wrong else f"All {len(checks)} totals come out."
     answer("\n".join([text_table([auditing.Check._fields, *checks]), "", *notes, result]))

@@ -200,3 +200,11 @@ def test_the_command_names_other_profiles_where_no_total_can_be_checked(tmp_path
         main(["audit", str(table)])
     assert ended.value.code == 2
     assert "vbench-long" in capsys.readouterr().err
+
+
+def test_a_row_that_cannot_be_checked_is_named(tmp_path, capsys):
+    table = tmp_path / "table.csv"
+    table.write_text("Model,Total,Quality,Semantic\nA,84.26,85.30,80.09\nB,84.62,85.30,-\n")
+    with pytest.raises(SystemExit):
+        main(["audit", str(table)])
+    assert "Not checked, for lack of a total or of one of its columns: B." in capsys.readouterr().out
