@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import fields
+from importlib.util import find_spec
 
 import msgspec
 
@@ -90,7 +91,10 @@ def metrics_of(profile: str, names: Sequence[str]) -> dict[str, Metric | Weights
     """Returns the metrics of a profile as `score` sets them up: what `metrics.score_frames` takes for `profile`."""
     found: dict[str, Metric | WeightsError] = {}
     try:
-        chosen = load_profile(profile, [override("run.metrics", list(names))] if names else [])
+        named = [override("run.metrics", list(names))] if names else []
+        chosen = load_profile(profile, named)
+        if chosen.run.device.startswith("cuda") and not _has_gpu():  # these callers have no option for the device
+            chosen = load_profile(profile, [*named, override("run.device", "cpu")])
         catalog = find_plugins()
         for name, settings in metric_settings(catalog, chosen).items():
             try:
@@ -101,6 +105,14 @@ def metrics_of(profile: str, names: Sequence[str]) -> dict[str, Metric | Weights
     except BenchError as error:
         raise SettingError(str(error)) from error
     return found
+
+
+def _has_gpu() -> bool:
+    if find_spec("torch") is None:
+        return False
+    import torch
+
+    return torch.cuda.is_available()
 
 
 def cache_folder() -> str:

@@ -57,3 +57,11 @@ def test_kept_features_are_named_without_torch():
 def test_an_unknown_metric_is_named_with_the_known_ones():
     with pytest.raises(metrics.SettingError, match=r"'mawee'.*clip.*mawe.*scuts"):
         metrics.score("nowhere.mp4", metrics=["mawee"])
+
+
+def test_a_profile_for_gpus_scores_on_the_processor_where_there_is_none(monkeypatch):
+    from bench.grid.scoring_settings import metrics_of
+
+    for there, device in ((False, "cpu"), (True, "cuda")):
+        monkeypatch.setattr("torch.cuda.is_available", lambda there=there: there)
+        assert metrics_of("gate", ["stillness"])["stillness"].device == device
