@@ -156,7 +156,7 @@ def short_report(results: Results, reading: str = VIDEO, sort: str = "") -> Repo
     if sort:
         named = {metric_of(column.name): column for column in columns}
         if metric_of(sort) not in named:
-            raise ConfigError(f"--sort {sort}: the run has {', '.join(named) or 'no metric'}")
+            raise ConfigError(f"--sort {sort}: Table 1 has {', '.join(named) or 'no metric'}")
         rows = answer.sorted_by(rows, named[metric_of(sort)])
     comparisons = compared(ranked(rows, columns), columns, results.scores)
     rows = answer.marked(rows, columns, comparisons)

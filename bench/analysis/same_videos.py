@@ -42,6 +42,10 @@ def compare_videos(old: str, new: str, options: CompareOptions) -> VersionCompar
             f"--reference compares videos by {', '.join(METRICS)}: name each in --margin with the value that it has to "
             "reach, such as --margin psnr=30,lpips=0.1, and none in --metrics"
         )
+    if bundles := [word for word in (old, new) if sides.row_of(word)[0].endswith(".zip")]:
+        raise ConfigError(
+            f"--reference reads videos, and the bundle {bundles[0]} holds none: name the folder of its run"
+        )
     metrics = [_loaded(name) for name in margins]
     versions = sides.open_sides(old, new)
     results = Results(versions)

@@ -14,8 +14,7 @@ Example:
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from functools import lru_cache
-from itertools import chain
+from functools import lru_cache, partial
 from pathlib import Path
 from typing import Any, ClassVar, NamedTuple
 
@@ -28,6 +27,7 @@ from bench.analysis.backticks import without_backticks
 from bench.analysis.costs import COSTS
 from bench.analysis.monitor import step_of
 from bench.analysis.over_time.windows import (
+    DIFFERENCES,
     READINGS,
     VBENCH,
     VIDEO,
@@ -42,7 +42,7 @@ from bench.analysis.over_time.windows import (
     with_settings_of,
 )
 from bench.analysis.sources import Sources, gather
-from bench.analysis.statistics import Array
+from bench.analysis.statistics import DECIBELS, Array
 from bench.analysis.videos import EXTRA, seed_type, videos_of
 from bench.config.garbage import uncollected
 from bench.errors import PluginError, wrap_errors
@@ -50,6 +50,7 @@ from bench.grid.grid import content_key
 from bench.store.bundles import open_records
 from bench.store.records import Record, StoredScore, read_record
 from metrics.api import BESIDE, MetricInfo
+from metrics.fidelity import IDENTICAL
 from metrics.vbench_scale import RANGES, final_scale
 
 SEAMS = "seams"
@@ -144,9 +145,14 @@ def _windows(
     prefixes = prefix_lengths(min(frames, default=0), max(frames, default=0))
     for (_, layout, fps, _, complete), videos in alike.items():
         scores = [records[number].scores[metric] for number in videos]
-        reader = WindowReader(with_settings_of(scores[0], cls), [score.series for score in scores], together=complete)
-        beside = first_seconds(reader, layout.num_frames, fps) if cls.info.reads == BESIDE else ()
-        for reading, windows, values in chain(readings(reader, len(videos), layout, prefixes), beside):
+        reader = partial(WindowReader, with_settings_of(scores[0], cls), [s.series for s in scores], together=complete)
+        found = [*readings(reader(), len(videos), layout, prefixes)]
+        if cls.info.unit == DECIBELS:  # identical frames have no level, so there is no difference from theirs
+            levels = readings(reader(below=IDENTICAL), len(videos), layout, prefixes)
+            found = [other if one[0] in DIFFERENCES else one for one, other in zip(found, levels, strict=True)]
+        if cls.info.reads == BESIDE:
+            found += first_seconds(reader(), layout.num_frames, fps)
+        for reading, windows, values in found:
             yield _Block(metric, reading, videos, windows, values)
 
 

@@ -12,7 +12,7 @@ Example:
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Generator, Iterator, Mapping, Sequence
+from collections.abc import Collection, Generator, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TypeVar
@@ -31,7 +31,8 @@ from bench.analysis.published.imports import (
 from bench.analysis.selection import with_rows
 from bench.config.messages import one_line
 from bench.config.prompt import Prompt
-from bench.errors import ConfigError
+from bench.errors import ConfigError, StoreError
+from bench.execution.fidelity import without_outdated
 from bench.store.files import is_there
 from bench.store.records import Record
 from bench.store.run_info import RunInfo, column_order, external_method_info, generated_rows, settings_of_runs
@@ -101,6 +102,15 @@ class Sources:
             for record, store, there in places
             if "://" in store.location or is_there(store.video_path(there)) or self.preview(record)
         )
+
+    def changed(self, records: Iterable[Record]) -> Iterator[str]:
+        """Yields a sentence for each given video that has moved or changed since it was scored."""
+        for store, there in (self.places[record.key] for record in records):
+            if Path(there.source).is_absolute():  # a bundle has names alone
+                try:
+                    store.verified_video(there)
+                except StoreError as error:
+                    yield str(error)
 
     def preview(self, record: Record) -> Path | None:
         """Returns the preview that an earlier report of the record's folder made, None if there is none."""
@@ -190,6 +200,7 @@ def _of_folder(store: Store) -> Sources:
     older = store.unlisted()
     # Folders of earlier versions hold titles as they were given, which pictures and tables cannot show.
     records = [_named(replace(record, title=one_line(record.title)), info.profile) for record in (*records, *older)]
+    records, outdated = without_outdated(records, info.reference)
     strange = _not_of(info, records) if generated_rows(info) else {}
     info = _listing(info, older)
     shown = tuple(record for record in records if record.key not in strange)
@@ -207,7 +218,7 @@ def _of_folder(store: Store) -> Sources:
     info = replace(info, cells=cells, methods=methods, prompts=info.prompts + unknown)
     if not generated_rows(info):
         info = _with_todays_prompts(info, shown)
-    return Sources(info, shown, {record.key: (store, record) for record in shown}, (*damage, *notes))
+    return Sources(info, shown, {record.key: (store, record) for record in shown}, (*damage, *outdated, *notes))
 
 
 def _named(record: Record, profile: str) -> Record:

@@ -42,7 +42,7 @@ from bench.analysis.statistics import (
 )
 from bench.config.messages import words
 from bench.errors import ConfigError
-from metrics.api import MetricInfo
+from metrics.api import BESIDE, MetricInfo
 
 Verdict = Literal["worse", "better", "not worse", "equal", "no difference shown", "not compared"]
 """The new version on a metric: "equal" where every pair of scores is, "not worse" where the difference is sure, but no
@@ -259,11 +259,15 @@ def chosen_metrics(results: Results, options: CompareOptions) -> list[MetricInfo
     """Returns the metrics to compare.
 
     By default these are all that rank in the old run, so that none gets lost on the way, but those that are undefined
-    for every video of both: seams where nobody declared any.
+    for every video of both: seams where nobody declared any. The reference row has no distance from itself to lose.
     """
     known = {metric.name: metric for metric in results.info.metrics}
+    scored = {name for record in results.finished(OLD) for name in record.scores}
     ranking = [
-        name for name, m in known.items() if m.better != "neither" and not sides.undefined_throughout(results, name)
+        name
+        for name, metric in known.items()
+        if metric.better != "neither" and not sides.undefined_throughout(results, name)
+        if metric.reads != BESIDE or name in scored
     ]
     chosen = list(dict.fromkeys((*(options.metrics or ranking), *options.margins)))
     for name in chosen:

@@ -7,7 +7,7 @@ computed again where another video has taken its place.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Generator, Iterable, Iterator, Mapping
+from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from contextlib import closing
 from dataclasses import replace
@@ -60,6 +60,25 @@ def refusals(records: Iterable[Record], reference: str) -> Iterator[str]:
         yield f"{title}: {videos} not compared with {reference}: {reason}."
 
 
+def without_outdated(records: Sequence[Record], row: str) -> tuple[list[Record], list[str]]:
+    """Returns records without the scores against videos that others have replaced in the reference row, and a note."""
+    replaced = {_place(record) for record in records if record.method == row and record.status == "ok"}
+    if not replaced:
+        return list(records), []
+    known, found, titles = {"", *map(_identity, records)}, [], dict[str, None]()
+    for record in records:
+        kept = {name: score for name, score in record.scores.items() if score.reference in known}
+        outdated = len(kept) < len(record.scores) and _place(record) in replaced
+        found.append(replace(record, scores=kept) if outdated else record)
+        titles |= {record.title: None} if outdated else {}
+    advice = "give it to `score` or `run` again, with --reference"
+    return found, [f"{title}: scores against videos that {row} has no more are left out; {advice}." for title in titles]
+
+
+def _identity(reference: Record) -> str:
+    return f"{reference.key} {reference.video_sha256}"
+
+
 def _score_pairs(grid: Grid, catalog: Catalog, store: Store) -> Iterator[str]:
     row, chosen = grid.reference, needs_reference(catalog, grid.metrics)
     references = {_place(record): record for record in store.of_rows([row]) if record.status == "ok"}
@@ -72,7 +91,7 @@ def _score_pairs(grid: Grid, catalog: Catalog, store: Store) -> Iterator[str]:
         if (reference := references.get(_place(record))) is None:
             lonely += 1
             continue
-        compared_with = f"{reference.key} {reference.video_sha256}"
+        compared_with = _identity(reference)
         done = {name for name, own in record.scores.items() if (own.status, own.reference) == ("ok", compared_with)}
         if stale := [name for name in chosen if name not in done or not wanted.is_current(name, record.scores[name])]:
             unscored = StoredScore(None, profile=grid.profile.name, reference=compared_with)

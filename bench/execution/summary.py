@@ -99,7 +99,7 @@ def summarise(
     """Returns the state of a grid by the records of its cells, the outcomes of this command, and what its plan met."""
     now = {outcome.task.cell.key: outcome.unscored for outcome in outcomes if outcome.unscored}
     status, of_scores, reasons = Counter[str](), Counter[str](), Counter[str]()
-    skipped: dict[str, None] = {}
+    skipped, refused, defined = dict[str, None](), dict[str, None](), set[str]()
     for record in records:
         status[record.status] += 1
         if record.status != "ok":
@@ -112,6 +112,11 @@ def summarise(
                     reasons[score.reason] += 1
                 if score.status == "skipped":
                     skipped[name] = None
+                elif score.value is not None:
+                    defined.add(name)
+                elif score.reference and score.status == "ok":
+                    refused[name] = None
+    lacking = skipped | {name: None for name in refused if name not in defined}
     return RunSummary(
         len(grid.cells),
         status["ok"],
@@ -123,5 +128,5 @@ def summarise(
         damage=tuple(dict.fromkeys(chain(damage, *(outcome.damage for outcome in outcomes)))),
         warnings=tuple(dict.fromkeys(chain(warnings, *(outcome.warnings for outcome in outcomes)))),
         not_computed=tuple(skipped),
-        asked_for=tuple(name for name in skipped if name in grid.named_metrics),
+        asked_for=tuple(name for name in lacking if name in grid.named_metrics),
     )

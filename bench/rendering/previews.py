@@ -77,7 +77,7 @@ class Preview:
 
 @dataclass(frozen=True)
 class Previews:
-    """All previews by key of their record, with a sentence for each video that has none."""
+    """All previews by key of their record, with a sentence for each video that has none, or is gone since."""
 
     by_key: Mapping[str, Preview]
     notes: tuple[str, ...]
@@ -113,7 +113,7 @@ def make_previews(sources: Sources, shown: Collection[str], folder: ReportFolder
         for record in records
         if not all([folder.keeps(found[record.key].file), folder.keeps(found[record.key].strip)])
     }
-    notes = []
+    notes = [*sources.changed(record for record in records if found[record.key].file not in missing)]
     with ThreadPoolExecutor(max_workers=usable_cores()) as pool:
         jobs = {
             file: pool.submit(_make, sources, record, found[record.key], folder) for file, record in missing.items()

@@ -69,11 +69,14 @@ def verify(store: Store) -> Verification:
     found, unfinished = Verification(), set[str]()
     with found.noting():
         unfinished = set(store.info().cells)
+    listed, rows = frozenset(unfinished), {cell.partition("/")[0] for cell in unfinished}
     for path in (path for row in _entries(store.path / "cells", "*", found) for path in _entries(row, "*.json", found)):
         with found.noting():
             record = read_record(path)
             found.records += 1
-            unfinished.discard(f"{record.method}/{record.key}")
+            unfinished.discard(cell := f"{record.method}/{record.key}")
+            if record.source and record.method in rows and cell not in listed:
+                continue  # another video has taken its place in the table, and may have taken its path
             if record.status == "ok" and record.source and not is_there(store.video_path(record)):
                 name = printable(record.source)
                 found.away.append(f"{name}: not there any more; its scores are whole, and `score` takes its new path")

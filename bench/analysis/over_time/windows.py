@@ -153,10 +153,11 @@ class WindowReader:
         metric: with the settings of the scores.
         series: of each video.
         together: True if all series are complete; they are of the same lengths.
+        below: scores from this one on count as undefined.
     """
 
-    def __init__(self, metric: Metric, series: Sequence[Series], *, together: bool) -> None:
-        self._metric, self._series = metric, series
+    def __init__(self, metric: Metric, series: Sequence[Series], *, together: bool, below: float = math.inf) -> None:
+        self._metric, self._series, self._below = metric, series, below
         self._columns = {}
         if (together or isinstance(metric, Windowed)) and _offers_windows(metric):  # ours read undefined values, too
             self._columns = {name: np.array([s[name] for s in series], dtype=np.float64) for name in series[0]}
@@ -169,11 +170,10 @@ class WindowReader:
         if found is None:
             if self._columns and isinstance(self._metric, ManyVideos):
                 found = self._metric.windows(self._columns, start, stop)
-                found = np.where(np.isfinite(found), found, np.nan)
             else:
                 one_by_one = [window_value(self._metric, series, start, stop) for series in self._series]
                 found = np.array(one_by_one, dtype=np.float64)
-            self._known[start, stop] = found
+            found = self._known[start, stop] = np.where(np.isfinite(found) & (found < self._below), found, np.nan)
         return found
 
     def of_video(self, index: int) -> WindowValue:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shutil
 from collections.abc import Generator
 from dataclasses import replace
 from functools import partial
@@ -206,3 +207,45 @@ def test_drifts_of_colour_and_motion_are_told_with_their_yardsticks(rows: Path, 
     moved = [StoredScore(100.0, {"first_moves": moves}) for moves in (True, False, False, False)]
     (sentence,) = yardsticks([replace(video, scores={"motion_drift": one}) for one in moved])
     assert sentence.endswith("lose their motion: Row 25 %.")
+
+
+def test_scores_against_a_replaced_reference_are_left_out(rows: Path, blank_figures: None) -> None:
+    scored(rows, "same", reference=rows / "bf16")
+    shutil.rmtree(rows / "bf16" / "fox")
+    video(rows / "bf16" / "fox", added=4)
+    table = score([rows / "bf16"], metrics="scuts", out=rows / "out")
+    assert table.query("method == 'same' and metric == 'psnr'").value.dropna().tolist() == [IDENTICAL]
+    assert "same: scores against videos that bf16 has no more are left out" in report(rows / "out").read_text()
+    assert call("verify", str(rows / "out")) == 0
+
+
+def test_a_second_report_names_videos_that_have_changed_or_are_gone(rows: Path, blank_figures: None) -> None:
+    score([rows / "bf16"], metrics="scuts", out=rows / "out")
+    assert "since it was scored" not in report(rows / "out").read_text()
+    for name in ("fox", "boat"):
+        shutil.rmtree(rows / "bf16" / name)
+    video(rows / "bf16" / "fox", added=4)
+    page = report(rows / "out").read_text()
+    assert "fox: the video has changed since it was scored" in page
+    assert "boat: the video has moved or is gone" in page
+
+
+def test_identical_frames_give_no_drift(rows: Path, blank_figures: None) -> None:
+    scored(rows, "int4", reference=rows / "bf16")
+    table = pd.read_csv(report(rows / "out", drift="start_end_15").with_name("table1.csv")).set_index("method")
+    assert np.isnan(table.loc["int4", "psnr@start_end_15_mean"])
+    assert table.loc["int4", "ssim@start_end_15_mean"] > 0
+
+
+def test_a_metric_that_was_named_and_compared_no_pair_fails_the_command(rows: Path) -> None:
+    video(rows / "short" / "fox", frames=12)
+    assert call("score", f"{rows}/short", "--reference", f"{rows}/bf16", "--metrics", "psnr", "--out", f"{rows}/o") == 1
+
+
+def test_the_reference_row_is_an_old_version_like_any_other(rows: Path, blank_figures: None) -> None:
+    score([rows / "same"], metrics="psnr,scuts", reference=rows / "bf16", out=rows / "out")
+    found = bench.compare(f"{rows}/out:bf16", f"{rows}/out:same")
+    assert (found.passed, found.table["metric"].tolist()) == (True, ["scuts"])
+    report(rows / "out", bundle=rows / "b.zip")
+    with pytest.raises(ConfigError, match="holds none: name the folder of its run"):
+        bench.compare(f"{rows}/b.zip:bf16", f"{rows}/b.zip:same", reference=True)
