@@ -30,7 +30,7 @@ RENAMED: dict[str, str | tuple[str, ...]] = {
     r"(layers\.\d+)\.1\.3": r"projection.\1.ff.1.net.2",
     r"(latents|proj_in|proj_out|norm_out)": r"projection.\1",
 }
-"""What the released names begin with, and those of `Resampler`."""
+"""Beginnings of the released names, and those of `Resampler`."""
 
 
 @torch.no_grad()

@@ -24,7 +24,7 @@ LOSSES = (Margin(5.0, relative=True), Margin(10.0, relative=True), Margin(20.0, 
 
 @dataclass(frozen=True)
 class Power:
-    """How many prompts losses on one metric take.
+    """Numbers of prompts that losses on one metric take.
 
     Attributes:
         metric: the metric.

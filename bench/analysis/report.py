@@ -1,4 +1,4 @@
-"""What a report says: the table, the sentences above and below it. Every format prints this, and reckons nothing.
+"""The table of a report with the sentences above and below it: every format prints this, and reckons nothing.
 
 Example:
     >>> report = whole_report(gather([Store("results/run")]), ReportOptions(sort="mawe"))   # doctest: +SKIP
