@@ -11,7 +11,7 @@ from bench.config.messages import answer
 
 @click.command()
 @click.option("--out", type=click.Path(path_type=Path), default=Path("docs/metric-cards"), show_default=True)
-@click.option("--quick", is_flag=True, help="A quick look: too few videos to quote a number.")
+@click.option("--quick", is_flag=True, help="A tenth of the videos, in some ten minutes: too few to quote a number.")
 def validate(out: Path, quick: bool) -> None:
     """Measure the metrics against ground truth, and write a page about each."""
     from bench.validate import run_validation
