@@ -81,7 +81,7 @@ class TableRow:
 
     @property
     def ranked(self) -> bool:
-        """Whether it is a system that no flag takes out of ranks and tests."""
+        """True for a system that takes part in ranks and tests."""
         return self.block == "systems" and not self.unranked
 
     @property
@@ -92,7 +92,7 @@ class TableRow:
 
     @property
     def stands_alone(self) -> bool:
-        """Whether nothing of the row may stand beside those of other rows."""
+        """True if no score of the row can be compared with those of other rows."""
         return not all(flag.compared for flag in self.flags)
 
     def is_comparable(self, column: str) -> bool:

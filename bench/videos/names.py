@@ -29,7 +29,7 @@ SHORTEST_WHOLE = 3
 """Bytes of a whole prompt that a name can be: `a.mp4` is no video of "a"."""
 
 DROPPED = ("", r"[^\x00-\x7f]", r"[^\x00-\x7f]|[0-9]")
-"""What generators drop of the letters and digits of a prompt: nothing, all but ASCII, or the digits, too."""
+"""Characters of a prompt that generators drop from file names: none, all but ASCII, or the digits, too."""
 
 _RUN = re.compile(r"\d+(?:\.\d+)?|[^\W\d_]+")
 _LETTERS = re.compile(r"[^\W_]+")
