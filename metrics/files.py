@@ -42,7 +42,7 @@ def score_file(
     facts = reader.probe()
     scorer = VideoScorer({}, prompt, facts.fps)
     features = None if cache is None else KeptFeatures(cache, content_hash(Path(path), num_frames), prompt)
-    kept = {} if features is None else features.find(metrics)
+    kept = {} if features is None else features.find(metrics, facts.fps)
     scorer.tables |= kept
     lacking = scorer.add_all(metrics)
     count = scorer.read(reader.frames(num_frames=num_frames))

@@ -53,7 +53,7 @@ class VideoScorer:
         """Adds a metric before the first frames; one that raises here, for want of weights perhaps, is left out."""
         with self.step(name), networks_for(name):
             if isinstance(metric, FeatureReader):
-                features = [feature for feature in metric.features() if feature not in self.tables]
+                features = [feature for feature in metric.features_at(self._fps) if feature not in self.tables]
                 new = [feature for feature in features if feature not in self._passes]
                 self._passes |= {feature: metric.open(feature, self._prompt) for feature in new}
                 for feature in features:

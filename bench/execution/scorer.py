@@ -109,7 +109,7 @@ class ScoredVideo(VideoScorer):
         """Adds a metric, and what the cache knows of the features it reads."""
         if self._features is not None:
             with self.step(name), networks_for(name):
-                self.tables |= self._features.find({name: metric})
+                self.tables |= self._features.find({name: metric}, self._fps)
         if name not in self.failed:
             super().add(name, metric)
 

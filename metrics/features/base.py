@@ -165,6 +165,10 @@ class FeatureReader(ABC):
     def features(self) -> tuple[Feature, ...]:
         """Returns the features this metric reads."""
 
+    def features_at(self, fps: float) -> tuple[Feature, ...]:
+        """Returns the features to compute for a video with this frame rate. Override it to sample frames by time."""
+        return self.features()
+
     @abstractmethod
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
         """Returns the score, given the arrays of every feature."""
@@ -215,7 +219,7 @@ class _OwnPasses:
 
     def __init__(self, metric: FeatureReader, prompt: str, fps: float) -> None:
         self._metric, self._prompt, self._fps, self._num_frames = metric, prompt, fps, 0
-        self._passes = {feature: metric.open(feature, prompt) for feature in dict.fromkeys(metric.features())}
+        self._passes = {feature: metric.open(feature, prompt) for feature in dict.fromkeys(metric.features_at(fps))}
 
     def update(self, frames: Frames) -> None:
         self._num_frames += len(frames)

@@ -22,7 +22,7 @@ from pathlib import Path
 
 import numpy as np
 
-from metrics.decoding import READER_VERSION, frame_files, source_kind
+from metrics.decoding import DEFAULT_FPS, READER_VERSION, frame_files, source_kind
 from metrics.errors import VideoError
 from metrics.features.base import Arrays, Feature, FeatureReader
 
@@ -135,10 +135,10 @@ class KeptFeatures:
     content: str
     prompt: str
 
-    def find(self, metrics: Mapping[str, object]) -> dict[Feature, Arrays]:
-        """Returns the arrays of those features of these metrics that the cache holds."""
+    def find(self, metrics: Mapping[str, object], fps: float = DEFAULT_FPS) -> dict[Feature, Arrays]:
+        """Returns the cached arrays of the features that these metrics read from a video with this frame rate."""
         readers = (metric for metric in metrics.values() if isinstance(metric, FeatureReader))
-        features = dict.fromkeys(feature for reader in readers for feature in reader.features())
+        features = dict.fromkeys(feature for reader in readers for feature in reader.features_at(fps))
         found = {feature: self.cache.get(self.content, feature.identity(self.prompt)) for feature in features}
         return {feature: arrays for feature, arrays in found.items() if arrays is not None}
 
