@@ -12,7 +12,7 @@ from bench.config.catalog import Catalog
 from bench.config.messages import one_line, printable
 from bench.config.profile import Profile
 from bench.errors import ConfigError, CorruptFileError, raise_if_passing
-from bench.grid.alike import Make, options_that_make_alike
+from bench.grid.alike import Make, close, options_that_make_alike
 from bench.grid.grid import Grid, external_key, metric_settings
 from bench.grid.options import ScoreOptions
 from bench.grid.scoring_settings import cache_folder
@@ -27,12 +27,13 @@ from bench.videos.manifest import VideoEntry
 from bench.videos.placement import Placement, place_alone, place_in_run, refuse_duplicates
 from bench.videos.rows import row_names, row_titles
 from bench.videos.timed_texts import EVERY, TimedText, text_changes, unsaid_moments
-from metrics.decoding import FrameFormat, VideoReader
+from metrics.decoding import FrameFormat, probe
+from metrics.decoding.headers import count_frames, read_header
 from metrics.decoding.sources import absolute
 from metrics.errors import VideoError
 
 LOOKED_AT = 8
-"""Videos of a row that a plan decodes to say how rows differ; the report knows all."""
+"""Number of videos per model whose headers the plan reads to compare formats. The report compares all videos."""
 
 
 def row_places(store: Store, videos: Sequence[VideoEntry]) -> dict[str, set[Path]]:
@@ -137,12 +138,11 @@ def _with_frames(video: VideoEntry, options: ScoreOptions) -> VideoEntry:
     name, rate = printable(video.path), options.rate or video.fps or options.fps
     in_shares, count = any("/" in text.at for text in video.texts), 0
     try:
-        reader = VideoReader(absolute(video.path)) if in_shares or not rate else None
-        if reader is not None and not rate:
-            facts = reader.probe()
+        if not rate:
+            facts = probe(video.path)
             rate = facts.fps if facts.fps_known else 0.0
-        if reader is not None and in_shares:
-            count = sum(map(len, reader.frames(wanted=_format(video, options))))
+        if in_shares:
+            count = count_frames(video.path, _format(video, options))
     except (OSError, VideoError) as error:  # the video fails its own cell, with this reason
         raise_if_passing(error)
         return replace(video, texts=())
@@ -194,36 +194,51 @@ def _format(video: VideoEntry, options: ScoreOptions) -> FrameFormat | None:
 
 
 def _note_on_makes(cells: Sequence[Cell], store: Store) -> str:
-    """Returns a sentence with the options that make rows alike, where their first videos are not."""
+    """Return a note with the options that give all models one format, if the models' first videos differ."""
     rows: dict[str, list[Cell]] = {}
     for cell in cells:
         rows.setdefault(cell.method, []).append(cell)
-
-    def makes(start: int, stop: int) -> list[Make]:
-        return [make for row in rows.values() for cell in row[start:stop] if (make := _make_of(cell, store))]
-
-    if len(rows) < 2 or not options_that_make_alike(first := makes(0, 1)):
+    if len(rows) < 2:
         return ""
-    options = options_that_make_alike([*first, *makes(1, LOOKED_AT)])
+
+    def read_formats(start: int, stop: int) -> list[tuple[Make, bool]]:
+        return [found for row in rows.values() for cell in row[start:stop] if (found := _read_format(cell, store))]
+
+    formats = read_formats(0, 1)
+    if not options_that_make_alike([make for make, _ in formats]):
+        return ""
+    formats += read_formats(1, LOOKED_AT)
+    options = options_that_make_alike([make for make, _ in formats])
     which = f"the first {LOOKED_AT} videos of each" if max(map(len, rows.values())) > LOOKED_AT else "them"
-    return f"rows differ in make: {options} makes {which} alike"
+    note = f"rows differ in make: {options} makes {which} alike"
+    if not all(exact for _, exact in formats):
+        shortest = min(make.frames for make, _ in formats)
+        note += f" (lengths are estimated from the headers; the shortest video has about {shortest} frames)"
+    return note
 
 
-def _make_of(cell: Cell, store: Store) -> Make | None:
-    """Returns the make of a video as it is scored; None if it fails."""
+def _read_format(cell: Cell, store: Store) -> tuple[Make, bool] | None:
+    """Return the format in which a video is scored and whether its length is exact, or None if it is unreadable."""
     with suppress(CorruptFileError):
         record = store.outline(cell)
         if record is not None and record.status == "ok":
-            return Make.of(record)
+            return Make.of(record), True
     video = cell.external
     assert video is not None
-    with suppress(VideoError, OSError):  # the video fails its own cell, with this reason
-        reader, wanted = VideoReader(video.path), video.wanted or FrameFormat()
-        facts = reader.probe()
-        count = sum(map(len, reader.frames(num_frames=video.num_frames, wanted=video.wanted)))
-        rate = wanted.rate or video.fps or (facts.fps if facts.fps_known else 0.0)
-        return Make(wanted.width or facts.width, wanted.height or facts.height, rate, count)
-    return None
+    try:
+        header = read_header(video.path)
+    except (VideoError, OSError):  # Scoring reports this error for the video.
+        return None
+    wanted = video.wanted or FrameFormat()
+    source = Make(header.width, header.height, video.fps or header.fps, header.num_frames)
+    if wanted.rate > source.rate and not close(wanted.rate, source.rate):
+        return None  # Scoring rejects a video whose frame rate is unknown or below --rate.
+    num_frames = source.frames_at(wanted.rate)
+    exact = header.exact and num_frames == source.frames
+    if video.num_frames is not None and video.num_frames <= num_frames:
+        num_frames, exact = video.num_frames, True
+    width, height = wanted.width or source.width, wanted.height or source.height
+    return Make(width, height, wanted.rate or source.rate, num_frames), exact
 
 
 @patient

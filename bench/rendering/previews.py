@@ -157,7 +157,9 @@ def _picking(chunks: Iterable[Frames], wanted: Collection[int], picked: dict[int
     """Yields chunks of frames, and notes those that are wanted by their index."""
     index = 0
     for chunk in chunks:
-        picked |= {number: chunk[number - index] for number in wanted if index <= number < index + len(chunk)}
+        for number in wanted:
+            if index <= number < index + len(chunk):
+                picked[number] = chunk[number - index].copy()  # A view would keep the whole chunk in memory.
         index += len(chunk)
         yield chunk
 

@@ -11,6 +11,7 @@ from typing import Any
 import av
 import numpy as np
 from av.format import Flags
+from av.sidedata.sidedata import SideDataContainer
 from av.stream import Disposition
 
 from metrics.decoding.colour import RgbConverter
@@ -32,6 +33,12 @@ STATES_ITS_END = frozenset({"mp4", "matroska", "flv", "asf", "ivf"})
 
 READS_OTHER_FILES = frozenset({"concat", "dash", "hls", "image2", "imf", "sdp"})
 """Formats that lead to other files."""
+
+ONE_FRAME_PER_PACKET = frozenset({"av1", "ffv1", "h264", "hevc", "mjpeg", "png", "prores", "rawvideo", "vp9"})
+"""Codecs whose packets each hold one displayed frame. VP8, for example, also has packets with hidden frames."""
+
+PROGRESSIVE = (0, 1)
+"""FFmpeg's field orders "unknown" and "progressive". An interlaced stream may store each field in its own packet."""
 
 
 def container_pictures(path: Path, condition: Condition) -> Iterator[Picture]:
@@ -64,6 +71,27 @@ def container_pictures(path: Path, condition: Condition) -> Iterator[Picture]:
         if rate and times and times[-1] > times[0]:
             shown = (len(times) - 1) / (times[-1] - times[0])
             condition.uneven = (rate, shown) if abs(shown / rate - 1) > EVEN else None
+
+
+def count_packets(path: Path) -> tuple[int, bool]:
+    """Return the number of displayed video packets, and whether it is certain to equal the number of frames.
+
+    Nothing is decoded. An MP4 lists its packets in the header; other containers are read to the end.
+    """
+    with _opened(path) as (container, stream):
+        context = stream.codec_context
+        exact = context.codec.canonical_name in ONE_FRAME_PER_PACKET and context.field_order in PROGRESSIVE
+        index = stream.index_entries
+        if "mp4" in container.format.name.split(",") and 0 < stream.frames == len(index):
+            return sum(not entry.is_discard for entry in index), exact and index[0].is_keyframe
+        count = 0
+        for packet in _packets(container, path):
+            if packet.stream != stream or not packet.size:
+                continue
+            if packet.is_corrupt or (count == 0 and not packet.is_keyframe):
+                exact = False
+            count += not packet.is_discard
+        return count, exact
 
 
 @contextmanager
@@ -160,7 +188,8 @@ def _picture(frame: Any, converter: RgbConverter, path: Path) -> Picture:
         picture = converter.convert(frame)
     except (av.FFmpegError, ValueError, MemoryError) as error:
         raise VideoError("not-a-video", f"{path}: its frames cannot be converted to RGB: {error}") from error
-    matrix = frame.side_data.get("DISPLAYMATRIX")
+    # `frame.side_data` would put the frame in a reference cycle, which keeps its pixels until the collector runs.
+    matrix = SideDataContainer(frame).get("DISPLAYMATRIX")  # type: ignore[call-arg]
     return picture if matrix is None else _upright(picture, np.frombuffer(bytes(matrix), np.int32).tolist(), path)
 
 

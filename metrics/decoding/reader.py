@@ -84,9 +84,9 @@ class VideoReader:
     """
 
     def __init__(self, path: str | Path, max_damaged: int | None = None) -> None:
-        self._path, self._kind, self._max_damaged = absolute(path), source_kind(path), max_damaged
+        self._path = absolute(path)
         self.condition = Condition()
-        self._pictures = self._read()
+        self._pictures = _read_pictures(self._path, source_kind(path), self.condition, max_damaged)
 
     def probe(self) -> Probe:
         """Returns rate and size, from the header and the first frame; called before `frames`."""
@@ -135,26 +135,31 @@ class VideoReader:
                 due = math.floor((seconds + SLACK) * wanted.rate) + 1
                 yield picture
 
-    def _read(self) -> Iterator[Picture]:
-        """Yields every frame; at least one."""
-        from metrics.decoding.containers import container_pictures
 
-        sources = {"folder": folder_pictures, "animation": moving_pictures, "container": container_pictures}
-        size = None
-        for picture in sources[self._kind](self._path, self.condition):
-            self._refuse_damage()
-            if size not in (None, picture.shape):
-                raise VideoError("resized", f"the frames of {self._path} differ in size: re-encode it at one size")
-            size = picture.shape
-            yield picture
-        if size is None:
-            raise VideoError("no-frames", f"{self._path} holds no frames that can be decoded")
-        self._refuse_damage()
+def _read_pictures(path: Path, kind: str, condition: Condition, max_damaged: int | None) -> Iterator[Picture]:
+    """Yield every frame of a video, at least one.
 
-    def _refuse_damage(self) -> None:
-        if self._max_damaged is not None and self.condition.damaged > self._max_damaged:
-            allowed = self._max_damaged
-            raise VideoError("damaged", f"{self._path} has more damaged frames than the {allowed} that are allowed")
+    This is not a method of `VideoReader`: a reader that stops early would be in a reference cycle with its generator,
+    and would keep the file and the decoder's buffers until the garbage collector runs.
+    """
+    from metrics.decoding.containers import container_pictures
+
+    sources = {"folder": folder_pictures, "animation": moving_pictures, "container": container_pictures}
+    size = None
+    for picture in sources[kind](path, condition):
+        _check_damage(path, condition, max_damaged)
+        if size not in (None, picture.shape):
+            raise VideoError("resized", f"the frames of {path} differ in size: re-encode it at one size")
+        size = picture.shape
+        yield picture
+    if size is None:
+        raise VideoError("no-frames", f"{path} holds no frames that can be decoded")
+    _check_damage(path, condition, max_damaged)
+
+
+def _check_damage(path: Path, condition: Condition, max_damaged: int | None) -> None:
+    if max_damaged is not None and condition.damaged > max_damaged:
+        raise VideoError("damaged", f"{path} has more damaged frames than the {max_damaged} that are allowed")
 
 
 def probe(path: str | Path) -> Probe:

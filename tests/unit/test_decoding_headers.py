@@ -1,0 +1,118 @@
+"""Headers agree with the decoded frames, planning decodes almost nothing, and decoding leaves no garbage behind."""
+
+import gc
+import subprocess
+from shutil import which
+
+import av
+import numpy as np
+import pytest
+from PIL import Image
+
+from bench.cli import main
+from metrics.decoding import FrameFormat, VideoReader, containers, read_frames
+from metrics.decoding.headers import Header, count_frames, read_header
+
+
+def write_video(path, num_frames=30, codec="libx264", fps=10, width=48, options=None):
+    path.parent.mkdir(exist_ok=True)
+    with av.open(str(path), "w", options=options or {}) as container:
+        stream = container.add_stream(codec, rate=fps)
+        stream.width, stream.height, stream.pix_fmt = width, 32, "yuv420p"
+        stream.codec_context.gop_size = 10
+        for index in range(num_frames):
+            pixels = np.full((32, width, 3), index * 4 % 256, np.uint8)
+            container.mux(stream.encode(av.VideoFrame.from_ndarray(pixels, format="rgb24")))
+        container.mux(stream.encode())
+    return path
+
+
+def decoded_length(path, wanted=None):
+    return sum(map(len, read_frames(path, wanted=wanted)))
+
+
+@pytest.fixture
+def decoded(monkeypatch):
+    """The path of every frame that is decoded from a container."""
+    paths = []
+    convert = containers._picture
+
+    def record(frame, converter, path):
+        paths.append(path)
+        return convert(frame, converter, path)
+
+    monkeypatch.setattr(containers, "_picture", record)
+    return paths
+
+
+@pytest.mark.parametrize(
+    ("name", "codec", "options", "exact"),
+    [
+        ("a.mp4", "libx264", {}, True),
+        ("fragments.mp4", "libx264", {"movflags": "frag_keyframe"}, True),
+        ("no-table.mp4", "libx264", {"movflags": "frag_keyframe+empty_moov"}, True),
+        ("a.mkv", "ffv1", {}, True),
+        ("a.ts", "libx264", {}, True),
+        ("a.webm", "libvpx", {}, False),
+    ],
+)
+def test_header_of_a_container_decodes_one_frame(tmp_path, decoded, name, codec, options, exact):
+    path = write_video(tmp_path / name, codec=codec, options=options)
+    assert read_header(path) == Header(48, 32, 10.0, 30, exact)
+    assert len(decoded) == 1
+    assert count_frames(path) == decoded_length(path) == 30
+
+
+@pytest.mark.skipif(which("ffmpeg") is None, reason="needs ffmpeg")
+def test_header_respects_edit_lists(tmp_path):
+    source, cut = write_video(tmp_path / "a.mp4"), tmp_path / "cut.mp4"
+    options = ["-v", "error", "-ss", "0.4", "-i", source, "-c", "copy", cut]
+    subprocess.run(["ffmpeg", *options], check=True)
+    assert read_header(cut).num_frames == decoded_length(cut) == 26
+
+
+def test_header_of_images(tmp_path):
+    images = [Image.new("RGB", (8, 6), (40 * index, 0, 0)) for index in range(5)]
+    (tmp_path / "frames").mkdir()
+    for index, image in enumerate(images):
+        image.save(tmp_path / "frames" / f"{index}.png")
+    images[0].save(tmp_path / "a.webp", save_all=True, append_images=images[1:], duration=100)
+    assert read_header(tmp_path / "frames") == Header(8, 6, 0.0, 5, exact=True)
+    assert read_header(tmp_path / "a.webp") == Header(8, 6, 10.0, 5, exact=True)
+
+
+def test_frame_count_at_a_lower_rate(tmp_path):
+    path, wanted = write_video(tmp_path / "a.mp4", num_frames=31, fps=24), FrameFormat(16, 16, rate=8)
+    assert count_frames(path, wanted) == decoded_length(path, wanted) == 11
+
+
+def test_planning_decodes_a_few_frames_per_video(tmp_path, decoded, capsys):
+    for name, width in (("ours", 48), ("theirs", 64)):
+        for index in range(3):
+            write_video(tmp_path / name / f"{index}.mp4", 40 + index + width, width=width)
+    main(["score", f"{tmp_path}/ours", f"{tmp_path}/theirs", "--dry-run", "--out", f"{tmp_path}/out"])
+    assert "--size 48x32 --frames 88" in capsys.readouterr().err
+    assert len(decoded) <= 2 * 6
+
+
+def test_plan_says_when_a_length_is_an_estimate(tmp_path, capsys):
+    write_video(tmp_path / "ours" / "a.webm", 20, codec="libvpx")
+    write_video(tmp_path / "theirs" / "a.mp4", 30)
+    main(["score", f"{tmp_path}/ours", f"{tmp_path}/theirs", "--dry-run", "--out", f"{tmp_path}/out"])
+    assert "about 20 frames" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("num_frames", [None, 3], ids=["to the end", "stopped early"])
+def test_reading_needs_no_garbage_collector(tmp_path, num_frames):
+    path = write_video(tmp_path / "a.mp4")
+    gc.collect()
+    gc.disable()
+    try:
+        reader = VideoReader(path)
+        reader.probe()
+        list(reader.frames(num_frames=num_frames))
+        del reader
+        left = [found for found in gc.get_objects() if type(found) in (av.VideoFrame, VideoReader)]
+    finally:
+        gc.enable()
+    assert not left
