@@ -33,6 +33,8 @@ class Hub:
         blocks: files that lie in the hub's block storage (Xet), which refuses to hand them out.
         sizes: what the lists say of a file's size, where it is not the true one.
         refuses: HTTP status for lists of files, though the repository is known; 0 to hand them out.
+        intercepts: part of a path whose requests get `page` instead of the hub's response, as from a proxy.
+        page: body of intercepted responses; None to leave these requests unanswered.
     """
 
     repositories: Mapping[str, Mapping[str, bytes]]
@@ -42,6 +44,8 @@ class Hub:
     blocks: frozenset[str] = frozenset()
     sizes: Mapping[str, int] = field(default_factory=dict)
     refuses: int = 0
+    intercepts: str = ""
+    page: bytes | None = None
     go_on: threading.Event = field(default_factory=threading.Event)
     stalled: threading.Event = field(default_factory=threading.Event)
     sent: list[str] = field(default_factory=list)
@@ -119,6 +123,12 @@ class Answers(BaseHTTPRequestHandler):
     def _answer(self) -> None:
         whole = urllib.parse.urlsplit(self.path).path.lstrip("/")
         path = urllib.parse.unquote(whole)
+        if self.hub.intercepts and self.hub.intercepts in path:
+            if self.hub.page is None:
+                self.hub.go_on.wait()
+            else:
+                self._send(200, self.hub.page, {"Content-Type": "text/html"})
+            return
         for old, new in self.hub.moved.items():
             if old in path:
                 self._send(307, b"", {"Location": "/" + self.path.lstrip("/").replace(old, new)})

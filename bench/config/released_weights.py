@@ -6,9 +6,11 @@ are replaced by the path of the file. A metric that compares pictures with texts
 
 from __future__ import annotations
 
-import json
 import shlex
 from pathlib import Path, PurePosixPath
+from typing import Any
+
+import msgspec
 
 from bench.config.profile import Settings
 from bench.errors import ConfigError
@@ -56,7 +58,7 @@ def placed(metric: str, settings: Settings, setting: str, weights_dir: str) -> s
     try:
         return str(resolve_weights(location, weights_dir))
     except MissingWeightsError as missing:
-        if setting not in models_of(settings):
+        if setting not in models_of(settings) or "://" in location:  # fetching a URL would fail in the same way
             raise
         chosen = shlex.quote(f"metrics.{metric}.{setting}={location}")
         fetch = f"{command_for([metric], weights_dir)} --set {chosen}"
@@ -85,7 +87,15 @@ def fetch_model(location: str, metric: str, weights_dir: str) -> Path:
         )
 
     described = fetch_weights(entry("config.json"), weights_dir)
-    if problem := refusal(json.loads((described / "config.json").read_text("utf-8"))):
+    config_file = described / "config.json"
+    try:
+        config = msgspec.json.decode(config_file.read_bytes(), type=dict[str, Any])
+    except msgspec.DecodeError as error:
+        raise ConfigError(
+            f"{config_file} is not a model configuration ({error}). Check the repository name. If a proxy answered "
+            "instead of the hub, delete the file and fetch it again"
+        ) from error
+    if problem := refusal(config):
         raise ConfigError(f"{repository} {problem}")
     held = [file.rfilename for file in repository_info(entry()).siblings or ()]
     if not (files := needed_files(held)):

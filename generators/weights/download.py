@@ -6,17 +6,21 @@ and a folder counts as complete only when every file has its size.
 
 from __future__ import annotations
 
+import glob
+import json
 import shutil
+import socket
 import urllib.error
 from collections.abc import Iterator
 from contextlib import contextmanager
 from fnmatch import fnmatch
 from http import HTTPStatus
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from generators.weights.locations import (
     MissingWeightsError,
+    check_repository_name,
     find_weights,
     how_to_get,
     hub_snapshot,
@@ -30,6 +34,14 @@ if TYPE_CHECKING:
     from huggingface_hub.hf_api import ModelInfo
 
 AGAIN = "wait a while and run the same command again, files that are complete are kept"
+
+NOT_THE_HUB = (
+    "the response did not come from the Hugging Face Hub. A proxy or a login page may have answered instead. "
+    "Check HF_ENDPOINT, HTTPS_PROXY and your network login, then run the same command again"
+)
+
+TIMEOUT_SECONDS = 30.0
+"""Longest wait for a silent server, for requests that the download libraries send without a timeout."""
 
 
 def fetch_weights(entry: Weights, weights_dir: str = "") -> Path:
@@ -60,8 +72,12 @@ def repository_info(entry: Weights, weights_dir: str = "") -> ModelInfo:
     """
     from huggingface_hub import HfApi
 
-    with _explained(entry, _place(entry, weights_dir), weights_dir):
-        return HfApi().model_info(entry.repository, revision=entry.revision, files_metadata=True)
+    check_repository_name(entry.repository)
+    with _explained(entry, _place(entry, weights_dir), weights_dir), _hub_timeout():
+        try:
+            return HfApi().model_info(entry.repository, revision=entry.revision, files_metadata=True)
+        except (KeyError, TypeError) as error:  # valid JSON that does not describe a repository
+            raise MissingWeightsError(f"could not fetch {entry.repository}: {NOT_THE_HUB}", entry) from error
 
 
 def _place(entry: Weights, weights_dir: str) -> Path:
@@ -85,8 +101,15 @@ def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
     def missing() -> list[str]:
         return [name for name in wanted if not _is_whole(folder / name, sizes[name])]
 
+    user_files = [name for name in wanted if _is_linked_by_user(folder / name, weights_dir)]
+    if conflicts := [folder / name for name in missing() if name in user_files]:
+        raise MissingWeightsError(
+            f"{conflicts[0]} links to {conflicts[0].resolve()}, which is not the file in {entry.repository}. Nothing "
+            "was changed. Remove the link to download the original file, or choose another folder with --weights-dir",
+            entry,
+        )
     _check_room(sum(sizes[name] or 0 for name in missing()), place, entry)
-    with _explained(entry, place, weights_dir):
+    with _explained(entry, place, weights_dir), _hub_timeout():
         if parts := missing():
             mark.parent.mkdir(parents=True, exist_ok=True)
             mark.touch()
@@ -97,6 +120,7 @@ def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
             entry.repository,
             revision=entry.revision,
             allow_patterns=list(entry.files),
+            ignore_patterns=[glob.escape(name) for name in user_files],
             local_dir=folder if weights_dir else None,
         )
         if torn := missing():  # the client returns what is there if the hub does not list the files: the list says why
@@ -116,7 +140,7 @@ def _fetch_torchvision(entry: Weights, weights_dir: str) -> Path:
     if not (folder / name).is_file():
         _check_room(int(entry.size_gb * 1e9), folder, entry)
         url, digest = get_weight(entry.repository).url, entry.sha256[name]
-        with _explained(entry, folder):
+        with _explained(entry, folder), _socket_timeout():
             folder.mkdir(parents=True, exist_ok=True)
             torch.hub.download_url_to_file(url, str(folder / name), hash_prefix=digest, progress=True)
     return folder / name
@@ -124,6 +148,55 @@ def _fetch_torchvision(entry: Weights, weights_dir: str) -> Path:
 
 def _is_whole(file: Path, size: int | None) -> bool:
     return file.is_file() and size in (None, file.stat().st_size)
+
+
+def _is_linked_by_user(file: Path, weights_dir: str) -> bool:
+    """Return whether a file is reached through a symbolic link that a download did not create.
+
+    The target may be a user's fine-tuned checkpoint, so it must never be deleted or replaced. Downloads create no links
+    in `weights_dir`. In the hub's cache, they link only to files in a `blobs` folder of the cache.
+    """
+    from huggingface_hub import constants
+
+    if not (file.exists() or file.is_symlink()):
+        return False
+    root = Path(weights_dir or constants.HF_HUB_CACHE)
+    relative = file.relative_to(root)
+    target = file.resolve()
+    if weights_dir:
+        return target != root.resolve() / relative
+    repository_cache = (root / relative.parts[0]).resolve()
+    is_plain_file = target == repository_cache.joinpath(*relative.parts[1:])
+    blob_folders = (repository_cache / "blobs", root.resolve() / "blobs")
+    return not is_plain_file and not any(target.is_relative_to(folder) for folder in blob_folders)
+
+
+@contextmanager
+def _hub_timeout() -> Iterator[None]:
+    """Apply `TIMEOUT_SECONDS` to hub requests without a timeout; `snapshot_download` has no argument for this."""
+    from huggingface_hub import get_session
+
+    def add_timeout(request: Any) -> None:
+        limits = request.extensions.get("timeout", {})
+        request.extensions["timeout"] = {phase: limit or TIMEOUT_SECONDS for phase, limit in limits.items()}
+
+    hooks = get_session().event_hooks["request"]
+    hooks.append(add_timeout)
+    try:
+        yield
+    finally:
+        hooks.remove(add_timeout)
+
+
+@contextmanager
+def _socket_timeout() -> Iterator[None]:
+    """Apply `TIMEOUT_SECONDS` to new sockets; torch's downloader has no argument for this."""
+    previous = socket.getdefaulttimeout()
+    socket.setdefaulttimeout(TIMEOUT_SECONDS)
+    try:
+        yield
+    finally:
+        socket.setdefaulttimeout(previous)
 
 
 def _check_list(entry: Weights, names: list[str]) -> None:
@@ -156,6 +229,8 @@ def _explained(entry: Weights, place: Path, weights_dir: str = "") -> Iterator[N
 
     try:
         yield
+    except (json.JSONDecodeError, UnicodeDecodeError) as error:
+        raise MissingWeightsError(f"could not fetch {entry.repository}: {NOT_THE_HUB}", entry) from error
     except (HTTPError, OSError, RuntimeError) as error:  # the last is of hf_xet, the client of the hub's block storage
         raise _failure(error, entry, place, weights_dir) from error
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import importlib.resources
 import os
+import re
 import shlex
 from collections.abc import Sequence
 from fnmatch import fnmatch
@@ -160,6 +161,20 @@ def command_for(names: Sequence[str], weights_dir: str = "") -> str:
     return shlex.join(["python", "-m", "bench", "fetch", *names, *into])
 
 
+def check_repository_name(repository: str) -> None:
+    """Raise MissingWeightsError unless `repository` is a valid OWNER/NAME on the Hugging Face Hub."""
+    from huggingface_hub.utils import HFValidationError, validate_repo_id
+
+    try:
+        validate_repo_id(repository)
+    except HFValidationError as error:
+        url = re.match(r"(?:\w+://[^/]+|huggingface\.co|hf\.co)/([\w.-]+/[\w.-]+)", repository)
+        example = url[1] if url else "OWNER/NAME"
+        raise MissingWeightsError(
+            f"{repository!r} is not the name of a repository on the Hugging Face Hub. Write it as hub:{example}"
+        ) from error
+
+
 def _miniature(name: str) -> Path:
     folder = Path(str(importlib.resources.files("generators.mini"))) / "weights" / name
     if not name or ".." in PurePosixPath(name).parts or not folder.exists():
@@ -170,6 +185,8 @@ def _miniature(name: str) -> Path:
 
 
 def _fetched(name: str, weights_dir: str, told: str) -> Path:
+    if "://" in name:
+        check_repository_name(name)
     owner, _, rest = name.partition("/")
     project, _, inside = rest.partition("/")
     project, _, revision = project.partition("@")

@@ -40,11 +40,15 @@ def bench(*arguments: str) -> list[str]:
     return [sys.executable, "-m", "bench", *arguments]
 
 
-def appears(name: str, folder: Path) -> bool:
-    """Returns whether a file of this name is anywhere below a folder within some minutes."""
+def wait_until_downloaded(name: str, folder: Path, *, in_cache: bool) -> bool:
+    """Return whether the hub's client records a file as complete within some minutes.
+
+    In the cache, the link to the file is created last. In a folder, the file's metadata is written after the file.
+    """
+    record = name if in_cache else f"{name}.metadata"
     deadline = time.monotonic() + PATIENCE
     while time.monotonic() < deadline:
-        if any(folder.rglob(name)):
+        if any(path.read_bytes().endswith(b"\n") or in_cache for path in folder.rglob(record)):
             return True
         time.sleep(0.1)
     return False
@@ -67,7 +71,7 @@ def test_what_a_fetch_brings_is_found_listed_and_used(place: str, tmp_path: Path
     hub = Hub({SVD.repository: table1_files(SVD.repository)}, stalls=LARGEST)
     with hub_of(hub, tmp_path / "home"):
         killed = subprocess.Popen(bench("fetch", "svd", *into), stderr=subprocess.DEVNULL, start_new_session=True)
-        stalled = hub.stalled.wait(PATIENCE) and appears("model_index.json", tmp_path)
+        stalled = hub.stalled.wait(PATIENCE) and wait_until_downloaded("model_index.json", tmp_path, in_cache=not place)
         os.killpg(killed.pid, signal.SIGKILL)
         killed.wait()
         assert stalled, "the download never came to the largest file"
@@ -193,6 +197,74 @@ def test_a_repository_cannot_name_files_outside_of_its_folder(
         with pytest.raises(MissingWeightsError, match="did not arrive whole"):
             fetch_weights(replace(small, files=("*.json",)), str(tmp_path / "w"))
     assert own.read_text() == "mine"
+
+
+@pytest.mark.parametrize("link", ["file", "parent folder", "repository folder", "file in the cache"])
+@pytest.mark.parametrize("content", [b"a fine-tuned checkpoint", b"samesize"])
+def test_fetch_never_changes_a_file_that_the_user_linked(small, tmp_path, link, content):
+    fine_tuned = tmp_path / "mine" / "networks" / "one.bin"
+    fine_tuned.parent.mkdir(parents=True)
+    fine_tuned.write_bytes(content)
+    weights_dir = "" if link == "file in the cache" else str(tmp_path / "weights")
+    with hub_of(Hub({"owner/name": FILES}), tmp_path / "home"):
+        folder = Path(weights_dir) / "owner/name" if weights_dir else hub_snapshot("owner/name", COMMIT)
+        linked = {"parent folder": "networks", "repository folder": "."}.get(link, "networks/one.bin")
+        (folder / linked).parent.mkdir(parents=True)
+        (folder / linked).symlink_to(tmp_path / "mine" / linked)
+        if len(content) == len(FILES["networks/one.bin"]):
+            assert (fetch_weights(small, weights_dir) / "config.json").read_bytes() == b"{}"
+        else:
+            with pytest.raises(MissingWeightsError, match=r"links to .*mine.*Nothing was changed"):
+                fetch_weights(small, weights_dir)
+    assert fine_tuned.read_bytes() == content
+    assert (folder / linked).is_symlink()
+
+
+def test_a_truncated_file_in_the_cache_is_downloaded_again(small, tmp_path):
+    with hub_of(Hub({"owner/name": FILES}), tmp_path):
+        file = fetch_weights(small) / "networks/one.bin"
+        file.resolve().chmod(0o644)
+        file.write_bytes(b"1234")
+        fetch_weights(small)
+    assert file.read_bytes() == FILES["networks/one.bin"]
+
+
+@pytest.mark.parametrize("path", ["/revision/", "/tree/"])
+def test_a_silent_hub_times_out(small, tmp_path, monkeypatch, path):
+    monkeypatch.setattr("generators.weights.download.TIMEOUT_SECONDS", 0.2)
+    monkeypatch.setattr("time.sleep", lambda seconds: None)
+    with (
+        hub_of(Hub({"owner/name": FILES}, intercepts=path), tmp_path),
+        pytest.raises(MissingWeightsError, match=r"could not fetch owner/name: .*check the connection"),
+    ):
+        fetch_weights(small)
+
+
+@pytest.mark.parametrize(
+    ("path", "page"),
+    [
+        ("/revision/", b"<html>Sign in</html>"),
+        ("/revision/", b"<html>Acc\xe8s refus\xe9</html>"),
+        ("/revision/", b'{"message": "sign in"}'),
+        ("/tree/", b"<html>Sign in</html>"),
+    ],
+)
+def test_a_proxy_page_is_reported_as_such(small, tmp_path, path, page):
+    with (
+        hub_of(Hub({"owner/name": FILES}, intercepts=path, page=page), tmp_path),
+        pytest.raises(MissingWeightsError, match="A proxy or a login page"),
+    ):
+        fetch_weights(small)
+
+
+@pytest.mark.parametrize(
+    ("name", "advice"),
+    [("https://huggingface.co/owner/name/tree/main", "hub:owner/name"), ("two words/name", "hub:OWNER/NAME")],
+)
+def test_an_invalid_repository_name_is_rejected_with_the_right_form(tmp_path, capsys, name, advice):
+    with hub_of(Hub({}), tmp_path), pytest.raises(SystemExit):
+        main(["fetch", "clip", "--set", f"metrics.clip.model=hub:{name}"])
+    assert f"Write it as {advice}" in capsys.readouterr().err
 
 
 def test_storage_that_refuses_what_the_hub_lists_is_a_sentence(small: Weights, tmp_path: Path) -> None:
