@@ -49,7 +49,8 @@ _PACKAGES = tuple({sysconfig.get_path(name) for name in ("purelib", "platlib")})
 """Where the files of installed packages lie; below Python's own."""
 
 
-_OF_DISKS = (errno.EIO, errno.EREMOTEIO, errno.ESTALE, errno.EAGAIN, errno.EBUSY)
+_LINUX_ONLY = tuple(number for number, name in errno.errorcode.items() if name == "EREMOTEIO")
+_OF_DISKS = (errno.EIO, errno.ESTALE, errno.EAGAIN, errno.EBUSY, *_LINUX_ONLY)
 _OF_LIMITS = (errno.EMFILE, errno.ENFILE, errno.ENOMEM)
 _OF_LINKS = (errno.ETIMEDOUT, errno.ENOTCONN, errno.ECONNRESET, errno.ENETDOWN, errno.ENETUNREACH, errno.EHOSTUNREACH)
 

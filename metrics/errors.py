@@ -8,7 +8,9 @@ from contextlib import contextmanager
 NETWORK_PACKAGES = frozenset({"accelerate", "diffusers", "open_clip", "torch", "torchvision", "transformers"})
 """Packages that the light installation leaves out: only networks need them."""
 
-INSTALL_ALL = "`pip install -c constraints.txt .` in a clone installs everything"
+FULL_INSTALLATION = "pip install -c constraints.txt ."
+
+INSTALL_ALL = f"`{FULL_INSTALLATION}` in a clone installs everything"
 
 
 class MetricError(Exception):

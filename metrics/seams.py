@@ -15,13 +15,16 @@ Example: a boundary at frame 4 with a contrast of 3, and an invisible one at fra
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from functools import cached_property
 from types import MappingProxyType
+from typing import ClassVar
 
 import numpy as np
 from numpy.typing import NDArray
 
 from metrics.api import Part, Score, Series, mean_or_none, metric
+from metrics.availability import OMITTED, OptionalPart
 from metrics.clip import NO_DIRECTION, unit
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, listed
 from metrics.features.clip import ClipFeatures
@@ -60,7 +63,7 @@ class Seams(FlowSettings, FeatureReader):
     The contrast of a boundary in one signal is the signal across it over the median inside of its two chunks; its
     contrast is the geometric mean over signals. Signals: `warp_error`, `flow_change` (how far the flow across the
     boundary differs from the flows before and after), `difference` (mean absolute), `luminance` and `colour` (jump of
-    the mean), `clip` (1 - cosine of consecutive frames, if a CLIP is set).
+    the mean), `clip` (1 - cosine of consecutive frames, if a CLIP model is set and available).
 
     Series, one entry per boundary in order: `seam` (first frame of the later chunk), `contrast`, and the contrast in
     every signal by name. Without declared boundaries the score is None, and `parts` suggests some, as a guess.
@@ -79,8 +82,18 @@ class Seams(FlowSettings, FeatureReader):
     clip_preprocess: str = ""
     clip_dtype: str = "float32"
 
-    def features(self) -> tuple[Feature, ...]:
+    optional_part: ClassVar[OptionalPart] = OptionalPart("CLIP signal", "clip_pretrained", changes_value=True)
+
+    @cached_property
+    def _available_clip(self) -> ClipFeatures | None:
         clip = self._clip()
+        return None if clip is None or clip.is_unavailable() else clip
+
+    def omits_optional_part(self) -> bool:
+        return self._available_clip is None and self._clip() is not None
+
+    def features(self) -> tuple[Feature, ...]:
+        clip = self._available_clip
         statistics = FrameStatistics("colour"), FrameStatistics("difference")
         return (self.flow_feature(), *statistics, *([] if clip is None else [clip]))
 
@@ -114,7 +127,13 @@ class Seams(FlowSettings, FeatureReader):
         return mean_or_none([c for c in inside if c is not None])
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
-        clip = self._clip()
+        score = self._score(tables, video)
+        if self.omits_optional_part():
+            return replace(score, parts={**score.parts, OMITTED: self.optional_part.name})
+        return score
+
+    def _score(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
+        clip = self._available_clip
         image = None if clip is None else tables[clip]["image"]
         if image is not None and not image.any(axis=1).all():
             return Score(None, {}, {"seam": [], "contrast": []}, NO_DIRECTION)

@@ -11,12 +11,15 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
+from functools import cached_property
 from itertools import groupby
+from typing import ClassVar
 
 import numpy as np
 from numpy.typing import NDArray
 
 from metrics.api import Part, Score, metric
+from metrics.availability import OMITTED, OptionalPart
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, listed
 from metrics.features.flow_statistics import FlowSettings
 from metrics.features.frame_statistics import FrameStatistics, frame_columns
@@ -59,15 +62,24 @@ class Stillness(FlowSettings, SeriesMean, FeatureReader):
     Series (index i is the pair of frames i and i + 1): `frozen` (0 or 1), `difference` (grey levels).
 
     Attributes:
-        flow: estimator of optical flow, for the motion floor; empty leaves it out.
+        flow: estimator of optical flow, for the motion floor only. The motion floor is omitted if this is empty or
+            if the estimator is unavailable.
     """
 
     column, compares = "frozen", 2
     too_short = "stillness needs at least two frames"
+    optional_part: ClassVar[OptionalPart] = OptionalPart("motion floor", "flow_weights", changes_value=False)
+
+    @cached_property
+    def _uses_flow(self) -> bool:
+        return bool(self.flow) and not self.flow_feature().is_unavailable()
+
+    def omits_optional_part(self) -> bool:
+        return bool(self.flow) and not self._uses_flow
 
     def features(self) -> tuple[Feature, ...]:
         statistics = FrameStatistics("difference"), FrameStatistics("thumbnail")
-        return (*statistics, self.flow_feature()) if self.flow else statistics
+        return (*statistics, self.flow_feature()) if self._uses_flow else statistics
 
     def scaled(self, mean: NDArray[np.float64]) -> NDArray[np.float64]:
         return 100 * mean
@@ -84,7 +96,9 @@ class Stillness(FlowSettings, SeriesMean, FeatureReader):
             "period": period,
             "flag": "frozen" if score.value is not None and score.value >= 50 else "loop" if period else "",
         }
-        if self.flow:
+        if self.omits_optional_part():
+            parts[OMITTED] = self.optional_part.name
+        elif self.flow:
             motion = tables[self.flow_feature()]["motion"]
             finite = motion[np.isfinite(motion)]
             parts["motion_floor"] = float(np.percentile(finite, FLOOR_PERCENTILE)) if len(finite) else None

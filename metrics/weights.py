@@ -10,6 +10,7 @@ from functools import lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from metrics.availability import find_torch_checkpoints
 from metrics.errors import WeightsError
 from metrics.quiet import quiet_transformers
 
@@ -64,9 +65,7 @@ def released_file(name: str, weights: str, advice: str) -> Path:
         weights: the file, if it is not in torch's hub cache.
         advice: how to get it, for messages.
     """
-    import torch
-
-    path = Path(weights or Path(torch.hub.get_dir()) / "checkpoints" / name)
+    path = Path(weights or find_torch_checkpoints() / name)
     if not path.is_file():
         raise WeightsError(f"no weights at {path}: {advice}")
     if not (sha256 := sha256_of(path)).startswith(Path(name).stem.rsplit("-", 1)[-1]):

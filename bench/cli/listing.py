@@ -10,12 +10,13 @@ from bench.config.catalog import Catalog, Plugin, own_settings
 from bench.config.messages import listed_words
 from bench.config.profile import Profile, Run, Settings, load_profile, override, packaged_profiles
 from bench.config.protocol import Asked, protocol_of
+from bench.config.released_weights import chosen_by_name
 from bench.config.settings import resolve_settings, run_settings
 from bench.errors import BenchError
 from bench.grid.readiness import weights_to_get
 from bench.videos.prompt_lists import load_prompts, packaged
 from generators.api import MethodInfo
-from generators.weights import needed
+from generators.weights import Weights, needed
 from metrics.api import MetricInfo
 
 Rows = list[tuple[str, ...]]
@@ -33,13 +34,31 @@ def methods(catalog: Catalog, profile: Profile) -> Rows:
 
 
 def metrics(catalog: Catalog) -> Rows:
-    """Returns a head and one row per metric, with the size of the released weights that it reads."""
+    """Returns a header and one row per metric, with the pretrained models that it needs and their download size."""
     rows: Rows = [("name", "title", "unit", "better", "version", "weights")]
     for name, plugin in catalog.metrics.items():
         info = plugin.info
-        size = sum(entry.size_gb for entry in needed(name))
-        rows.append((name, info.title, info.unit, info.better, info.version, f"{size:.2g} GB" if size else "-"))
+        rows.append((name, info.title, info.unit, info.better, info.version, _describe_weights(plugin)))
     return rows + [(name, f"broken: {reason}", "-", "-", "-", "-") for name, reason in _broken(catalog, "metric")]
+
+
+def _describe_weights(plugin: Plugin[MetricInfo]) -> str:
+    """Returns a text such as "0.62 GB: CLIP (optional), RAFT", or "-" for a metric without weights."""
+    name = plugin.info.name
+    entries = needed(name)
+    if not entries:
+        return "-"
+    optional = []
+    if part := getattr(plugin.cls, "optional_part", None):
+        defaults = resolve_settings(plugin.cls, {}, {}, f"metrics.{name}")
+        optional = [entry for setting, entry in chosen_by_name(name, defaults) if setting == part.setting]
+    models = [_model_family(entry) + (" (optional)" if entry in optional else "") for entry in entries]
+    return f"{sum(entry.size_gb for entry in entries):.2g} GB: {', '.join(models)}"
+
+
+def _model_family(entry: Weights) -> str:
+    """Returns the short name of a model, such as "CLIP" for "OpenAI CLIP ViT-B/32 (CLIP score)"."""
+    return entry.system.removeprefix("OpenAI ").split()[0].rstrip(",")
 
 
 def metric(plugin: Plugin[MetricInfo]) -> str:

@@ -31,6 +31,7 @@ from bench.errors import ConfigError, PluginError, wrap_errors
 from generators.renamed_settings import current_settings
 from generators.weights import MissingWeightsError, resolve_weights
 from metrics.api import MetricInfo, Resolving
+from metrics.availability import OMITTED
 
 OFFLOAD = "offload"
 """Setting of methods that trades time for GPU memory and draws the same frames, see `generators.pipelines`."""
@@ -125,14 +126,14 @@ def matches_settings(stored: Settings, wanted: Settings) -> bool:
     """Returns whether a score was computed with these settings; a package that is missing here matches any version.
 
     Otherwise a valid score would be replaced by a skipped one. What a score of an earlier release does not state, from
-    `STATED_LATER`, matches too.
+    `STATED_LATER`, matches too. An optional part that was omitted is not a setting; see `Wanted.stale`.
     """
     known = {
         name: stored.get(name) if value == NOT_INSTALLED else value
         for name, value in wanted.items()
         if name in stored or name not in STATED_LATER
     }
-    return known == stored
+    return known == {name: value for name, value in stored.items() if name != OMITTED}
 
 
 def score_settings(metric: Plugin[MetricInfo], settings: Settings) -> dict[str, Any]:

@@ -25,6 +25,7 @@ from bench.execution.isolation import plugin_step, put_back
 from bench.store.records import StoredScore
 from generators.weights import MissingWeightsError
 from metrics.api import Metric
+from metrics.availability import OMITTED, HasOptionalPart
 from metrics.errors import WeightsError, networks_for
 from metrics.features.cache import KeptFeatures
 from metrics.scoring import VideoScorer
@@ -112,6 +113,10 @@ class ScoredVideo(VideoScorer):
                 self.tables |= self._features.find({name: metric}, self._fps)
         if name not in self.failed:
             super().add(name, metric)
+        if isinstance(metric, HasOptionalPart) and metric.optional_part.changes_value and metric.omits_optional_part():
+            # Scores are compared only if their stored settings are equal.
+            score = self._scores[name]
+            self._scores[name] = replace(score, settings={**score.settings, OMITTED: metric.optional_part.name})
 
     def scores(self, seams: Sequence[int]) -> dict[str, StoredScore]:
         """Returns the scores of all metrics; called once, after the last `update`."""

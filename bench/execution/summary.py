@@ -15,8 +15,10 @@ from itertools import chain
 from bench.config.garbage import uncollected
 from bench.config.messages import listed_words
 from bench.grid.grid import Grid
+from bench.grid.metric_weights import explain_missing_models
 from bench.grid.task import Outcome
 from bench.store.records import Record
+from metrics.availability import OMITTED
 
 
 @dataclass(frozen=True)
@@ -34,6 +36,8 @@ class RunSummary:
         reasons: every different reason, with the number of cells or scores it applies to.
         damage: sentences about damaged files that were made again.
         warnings: sentences about what plugins changed in their process or left behind there.
+        models_note: which scores need pretrained models that are missing, and the command that gets them.
+        explained: the metrics in `not_computed` that `models_note` covers; `remarks` does not repeat them.
     """
 
     planned: int
@@ -47,6 +51,8 @@ class RunSummary:
     warnings: tuple[str, ...] = ()
     not_computed: tuple[str, ...] = ()
     asked_for: tuple[str, ...] = ()
+    models_note: str = ""
+    explained: tuple[str, ...] = ()
 
     @property
     def exit_code(self) -> int:
@@ -81,11 +87,14 @@ class RunSummary:
         """Returns a line per damaged file, warning and reason, and what to do about the reasons."""
         lines = [f"note: {note}" for note in self.damage] + [f"warning: {warning}" for warning in self.warnings]
         lines += [f"{count} x {reason}" for reason, count in self.reasons]
-        if others := [name for name in self.not_computed if name not in self.asked_for]:
+        if self.models_note:
+            lines.append(f"note: {self.models_note}")
+        if others := [name for name in self.not_computed if name not in (*self.asked_for, *self.explained)]:
             lines.append(f"Not computed, because their weights are missing: {', '.join(others)}.")
         if self.asked_for:
             lines.append(f"error: asked for by name, but not computed: {', '.join(self.asked_for)}")
-        if self.skipped or self.skipped_scores:
+        all_explained = self.explained and self.explained == self.not_computed
+        if self.skipped or (self.skipped_scores and not all_explained):
             lines.append("What lacked weights is tried again by the same command.")
         if self.failed or self.failed_scores:
             lines.append("What failed is tried again with --redo failed.")
@@ -100,6 +109,8 @@ def summarise(
     now = {outcome.task.cell.key: outcome.unscored for outcome in outcomes if outcome.unscored}
     status, of_scores, reasons = Counter[str](), Counter[str](), Counter[str]()
     skipped, refused, defined = dict[str, None](), dict[str, None](), set[str]()
+    score_reasons = Counter[tuple[str, str]]()
+    omitted: dict[str, str] = {}
     for record in records:
         status[record.status] += 1
         if record.status != "ok":
@@ -108,14 +119,22 @@ def summarise(
         for name, score in {**record.scores, **now.get(record.key, {})}.items():
             if name in grid.metrics:
                 of_scores[score.status] += 1
-                if score.status != "ok":
+                if score.status == "skipped":
+                    score_reasons[name, score.reason] += 1
+                elif score.status != "ok":
                     reasons[score.reason] += 1
+                elif OMITTED in score.parts:
+                    omitted[name] = str(score.parts[OMITTED])
                 if score.status == "skipped":
                     skipped[name] = None
                 elif score.value is not None:
                     defined.add(name)
                 elif score.reference and score.status == "ok":
                     refused[name] = None
+    models_note, explained = explain_missing_models(grid.metrics, grid.profile.run.weights_dir, skipped, omitted)
+    for (name, reason), count in score_reasons.items():
+        if name not in explained:
+            reasons[reason] += count
     lacking = skipped | {name: None for name in refused if name not in defined}
     return RunSummary(
         len(grid.cells),
@@ -129,4 +148,6 @@ def summarise(
         warnings=tuple(dict.fromkeys(chain(warnings, *(outcome.warnings for outcome in outcomes)))),
         not_computed=tuple(skipped),
         asked_for=tuple(name for name in lacking if name in grid.named_metrics),
+        models_note=models_note,
+        explained=tuple(name for name in skipped if name in explained),
     )

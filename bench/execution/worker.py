@@ -263,7 +263,7 @@ class Worker:
 
     @cached_property
     def _wanted(self) -> Wanted:
-        return Wanted(self._catalog, self.grid.metrics, self.grid.redo)
+        return Wanted(self._catalog, self.grid.metrics, self.grid.redo, self.grid.profile.run.weights_dir)
 
     @cached_property
     def _machine(self) -> dict[str, str]:

@@ -25,6 +25,8 @@ from generators.weights import (
     needed,
     resolve_weights,
 )
+from metrics.availability import OptionalPart
+from metrics.named import BUILT_IN, metric_entry_points
 
 GIGABYTE = 1e9
 
@@ -128,16 +130,27 @@ def skip_reasons(grid: Grid, catalog: Catalog) -> dict[str, str]:
 
 
 def metrics_without_weights(metrics: Mapping[str, Settings], weights_dir: str) -> Iterator[str]:
-    """Yields which metrics will have no score, and how to get what they lack."""
-    fetched = []
+    """Yields messages about the metrics that will be skipped or incomplete, and how to get their weights."""
+    skipped = []
     for name, settings in metrics.items():
-        _, missing = next(missing_weights(name, settings, weights_dir), (name, None))
-        if missing is not None and missing.entry is None:
-            yield f"no score by {name}: {missing}"
-        elif missing is not None:
-            fetched.append(name)
-    if fetched:
-        yield f"no score by {listed_words(fetched)} without their weights: run `{command_for(fetched, weights_dir)}`"
+        missing = dict(missing_weights(name, settings, weights_dir))
+        if not missing:
+            continue
+        part = _find_optional_part(name)
+        first = next(iter(missing.values()))
+        if first.entry is None:
+            yield f"no score by {name}: {first}"
+        elif part is not None and list(missing) == [f"{name}.{part.setting}"]:
+            yield f"{name} is scored without its {part.name}, which needs `{command_for([name], weights_dir)}`"
+        else:
+            skipped.append(name)
+    if skipped:
+        yield f"no score by {listed_words(skipped)} without their weights: run `{command_for(skipped, weights_dir)}`"
+
+
+def _find_optional_part(metric: str) -> OptionalPart | None:
+    """Returns the optional part of a built-in metric; only those have entries in the table of weights."""
+    return getattr(metric_entry_points()[metric].load(), "optional_part", None) if metric in BUILT_IN else None
 
 
 def _missing_companions(location: str) -> Iterator[MissingWeightsError]:

@@ -15,10 +15,12 @@ from bench.config.prompt import stored_text
 from bench.config.settings import matches_settings, score_settings
 from bench.errors import CorruptFileError
 from bench.grid.grid import FIRST_CHUNK, Grid, empty_record, external_key
+from bench.grid.metric_weights import can_compute_optional_part
 from bench.grid.readiness import skip_reasons
 from bench.store.cell import Cell
 from bench.store.records import Record, Status, StoredScore
 from bench.store.store import Store
+from metrics.availability import OMITTED
 
 
 @dataclass(frozen=True)
@@ -74,12 +76,18 @@ class Wanted:
     """The videos and scores that a command wants: says of a cell what it lacks, to the plan and again to the worker.
 
     A finished video is made again only with `redo` "all", and what failed or was refused with "failed". What was
-    skipped because weights were missing is always left to do: these may be here by now.
+    skipped because weights were missing is always left to do: these may be here by now. A score that lacks an
+    optional part is recomputed once the weights for that part are available.
     """
 
-    def __init__(self, catalog: Catalog, metrics: Mapping[str, Settings], redo: str = "") -> None:
+    def __init__(
+        self, catalog: Catalog, metrics: Mapping[str, Settings], redo: str = "", weights_dir: str = ""
+    ) -> None:
         self._redo, self._infos = redo, {name: catalog.metrics[name].info for name in metrics}
         self.settings = {name: score_settings(catalog.metrics[name], own) for name, own in metrics.items()}
+        self._completable = {
+            name for name, own in metrics.items() if can_compute_optional_part(catalog.metrics[name], own, weights_dir)
+        }
 
     def task(self, cell: Cell, record: Record | None) -> Task | None:
         """Returns what is left to do for a cell with this record; None if nothing."""
@@ -109,6 +117,8 @@ class Wanted:
                 or ("prompt" in info.reads and _text_of(score, record) != text)
             ):
                 found[name] = f"{name} has other settings"
+            elif OMITTED in score.parts and name in self._completable:
+                found[name] = f"the {score.parts[OMITTED]} of {name} can now be computed"
         return found
 
     def is_current(self, metric: str, score: StoredScore) -> bool:
@@ -147,7 +157,8 @@ class Todo:
 @uncollected()
 def todo(grid: Grid, catalog: Catalog, store: Store) -> Todo:
     """Returns what is left to do; changes nothing."""
-    wanted, lacking = Wanted(catalog, grid.metrics, grid.redo), skip_reasons(grid, catalog)
+    wanted = Wanted(catalog, grid.metrics, grid.redo, grid.profile.run.weights_dir)
+    lacking = skip_reasons(grid, catalog)
     left, reworded = Todo(), _Reworded(store)
     for cell in grid.cells:
         try:

@@ -117,14 +117,12 @@ def without_weights(records: Sequence[Record]) -> list[str]:
     skipped = {
         name: score.settings for record in records for name, score in record.scores.items() if score.status == "skipped"
     }
-    seams = sorted(name for name, settings in skipped.items() if settings.get("clip_model") and name != "clip")
-    hints = [f"To score {name} without the CLIP signal: --set metrics.{name}.clip_model=''" for name in seams]
+    hints = []
     known = metric_entry_points()
     flow = [
         name
         for name, settings in skipped.items()
         if settings.get("flow", "dis") != "dis"
-        and name not in seams
         and "dis" in getattr(known[name].load() if name in known else None, "flows", ["dis"])
     ]
     if flow:

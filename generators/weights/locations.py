@@ -7,6 +7,7 @@ import importlib.resources
 import os
 import re
 import shlex
+import sys
 from collections.abc import Sequence
 from fnmatch import fnmatch
 from pathlib import Path, PurePosixPath
@@ -149,10 +150,11 @@ def hub_snapshot(repository: str, revision: str) -> Path:
 
 
 def torch_checkpoints() -> Path:
-    """Returns the folder where torch keeps the files it downloads."""
-    import torch
-
-    return Path(torch.hub.get_dir()) / "checkpoints"
+    """Returns the directory in which torch stores downloaded checkpoints, without importing torch."""
+    if "torch" in sys.modules:  # the program may have called `torch.hub.set_dir`
+        return Path(sys.modules["torch"].hub.get_dir()) / "checkpoints"
+    home = os.environ.get("TORCH_HOME", Path(os.environ.get("XDG_CACHE_HOME", "~/.cache")) / "torch")
+    return Path(os.path.expanduser(home)) / "hub" / "checkpoints"  # noqa: PTH111 - Path.expanduser raises without a home
 
 
 def command_for(names: Sequence[str], weights_dir: str = "") -> str:

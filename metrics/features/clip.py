@@ -9,7 +9,8 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import TYPE_CHECKING
 
-from metrics.errors import SettingError
+from metrics.availability import is_openai_clip_missing, is_torch_installed
+from metrics.errors import SettingError, WeightsError
 from metrics.features.hub_models import HUB, folder_of, name_of
 from metrics.weights import identity_of
 
@@ -106,12 +107,26 @@ class ClipFeatures(ClipSettings):
 
     def load(self) -> ClipNetwork:
         """Returns the loaded model; a `WeightsError` says which weights are not there."""
+        if self._lacks_default_weights():
+            raise WeightsError(
+                f"CLIP {self.model} {self.pretrained} is not on this machine. Run `python -m bench fetch "
+                f"{'clip' if self.model == ClipSettings.model else 'vbench'}`, or name a folder with "
+                "open_clip_config.json and open_clip_model.safetensors as `weights`"
+            )
+
         from metrics.features import clip_network
 
         if self._of_transformers():
             return clip_network.PretrainedClip(self.model, self.dtype, self.device)
         resize_mode = RESIZE_MODES.get(self.fitted())
         return clip_network.OpenClip(self.model, self.pretrained, self.weights, self.dtype, self.device, resize_mode)
+
+    def is_unavailable(self) -> bool:
+        """Returns whether the model needs torch or default weights that this machine does not have."""
+        return not is_torch_installed() or self._lacks_default_weights()
+
+    def _lacks_default_weights(self) -> bool:
+        return not self.weights and self.pretrained == "openai" and is_openai_clip_missing(self.model)
 
     def _of_transformers(self) -> bool:
         return self.model.startswith(HUB) or (Path(self.model) / "config.json").is_file()

@@ -7,12 +7,17 @@ from dataclasses import dataclass, fields
 from typing import TYPE_CHECKING
 
 import numpy as np
+from numpy.typing import NDArray
 
 from metrics.api import Frames
+from metrics.availability import find_torch_checkpoints, is_torch_installed
 from metrics.errors import SettingError
 from metrics.features.base import Arrays, FrameBuffer, Loaded, PreparingPass
-from metrics.features.rows import DeviceRows
+from metrics.features.rows import DeviceRows, FrameRows
 from metrics.flow import deciding_library
+from metrics.flow.dis import DenseInverseSearch, Flow, Image, measure_motion, measure_warp_error
+from metrics.flow.raft import RELEASES
+from metrics.flow.resizing import resize_frame_array, resize_frames
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -53,6 +58,18 @@ class FlowSettings:
 class FlowStatistics(FlowSettings):
     """The flow pass."""
 
+    def is_unavailable(self) -> bool:
+        """Returns whether the estimator needs torch or default weights that this machine does not have.
+
+        A wrong path in `flow_weights` does not count: it is a mistake, which `load` reports.
+        """
+        if self.flow == "dis":
+            return False
+        if not is_torch_installed():
+            return True
+        release = None if self.flow_weights else RELEASES.get(self.flow)
+        return release is not None and not (find_torch_checkpoints() / release.file_name).is_file()
+
     def identity(self, prompt: str) -> str:
         from metrics.flow.estimators import precision_identity, weights_identity
 
@@ -64,6 +81,8 @@ class FlowStatistics(FlowSettings):
 
         if self.size < 0:
             raise SettingError(f"`size` is the side of a square in pixels, or 0 to keep the frames: not {self.size}")
+        if self.flow == "dis":
+            return Loaded(lambda prompt: DisStatisticsPass(self.size))
         estimator = load_estimator(self.flow, self.flow_weights, self.device, self.flow_precision)
         return Loaded(lambda prompt: FlowStatisticsPass(estimator, self.size))
 
@@ -96,19 +115,9 @@ class FlowStatisticsPass(PreparingPass):
     def arrays(self) -> Arrays:
         self.take(map(self._resized, self._buffer.rest()))
         self._measure(self._stream.flush())
-        warp_error, motion, motion_squared, known, flow_change = self._rows.array((0, 5)).T
-        return {
-            "warp_error": warp_error.astype(np.float32),
-            "motion": motion.astype(np.float32),
-            "motion_squared": motion_squared.copy(),
-            "known": known.astype(np.int64),
-            "flow_change": flow_change.astype(np.float32),
-            "cells": np.array([self._cells]),
-        }
+        return _name_columns(self._rows.array((0, 5)), self._cells)
 
     def _resized(self, frames: Frames) -> Tensor:
-        from metrics.flow.resizing import resize_frames
-
         return resize_frames(frames, self._size, self._device)
 
     def _measure(self, batches: Iterable[FlowPairs]) -> None:
@@ -132,3 +141,49 @@ class FlowStatisticsPass(PreparingPass):
         length = (flow - before).square_().sum(dim=1).sqrt_()  # twenty times as fast as a norm of two channels
         mean: Tensor = length.flatten(1).mean(dim=1, dtype=torch.float64)
         return mean
+
+
+class DisStatisticsPass(PreparingPass):
+    """The arrays of `FlowStatisticsPass` for the DIS estimator, computed with NumPy so that torch is not needed."""
+
+    def __init__(self, size: int) -> None:
+        self._size = size
+        self._search = DenseInverseSearch()
+        self._rows = FrameRows(np.float64)
+        self._last_frame: Image | None = None
+        self._last_flow: Flow | None = None
+        self._cells = 0
+
+    def prepare(self, frames: Frames) -> None:
+        for frame in resize_frame_array(frames, self._size):
+            if self._last_frame is not None:
+                self._measure(self._last_frame, frame)
+            self._last_frame = frame.copy()
+
+    def take(self, prepared: None) -> None:
+        """Does nothing: without a neural network, `prepare` does all the work."""
+
+    def arrays(self) -> Arrays:
+        return _name_columns(self._rows.array((0, 5)), self._cells)
+
+    def _measure(self, left: Image, right: Image) -> None:
+        flow = self._search.estimate(left, right)
+        warp_error, known = measure_warp_error(left, right, flow)
+        motion, motion_squared = measure_motion(flow)
+        change = np.nan if self._last_flow is None else measure_motion(flow - self._last_flow)[0]
+        self._rows.append([(warp_error, motion, motion_squared, known, change)])
+        self._last_flow = flow
+        self._cells = flow[0].size
+
+
+def _name_columns(rows: NDArray[np.float64], cells: int) -> Arrays:
+    """Converts one row per frame pair to the arrays that `FlowStatisticsPass` documents."""
+    warp_error, motion, motion_squared, known, flow_change = rows.T
+    return {
+        "warp_error": warp_error.astype(np.float32),
+        "motion": motion.astype(np.float32),
+        "motion_squared": motion_squared.copy(),
+        "known": known.astype(np.int64),
+        "flow_change": flow_change.astype(np.float32),
+        "cells": np.array([cells]),
+    }

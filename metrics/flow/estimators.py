@@ -10,13 +10,11 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-import numpy as np
-from numpy.typing import NDArray
-
 from metrics.errors import SettingError, WeightsError
 from metrics.flow import VBENCH_ESTIMATORS, deciding_library
 from metrics.flow.api import FlowEstimator, FlowPairs, FlowStream
-from metrics.flow.raft import FILES, load_raft, load_released_raft, released
+from metrics.flow.dis import DenseInverseSearch
+from metrics.flow.raft import FILES, RELEASES, load_raft, load_released_raft
 from metrics.quiet import without_logs
 from metrics.weights import identity_of
 
@@ -33,9 +31,6 @@ RAFT_UPDATES = 12
 
 VBENCH_UPDATES = 20
 """The same for VBench. Source: VBench 45e79ec, `vbench/dynamic_degree.py`."""
-
-DIS_SMALLEST_SIDE = 12
-"""Pixels of the longer side, at the least. Source: OpenCV 5.0, `dis_flow.cpp` (medium preset)."""
 
 WITHOUT_PTLFLOW = (
     "needs an extra, and ptlflow itself without the second OpenCV that it asks for: "
@@ -76,13 +71,15 @@ def load_vbench_raft(flow: str, weights: str, device: str, precision: str) -> Ra
 
 def _raft(network: str, weights: str, device: str, precision: str, updates: int) -> RaftFlow:
     """Returns a network of torchvision; a miniature one has its own number of updates."""
-    from metrics.flow.raft_streaming import RaftFlow
-
     if network != "mini":
-        return RaftFlow(load_released_raft(network, weights), device, precision, updates)
-    if not weights:
+        model = load_released_raft(network, weights)
+    elif weights:
+        model, updates = load_raft(weights)
+    else:
         raise WeightsError("flow 'mini' needs `flow_weights`: a folder with config.json and model.safetensors")
-    model, updates = load_raft(weights)
+
+    from metrics.flow.raft_streaming import RaftFlow  # imports torch, so it comes after the checks for weights
+
     return RaftFlow(model, device, precision, updates)
 
 
@@ -103,7 +100,7 @@ def weights_identity(flow: str, weights: str) -> str:
         return identity_of(*(Path(weights) / name for name in FILES))
     if weights:
         return identity_of(Path(weights))
-    return Path(released(flow).url).stem[-8:] if flow in ("raft_large", "raft_small") else ""
+    return RELEASES[flow].sha256_prefix if flow in ("raft_large", "raft_small") else ""
 
 
 class PairwiseFlow:
@@ -132,29 +129,13 @@ class _PairwiseStream:
 
 
 def _dis() -> PairFlow:
-    """Returns dense inverse search on grey frames, OpenCV's medium preset: tens of frames a second.
-
-    Source: Kroeger et al., Fast Optical Flow using Dense Inverse Search (arXiv:1603.03590), as in OpenCV.
-    """
-    import cv2
+    """Returns dense inverse search as a function of tensors."""
     import torch
 
-    dis = cv2.DISOpticalFlow.create(cv2.DISOPTICAL_FLOW_PRESET_MEDIUM)
-
-    def grey(frame: Tensor) -> NDArray[np.uint8]:
-        return np.asarray(
-            cv2.cvtColor(np.ascontiguousarray(frame.permute(1, 2, 0).numpy()), cv2.COLOR_RGB2GRAY), np.uint8
-        )
+    search = DenseInverseSearch()
 
     def flow(left: Tensor, right: Tensor) -> Tensor:
-        height, width = left.shape[-2:]
-        if max(height, width) < DIS_SMALLEST_SIDE:
-            raise SettingError(
-                f"DIS needs frames with a side of at least {DIS_SMALLEST_SIDE} pixels, not {height} x {width}: set "
-                "`size` to such a number"
-            )
-        found = dis.calc(grey(left), grey(right), None)
-        return torch.from_numpy(np.ascontiguousarray(found.transpose(2, 0, 1)))
+        return torch.from_numpy(search.estimate(left.permute(1, 2, 0).numpy(), right.permute(1, 2, 0).numpy()))
 
     return flow
 

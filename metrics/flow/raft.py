@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
+from dataclasses import dataclass
 from pathlib import Path
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any
 
+from metrics.availability import find_torch_checkpoints
 from metrics.errors import SettingError, WeightsError
 from metrics.weights import load_weights, read_tensors, released_file
 
@@ -40,6 +42,41 @@ Three updates, because more do not lower its held-out error, measured by `python
 
 FILES = ("config.json", "model.safetensors")
 """What the folder of a network holds; either changes its flow."""
+
+
+@dataclass(frozen=True)
+class RaftRelease:
+    """A RAFT checkpoint published by torchvision.
+
+    Attributes:
+        file_name: Ends with the first digits of the file's SHA-256.
+        megabytes: The download size.
+        metric: The argument of `fetch` that downloads the file; empty if there is none.
+    """
+
+    file_name: str
+    megabytes: float
+    metric: str = ""
+
+    @property
+    def url(self) -> str:
+        """The download address."""
+        return f"https://download.pytorch.org/models/{self.file_name}"
+
+    @property
+    def sha256_prefix(self) -> str:
+        """The first eight digits of the file's SHA-256."""
+        return Path(self.file_name).stem[-8:]
+
+
+RELEASES = MappingProxyType(
+    {
+        "raft_large": RaftRelease("raft_large_C_T_SKHT_V2-ff5fadd5.pth", 20.1, "mawe"),
+        "raft_small": RaftRelease("raft_small_C_T_V2-01064c6d.pth", 3.8),
+        "raft_things": RaftRelease("raft_large_C_T_V1-22a6c225.pth", 20.1, "dynamic_degree"),
+    }
+)
+"""The checkpoints that `released` returns, described here so that they can be located without importing torch."""
 
 
 def build_raft(config: Mapping[str, Any]) -> RAFT:
@@ -133,19 +170,17 @@ def released(network: str) -> WeightsEnum:
 
 def load_released_raft(network: str, weights: str = "") -> RAFT:
     """Returns a released RAFT in evaluation mode; arguments as for `released` and `metrics.weights.released_file`."""
-    import torch
+    release = RELEASES[network]
+    fetch = f"run `python -m bench fetch {release.metric}` where there is a network, or " if release.metric else ""
+    advice = (
+        f"{fetch}get {release.file_name} ({release.megabytes} MB, SHA-256 starting {release.sha256_prefix}) from "
+        f"{release.url} and put it into {find_torch_checkpoints()}, or name the file as `flow_weights`"
+    )
+    file = released_file(release.file_name, weights, advice)
+
     from torchvision.models import optical_flow
 
-    release = released(network)
-    url, size = str(release.url), release.meta["_file_size"]
-    name, folder = url.rpartition("/")[2], Path(torch.hub.get_dir()) / "checkpoints"
-    metric = {"raft_large": "mawe", "raft_things": "dynamic_degree"}.get(network)
-    fetch = f"run `python -m bench fetch {metric}` where there is a network, or " if metric else ""
-    advice = (
-        f"{fetch}get {name} ({size:.1f} MB, SHA-256 starting {Path(name).stem[-8:]}) from {url} and put it into "
-        f"{folder}, or name the file as `flow_weights`"
-    )
     build = optical_flow.raft_small if network == "raft_small" else optical_flow.raft_large
     model: RAFT = build(weights=None)
-    load_weights(model, released_file(name, weights, advice), network)
+    load_weights(model, file, network)
     return model.eval()

@@ -48,11 +48,17 @@ def resize_frames(frames: Frames, size: int | tuple[int, int], device: str | tor
 
     Source: StreamingT2V, `mawe.py:62` (torchvision `F.resize`, antialias off, on x86 with AVX-512).
     """
+    resized = resize_frame_array(frames, size)
+    tensor = uploaded(resized, device)
+    return tensor if resized is not frames and tensor.device.type == "cpu" else tensor.contiguous()
+
+
+def resize_frame_array(frames: Frames, size: int | tuple[int, int]) -> Frames:
+    """Returns the pixels of `resize_frames` as an array [T, height, width, 3]. Does not import torch."""
     height, width = (size, size) if isinstance(size, int) else size
     if size == 0 or frames.shape[1:3] == (height, width):
-        return uploaded(frames, device).contiguous()
-    resized = uploaded(_resized(frames, height, width), device)
-    return resized if resized.device.type == "cpu" else resized.contiguous()
+        return frames
+    return _resized(frames, height, width)
 
 
 def _resized(frames: Frames, height: int, width: int) -> Frames:

@@ -112,10 +112,9 @@ def test_what_lacks_weights_names_the_setting_that_does_without() -> None:
     lost = {
         "mawe": StoredScore(None, status="skipped", settings={"flow": "raft_large"}),
         "clip": StoredScore(None, status="skipped", settings={"clip_model": "ViT-B-32"}),
-        "seams": StoredScore(None, status="skipped", settings={"flow": "dis", "clip_model": "ViT-B-32"}),
+        "seams": StoredScore(None, status="skipped", settings={"flow": "raft_large", "clip_model": "ViT-B-32"}),
     }
     made = Record("a", "ours", "Ours", Prompt("p1", "a ball"), 0, "ok", num_frames=20, scores=lost)
     assert without_weights([made]) == [
-        "To score seams without the CLIP signal: --set metrics.seams.clip_model=''",
-        "To score mawe without weights: --flow dis, which finds motion less exactly",
+        "To score mawe and seams without weights: --flow dis, which finds motion less exactly",
     ]
