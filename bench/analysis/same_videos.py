@@ -10,8 +10,10 @@ import numpy as np
 
 from bench.analysis import sides
 from bench.analysis.fidelity import FOLLOWS
+from bench.analysis.metric_comparison import MarginTest, MetricComparison
 from bench.analysis.results import Results
 from bench.analysis.sides import OLD
+from bench.analysis.significance import PairedTest
 from bench.analysis.versions import Change, CompareOptions, Margin, VersionComparison, comparison_of
 from bench.config.settings import construct, with_local_weights
 from bench.errors import ConfigError
@@ -61,7 +63,24 @@ def compare_videos(old: str, new: str, options: CompareOptions) -> VersionCompar
         failures = change.failures if options.allow_missing and pairs else (*gaps, *change.failures)
         changes.append(change._replace(failures=failures, lacks=(*gaps, *change.lacks)))
         notes += _furthest(metric.info, scores, margin.size)
-    return comparison_of(results, changes, notes)
+    objects = [_as_object(*row) for row in zip(metrics, margins.values(), changes, strict=True)]
+    return comparison_of(results, changes, notes, objects)
+
+
+def _as_object(metric: Fidelity, margin: Margin, change: Change) -> MetricComparison:
+    """Convert a table row to an element of `VersionComparison.metrics`. Fidelity has no paired test."""
+    return MetricComparison(
+        metric.info,
+        change.old,
+        change.new,
+        change.videos,
+        test=PairedTest(None, None, None, None, change.prompts, exact=True),
+        p=None,
+        smallest=None,
+        margin=MarginTest(margin, margin.size, shown=bool(change.margin_kept), prompts=None),
+        failures=change.failures,
+        verdict=change.verdict,
+    )
 
 
 def _change(metric: Fidelity, scores: Sequence[tuple[Record, Score]], limit: float) -> Change:

@@ -12,6 +12,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from bench.analysis import flags
+from bench.analysis.added_metrics import is_added
 from bench.analysis.backticks import without_backticks
 from bench.analysis.over_time import derived
 from bench.analysis.results import Results
@@ -77,7 +78,8 @@ def open_sides(*words: str, named: Collection[str] = ()) -> Sources:
 def as_sides(*versions: tuple[Sources, str, str], named: Collection[str] = ()) -> Sources:
     """Returns rows of some runs as `OLD` and `NEW`; each is given as its run, its name there, and its title.
 
-    Videos without a text go by their names. The metrics are those of the old run, and the `named` ones of the new run.
+    Videos without a text go by their names. The metrics are those of the old run, and of the new run those that
+    are `named` or were added by a release (see `bench.analysis.added_metrics`).
     """
     records, places, cells, titles = [], {}, [], {}
     for side, (run, row, called) in zip(SIDES, versions, strict=False):
@@ -89,11 +91,12 @@ def as_sides(*versions: tuple[Sources, str, str], named: Collection[str] = ()) -
             places[key] = run.places[record.key]
     runs = [run for run, _, _ in versions]
     old = runs[0].info
-    lacking = {*named} - {metric.name for metric in old.metrics}
+    in_old = {metric.name for metric in old.metrics}
+    only_new = [metric for metric in runs[-1].info.metrics if metric.name not in in_old]
     info = replace(
         old,
         methods=tuple(titles),
-        metrics=(*old.metrics, *(metric for metric in runs[-1].info.metrics if metric.name in lacking)),
+        metrics=(*old.metrics, *(metric for metric in only_new if metric.name in named or is_added(metric))),
         cells=tuple(cells),
         method_infos={side: external_method_info(side, called) for side, called in titles.items()},
     )
@@ -150,6 +153,8 @@ def with_derived(sides: Sources) -> Sources:
         (derived.with_noise_and_blur, (derived.NOISE, derived.BLUR), NOT_SEEN),
         (derived.with_breaks, (derived.BREAKS,), NO_BREAKS),
     ):
+        if any(own.name == metric.name for own in sides.info.metrics for metric in metrics):
+            continue  # a plugin metric has this name
         records = tuple(map(derive, sides.records))
         if all(metrics[0].name in record.scores for record in records if record.status == "ok"):
             sides = replace(sides, info=replace(sides.info, metrics=(*sides.info.metrics, *metrics)), records=records)
@@ -182,7 +187,7 @@ def gaps(results: Results, metric: str) -> tuple[str, ...]:
     for (side, state), reasons in sorted(found.items(), key=lambda gap: (SIDES.index(gap[0][0]), gap[0][1])):
         why = f"{state} ({reason})" if (reason := max(reasons)) else state
         counts.setdefault(why, []).append(f"{title(results, side)}: {len(reasons)} ×")
-    return tuple(f"scores are missing: {', '.join(sides)} {why}" for why, sides in counts.items())
+    return tuple(f"{', '.join(sides)} {why}" for why, sides in counts.items())
 
 
 def undefined_throughout(results: Results, metric: str) -> bool:

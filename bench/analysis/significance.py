@@ -72,6 +72,7 @@ class PairedTest:
         exact: True if every sign flip was tried.
         std: sample standard deviation (n - 1) of the prompts' differences, or None for fewer than two prompts.
         p_holm: the p-value corrected for all tests that were made together.
+        bootstrapped: Whether `compare` filled `low` and `high` with a bootstrap interval because the test gives none.
     """
 
     difference: float | None
@@ -82,6 +83,7 @@ class PairedTest:
     exact: bool
     std: float | None = None
     p_holm: float | None = None
+    bootstrapped: bool = False
 
 
 def paired_tests(

@@ -9,21 +9,24 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from itertools import chain
-from typing import Any, Literal, NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 import pandas as pd
 
 from bench.analysis import sides
+from bench.analysis.added_metrics import ADDED_METRICS, describe_too_few_prompts, drop_unscored, is_added
 from bench.analysis.comparisons import by_place, compared, prompts_of
 from bench.analysis.flags import still_flag
+from bench.analysis.metric_comparison import Margin, MarginTest, MetricComparison, Verdict
 from bench.analysis.over_time.derived import BLUR, NOISE, PICTURE
 from bench.analysis.results import Results
 from bench.analysis.sides import NEW, OLD
 from bench.analysis.significance import (
     SIGNIFICANT,
+    PairedTest,
     fewest_prompts,
     paired_tests,
     per_prompt,
@@ -35,6 +38,7 @@ from bench.analysis.statistics import (
     DECIBELS,
     DECIBELS_PER_SHARE,
     Array,
+    bootstrap_intervals,
     cluster_codes,
     errors_of,
     level_of,
@@ -44,30 +48,23 @@ from bench.config.messages import words
 from bench.errors import ConfigError
 from metrics.api import BESIDE, MetricInfo
 
-Verdict = Literal["worse", "better", "not worse", "equal", "no difference shown", "not compared"]
-"""The new version on a metric: "equal" where every pair of scores is, "not worse" where the difference is sure, but no
-one would see the loss, or less of a fault is no gain."""
+__all__ = [
+    "Change",
+    "CompareOptions",
+    "Margin",
+    "MarginTest",
+    "MetricComparison",
+    "Verdict",
+    "VersionComparison",
+    "compare_versions",
+    "margins_of",
+]
 
 SEEN = {PICTURE: 0.4, NOISE.name: 0.25, BLUR.name: 0.1}
 """Smallest loss that counts, in the metric's unit: nobody sees less, and coding a video again may cost as much."""
 
 NO_GAIN = frozenset({NOISE.name, BLUR.name})
 """Faults of which less is no gain by itself: compression takes noise out, too."""
-
-
-@dataclass(frozen=True)
-class Margin:
-    """Largest loss that is accepted: in the metric's unit, or in percent of the old mean."""
-
-    size: float
-    relative: bool
-
-    def of(self, mean: float) -> float:
-        """Returns the size in the metric's unit, where the old version has this mean."""
-        return abs(mean) * self.size / 100 if self.relative else self.size
-
-    def __str__(self) -> str:
-        return f"{self.size:g}" + (" %" if self.relative else "")
 
 
 def margins_of(text: str, option: str = "--margin") -> dict[str, Margin]:
@@ -119,6 +116,9 @@ class Change(NamedTuple):
         margin: in the metric's unit.
         failures: why the gate fails on this metric.
         lacks: why scores cannot be compared or are missing.
+        interval: How `low` and `high` were computed. "sign-flip" is the interval that agrees with `p_holm`. Where that
+            interval is unbounded or a single point, "bootstrap" is the uncorrected 95 % percentile interval, which is
+            too narrow below ten prompts and decides nothing. Empty if there is no interval.
     """
 
     metric: str
@@ -140,6 +140,7 @@ class Change(NamedTuple):
     title: str = ""
     unit: str = ""
     better: str = ""
+    interval: str = ""
 
 
 @dataclass(frozen=True)
@@ -155,6 +156,7 @@ class VersionComparison:
         only_old: videos that only the old version has.
         only_new: videos that only the new one has.
         notes: sentences about what is damaged or left out.
+        metrics: The rows of `table` as objects, with the full tests.
     """
 
     old: str
@@ -165,11 +167,12 @@ class VersionComparison:
     only_old: int
     only_new: int
     notes: tuple[str, ...] = ()
+    metrics: tuple[MetricComparison, ...] = field(default=(), repr=False)
 
     @property
     def rows(self) -> list[Any]:
         """The rows of the table as named tuples, with None where there is no value."""
-        return _rows(self.table)
+        return [row._replace(failures=tuple(row.failures)) for row in _rows(self.table)]
 
     @property
     def failures(self) -> dict[str, tuple[str, ...]]:
@@ -189,69 +192,171 @@ def compare_versions(versions: Sources, options: CompareOptions) -> VersionCompa
         ConfigError: no video pairs, or a metric is unknown or ranks nothing.
     """
     results = Results(sides.with_derived(versions))
-    chosen, both = chosen_metrics(results, options), [*chain(*zip(*sides.pairs(results), strict=True))]
-    obstacles = {metric.name: sides.obstacle(both, metric.name) for metric in chosen}
-    tested = compared({name: () if why else (NEW, OLD) for name, why in obstacles.items()}, chosen, results.scores)
-    tests = _rows(tested.set_index("metric").reindex([*obstacles]).fillna({"prompts": 0}).astype({"prompts": int}))
-    number, still = max(1, sum(test.prompts > 0 for test in tests)), _standstill(results)
-    changes = []
-    for metric, test, why in zip(chosen, tests, obstacles.values(), strict=True):
-        change = _change(results, metric, test, number, options.margins.get(metric.name), still=bool(still))
-        lacks = (f"cannot be compared: {why}",) if why else sides.gaps(results, metric.name)
-        if not test.prompts and not lacks:
-            lacks = ("scores are missing: none is defined on both sides",)
-        allowed = options.allow_missing and not why and tested["prompts"].any()
-        failures = (*(() if allowed else lacks), *change.failures)
-        changes.append(change._replace(failures=failures if options.decides(metric.name) else (), lacks=lacks))
-    return comparison_of(results, changes, [still] if still else [])
+    sides.pairs(results)  # raises if the versions have no video in common
+    selected, notes = drop_unscored(results, chosen_metrics(results, options), options.named)
+    if not selected:
+        raise ConfigError(" ".join(("The two versions have no ranking metric in common.", *notes)))
+    standstill = _standstill(results)
+    comparisons = _compare_metrics(results, selected, options, still=bool(standstill))
+    if _is_undecidable(comparisons):
+        fewer = _compare_decidable_subset(results, selected, options, still=bool(standstill))
+        if fewer:
+            kept = [comparison.metric for comparison in fewer]
+            dropped = [metric for metric in selected if metric not in kept]
+            prompts = max(comparison.test.n for comparison in comparisons)
+            notes.append(describe_too_few_prompts(dropped, prompts, fewest_prompts(_count_tests(comparisons))))
+            comparisons = fewer
+    if standstill:
+        notes.append(standstill)
+    return comparison_of(results, [_table_row(one) for one in comparisons], notes, comparisons)
 
 
-def _change(
-    results: Results, metric: MetricInfo, test: Any, number: int, margin: Margin | None, *, still: bool
-) -> Change:
-    """Returns the row of a metric from its row in the frame `comparisons`, which is one of `number` tests."""
-    values, prompts = by_place(results.scores, metric.name, sides.SIDES), prompts_of(results.scores)
-    was, now = np.where(np.isfinite(values).all(axis=0) & (test.prompts > 0), values, np.nan)
-    old, verdict = _mean(metric, was, prompts), _verdict(metric, test, still)
-    limit = margin.of(old or 0.0) if margin else 0.0  # a share of nothing is no margin
-    if margin and limit:
-        failure = _beyond(metric, was, now, prompts, limit, f"{limit:.3g}" + f" ({margin})" * margin.relative)
-    else:
-        failure = _loss(verdict, test, number)
+def _compare_decidable_subset(
+    results: Results, metrics: Sequence[MetricInfo], options: CompareOptions, *, still: bool
+) -> list[MetricComparison]:
+    """Compare the established metrics and as many added ones as the number of prompts allows.
+
+    Returns an empty list if leaving out added metrics does not make the comparison decidable.
+    """
+    optional = [metric for metric in metrics if is_added(metric) and metric.name not in options.named]
+    kept = [metric for metric in metrics if metric not in optional]
+    if not optional or not kept:
+        return []
+    best = _compare_metrics(results, kept, options, still=still)
+    if _is_undecidable(best):
+        return []
+    for candidate in sorted(optional, key=lambda metric: ADDED_METRICS.index(metric.name)):
+        extended = [metric for metric in metrics if metric in kept or metric == candidate]
+        comparisons = _compare_metrics(results, extended, options, still=still)
+        if not _is_undecidable(comparisons):
+            kept = extended
+            best = comparisons
+    return best
+
+
+def _count_tests(comparisons: Sequence[MetricComparison]) -> int:
+    return max(1, sum(comparison.test.n > 0 for comparison in comparisons))
+
+
+def _is_undecidable(comparisons: Sequence[MetricComparison]) -> bool:
+    """Return whether some metric has too few prompts to show any loss after the Holm correction."""
+    num_tests = _count_tests(comparisons)
+    return any(_has_too_few_prompts(comparison, num_tests) for comparison in comparisons)
+
+
+def _has_too_few_prompts(comparison: MetricComparison, num_tests: int) -> bool:
+    if comparison.margin is not None or comparison.verdict in ("equal", "not compared", "worse"):
+        return False
+    return comparison.test.n < fewest_prompts(num_tests)
+
+
+def _compare_metrics(
+    results: Results, metrics: Sequence[MetricInfo], options: CompareOptions, *, still: bool
+) -> list[MetricComparison]:
+    """Test metrics as one Holm family, and decide on which of them the gate fails."""
+    paired = [*chain(*zip(*sides.pairs(results), strict=True))]
+    obstacles = {metric.name: sides.obstacle(paired, metric.name) for metric in metrics}
+    tested = compared({name: () if why else (NEW, OLD) for name, why in obstacles.items()}, metrics, results.scores)
+    tests = {
+        row.metric: PairedTest(row.difference, row.low, row.high, row.p, row.prompts, row.exact, row.std, row.p_holm)
+        for row in _rows(tested)
+    }
+    num_tests = max(1, sum(test.n > 0 for test in tests.values()))
+    tolerate_missing = options.allow_missing and bool(tested["prompts"].any())
+    comparisons = []
+    for metric in metrics:
+        test = tests.get(metric.name, PairedTest(None, None, None, None, 0, exact=True))
+        comparison = _compare_metric(results, metric, test, num_tests, options.margins.get(metric.name), still=still)
+        comparison = replace(comparison, obstacle=obstacles[metric.name])
+        lacks = () if tolerate_missing and not comparison.obstacle else comparison.lacks
+        failures = (*lacks, *comparison.failures) if options.decides(metric.name) else ()
+        comparisons.append(replace(comparison, failures=failures))
+    return comparisons
+
+
+def _compare_metric(
+    results: Results, metric: MetricInfo, test: PairedTest, num_tests: int, margin: Margin | None, *, still: bool
+) -> MetricComparison:
+    """Complete the paired test of one metric with means, verdict and margin test."""
+    values = by_place(results.scores, metric.name, sides.SIDES)
+    prompts = prompts_of(results.scores)
+    old, new = np.where(np.isfinite(values).all(axis=0) & (test.n > 0), values, np.nan)
+    comparison = MetricComparison(
+        metric,
+        old=_mean(metric, old, prompts),
+        new=_mean(metric, new, prompts),
+        videos=int(np.isfinite(old).sum()),
+        test=test if metric.unit == DECIBELS else _with_fallback_interval(test, new - old, prompts),
+        p=test.p_holm,
+        smallest=_smallest(metric, test, num_tests),
+        missing=sides.gaps(results, metric.name),
+        verdict=_verdict(metric, test, still),
+    )
+    if margin and (limit := margin.of(comparison.old or 0.0)):  # a percentage of a mean of 0 is no margin
+        margin_test, failure = _test_margin(metric, old, new, prompts, margin, limit)
+        return replace(comparison, margin=margin_test, failures=(failure,) if failure else ())
+    if comparison.verdict == "worse":
+        return replace(comparison, failures=(comparison.worse_by,))
+    if _has_too_few_prompts(comparison, num_tests):
+        failure = f"{test.n} prompts cannot show a loss, however large: it takes {fewest_prompts(num_tests)}"
+        return replace(comparison, failures=(failure,))
+    return comparison
+
+
+def _with_fallback_interval(test: PairedTest, differences: Array, prompts: Sequence[int]) -> PairedTest:
+    """Add a bootstrap interval to a test that has no sign-flip interval. See `Change.interval`."""
+    if test.low is not None or not test.n:
+        return test
+    (means,) = per_prompt(differences[None], cluster_codes(prompts))
+    ((low, high),) = bootstrap_intervals(means[np.isfinite(means)][None], np.arange(test.n))
+    return replace(test, low=low, high=high, bootstrapped=True)
+
+
+def _table_row(comparison: MetricComparison) -> Change:
+    test = comparison.test
+    margin = comparison.margin
+    interval = "bootstrap" if test.bootstrapped else "sign-flip"
     return Change(
-        metric.name,
-        verdict,
-        old=old,
-        new=_mean(metric, now, prompts),
+        comparison.metric.name,
+        comparison.verdict,
+        old=comparison.old,
+        new=comparison.new,
         difference=test.difference,
         low=test.low,
         high=test.high,
         p=test.p,
-        p_holm=test.p_holm,
-        smallest=_smallest(metric, test, number),
-        prompts=test.prompts,
-        videos=int(np.isfinite(was).sum()),
-        margin=limit or None,
-        margin_kept=not failure if limit else None,
-        failures=(failure,) if failure else (),
-        title=metric.title,
-        unit=metric.unit,
-        better=metric.better,
+        p_holm=comparison.p,
+        smallest=comparison.smallest,
+        prompts=test.n,
+        videos=comparison.videos,
+        margin=margin.size if margin else None,
+        margin_kept=margin.shown if margin else None,
+        failures=comparison.failures,
+        lacks=comparison.lacks,
+        title=comparison.metric.title,
+        unit=comparison.metric.unit,
+        better=comparison.metric.better,
+        interval="" if test.low is None else interval,
     )
 
 
-def comparison_of(results: Results, changes: Sequence[Change], notes: Sequence[str]) -> VersionComparison:
-    """Returns the changes between two versions with the videos that they stand on."""
+def comparison_of(
+    results: Results, changes: Sequence[Change], notes: Sequence[str], metrics: Sequence[MetricComparison] = ()
+) -> VersionComparison:
+    """Assemble the comparison of two versions from its table rows, and count the videos behind it."""
     pairs = sides.pairs(results)
+    table = pd.DataFrame(changes)
+    table["failures"] = [list(change.failures) for change in changes]
     return VersionComparison(
         sides.title(results, OLD),
         sides.title(results, NEW),
-        pd.DataFrame(changes),
+        table,
         pairs=len(pairs),
         prompts=len({old.prompt_key for old, _ in pairs}),
         only_old=len(sides.videos(results, OLD)) - len(pairs),
         only_new=len(sides.videos(results, NEW)) - len(pairs),
         notes=tuple(dict.fromkeys((*results.sources.notes, *results.notes, *notes))),
+        metrics=tuple(metrics),
     )
 
 
@@ -296,7 +401,7 @@ def _standstill(results: Results) -> str:
     return f"{new}: {flag.unranked}. It counts as better in nothing: a picture that stands still has few faults."
 
 
-def _verdict(metric: MetricInfo, test: Any, still: bool) -> Verdict:
+def _verdict(metric: MetricInfo, test: PairedTest, still: bool) -> Verdict:
     """Returns the new version in words; `still` says that its videos stand still."""
     if test.difference is None:
         return "not compared"
@@ -318,40 +423,38 @@ def _mean(metric: MetricInfo, values: Array, prompts: Sequence[int]) -> float | 
     return level_of(mean) if is_level else mean
 
 
-def _smallest(metric: MetricInfo, test: Any, number: int) -> float | None:
+def _smallest(metric: MetricInfo, test: PairedTest, number: int) -> float | None:
     """Returns the smallest difference that a test would probably show; in decibels, that of so much more error."""
-    smallest = smallest_change(test.std, test.prompts, number)
+    smallest = smallest_change(test.std, test.n, number)
     if smallest is None or metric.unit != DECIBELS:
         return smallest
     return 10 * math.log10(1 + smallest / DECIBELS_PER_SHARE)
 
 
-def _loss(verdict: Verdict, test: Any, number: int) -> str:
-    """Returns why a metric without a margin fails the gate, if it does; `number` tests were made."""
-    if verdict == "worse":
-        return f"worse by {abs(test.difference or 0.0):.3g}, p = {test.p_holm:.2g}"
-    needed = fewest_prompts(number)
-    if verdict in ("equal", "not compared") or test.prompts >= needed:
-        return ""
-    return f"{test.prompts} prompts cannot show a loss, however large: it takes {needed}"
+def _test_margin(
+    metric: MetricInfo, old: Array, new: Array, prompts: Sequence[int], margin: Margin, limit: float
+) -> tuple[MarginTest, str]:
+    """Test whether the loss is smaller than a margin, which is `limit` in the metric's unit.
 
+    All margins must hold at once, so their tests need no correction for multiple comparisons.
 
-def _beyond(metric: MetricInfo, old: Array, new: Array, prompts: Sequence[int], limit: float, shown: str) -> str:
-    """Returns why a loss is not shown to be smaller than a margin, if it is not; `shown` is the margin as text.
-
-    Every margin has to be kept, so none needs a correction for the others.
+    Returns:
+        The test, and why it fails the gate (empty if it does not).
 
     Source: Berger (1982), Multiparameter hypothesis testing and acceptance sampling, Technometrics 24(4).
     """
     first, second = (new, old + limit) if metric.better == "lower" else (old - limit, new)
-    (beyond,) = paired_tests(first[None], second[None], prompts, [metric.unit == DECIBELS])  # loss minus margin
-    if beyond.difference is None or beyond.p is None:
-        return ""
-    if beyond.difference >= 0:
-        return f"worse by {beyond.difference + limit:.3g}, and the margin allows less than {shown}"
-    if beyond.p < SIGNIFICANT:
-        return ""
-    clause, needed = f"a loss of {shown} or more is not ruled out", prompts_needed(beyond.difference, beyond.std, 1)
-    if needed is None:
-        return clause
-    return f"{clause}: that would take about {max(needed, beyond.n + 1)} prompts, and there are {beyond.n}"
+    (excess,) = paired_tests(first[None], second[None], prompts, [metric.unit == DECIBELS])  # loss minus margin
+    if excess.difference is None or excess.p is None:
+        return MarginTest(margin, limit, shown=False, prompts=None), ""
+    allowed = f"{limit:.3g} ({margin})" if margin.relative else f"{limit:.3g}"
+    if excess.difference >= 0:
+        failure = f"worse by {excess.difference + limit:.3g}, and the margin allows less than {allowed}"
+        return MarginTest(margin, limit, shown=False, prompts=None), failure
+    needed = prompts_needed(excess.difference, excess.std, 1)
+    if excess.p < SIGNIFICANT:
+        return MarginTest(margin, limit, shown=True, prompts=needed), ""
+    failure = f"a loss of {allowed} or more is not ruled out"
+    if needed is not None:
+        failure += f": that would take about {max(needed, excess.n + 1)} prompts, and there are {excess.n}"
+    return MarginTest(margin, limit, shown=False, prompts=needed), failure

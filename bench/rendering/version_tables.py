@@ -58,7 +58,7 @@ def version_markdown(found: VersionComparison, gate: bool = False) -> str:
 
 def version_json(found: VersionComparison) -> str:
     """Returns the same as JSON."""
-    about = {name: value for name, value in vars(found).items() if name != "table"}
+    about = {name: value for name, value in vars(found).items() if name not in ("table", "metrics")}
     metrics = [row._asdict() for row in found.rows]
     return json.dumps({**about, "passed": found.passed, "metrics": metrics}, indent=2) + "\n"
 
@@ -87,7 +87,7 @@ def version_cells(row: Any) -> tuple[str, ...]:
         shown_value(row.old, row.unit),
         shown_value(row.new, row.unit),
         signed(row.difference, row.unit),
-        "–" if row.low is None else f"[{signed(row.low, row.unit)}, {signed(row.high, row.unit)}]",
+        f"[{signed(row.low, row.unit)}, {signed(row.high, row.unit)}]" if row.interval == "sign-flip" else "–",
         "–" if row.p_holm is None else f"{row.p_holm:.2g}",
         shown_value(row.smallest, row.unit),
         row.verdict,
