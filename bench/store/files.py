@@ -44,6 +44,9 @@ NOTICED = 5.0
 NO_LOCKS = (errno.ENOSYS, errno.ENOLCK, errno.EOPNOTSUPP)
 """How file systems answer that have no locks."""
 
+WRITER_LOCK = ".lock"
+"""Suffix of the lock file that the writer of a temporary file holds."""
+
 DAY = 86400.0
 """Seconds without a change after which a temporary file of another machine is removed."""
 
@@ -144,11 +147,19 @@ def replacing(path: Path) -> Iterator[Path]:
     """
     temporary = _temporary(path.parent, path.name)
     try:
-        with locked(temporary, wait=True):  # `remove_leftovers` spares it
-            yield temporary
-            _sync(temporary)
-            temporary.replace(path)
-            _sync(path.parent)
+        # The lock tells `remove_leftovers` that the writer is alive. It is a separate file because locks on SMB mounts
+        # are mandatory: a locked file cannot be written through another descriptor (see flock(2), "CIFS details").
+        with locked(temporary.with_name(temporary.name + WRITER_LOCK), wait=True):
+            try:
+                temporary.touch()
+                yield temporary
+                _sync(temporary)
+                temporary.replace(path)
+            except BaseException:
+                with suppress(OSError):
+                    temporary.unlink(missing_ok=True)
+                raise
+        _sync(path.parent)
     except OSError as cause:
         raise storage_error(f"{path}: cannot be written ({cause.strerror or cause})", cause) from cause
 
@@ -331,20 +342,38 @@ def make_folders(folder: Path, *names: str) -> None:
 
 
 def remove_leftovers(folder: Path) -> None:
-    """Removes temporary files and locks that killed processes left below a folder.
+    """Remove the temporary files and locks that killed processes left below a folder.
 
-    Locks need not reach other machines, so their temporary files are removed after a day without a change.
+    Locks may not be visible across machines, so another machine's files are removed only after a day without a change.
     """
-    with suppress(OSError):  # the next command goes on
-        for path in folder.rglob(".*"):
-            if path.name.startswith((f".tmp-{_machine()}-", ".lock-")):
-                remove_unlocked(path)
-            elif path.name.startswith(".tmp-") and time.time() - path.lstat().st_mtime > DAY:
-                path.unlink()
+    with suppress(OSError):  # The next command tries again.
+        for path in sorted(folder.rglob(".*")):
+            with suppress(FileNotFoundError):  # Its writer has finished in the meantime.
+                _remove_if_abandoned(path)
+
+
+def _remove_if_abandoned(path: Path) -> None:
+    temporary = path.with_name(path.name.removesuffix(WRITER_LOCK)) if path.name.startswith(".tmp-") else path
+    if path.name.startswith(f".tmp-{_machine()}."):
+        lock = temporary.with_name(temporary.name + WRITER_LOCK)
+        with suppress(OSError), _lock(lock).acquire(blocking=False):
+            temporary.unlink(missing_ok=True)
+            lock.unlink()
+    elif path.name.startswith((f".tmp-{_machine()}-", ".lock-")):  # Earlier releases lock the temporary file itself.
+        remove_unlocked(path)
+    elif path.name.startswith(".tmp-"):
+        written = temporary if temporary.exists() else path  # A lock stays as long as its temporary file does.
+        if time.time() - written.lstat().st_mtime > DAY:
+            path.unlink()
 
 
 def _temporary(folder: Path, name: str) -> Path:
-    return folder / f".tmp-{_machine()}-{secrets.token_hex(4)}~{name}"
+    """Return a new path for a temporary file.
+
+    Earlier releases remove every unlocked ".tmp-MACHINE-*" file at once. With a dot after the machine, they treat the
+    file as another machine's and leave it alone for a day.
+    """
+    return folder / f".tmp-{_machine()}.{secrets.token_hex(4)}~{name}"
 
 
 @cache

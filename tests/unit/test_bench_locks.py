@@ -15,6 +15,7 @@ from pathlib import Path
 import pytest
 
 from bench.errors import StoreError
+from bench.store import files
 from bench.store.files import DAY, locked, remove_leftovers, replacing
 
 pytestmark = pytest.mark.usefixtures("impatient")
@@ -144,3 +145,35 @@ def test_files_of_other_machines_are_swept_after_a_day(tmp_path: Path) -> None:
     os.utime(old, (then, then))
     remove_leftovers(tmp_path)
     assert sorted(path.name for path in tmp_path.iterdir()) == [young.name, "k1.json"]
+
+
+def test_the_file_that_is_written_is_not_locked(tmp_path):
+    """On SMB mounts, a locked file cannot be written through another descriptor."""
+    with replacing(tmp_path / "a.json") as temporary, temporary.open("w") as file:
+        fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        file.write("{}")
+    assert [file.name for file in tmp_path.iterdir()] == ["a.json"]
+
+
+def test_a_failed_write_leaves_nothing(tmp_path):
+    with pytest.raises(KeyboardInterrupt), replacing(tmp_path / "a.json"):
+        raise KeyboardInterrupt
+    assert list(tmp_path.iterdir()) == []
+
+
+def test_earlier_releases_leave_our_temporary_files_alone(tmp_path):
+    removed_when_unlocked = (f".tmp-{files._machine()}-", ".lock-")
+    with replacing(tmp_path / "a.json"):
+        names = [file.name for file in tmp_path.iterdir()]
+    assert len(names) == 2
+    assert not any(name.startswith(removed_when_unlocked) for name in names)
+
+
+def test_the_temporary_file_of_an_earlier_release_stays_while_it_is_locked(tmp_path):
+    temporary = tmp_path / f".tmp-{files._machine()}-0a0b0c0d~a.mkv"
+    with temporary.open("w") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
+        remove_leftovers(tmp_path)
+        assert temporary.exists()
+    remove_leftovers(tmp_path)
+    assert not temporary.exists()
