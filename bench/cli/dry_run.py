@@ -11,6 +11,7 @@ from typing import NamedTuple
 from bench.cli.progress import clock
 from bench.config.messages import printable, some_of
 from bench.execution.executors import describe_workers, idle_gpus
+from bench.execution.executors.scaling import plan_workers
 from bench.grid.prepare import PreparedWork
 from bench.grid.readiness import Machine, lacking, metrics_without_weights
 from bench.grid.task import todo
@@ -20,6 +21,9 @@ from bench.store.store import Store
 
 MISSING_NAMED = 5
 """Most missing videos that are named."""
+
+MODELS_NAMED = 20
+"""Maximum number of models that one line names."""
 
 
 class Cost(NamedTuple):
@@ -50,6 +54,9 @@ def describe(work: PreparedWork) -> Iterator[str]:
     yield text_table(rows)
     tasks = making.total() + scoring.total()
     workers, words = describe_workers(grid.profile.run, tasks)
+    if work.scale_workers and (budget := plan_workers(grid, store, left.tasks)):
+        workers = budget.count_workers()
+        words = f"up to {workers} process{'es' * (workers > 1)} of this machine"
     yield f"{making.total()} videos to {verb}, {scoring.total()} to score again, by {words}"
     if why := left.why_scored():
         yield why
@@ -65,7 +72,7 @@ def describe(work: PreparedWork) -> Iterator[str]:
         megabytes = sum(cost.megabytes * making[row] for row, cost in costs.items())
         rest = sorted(names[row] for row in {*making, *scoring} - costs.keys())
         spent = f"{clock(seconds)} on {workers} workers, {megabytes:.1f} MB" if seconds else "unknown"
-        unknown = f"; {store.location} has no finished cell of them yet: {', '.join(rest)}" if rest else ""
+        unknown = f"; {store.location} has no finished cell of them yet: {some_of(rest, MODELS_NAMED)}" if rest else ""
         yield f"expected: {spent}{unknown}"
         yield from metrics_without_weights(grid.metrics, grid.profile.run.weights_dir)
     if missing:

@@ -78,7 +78,9 @@ RUN_SETTINGS: Mapping[str, Callable[..., Any]] = {
     "weights_dir": under(
         SETTINGS, "--weights-dir", help="Folder of released weights, owner/name below it. Default: the hub's cache."
     ),
-    "executor": under(WORKERS, "--executor", help="serial, processes or ray. Default: that of the profile."),
+    "executor": under(
+        WORKERS, "--executor", help="serial, processes or ray. Default: the profile's; `score` uses all cores of a CPU."
+    ),
     "workers": under(WORKERS, "--workers", type=int, help="Workers; 0 for one per GPU, or per core without GPUs."),
     "gpus_per_worker": under(
         WORKERS, "--gpus-per-worker", type=float, help="GPUs of each worker, or a fraction of one. Default: 1 on CUDA."

@@ -1,4 +1,10 @@
-"""Says how many cores this process may use: those of its job or container, not those of the machine."""
+"""Finds the cores and the memory that this process may use: those of its job or container, not of the machine.
+
+Linux limits them through CPU affinity and control groups. Where these do not exist, as on macOS, the whole machine is
+available.
+
+Source: Linux, Documentation/admin-guide/cgroup-v2.rst and cgroup-v1/memory.rst.
+"""
 
 from __future__ import annotations
 
@@ -6,21 +12,67 @@ import os
 from contextlib import suppress
 from pathlib import Path
 
+MEMORY_FILES = {
+    "": ("memory.max", "memory.current", "inactive_file"),
+    "memory": ("memory.limit_in_bytes", "memory.usage_in_bytes", "total_inactive_file"),
+}
+"""For cgroup v2 and v1: the files with the limit and the usage, and the key of the page cache in `memory.stat`."""
+
 
 def usable_cores(root: Path = Path("/")) -> int:
-    """Returns how many cores this process may keep busy: as many as it may run on, or fewer where a quota says so.
+    """Return how many cores this process may keep busy.
 
-    Schedulers such as Slurm bind a job to some cores; containers are held to a share of the machine's time instead, in
-    their own control group or in one above it. `root` is where `proc` and `sys` lie.
+    Schedulers such as Slurm bind a job to some cores. Containers get a quota of CPU time instead.
 
-    Source: Linux, Documentation/admin-guide/cgroup-v2.rst.
+    Args:
+        root: The directory that contains `proc` and `sys`.
     """
     cores: float = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
-    top, group = root / "sys/fs/cgroup", ""
-    with suppress(OSError):
-        group = (root / "proc/self/cgroup").read_text().partition("0::/")[2].partition("\n")[0]
-    for folder in (top / group, *(top / group).parents):
-        with suppress(OSError, ValueError):  # no such file, or "max" in it: no limit
+    for folder in _list_control_groups(root, ""):
+        with suppress(OSError, ValueError):  # There is no limit if the file is missing or says "max".
             quota, period = map(int, (folder / "cpu.max").read_text().split())
             cores = min(cores, quota / period)
+    for folder in _list_control_groups(root, "cpu"):
+        with suppress(OSError, ValueError):
+            quota, period = (int((folder / f"cpu.cfs_{name}_us").read_text()) for name in ("quota", "period"))
+            if quota > 0:
+                cores = min(cores, quota / period)
     return max(1, int(cores))
+
+
+def available_memory(root: Path = Path("/")) -> int:
+    """Return how many bytes this process and its children can allocate without swapping or exceeding a limit.
+
+    Args:
+        root: The directory that contains `proc` and `sys`.
+    """
+    import psutil
+
+    available = int(psutil.virtual_memory().available)
+    for controller, (limit_file, usage_file, cache_key) in MEMORY_FILES.items():
+        for folder in _list_control_groups(root, controller):
+            with suppress(OSError, ValueError):  # There is no limit if the file is missing or says "max".
+                free = int((folder / limit_file).read_text()) - int((folder / usage_file).read_text())
+                available = min(available, free + _read_reclaimable_bytes(folder, cache_key))
+    return max(0, available)
+
+
+def _read_reclaimable_bytes(folder: Path, key: str) -> int:
+    """Return the size of a control group's inactive page cache, which counts as used but is freed on demand."""
+    with suppress(OSError):
+        for line in (folder / "memory.stat").read_text().splitlines():
+            name, _, value = line.partition(" ")
+            if name == key:
+                return int(value)
+    return 0
+
+
+def _list_control_groups(root: Path, controller: str) -> list[Path]:
+    """Return the directories of this process's control group and its ancestors. The controller is "" for cgroup v2."""
+    group = Path()
+    with suppress(OSError):
+        for line in (root / "proc/self/cgroup").read_text().splitlines():
+            controllers, _, path = line.partition(":")[2].partition(":")
+            if controller in controllers.split(","):
+                group = Path(path.lstrip("/"))
+    return [root / "sys/fs/cgroup" / controller / folder for folder in (group, *group.parents)]

@@ -112,6 +112,10 @@ class Profile(Struct, frozen=True, forbid_unknown_fields=True):
         """Returns the profile with other metrics."""
         return msgspec.structs.replace(self, run=msgspec.structs.replace(self.run, metrics=tuple(names)))
 
+    def with_workers(self, workers: int) -> Profile:
+        """Return the profile with another number of workers."""
+        return msgspec.structs.replace(self, run=msgspec.structs.replace(self.run, workers=workers))
+
 
 PROFILE_FORMAT = 1
 """Format of profiles, which their key `format` may state; those without it are of the first."""
@@ -143,6 +147,26 @@ def load_profile(source: str, overrides: Sequence[str] = ()) -> Profile:
     for override in overrides:
         _override(raw, override)
     return _profile(raw, f"profile {source}")
+
+
+def is_set_by_user(key: str, source: str | None, overrides: Sequence[str]) -> bool:
+    """Return whether an override or a profile file sets a key such as "run.executor". Packaged profiles do not count.
+
+    The profile must have been loaded before, which checks its chain of `extends`.
+    """
+    section, name = key.split(".")
+    raw: dict[str, Any] = {}
+    for setting in overrides:
+        _override(raw, setting)
+    if name in raw.get(section, {}):
+        return True
+    while source and source not in packaged_profiles():
+        raw = _raw(source)
+        if name in raw.get(section, {}):
+            return True
+        base = raw.get(EXTENDS, "")
+        source = str(Path(source).parent / base) if base.endswith(".toml") else None
+    return False
 
 
 def override(key: str, value: object) -> str:

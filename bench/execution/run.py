@@ -20,6 +20,7 @@ from pathlib import Path
 from bench.errors import StoreError
 from bench.execution.executors import idle_gpus, open_executor
 from bench.execution.executors.pool import Pool
+from bench.execution.executors.scaling import open_scaled_pool
 from bench.execution.fidelity import compare_with_reference, needs_reference
 from bench.execution.summary import RunSummary, summarise
 from bench.grid.grid import Grid, empty_record, run_info
@@ -52,7 +53,12 @@ def execute(work: PreparedWork, progress: Progress | None = None) -> RunSummary:
     grid = replace(whole, metrics={name: own for name, own in whole.metrics.items() if name not in compared})
     info, left = run_info(work.grid, catalog, Path(str(store)).name), todo(grid, catalog, store)
     tasks = _in_order(left.tasks, grid)
-    with open_executor(grid, store, len(tasks)) as pool:  # first: a setting that it refuses is not to be the folder's
+    executor: AbstractContextManager[Pool]
+    if work.scale_workers:
+        executor = open_scaled_pool(grid, store, tasks, progress.note)
+    else:
+        executor = open_executor(grid, store, len(tasks))
+    with executor as pool:  # first: a setting that it refuses is not to be the folder's
         damage = store.open(merge_run_info(store.known(), info))
         rename(grid, catalog, left.renamed, store)
         kept = skip(grid, left.skipped, store)

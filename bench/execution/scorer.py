@@ -141,6 +141,12 @@ class ScoredVideo(VideoScorer):
             self._end(names, StoredScore(None, status="failed", reason=str(error), traceback=traceback_of(error)))
         self._warnings += put_back(names[0], changed)
 
+    def list_failures(self) -> list[str]:
+        """Return the error message of each metric that has failed so far."""
+        return [
+            score.reason for name, score in self._scores.items() if name in self.failed and score.status == "failed"
+        ]
+
     def _end(self, names: Sequence[str], why: StoredScore) -> None:
         """Lets metrics take no further part."""
         for name in set(names) - self.failed:

@@ -7,7 +7,7 @@ forgotten, so memory does not grow with the length of a video. What a method rai
 from __future__ import annotations
 
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import cached_property
 from itertools import accumulate
@@ -21,6 +21,7 @@ from bench.config.messages import say
 from bench.errors import (
     CorruptFileError,
     MethodFailure,
+    MetricFailure,
     StoreError,
     interruptible,
     storage_errors,
@@ -92,6 +93,18 @@ class Worker:
                     outcome = self._saved(task, self._make(cell))
         seconds = time.perf_counter() - began
         return replace(outcome, seconds=seconds, damage=tuple(self._damage), warnings=tuple(self._warnings))
+
+    def load_metrics(self, names: Sequence[str], prompt: str) -> None:
+        """Load metrics and their weights ahead of the first task.
+
+        Raises:
+            BenchError: If a metric is unknown in this process or fails to load. Missing weights are not an error.
+        """
+        metrics = {name: self.grid.metrics[name] for name in self._catalog.choose_metrics(names)}
+        with contained(0, self.grid.profile.run.threads, self._warnings):
+            video = self._scorer.begin(metrics, prompt, self.grid.profile.video.fps)
+        if reasons := video.list_failures():
+            raise MetricFailure(reasons[0])
 
     def _saved(self, task: Task, made: Record) -> Outcome:
         """Stores a record, and says what it keeps of an earlier one, and which new scores gave way."""

@@ -22,7 +22,7 @@ from baselines.program.command import Command
 from bench.config.catalog import Catalog, find_plugins
 from bench.config.garbage import uncollected
 from bench.config.messages import listed_words, printable, say
-from bench.config.profile import Profile, load_profile, override
+from bench.config.profile import Profile, is_set_by_user, load_profile, override
 from bench.errors import ConfigError
 from bench.grid.earlier import default_folder, with_earlier_videos
 from bench.grid.external import displaced, plan_external
@@ -44,12 +44,14 @@ class PreparedWork:
     Attributes:
         catalog: with the methods that sections of the profile define.
         shard: which part of the grid is this command's, as `shard_of` returns it.
+        scale_workers: whether the number of worker processes may follow the machine and the amount of work.
     """
 
     grid: Grid
     catalog: Catalog
     store: Store
     shard: tuple[int, int] = (1, 1)
+    scale_workers: bool = False
 
     @property
     def part(self) -> Grid:
@@ -98,6 +100,10 @@ def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions) -> Prep
     run = store.known() if any(map(_is_result, store.outlines())) else None
     chosen = [override("run.metrics", list(metrics))] if metrics else []
     settings = scoring_profile(run, profile, [*options.overrides, *chosen], options.device)
+    chose_executor = is_set_by_user("run.executor", profile, options.overrides)
+    scale_workers = not (chose_executor and settings.run.executor == "serial")
+    if settings.run.executor == "serial" and not is_set_by_user("run.workers", profile, options.overrides):
+        settings = settings.with_workers(0)  # The folder's number was chosen for an earlier command.
     settings, absent = (settings, []) if metrics or profile is not None else without_absent_metrics(settings, catalog)
     settings, left_out = with_plugin_metrics(settings, catalog, named=bool(metrics))
     settings = with_flow(catalog, settings, options.flow, options.flow_weights, options.overrides)
@@ -107,7 +113,7 @@ def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions) -> Prep
         say(f"note: {note}")
     reference = reference_of_videos(grid, store.known(), options.reference)
     grid = replace(grid, reference=reference, redo=options.redo, named_metrics=catalog.named_metrics(metrics))
-    return PreparedWork(grid, catalog, store, shard)
+    return PreparedWork(grid, catalog, store, shard, scale_workers)
 
 
 def _is_result(record: Record) -> bool:

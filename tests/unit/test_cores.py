@@ -5,10 +5,11 @@ from __future__ import annotations
 import os
 from collections.abc import Mapping
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
-from bench.config.cores import usable_cores
+from bench.config.cores import available_memory, usable_cores
 from bench.config.profile import load_profile
 from bench.execution.executors import slots
 
@@ -38,3 +39,45 @@ def test_there_is_a_worker_for_every_core_of_the_job(monkeypatch: pytest.MonkeyP
     monkeypatch.setattr(os, "cpu_count", lambda: 128)
     monkeypatch.setattr(os, "sched_getaffinity", lambda process: {17})
     assert slots(load_profile("mini").run, lambda: ()) == [None]
+
+
+def write_files(root, files):
+    for name, text in files.items():
+        (root / name).parent.mkdir(parents=True, exist_ok=True)
+        (root / name).write_text(text)
+
+
+def test_a_quota_of_cgroup_v1(tmp_path, monkeypatch):
+    monkeypatch.setattr(os, "sched_getaffinity", lambda process: set(range(8)))
+    quotas = {"job/cpu.cfs_quota_us": "300000", "job/cpu.cfs_period_us": "100000"}
+    quotas |= {"cpu.cfs_quota_us": "-1", "cpu.cfs_period_us": "100000"}
+    write_files(tmp_path / "sys/fs/cgroup/cpu", quotas)
+    write_files(tmp_path, {"proc/self/cgroup": "4:memory:/other\n3:cpu,cpuacct:/job\n"})
+    assert usable_cores(tmp_path) == 3
+
+
+@pytest.mark.parametrize(
+    ("group", "files", "expected"),
+    [
+        ("0::/", {"memory.max": "max", "memory.current": "100"}, 9000),
+        ("0::/", {"memory.max": "99000", "memory.current": "100"}, 9000),
+        (
+            "0::/job/step",
+            {"job/memory.max": "4000", "job/memory.current": "3000", "job/memory.stat": "anon 5\ninactive_file 500\n"},
+            1500,
+        ),
+        ("4:memory:/job", {"memory/job/memory.limit_in_bytes": "4000", "memory/job/memory.usage_in_bytes": "1"}, 3999),
+    ],
+)
+def test_memory_is_limited_by_control_groups(tmp_path, monkeypatch, group, files, expected):
+    monkeypatch.setattr("psutil.virtual_memory", lambda: SimpleNamespace(available=9000))
+    write_files(tmp_path / "sys/fs/cgroup", files)
+    write_files(tmp_path, {"proc/self/cgroup": group})
+    assert available_memory(tmp_path) == expected
+
+
+def test_without_affinity_proc_and_control_groups_the_whole_machine_counts(tmp_path, monkeypatch):
+    monkeypatch.delattr(os, "sched_getaffinity")
+    monkeypatch.setattr(os, "cpu_count", lambda: 10)
+    monkeypatch.setattr("psutil.virtual_memory", lambda: SimpleNamespace(available=9000))
+    assert (usable_cores(tmp_path), available_memory(tmp_path)) == (10, 9000)

@@ -139,7 +139,8 @@ class Pool:
             of_others = set[str]().union(*self._loaded.values()) - self._loaded[hand]
             place = next((place for place, task in enumerate(waiting) if task.cell.method not in of_others), 0)
             task = waiting.pop(place)
-            self._loaded[hand].add(task.cell.method)
+            if task.cell.external is None:  # An external video needs no method, so any worker can take it.
+                self._loaded[hand].add(task.cell.method)
             self._busy[hand.give(task)] = hand, task
 
     def _lost(self, task: Task | None, how: str, waiting: list[Task], note: Callable[[str], None]) -> Iterator[Outcome]:

@@ -8,17 +8,18 @@ import os
 import signal
 import sys
 import threading
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from concurrent.futures import Future, ProcessPoolExecutor
 from concurrent.futures.process import BrokenProcessPool
 from multiprocessing.connection import wait
 from multiprocessing.context import SpawnContext, SpawnProcess
 from types import ModuleType
-from typing import Any
+from typing import Any, NamedTuple
 
 from tqdm import tqdm
 
 from bench.config.environment import unsearched, variables
+from bench.errors import BenchError
 from bench.execution.executors.gpus import VISIBLE
 from bench.execution.executors.pool import WorkerLost
 from bench.execution.worker import Worker
@@ -35,6 +36,13 @@ MEMORY = {"MALLOC_MMAP_THRESHOLD_": str(2**30), "MALLOC_TRIM_THRESHOLD_": str(2*
 Else every large block goes back to the kernel at once, the next layer of a network asks for one of the same size, and
 each of its pages is cleared and mapped anew: a tenth of the time of a small network.
 """
+
+
+class Footprint(NamedTuple):
+    """What a worker process needs once it has loaded its metrics."""
+
+    resident_bytes: int
+    uses_torch: bool
 
 
 class OneProcess:
@@ -63,14 +71,26 @@ class OneProcess:
 
     def answer(self, future: Future[Any]) -> Outcome | None:
         """Returns what the process has answered."""
+        answer: Outcome | None = self._wait_for(future)
+        return answer
+
+    def load_metrics(self, names: Sequence[str], prompt: str) -> Footprint:
+        """Load metrics in the started process and return its footprint. Raises WorkerLost if one fails to load."""
+        try:
+            future = self._pool.submit(_load_metrics, names, prompt)
+        except BrokenProcessPool as error:
+            raise WorkerLost("died while starting") from error
+        footprint: Footprint = self._wait_for(future)
+        return footprint
+
+    def _wait_for(self, future: Future[Any]) -> Any:
         error = future.exception()
         if isinstance(error, BrokenProcessPool):
             self._pool.shutdown()  # it knows how the process ended when it has waited for it
             raise WorkerLost(ending(self._context.latest.exitcode))
         if isinstance(error, KeyboardInterrupt):
             raise WorkerLost("interrupted")
-        answer: Outcome | None = future.result()
-        return answer
+        return future.result()
 
     def end(self, *, now: bool) -> None:
         """Ends the process, by force if it does not end by itself."""
@@ -121,8 +141,8 @@ def ending(exit_code: int | None) -> str:
 
 # -- in the process ----------------------------------------------------------------------------------------------------
 
-WORKERS: list[Worker] = []
-"""The worker of a process that was spawned for one."""
+WORKERS: list[Worker | BenchError] = []
+"""The worker of a spawned process, or the error that prevented its creation."""
 
 
 def _begin(grid: Grid, location: str) -> None:
@@ -131,11 +151,32 @@ def _begin(grid: Grid, location: str) -> None:
     # The lock that tqdm makes for itself is a semaphore of the system, and Python warns of those that a process leaves
     # behind: this one may be killed.
     tqdm.set_lock(threading.RLock())
-    WORKERS.append(Worker(grid, open_store(location, records=False)))
+    try:
+        WORKERS.append(Worker(grid, open_store(location, records=False)))
+    except BenchError as error:  # An initializer's exception is printed as a traceback and never reaches the parent.
+        WORKERS.append(error)
+
+
+def _get_worker() -> Worker:
+    worker = WORKERS[0]
+    if isinstance(worker, BenchError):
+        raise WorkerLost(f"could not start: {worker}")
+    return worker
 
 
 def _work(task: Task | None) -> Outcome | None:
-    return None if task is None else WORKERS[0].run(task)
+    worker = _get_worker()
+    return None if task is None else worker.run(task)
+
+
+def _load_metrics(names: Sequence[str], prompt: str) -> Footprint:
+    import psutil
+
+    try:
+        _get_worker().load_metrics(names, prompt)
+    except BenchError as error:
+        raise WorkerLost(f"could not load the metrics: {error}") from error
+    return Footprint(psutil.Process().memory_info().rss, "torch" in sys.modules)
 
 
 def _end_with_parent() -> None:

@@ -1,0 +1,177 @@
+"""Chooses how many processes score external videos on a CPU, and starts them.
+
+The number of workers is limited by the job's cores, by the available memory, and by the amount of work: starting a
+process takes about a second, so a few small videos are scored in the calling process. The first worker loads the
+metrics and reports what they need. A worker that runs a network gets `run.threads` cores; any other worker gets one.
+The thread count itself is never changed, because the rounding of torch's sums depends on it.
+"""
+
+from __future__ import annotations
+
+import multiprocessing
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass, replace
+
+from bench.config.cores import available_memory, usable_cores
+from bench.execution.executors import open_executor
+from bench.execution.executors.pool import Pool, WorkerLost
+from bench.execution.executors.processes import Footprint, OneProcess
+from bench.grid.grid import Grid
+from bench.grid.readiness import missing_weights
+from bench.grid.task import Task
+from bench.store.cell import ExternalVideo
+from bench.store.store import Store
+from metrics.decoding.headers import read_header
+from metrics.errors import VideoError
+
+SAMPLED_VIDEOS = 16
+"""Number of videos whose headers are read to estimate the work."""
+
+MIN_PIXELS_PER_WORKER = 150_000_000
+"""The least work that pays for starting a process: about two seconds of pixel metrics, or 375 frames at 832x480."""
+
+FRAME_OVERHEAD_PIXELS = 20_000
+"""The fixed cost of scoring a frame, expressed in pixels. It dominates for very small frames."""
+
+BYTES_PER_PIXEL = 600
+"""Memory for the chunks that a worker decodes and scores at one time, per pixel of one frame."""
+
+ACTIVATION_BYTES = 1_500_000_000
+"""Memory reserved for a network's activations, in addition to its weights."""
+
+USABLE_MEMORY = 0.8
+"""The fraction of the available memory that workers may take."""
+
+WITHOUT_NETWORKS = Footprint(resident_bytes=200_000_000, uses_torch=False)
+"""The footprint that is assumed until a worker has reported its own."""
+
+
+@dataclass(frozen=True)
+class WorkerBudget:
+    """The limits on the number of workers.
+
+    Attributes:
+        max_workers: The most workers that the work can keep busy, or the number that the user chose.
+        fixed: Whether the user chose the number. Cores and memory do not limit it then.
+        cores: Cores that this job may use.
+        memory: Available memory in bytes, before any worker has started.
+        threads: Torch threads per worker.
+        frame_pixels: Pixels in a frame of the largest video.
+    """
+
+    max_workers: int
+    fixed: bool
+    cores: int
+    memory: int
+    threads: int
+    frame_pixels: int
+
+    def count_workers(self, footprint: Footprint = WITHOUT_NETWORKS) -> int:
+        """Return how many workers with this footprint to use, at least one."""
+        if self.fixed:
+            return self.max_workers
+        cores = self.threads if footprint.uses_torch else 1
+        memory = footprint.resident_bytes + BYTES_PER_PIXEL * self.frame_pixels
+        if footprint.uses_torch:
+            memory += ACTIVATION_BYTES
+        return max(1, min(self.max_workers, self.cores // cores, int(USABLE_MEMORY * self.memory / memory)))
+
+
+def plan_workers(grid: Grid, store: Store, tasks: Sequence[Task]) -> WorkerBudget | None:
+    """Return the limits for scoring these tasks in processes, or None to use the profile's executor as it is."""
+    run = grid.profile.run
+    devices = {run.device, *(settings.get("device", "cpu") for settings in grid.metrics.values())}
+    if devices != {"cpu"} or run.executor == "ray" or (run.executor == "processes" and run.workers):
+        return None
+    if multiprocessing.current_process().daemon:  # Python does not allow it to start processes.
+        return None
+    videos = _find_videos_to_decode(grid, store, tasks)
+    if len(videos) < 2:
+        return None
+    total_pixels, frame_pixels = _estimate_pixels(videos)
+    max_workers = len(videos)
+    if run.executor == "serial":
+        max_workers = min(max_workers, run.workers or total_pixels // MIN_PIXELS_PER_WORKER)
+    budget = WorkerBudget(max_workers, bool(run.workers), usable_cores(), available_memory(), run.threads, frame_pixels)
+    return None if run.executor == "serial" and budget.count_workers() == 1 else budget
+
+
+@contextmanager
+def open_scaled_pool(grid: Grid, store: Store, tasks: Sequence[Task], note: Callable[[str], None]) -> Iterator[Pool]:
+    """Open a pool of as many processes as pay off, or else the profile's executor.
+
+    The profile's executor is also used, with a note, if the metrics cannot be loaded in a worker process.
+    """
+    with ExitStack() as stack:
+        pool = None
+        if budget := plan_workers(grid, store, tasks):
+            try:
+                pool = stack.enter_context(_open_processes(grid, store, tasks, budget))
+            except WorkerLost as error:
+                if grid.profile.run.executor == "serial":
+                    note(f"scoring one video at a time, because a worker process {error}")
+        yield pool or stack.enter_context(open_executor(grid, store, len(tasks)))
+
+
+@contextmanager
+def _open_processes(grid: Grid, store: Store, tasks: Sequence[Task], budget: WorkerBudget) -> Iterator[Pool]:
+    """Start the workers, measure the first one, and open a pool of those that fit. Raises WorkerLost on entry."""
+    sent = replace(grid, cells=())
+    started: list[OneProcess] = []
+
+    def start_worker() -> OneProcess:
+        return OneProcess(sent, store.location, [None])
+
+    try:
+        try:
+            for _ in range(budget.count_workers()):
+                started.append(start_worker())
+                started[-1].give(None)  # The others import their modules while the first one loads the metrics.
+        except (OSError, NotImplementedError) as error:  # Some sandboxes have no semaphores or limit processes.
+            raise WorkerLost(f"could not be started: {error}") from error
+        metrics = {name for task in tasks for name in (grid.metrics if task.kind == "video" else task.stale)}
+        prompt = next((task.cell.prompt.scored_text for task in tasks if task.cell.prompt.scored_text), "")
+        footprint = started[0].load_metrics([name for name in grid.metrics if name in metrics], prompt)
+        count = budget.count_workers(footprint)
+        while len(started) > count:
+            started.pop().end(now=True)
+        with Pool(grid, store, hire=lambda: started.pop(0) if started else start_worker(), size=lambda: count) as pool:
+            yield pool
+    finally:
+        for unused in started:
+            unused.end(now=True)
+
+
+def _find_videos_to_decode(grid: Grid, store: Store, tasks: Sequence[Task]) -> list[ExternalVideo]:
+    """Return the videos of the tasks, except those whose only missing scores still lack their weights."""
+    weights_dir = grid.profile.run.weights_dir
+    stale = {name for task in tasks if task.kind == "scores" for name in task.stale}
+    unavailable = {name for name in stale if any(missing_weights(name, grid.metrics[name], weights_dir))}
+
+    def is_skipped_again(task: Task) -> bool:
+        if task.kind != "scores" or not unavailable.issuperset(task.stale):
+            return False
+        record = store.outline(task.cell)
+        scores = {} if record is None else record.scores
+        return all(name in scores and scores[name].status == "skipped" for name in task.stale)
+
+    return [task.cell.external for task in tasks if task.cell.external is not None and not is_skipped_again(task)]
+
+
+def _estimate_pixels(videos: Sequence[ExternalVideo]) -> tuple[int, int]:
+    """Return the pixels of all videos and of the largest frame, estimated from evenly spaced headers."""
+    count = min(len(videos), SAMPLED_VIDEOS)
+    total = largest = 0
+    for index in range(count):
+        video = videos[index * len(videos) // count]
+        try:
+            header = read_header(video.path)
+        except (VideoError, OSError):  # Scoring reports this error for the video.
+            continue
+        pixels = header.width * header.height
+        if video.wanted is not None:
+            pixels = max(pixels, video.wanted.width * video.wanted.height)
+        total += (pixels + FRAME_OVERHEAD_PIXELS) * min(header.num_frames, video.num_frames or header.num_frames)
+        largest = max(largest, pixels)
+    return total * len(videos) // count, largest

@@ -1,0 +1,123 @@
+"""`score` uses the job's cores when that pays off, with the same scores as in one process."""
+
+import os
+from dataclasses import replace
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from bench.cli import main
+from bench.execution.executors import scaling
+from bench.execution.executors.processes import Footprint
+from bench.store.ffv1 import VideoWriter
+from tests.e2e.score.scoring import PLUGIN, score
+
+GIGABYTE = 10**9
+
+REPORTS_PROCESS = "import os\n" + PLUGIN.replace('"prompt": self.prompt', '"process": os.getpid()')
+
+IN_WORKER = "__import__('multiprocessing').parent_process()"
+
+
+@pytest.fixture(autouse=True)
+def videos(tmp_path, monkeypatch):
+    """Four small videos of one model, on a machine with two cores."""
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(scaling, "usable_cores", lambda: 2)
+    monkeypatch.setattr(scaling, "available_memory", lambda: 16 * GIGABYTE)
+    Path("plugin.py").write_text(REPORTS_PROCESS)
+    Path("clips").mkdir()
+    for index in range(4):
+        with VideoWriter(Path(f"clips/{index}.mkv"), 8.0) as video:
+            video.write(np.random.default_rng(index).integers(0, 256, (12, 32, 32, 3), np.uint8))
+
+
+@pytest.fixture
+def worthwhile(monkeypatch):
+    """Make the small videos count as enough work for several processes."""
+    monkeypatch.setattr(scaling, "MIN_PIXELS_PER_WORKER", 1000)
+
+
+def processes(results):
+    return {video["scores"]["brightness"]["parts"]["process"] for video in results["videos"]}
+
+
+def planned_workers(capsys, *options):
+    main(["score", "clips", "--dry-run", *options])
+    return capsys.readouterr().out.partition("to score again, by ")[2].splitlines()[0]
+
+
+def test_one_model_is_scored_in_workers_with_identical_scores(worthwhile):
+    metrics = "brightness,scuts,exposure,collapse"
+    parallel = score("clips", metrics=metrics)
+    serial = score("clips", "--executor", "serial", "--out", "serial", metrics=metrics)
+    assert os.getpid() not in processes(parallel)
+    assert processes(serial) == {os.getpid()}
+    for video in (*parallel["videos"], *serial["videos"]):
+        del video["scores"]["brightness"]["parts"]["process"]
+    assert [video["scores"] for video in parallel["videos"]] == [video["scores"] for video in serial["videos"]]
+
+
+def test_a_few_small_videos_start_no_process():
+    assert processes(score("clips")) == {os.getpid()}
+
+
+@pytest.mark.parametrize(
+    "plugin",
+    [
+        f"if {IN_WORKER}:\n    raise RuntimeError('not here')\n{REPORTS_PROCESS}",
+        REPORTS_PROCESS.replace("return State(", f"assert not {IN_WORKER}, 'not here'\n        return State("),
+    ],
+    ids=["on import", "on first use"],
+)
+def test_a_plugin_that_cannot_load_in_a_worker_stays_serial(worthwhile, capfd, plugin):
+    Path("plugin.py").write_text(plugin)
+    assert processes(score("clips")) == {os.getpid()}
+    messages = capfd.readouterr().err
+    assert "scoring one video at a time" in messages
+    assert "not here" in messages
+    assert "Traceback" not in messages
+
+
+@pytest.mark.parametrize(
+    ("options", "expected"),
+    [
+        ([], "up to 2 processes of this machine"),
+        (["--executor", "processes"], "up to 2 processes of this machine"),
+        (["--workers", "3"], "up to 3 processes of this machine"),
+        (["--workers", "1"], "this process"),
+        (["--executor", "serial", "--workers", "3"], "this process"),
+        (["--profile", "serial.toml"], "this process"),
+        (["--profile", "inherits.toml"], "up to 2 processes of this machine"),
+        (["--device", "mps"], "this process"),
+        (["--set", "metrics.clip.device=mps"], "this process"),
+    ],
+)
+def test_options_decide(worthwhile, capsys, options, expected):
+    Path("serial.toml").write_text('extends = "gate"\n[run]\nexecutor = "serial"')
+    Path("inherits.toml").write_text('extends = "gate"')
+    assert planned_workers(capsys, *options) == expected
+
+
+def test_the_workers_of_one_command_do_not_bind_the_next(worthwhile, capsys):
+    score("clips/0.mkv", "--workers", "1", metrics="scuts")
+    assert planned_workers(capsys) == "up to 2 processes of this machine"
+
+
+def test_scores_that_still_lack_weights_start_no_process(worthwhile, capsys):
+    missing = ["--set", "metrics.imaging_quality.weights=hub:nobody/nothing"]
+    score("clips", "--executor", "serial", *missing, metrics="scuts,imaging_quality", code=1)
+    assert planned_workers(capsys) == "this process"
+
+
+def test_memory_and_networks_limit_the_workers():
+    budget = scaling.WorkerBudget(100, False, cores=32, memory=64 * GIGABYTE, threads=8, frame_pixels=832 * 480)
+    network = Footprint(GIGABYTE, uses_torch=True)
+    assert budget.count_workers() == 32
+    assert budget.count_workers(network) == 4
+    assert replace(budget, memory=2 * GIGABYTE).count_workers() == 3
+    assert replace(budget, memory=8 * GIGABYTE).count_workers(network) == 2
+    assert replace(budget, frame_pixels=3840 * 2160).count_workers() == 9
+    assert replace(budget, memory=0).count_workers() == 1
+    assert replace(budget, memory=0, fixed=True).count_workers() == 100
