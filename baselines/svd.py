@@ -14,7 +14,6 @@ from typing import Any
 
 from baselines.diffusers_pipeline.method import DiffusersVideo
 from generators.api import method
-from generators.renamed_settings import accepts_renamed
 
 
 def _arguments() -> dict[str, Any]:
@@ -35,7 +34,6 @@ def _arguments() -> dict[str, Any]:
     licence="Stability AI Community (free below 1 M USD revenue)",
     continues_start=True,
 )
-@accepts_renamed(vae="parts.vae", **{name: f"arguments.{name}" for name in _arguments()})
 @dataclass(kw_only=True)
 class Svd(DiffusersVideo):
     """SVD continued chunk by chunk; settings as in `DiffusersVideo`, with SVD-XT's defaults.

@@ -22,15 +22,13 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Literal
 
 from bench.analysis.monitor import Monitor
-from bench.config.renamed import RENAMED
+from generators._compat import install as _install_deprecated_names
 
 if TYPE_CHECKING:
     from bench.analysis.scores import Scores
     from bench.analysis.versions import VersionComparison
     from bench.execution.summary import RunSummary
     from bench.store.store import Store
-
-sys.meta_path.append(RENAMED)
 
 Words = str | Sequence[str]
 """Names, in a list or separated by commas."""
@@ -393,3 +391,5 @@ def _overrides(settings: Mapping[str, object] | None, executor: str) -> list[str
 
 
 __all__ = ["Monitor", "compare", "load", "report", "run", "score"]
+
+_install_deprecated_names(__name__)

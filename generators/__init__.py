@@ -1,7 +1,5 @@
 """Generators: the contract of a method, the shared first chunk and the reference method."""
 
-import sys
+from generators._compat import install as _install_deprecated_names
 
-from generators.renamed import RENAMED
-
-sys.meta_path.append(RENAMED)
+_install_deprecated_names(__name__)

@@ -27,21 +27,18 @@ which moves some scores by half:
 
 from __future__ import annotations
 
-import sys
 import warnings
 from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
 import numpy as np
 
+from metrics._compat import install as _install_deprecated_names
 from metrics.api import Accumulator, AssumedRate, Frames, Metric, MetricInfo, Score, Series, metric
 from metrics.errors import MetricError, SettingError, VideoError, WeightsError
 from metrics.features.base import FeatureReader, TrackReader
 from metrics.named import BUILT_IN, GROUPS, chosen_metrics
 from metrics.per_frame import PerFrame
-from metrics.renamed import RenamedModules
-
-sys.meta_path.append(RenamedModules())
 
 
 def score(
@@ -165,3 +162,5 @@ __all__ = [
     "score",
     "score_frames",
 ]
+
+_install_deprecated_names(__name__)

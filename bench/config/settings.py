@@ -28,8 +28,8 @@ from bench.config.profile import Run, Settings, typed
 from bench.config.provenance import installed
 from bench.config.released_weights import from_folder, placed
 from bench.errors import ConfigError, PluginError, wrap_errors
-from generators.renamed_settings import current_settings
 from generators.weights import MissingWeightsError, resolve_weights
+from metrics._compat.signatures import rename_arguments
 from metrics.api import MetricInfo, Resolving
 from metrics.availability import OMITTED
 
@@ -63,7 +63,10 @@ def resolve_settings(cls: type[Any], section: Settings, offered: Settings, where
     if not dataclasses.is_dataclass(cls):
         raise PluginError(f"{where}: {cls.__name__} is not a dataclass; decorate it with @dataclasses.dataclass")
     fields = {f.name: f for f in dataclasses.fields(cls) if f.init and not f.name.startswith("_")}
-    section = current_settings(section, getattr(cls, "renamed", {}))
+    try:
+        section = rename_arguments(cls.__name__, section, getattr(cls, "renamed", {}))
+    except TypeError as error:
+        raise ConfigError(f"{where}: {error}") from None
     unknown = sorted(section.keys() - fields.keys())
     if unknown:
         valid = ", ".join(sorted(fields)) or "none"

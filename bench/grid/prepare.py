@@ -19,12 +19,12 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from baselines.program.command import Command
+from bench._compat.earlier_videos import default_folder, with_earlier_videos
 from bench.config.catalog import Catalog, find_plugins
 from bench.config.garbage import uncollected
 from bench.config.messages import listed_words, printable, say
 from bench.config.profile import Profile, is_set_by_user, load_profile, override
 from bench.errors import ConfigError
-from bench.grid.earlier import default_folder, with_earlier_videos
 from bench.grid.external import displaced, plan_external
 from bench.grid.grid import Grid, part_of, plan, shard_of, with_plugin_metrics
 from bench.grid.options import RunOptions, ScoreOptions

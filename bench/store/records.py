@@ -135,7 +135,7 @@ class Record:
         start: SHA-256 over the bytes of the shared first chunk that was handed to the method; empty if there was none.
         num_frames: frames of the video, first chunk included; 0 unless ok.
         seams: first frame of every chunk but the first.
-        video_sha256: SHA-256 of the video file; empty unless ok, and where `bench.store.earlier_scores` read it.
+        video_sha256: SHA-256 of the video file; empty unless ok, and where `bench._compat.earlier_scores` read it.
         video_bytes: its size, by which a cut file is found without reading it.
         cost: seconds, bytes and operations by name (see `bench.execution.cost`); None where a figure does not apply.
         memory: how memory was saved and why, in a sentence, where it ran out otherwise (see `bench.execution.methods`).

@@ -13,12 +13,12 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 
+from bench._compat.earlier_scores import EarlierScores, holds_earlier_scores
 from bench.config.garbage import uncollected
 from bench.config.messages import printable
 from bench.config.provenance import release
 from bench.errors import CorruptFileError, StoreError
 from bench.store.cell import Cell
-from bench.store.earlier_scores import EarlierScores, holds_earlier_scores
 from bench.store.external import HashedFiles, checked_external_video
 from bench.store.ffv1 import VideoWriter, frames_digest, read_sound_video, read_whole_video
 from bench.store.files import (

@@ -10,7 +10,6 @@ Example:
     ['stabilityai/stable-video-diffusion-img2vid-xt']
 """
 
-from generators.weights.download import fetch_weights
 from generators.weights.locations import (
     MissingWeightsError,
     command_for,
@@ -39,5 +38,3 @@ __all__ = [
     "resolve_weights",
     "weights_table",
 ]
-
-fetch, find, resolve = fetch_weights, find_weights, resolve_weights  # as they were called in release 0.1.0

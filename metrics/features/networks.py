@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from importlib import metadata
-from typing import Literal
+from typing import ClassVar, Literal
 
 from metrics.features.base import LoadedFeature
 from metrics.weights import identity_of, network_file
@@ -19,9 +19,12 @@ class NetworkFeature:
     weights: str = ""
     device: str = "cpu"
 
+    cache_name: ClassVar[str]
+    """Identifies the feature in cache keys. It must not change when the class is renamed."""
+
     def identity(self, prompt: str) -> str:
         file = network_file(self.weights)
-        return f"{type(self).__name__} 1 {identity_of(file, file.parent / 'config.json')}"
+        return f"{self.cache_name} 1 {identity_of(file, file.parent / 'config.json')}"
 
 
 @dataclass(frozen=True)
@@ -29,6 +32,8 @@ class DinoFeatures(NetworkFeature):
     """`image`, float32 [T, D]: the raw features of every frame; `preprocess` as in `metrics.features.dino.pictures`."""
 
     preprocess: Literal["vbench", "long"] = "vbench"
+
+    cache_name = "DinoFeatures"
 
     def identity(self, prompt: str) -> str:
         return f"{super().identity(prompt)} {self.preprocess}"
@@ -42,6 +47,8 @@ class DinoFeatures(NetworkFeature):
 class MusiqScores(NetworkFeature):
     """`score`, float32 [T]: MUSIQ's judgement of every frame."""
 
+    cache_name = "MusiqScores"
+
     def load(self) -> LoadedFeature:
         from metrics.features import musiq
 
@@ -51,6 +58,8 @@ class MusiqScores(NetworkFeature):
 class InterpolationErrors(NetworkFeature):
     """How well AMT-S makes every odd frame of its neighbours; see `metrics.features.amt.InterpolationPass`."""
 
+    cache_name = "InterpolationErrors"
+
     def load(self) -> LoadedFeature:
         from metrics.features import amt
 
@@ -59,6 +68,8 @@ class InterpolationErrors(NetworkFeature):
 
 class ViClipFeatures(NetworkFeature):
     """ViCLIP's features of the video and of its prompt; see `metrics.features.viclip.ViClipPass`."""
+
+    cache_name = "ViClipFeatures"
 
     def identity(self, prompt: str) -> str:
         return f"{super().identity(prompt)} {prompt!r}"

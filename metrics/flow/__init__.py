@@ -2,10 +2,6 @@
 
 from __future__ import annotations
 
-from functools import partial
-
-from metrics.renamed import moved
-
 VBENCH_ESTIMATORS = ("raft_large", "mini")
 """Estimators that the dynamic degree and its static filter take; the latter stands in for the network VBench names."""
 
@@ -23,6 +19,3 @@ def deciding_library(flow: str) -> dict[str, str]:
     import cv2
 
     return {"opencv": str(cv2.__version__)}
-
-
-__getattr__ = partial(moved, __name__)

@@ -9,7 +9,6 @@ import shlex
 import subprocess
 import sys
 from dataclasses import dataclass
-from importlib import import_module
 from pathlib import Path
 from pkgutil import resolve_name
 from runpy import run_module
@@ -18,9 +17,6 @@ from typing import Any, NoReturn
 import numpy as np
 import pytest
 
-import bench.config.renamed
-import generators.renamed
-import metrics.renamed
 from baselines.autoregressive import autoregress
 from baselines.svd import Svd
 from bench.cli import cli
@@ -32,28 +28,13 @@ from generators.api import Request, Start
 from generators.pipelines import encode_penultimate
 from generators.weights import resolve_weights
 from metrics import Score, TrackReader, score_frames
+from metrics._compat.table import NameTable
 from tests.conftest import REPOSITORY
 from tests.releases.sample import parameters_of
 from tests.releases.test_releases import HERE
 from tests.unit.test_documents import unknown_words
 
-TABLES = (bench.config.renamed, generators.renamed, metrics.renamed)
-MODULES = {old: now for table in TABLES for old, now in table.MODULES.items()}
-
-
-@pytest.mark.parametrize("old", sorted(MODULES))
-def test_a_module_answers_under_its_earlier_name(old: str) -> None:
-    now = import_module(MODULES[old])
-    renamed = {
-        name: new for name, new in metrics.renamed.NAMES.items() if old.startswith("metrics.") and new in vars(now)
-    }
-    own = {name: name for name, value in vars(now).items() if getattr(value, "__module__", "") == now.__name__}
-    for name, new in {**own, **renamed}.items():
-        exec(f"from {old} import {name}", names := dict[str, Any]())
-        module, _, own_name = new.rpartition(".")
-        assert names[name] is getattr(import_module(module or now.__name__), own_name)
-    with pytest.raises(ImportError):
-        exec(f"from {old} import no_such_name", {})
+pytestmark = pytest.mark.filterwarnings("ignore:.* is deprecated; use :DeprecationWarning")
 
 
 @pytest.mark.parametrize(
@@ -119,7 +100,7 @@ def test_a_name_of_the_interface_takes_the_arguments_it_took(line: str) -> None:
 @pytest.mark.parametrize("line", lines_of("commands.txt"))
 def test_a_command_of_the_documents_is_understood(line: str) -> None:
     module, *words = shlex.split(line)
-    today = generators.renamed.RENAMED.today(module)
+    today = NameTable.load().current_module(module)
     assert unknown_words(today, words) == []
 
 

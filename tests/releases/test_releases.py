@@ -14,15 +14,18 @@ import pytest
 from click.testing import CliRunner, Result
 
 from bench import load
+from bench._compat.earlier_videos import earlier_cell
 from bench.cli import cli
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
-from bench.grid.earlier import earlier_cell
 from bench.grid.grid import plan
 from tests.releases.sample import COMMANDS, PLUGINS, tables_of
 
 HERE = Path(__file__).parent
 RELEASES = sorted(path.parent for path in HERE.glob("*/mine.toml"))
+
+# The profiles of the samples use a deprecated setting.
+pytestmark = pytest.mark.filterwarnings("ignore:.* is deprecated; use :DeprecationWarning")
 
 
 @pytest.fixture(params=RELEASES, ids=lambda path: path.name)

@@ -1,0 +1,71 @@
+"""Every entry of the table of deprecated names leads to existing code, and the generated page is current."""
+
+import inspect
+import subprocess
+import sys
+from importlib import import_module
+from pkgutil import resolve_name
+
+import pytest
+
+from bench._compat.page import PAGE, render_page
+from metrics._compat.table import NameTable
+
+TABLE = NameTable.load()
+
+pytestmark = pytest.mark.filterwarnings("ignore:.* is deprecated; use :DeprecationWarning")
+
+
+def test_old_modules_lead_to_existing_modules():
+    assert [new for parts in TABLE.modules.values() for new in parts if not TABLE.current_module(new)] == []
+    for old in TABLE.modules:
+        import_module(old)
+
+
+def test_old_attributes_lead_to_existing_objects():
+    for old in TABLE.attributes:
+        module, _, name = TABLE.current_reference(old).partition(":")
+        assert resolve_name(old) is vars(import_module(module))[name], old
+        resolve_name(TABLE.replacement(old))
+
+
+def test_old_members_and_arguments_lead_to_existing_ones():
+    for reference, renamed in TABLE.members.items():
+        cls = resolve_name(TABLE.current_reference(reference))
+        source = "".join(inspect.getsource(base) for base in cls.__mro__ if base.__module__ != "builtins")
+        assert [new for new in renamed.values() if new not in source] == [], reference
+    for reference in [*TABLE.parameters, *TABLE.positional]:
+        renamed = TABLE.parameters.get(reference, {})
+        names = [*renamed.values(), *(name for name in TABLE.positional.get(reference, ()) if name not in renamed)]
+        parameters = inspect.signature(resolve_name(TABLE.current_reference(reference))).parameters
+        assert {name.partition(".")[0] for name in names} <= parameters.keys(), reference
+
+
+def test_page_is_current():
+    assert PAGE.read_text("utf-8") == render_page(TABLE), "run `python -m bench._compat.page`"
+
+
+def run_python(*arguments, cwd=None):
+    return subprocess.run([sys.executable, *arguments], cwd=cwd, capture_output=True, text=True, check=True)
+
+
+def test_script_sees_one_warning_with_its_own_line(tmp_path):
+    (tmp_path / "script.py").write_text("import sys\nfrom metrics.video import probe\nprint('bench' in sys.modules)\n")
+    done = run_python("script.py", cwd=tmp_path)
+    assert done.stderr.count("DeprecationWarning") == 1
+    assert "script.py:2: DeprecationWarning: metrics.video is deprecated; use metrics.decoding" in done.stderr
+    assert done.stdout == "False\n"
+
+
+def test_running_an_old_module_warns():
+    done = run_python("-m", "generators.mini.figures", "--help")
+    assert "DeprecationWarning: generators.mini.figures is deprecated" in done.stderr
+    assert done.stdout.startswith("usage:")
+
+
+def test_users_own_metrics_package_is_left_alone(tmp_path):
+    (tmp_path / "metrics").mkdir()
+    (tmp_path / "metrics/__init__.py").write_text("")
+    (tmp_path / "metrics/video.py").write_text("OWNER = 'user'\n")
+    (tmp_path / "script.py").write_text("import generators.weights_table, metrics.video\nprint(metrics.video.OWNER)\n")
+    assert run_python("script.py", cwd=tmp_path).stdout == "user\n"
