@@ -132,14 +132,17 @@ class TimedFrames(np.ndarray[Any, np.dtype[np.uint8]]):
     """A chunk of frames that another program made, with its times; what is computed from it has none.
 
     Times that are None say that the frames go on with the chunk before them: a long one can come in parts.
+    `lossy` says whether the program saved the frames with lossy compression.
     """
 
     times: Times | None
+    lossy: bool
 
-    def __new__(cls, frames: Frames, times: Times | None) -> TimedFrames:
+    def __new__(cls, frames: Frames, times: Times | None, lossy: bool = False) -> TimedFrames:
         """Returns the frames, which are not copied."""
         made = frames.view(cls)
         made.times = times
+        made.lossy = lossy
         return made
 
 

@@ -66,7 +66,7 @@ class ClipScore(ClipSettings, SeriesMean, FeatureReader):
         return self.clip_feature(self.preprocess)
 
     def resolved(self) -> Mapping[str, str]:
-        return {"preprocess": self._feature().fitted()}
+        return {"preprocess": self._feature().fitted(), **self._feature().text_settings()}
 
     def scaled(self, mean: NDArray[np.float64]) -> NDArray[np.float64]:
         return 100 * mean
@@ -81,6 +81,8 @@ class ClipScore(ClipSettings, SeriesMean, FeatureReader):
             "dtype": self.dtype,
             "prompt_truncated": bool(features["truncated"][0]),
         }
+        if "max_tokens" in features:
+            parts["max_tokens"] = int(features["max_tokens"][0])
         if not video.prompt.strip():
             return Score(None, parts, {"cosine": []}, "the CLIP score compares frames with a prompt, and there is none")
         image, text = unit(features["image"]), unit(features["text"])

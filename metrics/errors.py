@@ -31,6 +31,7 @@ class VideoError(MetricError):
     Attributes:
         reason: "missing", "empty", "unreadable" or "not-a-file" (a device, a pipe); "not-a-video", "not-frames",
             "no-frames", "one-frame"; "truncated", "damaged" (more than was allowed), "resized"; "too-large" (frames);
+            "too-long" (held frames);
             "rotated" (by no right angle), "depth" (of pictures, unknown) or "order" (of pictures, unknown).
     """
 

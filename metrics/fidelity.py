@@ -151,9 +151,13 @@ class Comparison:
 
 def _other_rate(fps: float, reference: float | None) -> str:
     """Returns why videos of these rates cannot be compared frame by frame; empty if they can."""
-    if reference is None or isinstance(fps, AssumedRate) or abs(fps - reference) <= 0.01 * reference:
+    from metrics.decoding.rates import common_rate, same_rate
+
+    if reference is None or isinstance(fps, AssumedRate) or same_rate(fps, reference):
         return ""
-    return f"its rate is {fps:g}, that of the reference {reference:g}: score both with the same --rate"
+    divisor = common_rate([fps, reference])
+    option = "--rate" if divisor is None else f"--rate {divisor:.6g}"
+    return f"its rate is {fps:g}, that of the reference {reference:g}: score both with the same {option}"
 
 
 def _other_frames(frames: Frames, reference: Frames, smallest: int) -> str:

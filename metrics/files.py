@@ -41,7 +41,9 @@ def score_file(
     reader = VideoReader(path)
     facts = reader.probe()
     scorer = VideoScorer({}, prompt, facts.fps)
-    features = None if cache is None else KeptFeatures(cache, content_hash(Path(path), num_frames), prompt)
+    features = None
+    if cache is not None:
+        features = KeptFeatures(cache, reader.cache_key(content_hash(Path(path), num_frames)), prompt)
     kept = {} if features is None else features.find(metrics, facts.fps)
     scorer.tables |= kept
     lacking = scorer.add_all(metrics)

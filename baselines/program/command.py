@@ -31,12 +31,13 @@ from typing import IO, Any
 import numpy as np
 
 from baselines.autoregressive import continue_video
+from baselines.program.output import ProgramOutput
 from baselines.program.running import Running, environment, last_lines, without_values
 from baselines.program.served import Served, ServedProgram, UnreadError
 from generators.api import Frames, Request, Start, TimedFrames, Times, method_class
 from generators.frames import resize
 from generators.pipelines import check_option
-from generators.video_files import answer_frames, write_clip, write_pictures
+from generators.video_files import write_clip, write_pictures
 from generators.weights import MissingWeightsError
 
 PLACEHOLDERS = (
@@ -57,6 +58,9 @@ COMMAND_TAKES = ("nothing", "image", "video")
 PLACEHOLDER_UNITS = ("frames", "latents")
 LATENT_FRAMES = 4
 """Frames in a latent after the first. Source: Wan's autoencoder, which the programs that count latents share."""
+
+PartFacts = tuple[Times | None, bool]
+"""The times of some frames, and whether the program compressed them with loss."""
 
 FOR_ALL_VIDEOS = ("work",)
 """Placeholders that have a value when a program is started that stays loaded."""
@@ -158,7 +162,7 @@ class Command:
         continues = self.takes != "nothing"
         given = start.frames if continues else start.frames[:0]
         keep = (1 if self.takes == "image" else self.context_frames or len(given)) if continues else 0
-        heard: list[Times | None] = []  # of the latest part: `continue_video` passes on frames alone
+        heard: list[PartFacts] = []  # of the latest part: `continue_video` passes on frames alone
 
         # Without conditioning frames, every change of the text would start a new video: only the first text is used.
         by_call = continues and not self.follows_prompts
@@ -167,7 +171,7 @@ class Command:
             partial(self._call, request, heard), request if by_call else replace(request, changes=()), given, size,
             keep=keep, pad=self.pad, unpad=self.unpad,
         )  # fmt: skip
-        return (TimedFrames(part, heard.pop()) for part in parts)
+        return (TimedFrames(part, *heard.pop()) for part in parts)
 
     def repeated(self, context: int) -> int:
         """Returns how many frames at the start of an output are not new, given the number of conditioning frames."""
@@ -176,7 +180,7 @@ class Command:
         return context if self.drop == "context" else int(self.drop)
 
     def _call(
-        self, request: Request, heard: list[Times | None], text: str, context: Frames, seed: int, wanted: int
+        self, request: Request, heard: list[PartFacts], text: str, context: Frames, seed: int, wanted: int
     ) -> Iterator[Frames]:
         """Yields the new frames of one call in parts, at native size, and puts the times of each into `heard`."""
         drop = self.repeated(len(context))
@@ -191,9 +195,10 @@ class Command:
                     if self.serve
                     else self._run(values, work, seed)
                 )
-            answer = Answer(answer_frames(newest(work, filled(self.result, values))), served)
+            output = ProgramOutput(newest(work, filled(self.result, values)))
+            answer = Answer(output.frames(), served)
             for frames, times in answer.new(drop, wanted):
-                heard.append(times)
+                heard.append((times, output.lossy))
                 yield resize(frames, *context.shape[1:3])
         if answer.length - drop < (1 if self.num_frames else wanted):
             repeats = f", of which {drop} at the start would repeat what it was shown" if drop else ""

@@ -14,6 +14,7 @@ from pathlib import Path
 from bench.analysis import flags
 from bench.analysis.added_metrics import is_added
 from bench.analysis.backticks import without_backticks
+from bench.analysis.outdated_frames import OUTDATED_FRAMES, OUTDATED_OBSTACLE, flag_outdated
 from bench.analysis.over_time import derived
 from bench.analysis.results import Results
 from bench.analysis.seeds import paired_by_name
@@ -100,7 +101,7 @@ def as_sides(*versions: tuple[Sources, str, str], named: Collection[str] = ()) -
         cells=tuple(cells),
         method_infos={side: external_method_info(side, called) for side, called in titles.items()},
     )
-    return Sources(info, tuple(records), places, tuple(note for run in runs for note in run.notes))
+    return Sources(info, flag_outdated(records), places, tuple(note for run in runs for note in run.notes))
 
 
 def title(results: Results, side: str) -> str:
@@ -211,6 +212,8 @@ def _state(record: Record | None, metric: str) -> tuple[str, str]:
 
 def obstacle(both: Sequence[Record], metric: str) -> str:
     """Returns why the scores of paired videos mean different things, with what to do; empty if they can be compared."""
+    if any(OUTDATED_FRAMES in record.flags for record in both):
+        return OUTDATED_OBSTACLE
     differ = {what for what in flags.FACTS if flags.unlike_most(both, what)}
     if "start" in differ:
         return "the videos continue different first chunks"

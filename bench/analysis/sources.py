@@ -39,6 +39,7 @@ from bench.store.run_info import RunInfo, column_order, external_method_info, ge
 from bench.store.store import Store
 from bench.videos.known_lists import known_label
 from generators.api import Frames
+from metrics.decoding.sources import stored_file
 
 V = TypeVar("V")
 
@@ -100,7 +101,7 @@ class Sources:
         return frozenset(
             record.key
             for record, store, there in places
-            if "://" in store.location or is_there(store.video_path(there)) or self.preview(record)
+            if "://" in store.location or is_there(stored_file(store.video_path(there))) or self.preview(record)
         )
 
     def changed(self, records: Iterable[Record]) -> Iterator[str]:

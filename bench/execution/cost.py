@@ -123,6 +123,7 @@ class Meter:
         self._seconds: list[float] = []
         self._frames: list[int] = []
         self._told: list[Times] = []  # by the program that made the chunks
+        self.lossy: bool | None = None  # whether that program compressed any chunk with loss
         self._programs = self._step_seconds = 0.0
 
     @contextmanager
@@ -138,6 +139,8 @@ class Meter:
     def add(self, chunk: Frames) -> None:
         """Takes what the latest step made. The times that another program gives count in place of ours."""
         times = chunk.times if isinstance(chunk, TimedFrames) else None
+        if isinstance(chunk, TimedFrames):
+            self.lossy = self.lossy or chunk.lossy
         if isinstance(chunk, TimedFrames) and times is None and self._frames:  # a further part of a long chunk
             self._frames[-1] += len(chunk)
             return

@@ -16,6 +16,7 @@ from bench.store.records import Record, StoredScore
 from bench.store.store import Store
 from bench.videos.timing import Timing
 from metrics.decoding import VideoReader
+from metrics.decoding.revisions import READER_REVISION
 from metrics.errors import VideoError
 from metrics.features.cache import FeatureCache, KeptFeatures
 
@@ -80,7 +81,7 @@ def _scored(
     facts = reader.probe()
     wanted = external.wanted
     rate = (wanted.rate if wanted is not None else 0.0) or external.fps or facts.fps
-    content = f"{external.content} {wanted.identity}" if wanted is not None else external.content
+    content = reader.cache_key(external.content, wanted)
     features = KeptFeatures(cache, content, record.prompt.scored_text) if cache is not None else None
     scored = scorer.begin(metrics, record.prompt.scored_text, rate, features, external.fps)
     if record.status == "ok" and not scored.active:  # weights are missing still: no need to read the video again
@@ -123,4 +124,6 @@ def _scored(
         },
         scores=scores,
         wanted=wanted,
+        reader_revision=record.reader_revision if record.status == "ok" else READER_REVISION,
+        source_size=(facts.width, facts.height) if wanted is not None and wanted.width else None,
     )

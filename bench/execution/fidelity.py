@@ -23,10 +23,11 @@ from bench.execution.scorer import MISSING
 from bench.grid.grid import Grid
 from bench.grid.task import Wanted
 from bench.store.cell import Cell
+from bench.store.external import stated_rate
 from bench.store.records import Record, StoredScore
 from bench.store.store import Store
 from generators.api import Frames
-from metrics.api import BESIDE, Score
+from metrics.api import BESIDE, AssumedRate, Score
 from metrics.errors import networks_for
 from metrics.fidelity import NO_REFERENCE, Fidelity, Reference
 
@@ -123,7 +124,8 @@ def compare(
     Where they cannot be compared, their frames are not read to the end.
     """
     with closing(video[1]) as frames, closing(reference[1]) as others:
-        comparison = metric.beside(Reference(others, reference[0].fps), video[0].fps)
+        fps = stated_rate(video[0]) or AssumedRate(video[0].fps)
+        comparison = metric.beside(Reference(others, stated_rate(reference[0]) or None), fps)
         for chunk in frames:
             comparison.update(chunk)
             if comparison.refused:

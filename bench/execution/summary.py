@@ -8,12 +8,12 @@ Example:
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from itertools import chain
 
 from bench.config.garbage import uncollected
-from bench.config.messages import listed_words
+from bench.config.messages import listed_words, printable, some_of
 from bench.grid.grid import Grid
 from bench.grid.metric_weights import explain_missing_models
 from bench.grid.task import Outcome
@@ -101,6 +101,16 @@ class RunSummary:
         return lines
 
 
+def _truncation_warning(metric: str, records: Sequence[Record]) -> str:
+    """Return a warning that names the prompts of these videos, which are too long for a metric's text encoder."""
+    prompts = list({record.prompt.scored_text: record.prompt for record in records}.values())
+    examples = some_of([f"{printable(prompt.id)} ({prompt.scored_text[:40]!r}...)" for prompt in prompts])
+    limit = records[-1].scores[metric].parts.get("max_tokens")
+    length = f"{limit} tokens" if limit else "the model's token limit"
+    count = "1 prompt was" if len(prompts) == 1 else f"{len(prompts)} prompts were"
+    return f"{metric}: {count} truncated to {length}, and the rest does not affect the score: {examples}"
+
+
 @uncollected()
 def summarise(
     grid: Grid, records: Iterable[Record], outcomes: Collection[Outcome], damage: Iterable[str], warnings: Iterable[str]
@@ -111,6 +121,7 @@ def summarise(
     skipped, refused, defined = dict[str, None](), dict[str, None](), set[str]()
     score_reasons = Counter[tuple[str, str]]()
     omitted: dict[str, str] = {}
+    truncated: dict[str, list[Record]] = {}
     for record in records:
         status[record.status] += 1
         if record.status != "ok":
@@ -119,6 +130,8 @@ def summarise(
         for name, score in {**record.scores, **now.get(record.key, {})}.items():
             if name in grid.metrics:
                 of_scores[score.status] += 1
+                if score.parts.get("prompt_truncated"):
+                    truncated.setdefault(name, []).append(record)
                 if score.status == "skipped":
                     score_reasons[name, score.reason] += 1
                 elif score.status != "ok":
@@ -135,6 +148,7 @@ def summarise(
     for (name, reason), count in score_reasons.items():
         if name not in explained:
             reasons[reason] += count
+    warnings = [*warnings, *(_truncation_warning(name, videos) for name, videos in truncated.items())]
     lacking = skipped | {name: None for name in refused if name not in defined}
     return RunSummary(
         len(grid.cells),

@@ -173,6 +173,7 @@ class Worker:
             cost=meter.finish(sum(scored.seconds.values())),
             scores=scores,
             chunks=meter.chunks,
+            lossy=meter.lossy,
             follows_prompts=info.follows_prompts,
         )
 

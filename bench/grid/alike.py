@@ -2,7 +2,9 @@
 
 Example:
     >>> options_that_make_alike([Make(832, 480, 16.0, 81), Make(576, 320, 8.0, 43)])
-    '--size 576x320 --rate 8 --frames 40'
+    '--size 576x320 --rate 8 --frames 41'
+    >>> options_that_make_alike([Make(832, 480, 16.0, 80), Make(832, 480, 24.0, 120)])
+    '--rate 8'
 """
 
 from __future__ import annotations
@@ -12,9 +14,13 @@ from typing import NamedTuple
 
 from bench.store.external import stated_rate
 from bench.store.records import Record
+from metrics.decoding.rates import FrameSelector, common_rate, frame_stride, same_rate
 
-SAME = 0.01
-"""Relative difference below which two frame rates or lengths are one: 23.976 and 24 are a tenth of that apart."""
+ASPECT_TOLERANCE = 0.5
+"""Pixels by which the crops of two videos may differ at the border and still count as aligned."""
+
+IRREGULAR = " (the frame rates have no usable common divisor, so some videos will judder, which raises motion metrics)"
+"""Follows options whose `--rate` does not divide every frame rate."""
 
 RATE_UNKNOWN = " (with a manifest whose column fps has the rate of those that state none)"
 """Behind options with `--rate`, which needs the rate of every video; `--fps` would replace that of the others, too."""
@@ -22,7 +28,7 @@ RATE_UNKNOWN = " (with a manifest whose column fps has the rate of those that st
 
 def close(one: float, other: float) -> bool:
     """Returns whether two rates or lengths are one."""
-    return abs(one - other) <= SAME * max(one, other)
+    return same_rate(one, other)
 
 
 class Make(NamedTuple):
@@ -40,15 +46,19 @@ class Make(NamedTuple):
 
     def frames_at(self, rate: float) -> int:
         """Returns how many frames are left at a rate; a higher one makes up none."""
-        slower = rate and self.rate > rate and not close(self.rate, rate)
-        return int(self.frames * rate / self.rate + SAME) if slower else self.frames
+        if not 0 < rate < self.rate:
+            return self.frames
+        return FrameSelector(self.rate, rate).count(self.frames)
 
 
 def common_make(given: Sequence[Make], made: Sequence[Make] = ()) -> Make:
     """Returns the make that all videos can have; those that methods `made` here keep their size and rate."""
     measure = made or given
     smallest = min(measure, key=lambda make: make.width * make.height)
-    rate = min((make.rate for make in measure if make.rate), default=0.0)
+    rates = [make.rate for make in measure if make.rate]
+    rate = min(rates, default=0.0)
+    if rates and not made:
+        rate = common_rate(rates) or rate
     return Make(smallest.width, smallest.height, rate, min(make.frames_at(rate) for make in (*given, *made)))
 
 
@@ -63,4 +73,23 @@ def options_that_make_alike(given: Sequence[Make], made: Sequence[Make] = ()) ->
         f"--frames {frames}": any(make.frames_at(rate) != frames for make in given),
     }
     options = " ".join(option for option, needed in differs.items() if needed)
-    return options + RATE_UNKNOWN * ("--rate" in options and not all(make.rate for make in given))
+    if "--rate" in options and not all(make.rate for make in given):
+        options += RATE_UNKNOWN
+    if rate and any(make.rate > rate and frame_stride(make.rate, rate) is None for make in given):
+        options += IRREGULAR
+    return options
+
+
+def crop_warning(video: Record, reference: Record) -> str:
+    """Return a warning if `--size` cropped a video and its reference differently, otherwise ""."""
+    sizes = [record.source_size or (record.width, record.height) for record in (video, reference)]
+    scales = [max(video.width / width, video.height / height) for width, height in sizes]
+    overhangs = [abs(first * scales[0] - second * scales[1]) / 2 for first, second in zip(*sizes, strict=True)]
+    if (video.width, video.height) != (reference.width, reference.height) or max(overhangs) <= ASPECT_TOLERANCE:
+        return ""
+    own, other = (f"{width}x{height}" for width, height in sizes)
+    return (
+        f"its videos ({own}) and the reference ({other}) have different aspect ratios, and --size crops rather than "
+        "stretches. If one was stretched, as imageio does to reach a multiple of 16, the pixels are misaligned and "
+        "the fidelity scores are too low. Save both at the same resolution (imageio: macro_block_size=1)"
+    )

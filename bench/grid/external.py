@@ -29,7 +29,7 @@ from bench.videos.rows import row_names, row_titles
 from bench.videos.timed_texts import EVERY, TimedText, text_changes, unsaid_moments
 from metrics.decoding import FrameFormat, probe
 from metrics.decoding.headers import count_frames, read_header
-from metrics.decoding.sources import absolute
+from metrics.decoding.sources import absolute, stored_file
 from metrics.errors import VideoError
 
 LOOKED_AT = 8
@@ -45,7 +45,7 @@ def row_places(store: Store, videos: Sequence[VideoEntry]) -> dict[str, set[Path
             path = Path(record.source)
             for name in (record.method, record.title):
                 places[name].add(path)
-            if record.status == "ok" and not is_there(path):
+            if record.status == "ok" and not is_there(stored_file(path)):
                 gone[record.video_bytes].append(record)
     given = [absolute(video.path) for video in videos] if gone else []
     for path in filter(Path.is_file, given):
@@ -244,7 +244,7 @@ def _read_format(cell: Cell, store: Store) -> tuple[Make, bool] | None:
 @patient
 def _hashed(path: Path, options: ScoreOptions, store: Store) -> HashedFiles:
     """Returns what is known of the bytes of a video; nothing if there are none: its cell says so."""
-    if find_file(path) is not None:
+    if find_file(stored_file(path)) is not None:
         try:
             return store.hash_video(path, options.num_frames)
         except (VideoError, OSError) as error:

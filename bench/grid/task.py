@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from itertools import chain
+from pathlib import Path
 from typing import Any, Literal
 
 from bench.config.catalog import Catalog
@@ -18,6 +19,7 @@ from bench.grid.grid import FIRST_CHUNK, Grid, empty_record, external_key
 from bench.grid.metric_weights import can_compute_optional_part
 from bench.grid.readiness import skip_reasons
 from bench.store.cell import Cell
+from bench.store.external import outdated_reason
 from bench.store.records import Record, Status, StoredScore
 from bench.store.store import Store
 from metrics.availability import OMITTED
@@ -34,6 +36,7 @@ class Task:
         lost: how earlier workers of this task ended, one clause each.
         waits: another command had locked the cell before; the worker waits for it now.
         part: names what it helps to complete in the results table: one prompt and seed for all methods, or a row.
+        reread: for "video", a clause that says why a finished external video is read and scored again.
     """
 
     kind: Literal["start", "video", "scores"]
@@ -42,6 +45,7 @@ class Task:
     lost: tuple[str, ...] = ()
     waits: bool = False
     part: str = ""
+    reread: str = ""
 
 
 @dataclass(frozen=True)
@@ -95,6 +99,8 @@ class Wanted:
             return Task("video", cell)
         if record.status != "ok":
             return Task("video", cell) if self._redo == "failed" else None
+        if cell.external is not None and (reason := outdated_reason(record, Path(cell.external.path))):
+            return Task("video", cell, reread=reason)
         stale = self.stale(cell, record)
         return Task("scores", cell, stale) if stale else None
 
@@ -149,7 +155,8 @@ class Todo:
 
     def why_scored(self) -> str:
         """Returns a sentence on why videos are scored again; empty if none is."""
-        scored = [task.stale.values() for task in self.tasks if task.kind == "scores"]
+        scored: list[Iterable[str]] = [task.stale.values() for task in self.tasks if task.kind == "scores"]
+        scored += [[task.reread] for task in self.tasks if task.reread]
         clauses = "; ".join(f"{reason} ({count})" for reason, count in Counter(chain(*scored)).items())
         return f"{len(scored)} videos are scored again, because {clauses}" if scored else ""
 
@@ -216,7 +223,8 @@ def _with_current_names(record: Record, cell: Cell, grid: Grid, wanted: Wanted) 
     else:
         today |= {"title": grid.titles[cell.method], "prompt": cell.prompt, "source": cell.external.path}
         today["extra"] = dict(cell.external.extra)
-        if cell.external.fps and record.status == "ok":
+        resampled = record.wanted is not None and record.wanted.rate > 0
+        if cell.external.fps and record.status == "ok" and not resampled:
             today["fps"] = cell.external.fps
     same = all(getattr(record, name) == value for name, value in today.items())
     return record if same else replace(record, **today)

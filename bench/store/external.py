@@ -8,10 +8,13 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from bench.config.messages import printable
-from bench.errors import CorruptFileError, StoreError
+from bench.errors import CorruptFileError, StoreError, raise_if_passing
 from bench.store.files import file_digest, find_file
 from bench.store.records import Record
 from metrics.decoding import DEFAULT_FPS, frame_files
+from metrics.decoding.rates import DELAY_STEPS, with_rounding
+from metrics.decoding.revisions import READER_REVISION, change_since_first_revision
+from metrics.decoding.sources import stored_file
 from metrics.errors import VideoError
 from metrics.features.cache import content_hash, content_name, file_hashes
 
@@ -34,7 +37,11 @@ class HashedFiles:
 
 def size_on_disk(path: Path) -> int:
     """Returns the bytes of a video file, or of the pictures in a folder."""
-    return sum(file.stat().st_size for file in (frame_files(path) if path.is_dir() else [path]))
+    return sum(file.stat().st_size for file in _files_of(path))
+
+
+def _files_of(path: Path) -> list[Path]:
+    return frame_files(path) if path.is_dir() else [stored_file(path)]
 
 
 def first_frames(count: int) -> str:
@@ -47,13 +54,56 @@ ASSUMED_RATE = f"{DEFAULT_FPS:g} frames a second assumed"
 
 
 def stated_rate(record: Record) -> float:
-    """Returns the frame rate in the video's own file, 0 if it states none."""
-    return 0.0 if ASSUMED_RATE in record.flags else record.fps
+    """Return the frame rate of a scored video, or 0 if its file states none.
+
+    The rate of an animated image is a `RoundedRate`, so that `same_rate` allows for its rounded delays.
+    """
+    if ASSUMED_RATE in record.flags:
+        return 0.0
+    return record.fps if _is_resampled(record) else with_rounding(record.fps, _delay_step(record))
+
+
+def may_be_outdated(record: Record) -> bool:
+    """Return whether an earlier release may have read other frames from this video. The file is not opened."""
+    if record.status != "ok" or not record.source or record.reader_revision >= READER_REVISION:
+        return False
+    return _is_resampled(record) or is_animated_image(record)
+
+
+def outdated_reason(record: Record, path: Path) -> str | None:
+    """Return a clause that says why a record's scores are of other frames than the reader yields now.
+
+    Returns:
+        The clause, "" if the frames are the same, or None if the scored video is no longer at `path`.
+    """
+    if not may_be_outdated(record):
+        return ""
+    try:
+        if size_on_disk(path) != record.video_bytes:
+            return None
+        return change_since_first_revision(path, record.wanted)
+    except (VideoError, OSError) as error:
+        raise_if_passing(error)
+        return str(error) if isinstance(error, VideoError) and error.reason == "too-long" else None
+
+
+def is_animated_image(record: Record) -> bool:
+    """Return whether a video is a GIF, WebP or APNG, judging by its file extension."""
+    return _delay_step(record) > 0
+
+
+def _is_resampled(record: Record) -> bool:
+    return record.wanted is not None and record.wanted.rate > 0
+
+
+def _delay_step(record: Record) -> float:
+    """Return the precision of the frame delays if the video is an animated image, otherwise 0."""
+    return DELAY_STEPS.get(record.source.rpartition(".")[2].lower(), 0.0)
 
 
 def digest_of(path: Path) -> str:
     """Returns the SHA-256 of a video file, or a hash of the pictures in a folder and of their order."""
-    return content_hash(path) if path.is_dir() else file_digest(path)
+    return file_digest(path) if path.is_file() else content_hash(path)
 
 
 SETTLED = 2.0
@@ -64,14 +114,14 @@ def hash_video(path: Path, num_frames: int | None) -> HashedFiles:
     """Returns what is known of the bytes of a video, which are read once."""
     marks = marks_of(path)
     hashes = file_hashes(path)
-    sha256 = content_name(hashes, None) if path.is_dir() else hashes[0].hex()
+    sha256 = hashes[0].hex() if path.is_file() else content_name(hashes, None)
     return HashedFiles(content_name(hashes, num_frames), sha256, marks)
 
 
 def marks_of(path: Path) -> str:
     """Returns what shows whether the files of a video have changed, as one line; see `HashedFiles`."""
     try:
-        found = [file.stat() for file in (frame_files(path) if path.is_dir() else [path])]
+        found = [file.stat() for file in _files_of(path)]
     except OSError:  # whoever reads it next says so
         return ""
     if time.time() - max(max(status.st_mtime, status.st_ctime) for status in found) < SETTLED:
@@ -83,7 +133,7 @@ def marks_of(path: Path) -> str:
 def checked_external_video(record: Record) -> Path:
     """Returns the path of an external video after comparing its SHA-256 with the one in its record."""
     path, name = Path(record.source), printable(record.source)
-    if find_file(path) is None:
+    if find_file(stored_file(path)) is None:
         raise CorruptFileError(f"{name}: the video has moved or is gone; give its new path to `score`")
     if not record.video_sha256:  # scored by a release that did not note which file it was
         return path

@@ -149,12 +149,15 @@ class Record:
         machine: node, device, the processor's name, and the driver's version on a GPU.
         traceback: where the method raised, as Python prints it; empty unless failed.
         refused: whether it was skipped because the method cannot make such a video, with any weights.
-        lossy: whether an external video was compressed with loss (`metrics.decoding.Probe`); None where nobody looked.
+        lossy: Whether an external video, or the output of an external program, was compressed with loss; None if
+            unknown or not applicable.
         release: release that made the video, or first scored it if it was made elsewhere.
         chunks: when each chunk was ready, in order; empty where nobody knows, as in records of earlier releases.
         timed_on: hardware that these times are of, for an external video; empty where nobody said.
         wanted: size and rate to which the frames of an external video were brought; None for those of its file.
         follows_prompts: whether the method says that it reads the later texts of a prompt that changes.
+        reader_revision: Revision of the reader that decoded an external video; see `metrics.decoding.revisions`.
+        source_size: Width and height of an external video before `--size` resized it; None if it was not resized.
     """
 
     key: Key
@@ -190,6 +193,8 @@ class Record:
     timed_on: str = ""
     follows_prompts: bool = False
     wanted: FrameFormat | None = None
+    reader_revision: Count = 0
+    source_size: tuple[Count, Count] | None = None
 
     @property
     def lacks_weights(self) -> bool:
@@ -261,6 +266,8 @@ def with_finished_scores(record: Record, earlier: Record) -> Record:
         return record
     if not record.chunks:
         record = replace(record, chunks=earlier.chunks, timed_on=earlier.timed_on)
+    if record.reader_revision != earlier.reader_revision:  # The earlier scores may be of other frames.
+        return record
     failed = [name for name, score in record.scores.items() if score.status != "ok"]
     kept = {name: earlier.scores[name] for name in failed if name in earlier.scores}
     return replace(record, scores={**record.scores, **{n: score for n, score in kept.items() if score.status == "ok"}})

@@ -20,6 +20,7 @@ from bench.errors import CorruptFileError, StoreError
 from bench.store.files import find_file, is_there, visible
 from bench.store.records import read_record
 from bench.store.store import Store
+from metrics.decoding.sources import stored_file
 
 
 @dataclass
@@ -77,7 +78,7 @@ def verify(store: Store) -> Verification:
             unfinished.discard(cell := f"{record.method}/{record.key}")
             if record.source and record.method in rows and cell not in listed:
                 continue  # another video has taken its place in the table, and may have taken its path
-            if record.status == "ok" and record.source and not is_there(store.video_path(record)):
+            if record.status == "ok" and record.source and not is_there(stored_file(store.video_path(record))):
                 name = printable(record.source)
                 found.away.append(f"{name}: not there any more; its scores are whole, and `score` takes its new path")
             elif record.status == "ok":

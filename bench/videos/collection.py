@@ -22,7 +22,7 @@ from bench.videos.prompt_lists import ListedPrompt, caption_of, read_prompts, re
 from bench.videos.rows import by_model
 from bench.videos.table import ENDINGS
 from bench.videos.timed_texts import whole_number
-from metrics.decoding.sources import absolute
+from metrics.decoding.sources import absolute, stored_file
 
 KINDS = CATEGORIES | {"group", "kind", "method", "model", "type"}
 """Names of columns that say which prompts a folder has; others, such as `winner`, may have its name by chance."""
@@ -84,7 +84,7 @@ def _videos(found: Found, prompts: Sequence[ListedPrompt] = ()) -> list[VideoEnt
         ask_for_models(word, paths, [prompt.text for prompt in prompts])
     if Path(paths[0]).parent == Path(word):
         captions = [] if prompts or found.metadata else [caption_of(Path(path)) for path in paths]
-        used = {found.metadata, found.prompts, *captions, *map(Path, paths)}
+        used = {found.metadata, found.prompts, *captions, *(stored_file(Path(path)) for path in paths)}
         if others := [entry for entry in entries_of(Path(word)) if entry not in used]:
             say(f"note: {printable(word)}: left out, no videos: {_names_of(others)}")
     return [VideoEntry(path, folder=row) for path, row in zip(paths, row_folders(word, paths), strict=True)]

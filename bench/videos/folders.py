@@ -25,8 +25,10 @@ from bench.errors import ConfigError
 from bench.store.files import is_visible
 from bench.videos.names import called_after_prompts
 from bench.videos.table import ENDINGS
+from metrics.decoding.arrays import array_videos
 from metrics.decoding.pictures import PICTURES
-from metrics.decoding.sources import absolute
+from metrics.decoding.sources import ARRAYS, absolute, stored_file
+from metrics.errors import VideoError
 from metrics.natural_order import natural_order
 
 VIDEOS = frozenset(
@@ -74,7 +76,7 @@ def find(word: str) -> Found:
     """
     path = Path(word)
     if videos := _matches(word) if _is_pattern(word) else _videos_in(path):
-        return Found(word, videos, _table_in(path, METADATA), _table_in(path, PROMPTS))
+        return Found(word, _unpack_arrays(videos), _table_in(path, METADATA), _table_in(path, PROMPTS))
     if _is_pattern(word):
         raise ConfigError(f"no videos to score: nothing matches {printable(word)}")
     if path.suffix.lower() in ARCHIVES and path.is_file():
@@ -82,12 +84,24 @@ def find(word: str) -> Found:
     others = [entry for entry in entries_of(path) if not entry.is_dir() and entry.suffix.lower() not in ENDINGS]
     if not others and path.suffix.lower() not in VIDEOS | MOVING:
         refuse_nothing(word)
-    return Found(word, [word])
+    return Found(word, _unpack_arrays([word]))
+
+
+def _unpack_arrays(videos: Iterable[str]) -> list[str]:
+    """Return the paths, with each NumPy file replaced by the videos in it."""
+    unpacked = []
+    for video in videos:
+        inside = [video]
+        if Path(video).suffix.lower() in ARRAYS:
+            with suppress(VideoError):  # Scoring reports this error for the file.
+                inside = list(map(str, array_videos(Path(video))))
+        unpacked += inside
+    return unpacked
 
 
 def refuse_nothing(path: str) -> None:
     """Raises ConfigError if a path leads to no file and to no folder of pictures."""
-    if not os.path.lexists(path):
+    if not os.path.lexists(stored_file(Path(path))):
         raise ConfigError(f"no such file or folder: {printable(path)}; check the path")
     if Path(path).is_dir() and not _holds_pictures(Path(path)):
         raise ConfigError(f"{printable(path)} holds no videos; check the path")
@@ -115,7 +129,9 @@ def _videos_in(folder: Path) -> Sequence[str]:
     if pictures and not (pictures[0].suffix.lower() in MOVING and _moves(pictures[0])):
         return []
     found = [*map(str, videos or pictures or filter(_holds_pictures, entries))]
-    return natural_order(found or [video for entry in entries for video in _videos_in(entry)]).names
+    found = found or [video for entry in entries for video in _videos_in(entry)]
+    # Arrays next to other videos are usually latents or features, so they count only if there is nothing else.
+    return natural_order(found or [str(file) for file in files if file.suffix.lower() in ARRAYS]).names
 
 
 def _moves(picture: Path) -> bool:
@@ -210,7 +226,7 @@ def ask_for_models(word: str, videos: Sequence[str], prompts: Sequence[str]) -> 
     Raises:
         ConfigError: the word is a folder, and no pattern that asks for one row.
     """
-    parents = {Path(video).parent for video in videos}
+    parents = {stored_file(Path(video)).parent for video in videos}
     root = Path(os.path.commonpath([*parents]))
     folders = {parent.relative_to(root).parts[0] for parent in parents - {root}}
     of_prompts = called_after_prompts(folders, prompts) == folders

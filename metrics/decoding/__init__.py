@@ -6,6 +6,7 @@ docs/scoring.md has the rules.
 from metrics.decoding.pictures import frame_files
 from metrics.decoding.reader import READER_VERSION, FrameFormat, Probe, VideoReader, probe, read_frames
 from metrics.decoding.sources import DEFAULT_FPS, END_UNKNOWN, PLAUSIBLE_FPS, UNEVEN, Condition, source_kind
+from metrics.errors import VideoError
 
 __all__ = [
     "DEFAULT_FPS",
@@ -16,6 +17,7 @@ __all__ = [
     "Condition",
     "FrameFormat",
     "Probe",
+    "VideoError",
     "VideoReader",
     "frame_files",
     "probe",

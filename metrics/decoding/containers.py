@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -15,12 +16,8 @@ from av.sidedata.sidedata import SideDataContainer
 from av.stream import Disposition
 
 from metrics.decoding.colour import RgbConverter
-from metrics.decoding.pictures import moving_rate
-from metrics.decoding.sources import DEFAULT_FPS, PLAUSIBLE_FPS, Condition, Picture, refuse_large
+from metrics.decoding.sources import DEFAULT_FPS, EVEN, PLAUSIBLE_FPS, Condition, Picture, refuse_large
 from metrics.errors import VideoError
-
-EVEN = 0.05
-"""Largest relative difference of stated and shown rate that is rounding: times of short videos are coarse."""
 
 TOLERANCE = 2.0
 """Degrees by which a stated angle may miss a right angle: tools that write angles as decimals round them."""
@@ -53,6 +50,8 @@ def container_pictures(path: Path, condition: Condition) -> Iterator[Picture]:
             end = max(end, _end_of(packet, (packet.stream == stream) / (rate or DEFAULT_FPS)))
             if packet.stream != stream:
                 continue
+            if not packets and _is_lossless_h264(stream, packet):
+                condition.lossy = False
             packets += bool(packet.size) and not packet.is_corrupt
             if packet.is_corrupt:
                 corrupt.add(packet.pts)
@@ -94,11 +93,29 @@ def count_packets(path: Path) -> tuple[int, bool]:
         return count, exact
 
 
+def packet_times(path: Path) -> list[float]:
+    """Return when each frame is displayed, in seconds from the first, or [] if unknown. Nothing is decoded."""
+    with _opened(path) as (container, stream):
+        packets = (packet for packet in _packets(container, path) if packet.stream == stream and packet.size)
+        stamps = [packet.pts for packet in packets if not packet.is_discard]
+        if not stamps or None in stamps:
+            return []
+        stamps.sort()
+        return [float((stamp - stamps[0]) * stream.time_base) for stamp in stamps]
+
+
+def _is_lossless_h264(stream: Any, first_packet: Any) -> bool:
+    """Return whether x264 encoded RGB frames without quantization. It writes its options into the first packet."""
+    context = stream.codec_context
+    is_rgb = context.codec.canonical_name == "h264" and context.pix_fmt == "gbrp"
+    return is_rgb and re.search(rb" rc=cqp [ -~]*\bqp=0\b", bytes(first_packet)) is not None
+
+
 @contextmanager
 def _opened(path: Path) -> Iterator[tuple[Any, Any]]:
     """Gives the container and its first video stream that is no cover, nor a single picture beside a longer stream."""
     try:
-        container = av.open(str(path), options={"protocol_whitelist": "file"})
+        container = av.open(str(path), options={"protocol_whitelist": "file"}, metadata_errors="replace")
     except (av.FFmpegError, ValueError) as error:
         raise VideoError("not-a-video", f"{path} cannot be opened as a video: {error}") from error
     with container:
@@ -117,8 +134,6 @@ def _opened(path: Path) -> Iterator[tuple[Any, Any]]:
 def _rate(container: Any, stream: Any) -> float | None:
     if container.format.flags & Flags.no_timestamps.value or not stream.average_rate:
         return None  # a raw stream has no clock: FFmpeg invents 25 frames a second
-    if container.format.name == "gif" and moving_rate(Path(container.name)) is None:
-        return None  # FFmpeg invents a tenth of a second for each picture
     rates = (float(rate) for rate in (stream.average_rate, stream.guessed_rate) if rate)
     return next((rate for rate in rates if PLAUSIBLE_FPS[0] <= rate <= PLAUSIBLE_FPS[1]), None)
 

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
+from metrics.api import AssumedRate
+from metrics.decoding.arrays import find_array
+from metrics.decoding.delays import read_timeline
 from metrics.decoding.pictures import frame_files
-from metrics.decoding.reader import FrameFormat, probe, read_frames
-from metrics.decoding.sources import absolute, source_kind
+from metrics.decoding.rates import FrameSelector
+from metrics.decoding.reader import FrameFormat, check_resampling, probe, read_frames
+from metrics.decoding.sources import DEFAULT_FPS, absolute, source_kind
 
 
 @dataclass(frozen=True)
@@ -33,8 +37,7 @@ class Header:
 def read_header(path: str | Path) -> Header:
     """Return the header of a video file or a folder of images.
 
-    The first frame is decoded, because it determines the rotation. Animated images have no frame index, so they are
-    read to the end, one frame at a time.
+    The first frame is decoded, because it determines the rotation.
 
     Raises:
         VideoError: If the video cannot be opened.
@@ -45,20 +48,36 @@ def read_header(path: str | Path) -> Header:
     kind = source_kind(path)
     if kind == "folder":
         num_frames, exact = len(frame_files(absolute(path))), True
+    elif kind == "array":
+        num_frames, exact = find_array(absolute(path)).num_frames, True
+    elif repeats := read_timeline(absolute(path)).repeats:
+        num_frames, exact = sum(repeats), True
     elif kind == "container":
         num_frames, exact = count_packets(absolute(path))
     else:
-        num_frames, exact = _count_by_decoding(path, None), True
+        num_frames, exact = 1, True  # a still image
     return Header(facts.width, facts.height, facts.fps if facts.fps_known else 0.0, num_frames, exact)
+
+
+def read_frame_times(path: str | Path, stated_fps: float = 0.0) -> tuple[float, list[float]]:
+    """Return the frame rate and each frame's display time in seconds. `stated_fps` overrides the file's timing."""
+    from metrics.decoding.containers import packet_times
+
+    header = read_header(path)
+    fps = stated_fps or header.fps or AssumedRate(DEFAULT_FPS)
+    has_timestamps = source_kind(path) == "container" and not read_timeline(absolute(path)).repeats
+    times = packet_times(absolute(path)) if has_timestamps and header.fps and not stated_fps else []
+    return fps, times or [index / fps for index in range(header.num_frames)]
 
 
 def count_frames(path: str | Path, wanted: FrameFormat | None = None) -> int:
     """Return the exact number of frames that `read_frames` yields. Decode them only if the header is not enough."""
-    if wanted is not None and wanted.rate:
-        return _count_by_decoding(path, FrameFormat(rate=wanted.rate, stated_fps=wanted.stated_fps))
+    wanted = wanted or FrameFormat()
     header = read_header(path)
-    return header.num_frames if header.exact else _count_by_decoding(path, None)
-
-
-def _count_by_decoding(path: str | Path, wanted: FrameFormat | None) -> int:
-    return sum(len(frames) for frames in read_frames(path, chunk=1, wanted=wanted))
+    if not header.exact:
+        return sum(map(len, read_frames(path, chunk=1, wanted=replace(wanted, width=0, height=0))))
+    if not wanted.rate:
+        return header.num_frames
+    fps, times = read_frame_times(path, wanted.stated_fps)
+    check_resampling(absolute(path), fps, wanted.rate)
+    return sum(map(FrameSelector(fps, wanted.rate).keeps, times))

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import re
 import struct
 import zlib
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from itertools import islice
+from itertools import islice, pairwise
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -19,11 +20,14 @@ from metrics.natural_order import natural_order
 if TYPE_CHECKING:
     from PIL.Image import Image
 
-PICTURES = frozenset({".bmp", ".jpeg", ".jpg", ".png", ".tif", ".tiff", ".webp"})
+PICTURES = frozenset({".bmp", ".jpeg", ".jpg", ".png", ".ppm", ".tif", ".tiff", ".webp"})
 """File name endings of the pictures in a folder of frames; whatever else lies there is ignored."""
 
 LOSSY = frozenset({".jpeg", ".jpg", ".webp"})
 """Endings of pictures that were compressed; a WebP without loss is rare, and its name does not tell."""
+
+RUN_ID_DIGITS = 9
+"""A number with this many digits before the frame counter is a timestamp or seed, and identifies a series."""
 
 UNREADABLE = (OSError, SyntaxError, ValueError, EOFError, KeyError, IndexError, OverflowError, struct.error, zlib.error)
 """Errors of Pillow at broken files."""
@@ -46,25 +50,12 @@ def moving_pictures(path: Path, condition: Condition) -> Iterator[Picture]:
     """Yields the pictures of an animation, put together on its canvas as they are shown."""
     from PIL import ImageSequence
 
-    condition.rate, condition.lossy = moving_rate(path), path.suffix.lower() in LOSSY
+    condition.lossy = path.suffix.lower() in LOSSY
     with _opened(path, "truncated") as picture:
         hidden = int(picture.info.get("default_image", False))  # for viewers that cannot animate
         for frame in islice(ImageSequence.Iterator(picture), hidden, None):
             yield _rgb(frame.copy(), path)
     condition.end_known = True
-
-
-def moving_rate(path: Path) -> float | None:
-    """Returns frames per second of an animation or GIF, the average; None if none of its pictures says how long."""
-    from PIL import ImageSequence
-
-    seconds = []
-    with _opened(path, "truncated") as picture:
-        for frame in ImageSequence.Iterator(picture):
-            frame.load()  # WebP knows how long a picture is shown when it was read
-            seconds.append(frame.info.get("duration", 0) / 1000)
-    shown = [one for one in seconds if one > 0]
-    return round(len(shown) / sum(shown), 6) if shown else None
 
 
 def frame_files(folder: Path) -> list[Path]:
@@ -86,7 +77,41 @@ def frame_files(folder: Path) -> list[Path]:
     order = natural_order([file.name for file in frames])
     if order.doubt:
         raise VideoError("order", f"{folder}: {order.doubt}: number the frames with equally many digits")
+    _check_single_series(folder, order.names)
     return [folder / name for name in order.names]
+
+
+def _check_single_series(folder: Path, names: Sequence[str]) -> None:
+    """Raise `VideoError` if the sorted images of a folder form several series, such as frames and their depth maps.
+
+    Names that differ in more than their numbers are one series only if a single counter runs through all of them.
+    """
+    stems = [Path(name).stem for name in names]
+    series: dict[str, list[str]] = {}
+    for name, stem in zip(names, stems, strict=True):
+        series.setdefault(_name_pattern(stem), []).append(name)
+    if len(series) in (1, len(names)):
+        return
+    numbers = [[int(digits) for digits in re.findall("[0-9]+", stem)] for stem in stems]
+    counters = [*zip(*numbers, strict=False), *zip(*map(reversed, numbers), strict=False)]
+    if any(all(earlier < later for earlier, later in pairwise(counter)) for counter in counters):
+        return
+    largest = sorted(series.values(), key=len, reverse=True)[:2]
+    examples = " and ".join(f"{len(members)} named like {members[0]!r}" for members in largest)
+    raise VideoError(
+        "order",
+        f"{folder} holds {len(series)} series of images, such as {examples}. Move the frames of each video into a "
+        "folder of their own.",
+    )
+
+
+def _name_pattern(stem: str) -> str:
+    """Return a file name with its counters replaced by "#"."""
+    pieces = re.split(r"([0-9]+(?:\.[0-9]+)?)", stem)
+    for index in range(1, len(pieces), 2):
+        if len(pieces[index].partition(".")[0]) < RUN_ID_DIGITS or index == len(pieces) - 2:
+            pieces[index] = "#"
+    return "".join(pieces)
 
 
 @contextmanager

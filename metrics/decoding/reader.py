@@ -5,27 +5,24 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 from dataclasses import astuple, dataclass, field
-from itertools import chain, islice
+from itertools import chain, islice, repeat
 from pathlib import Path
 
 import numpy as np
 
 from metrics.api import AssumedRate, Frames
+from metrics.decoding.arrays import array_pictures
+from metrics.decoding.delays import Timeline, read_timeline
 from metrics.decoding.pictures import folder_pictures, moving_pictures
-from metrics.decoding.sources import DEFAULT_FPS, Condition, Picture, absolute, source_kind
+from metrics.decoding.rates import FrameSelector, frame_stride, same_rate
+from metrics.decoding.sources import DEFAULT_FPS, EVEN, Condition, Picture, absolute, source_kind
 from metrics.errors import VideoError
 
 CHUNK_PIXELS = 2**28
 """Pixels in one array of frames: sixteen frames of 4K, eight of 8K."""
 
-NEARLY = 0.01
-"""Share by which a rate may be lower than that to which a video is brought: 23.976 is 24."""
-
-SLACK = 0.001
-"""Seconds by which a frame may come early: Matroska rounds its times to milliseconds."""
-
 READER_VERSION = 2
-"""Changes whenever the same file would give other frames."""
+"""Part of every video's key. See `metrics.decoding.revisions` for changes that affect only some videos."""
 
 
 @dataclass(frozen=True)
@@ -57,7 +54,7 @@ class FrameFormat:
     @property
     def identity(self) -> str:
         """Everything that decides which frames are read, as a part of a file name."""
-        return "-".join(map(repr, astuple(self)))
+        return "-".join(map(repr, astuple(self))) + ("-nearest" if self.rate else "")
 
     def __str__(self) -> str:
         """Returns what it changes, a few words such as "576x320, 8 fps"."""
@@ -95,6 +92,11 @@ class VideoReader:
         height, width = first.shape[:2]
         return Probe(rate or AssumedRate(DEFAULT_FPS), height, width, rate is not None, self.condition.lossy)
 
+    def cache_key(self, content: str, wanted: FrameFormat | None = None) -> str:
+        """Return the name of these frames in the feature cache, given the file's content hash. Call `probe` first."""
+        parts = [content, "expanded" if self.condition.repeated else "", wanted.identity if wanted else ""]
+        return " ".join(filter(None, parts))
+
     def frames(
         self, chunk: int = 16, num_frames: int | None = None, wanted: FrameFormat | None = None
     ) -> Iterator[Frames]:
@@ -116,24 +118,28 @@ class VideoReader:
             yield frames[:count]
 
     def _picked(self, wanted: FrameFormat) -> Iterator[Picture]:
-        """Yields the first picture from each moment of the wanted rate on."""
+        """Yield the frame nearest to each tick of the wanted frame rate."""
         fps = wanted.stated_fps or self.probe().fps
-        if isinstance(fps, AssumedRate):
-            raise VideoError(
-                "no-rate", f"{self._path} states no frame rate, by which frames are picked: state it (--fps)"
-            )
-        if fps < wanted.rate * (1 - NEARLY):
-            raise VideoError(
-                "slow",
-                f"{self._path} has {fps:.4g} frames a second, fewer than {wanted.rate:g}, and none are made up: give "
-                "the lowest rate of all videos (--rate)",
-            )
-        due = 0
+        check_resampling(self._path, fps, wanted.rate)
+        if frame_stride(fps, wanted.rate) is None:
+            self.condition.irregular = (fps, wanted.rate)
+        selector = FrameSelector(fps, wanted.rate)
         for number, picture in enumerate(self._pictures):
             seconds = number / fps if wanted.stated_fps or self.condition.seconds is None else self.condition.seconds
-            if seconds + SLACK >= due / wanted.rate:
-                due = math.floor((seconds + SLACK) * wanted.rate) + 1
+            if selector.keeps(seconds):
                 yield picture
+
+
+def check_resampling(path: Path, fps: float, rate: float) -> None:
+    """Raise `VideoError` unless a video with the frame rate `fps` can be resampled to `rate`."""
+    if isinstance(fps, AssumedRate):
+        raise VideoError("no-rate", f"{path} states no frame rate, by which frames are picked: state it (--fps)")
+    if fps < rate and not same_rate(fps, rate):
+        raise VideoError(
+            "slow",
+            f"{path} has {fps:.4g} frames a second, fewer than {rate:g}, and none are made up: give the lowest rate of "
+            "all videos, or a divisor of it (--rate)",
+        )
 
 
 def _read_pictures(path: Path, kind: str, condition: Condition, max_damaged: int | None) -> Iterator[Picture]:
@@ -144,9 +150,17 @@ def _read_pictures(path: Path, kind: str, condition: Condition, max_damaged: int
     """
     from metrics.decoding.containers import container_pictures
 
-    sources = {"folder": folder_pictures, "animation": moving_pictures, "container": container_pictures}
+    sources = {
+        "folder": folder_pictures,
+        "animation": moving_pictures,
+        "array": array_pictures,
+        "container": container_pictures,
+    }
+    pictures = sources[kind](path, condition)
+    if kind in ("animation", "container") and (timeline := read_timeline(path)).repeats:
+        pictures = _expand_held_frames(pictures, timeline, condition)
     size = None
-    for picture in sources[kind](path, condition):
+    for picture in pictures:
         _check_damage(path, condition, max_damaged)
         if size not in (None, picture.shape):
             raise VideoError("resized", f"the frames of {path} differ in size: re-encode it at one size")
@@ -155,6 +169,21 @@ def _read_pictures(path: Path, kind: str, condition: Condition, max_damaged: int
     if size is None:
         raise VideoError("no-frames", f"{path} holds no frames that can be decoded")
     _check_damage(path, condition, max_damaged)
+
+
+def _expand_held_frames(pictures: Iterator[Picture], timeline: Timeline, condition: Condition) -> Iterator[Picture]:
+    """Yield each frame of an animated image as often as it is displayed, and set the frame rate from the delays."""
+    condition.repeated = timeline.repeated
+    for picture, count in zip(pictures, chain(timeline.repeats, repeat(1)), strict=False):
+        # FFmpeg's timing of a GIF averages over held frames, and invents 10 fps if there are no delays.
+        condition.rate = timeline.fps
+        condition.seconds = None
+        yield from repeat(picture, count)
+    condition.uneven = None
+    if timeline.fps and timeline.repeated:
+        shown = sum(timeline.repeats) / timeline.seconds
+        if abs(shown / timeline.fps - 1) > EVEN:
+            condition.uneven = (timeline.fps, shown)
 
 
 def _check_damage(path: Path, condition: Condition, max_damaged: int | None) -> None:

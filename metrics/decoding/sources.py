@@ -32,6 +32,15 @@ _STREAMS = (Path("/dev"), Path("/dev/fd"), Path("/proc/self/fd"))
 UNEVEN = "states"
 """First word of the flag of a video whose frames do not keep the rate that its container states."""
 
+IRREGULAR_STEPS = "irregular steps"
+"""Start of the flag of a video that was resampled to a frame rate that does not divide its own."""
+
+EVEN = 0.05
+"""Largest relative difference of stated and shown rate that is rounding: times of short videos are coarse."""
+
+ARRAYS = frozenset({".npy", ".npz"})
+"""File extensions of videos saved by NumPy."""
+
 END_UNKNOWN = "completeness unknown"
 """Flag of a file that does not state how many frames it should have."""
 
@@ -47,6 +56,8 @@ class Condition:
         rate: frames per second; None where none is stated.
         lossy: whether the format gives other pixels than were saved, as H.264, JPEG and GIF do.
         seconds: when the latest frame is shown, counted from the first; None where the file does not say.
+        repeated: Number of frames that expanding the held frames of an animated image adds.
+        irregular: The video's frame rate and the rate it is resampled to, if the first is no multiple of the second.
     """
 
     damaged: int = 0
@@ -55,6 +66,8 @@ class Condition:
     rate: float | None = None
     lossy: bool | None = None
     seconds: float | None = None
+    repeated: int = 0
+    irregular: tuple[float, float] | None = None
 
     def flags(self) -> tuple[str, ...]:
         """Returns the faults to list beside a video's scores, a few words each; none for an undamaged video.
@@ -68,6 +81,8 @@ class Condition:
             flags.append(END_UNKNOWN)
         if self.uneven:
             flags.append(f"{UNEVEN} {{:.4g}} fps, shows {{:.3g}}".format(*self.uneven))
+        if self.irregular:
+            flags.append(f"{IRREGULAR_STEPS} from {self.irregular[0]:.4g} to {self.irregular[1]:.4g} fps")
         return tuple(flags)
 
 
@@ -94,6 +109,11 @@ def _on_disk(path: Path) -> Path:
     return next(alike, folder / path.name)
 
 
+def stored_file(path: Path) -> Path:
+    """Return the file or folder that stores a video: the path itself, except for one of several videos in an array."""
+    return path.parent if path.parent.suffix.lower() in ARRAYS and path.parent.is_file() else path
+
+
 def refuse_large(path: Path, width: int, height: int) -> None:
     """Raises VideoError if a frame has more than `MOST_PIXELS`."""
     if width * height > MOST_PIXELS:
@@ -101,12 +121,14 @@ def refuse_large(path: Path, width: int, height: int) -> None:
         raise VideoError("too-large", f"{path}: its frames have {sizes}: save it smaller")
 
 
-def source_kind(path: str | Path) -> Literal["folder", "animation", "container"]:
+def source_kind(path: str | Path) -> Literal["folder", "animation", "array", "container"]:
     """Returns the kind of a file by its first bytes: Pillow reads folders and animations, FFmpeg containers.
+
+    NumPy files are recognized by their extension.
 
     Others are a `VideoError`, playlists too, which would read other files.
     """
-    path = absolute(path)
+    path = stored_file(absolute(path))
     try:
         mode = path.stat().st_mode
         if stat.S_ISDIR(mode):
@@ -123,6 +145,8 @@ def source_kind(path: str | Path) -> Literal["folder", "animation", "container"]
         raise VideoError("unreadable", f"{path} cannot be opened: {error}") from error
     if not head:
         raise VideoError("empty", f"{path} has no bytes in it")
+    if path.suffix.lower() in ARRAYS:
+        return "array"
     text = head.lstrip(b" \t\r\n\xef\xbb\xbf")
     if text.startswith(_PLAYLISTS) or (text.startswith(b"<?xml") and b"<MPD" in text):
         raise VideoError("not-a-video", f"{path} is a playlist: give the videos it names")

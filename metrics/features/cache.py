@@ -23,6 +23,8 @@ from pathlib import Path
 import numpy as np
 
 from metrics.decoding import DEFAULT_FPS, READER_VERSION, frame_files, source_kind
+from metrics.decoding.arrays import hash_array
+from metrics.decoding.sources import stored_file
 from metrics.errors import VideoError
 from metrics.features.base import Arrays, Feature, FeatureReader
 
@@ -173,6 +175,8 @@ def file_hashes(path: Path) -> list[bytes]:
     Raises:
         VideoError: it is no file that can be read twice, or cannot be read to its end.
     """
+    if stored_file(path) != path:
+        return [hash_array(path)]
     hashes = []
     for file in frame_files(path) if source_kind(path) == "folder" else [path]:
         try:

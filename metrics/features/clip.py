@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from metrics.availability import is_openai_clip_missing, is_torch_installed
 from metrics.errors import SettingError, WeightsError
-from metrics.features.hub_models import HUB, folder_of, name_of
+from metrics.features.hub_models import HUB, folder_of, name_of, needs_lowercase
 from metrics.weights import identity_of
 
 if TYPE_CHECKING:
@@ -19,6 +19,9 @@ if TYPE_CHECKING:
 
 RESIZE_MODES = MappingProxyType({"crop": "shortest", "squash": "squash", "pad": "longest"})
 """What open_clip calls our ways to fit a picture into a square."""
+
+OWN_PREPROCESSING = "own"
+"""How scores store the preprocessing of a transformers model. As a setting, it means the same as ""."""
 
 OPEN_CLIP_HUB = "hf-hub:"
 """Begins open_clip's name of a model whose configuration lies in a repository of its own."""
@@ -63,6 +66,8 @@ class ClipFeatures(ClipSettings):
     preprocess: str = ""
 
     def __post_init__(self) -> None:
+        if self.preprocess == OWN_PREPROCESSING:
+            self.preprocess = ""
         if self.preprocess not in ("", *RESIZE_MODES, "vbench"):
             raise SettingError(
                 "CLIP preprocessing is 'crop', 'squash', 'pad' or 'vbench', or '' for the model's own, "
@@ -75,7 +80,13 @@ class ClipFeatures(ClipSettings):
 
     def identity(self, prompt: str) -> str:
         """Returns the name of the features in the cache; the device is left out, as it hardly changes them."""
-        return f"clip 1 {self.describe()} {self._files()} {self.fitted()} {self.dtype} {prompt!r}"
+        identity = f"clip 1 {self.describe()} {self._files()} {self.fitted()} {self.dtype} {prompt!r}"
+        return " ".join([identity, *self.text_settings().values()])
+
+    def text_settings(self) -> dict[str, str]:
+        """Return how prompts are changed before they are tokenized. Scores store this with their settings."""
+        folder = folder_of(self.model) if self._of_transformers() else None
+        return {"text_case": "lower"} if folder is not None and needs_lowercase(folder) else {}
 
     def describe(self) -> str:
         """Returns the model's name for people."""
@@ -89,7 +100,7 @@ class ClipFeatures(ClipSettings):
         Source: open_clip 3.3, `factory.py` (where a model's `resize_mode` is looked up), `transform.py:24` (default).
         """
         if self.preprocess or self._of_transformers():
-            return self.preprocess or "own"
+            return self.preprocess or OWN_PREPROCESSING
         known: Mapping[str, object] = {}
         if self.weights:
             known = _described(Path(self.weights) / "open_clip_config.json")

@@ -19,7 +19,7 @@ from torchvision.transforms.functional import InterpolationMode, center_crop, re
 from metrics.api import ChangingText, Frames, StyledText
 from metrics.errors import WeightsError
 from metrics.features.base import Arrays, FramePass
-from metrics.features.hub_models import folder_of, name_of, refusal
+from metrics.features.hub_models import folder_of, name_of, needs_lowercase, refusal
 from metrics.features.pictures import normalised, sent, uploaded
 from metrics.quiet import quiet_transformers, without_logs
 from metrics.weights import load_pretrained
@@ -35,11 +35,13 @@ class ClipNetwork(ABC):
         activation: name of the activation in the image tower's blocks: OpenAI's weights need QuickGELU.
         scale: factor by which the model scales cosines.
         bias: what is added before a sigmoid gives a probability; None for models without one.
+        max_tokens: Number of tokens after which a prompt is truncated.
     """
 
     activation: str
     scale: float
     bias: float | None
+    max_tokens: int
 
     def __init__(self) -> None:
         self._texts: dict[str, tuple[Tensor, bool]] = {}
@@ -96,6 +98,7 @@ class OpenClip(ClipNetwork):
             reason = "is not on this machine" if _never_fetched(error) else f"cannot be loaded: {error}"
             raise WeightsError(f"CLIP {name} {pretrained} {reason}. {_advice(weights)}") from error
         self._tokenizer = open_clip.get_tokenizer(name)
+        self.max_tokens = self._tokenizer([""]).shape[1]
         own = open_clip.transform.PreprocessCfg(**self._model.visual.preprocess_cfg)
         self._own = replace(own, resize_mode=resize_mode or own.resize_mode)
         self._fitted = open_clip.transform.image_transform_v2(self._own, is_train=False)
@@ -155,7 +158,8 @@ class PretrainedClip(ClipNetwork):
         except (OSError, ValueError, RuntimeError, ImportError) as error:
             raise WeightsError(f"{name} cannot be loaded: {error}. If files are missing, {fetch}") from error
         self._network, self._device, self._dtype = network.to(device), device, getattr(torch, dtype)
-        self._length = min(self._processor.tokenizer.model_max_length, config.text_config.max_position_embeddings)
+        self._lowercase = needs_lowercase(folder)
+        self.max_tokens = min(self._processor.tokenizer.model_max_length, config.text_config.max_position_embeddings)
         self.activation = str(config.vision_config.hidden_act)
         self.scale = float(network.logit_scale.detach().float().exp())
         added = dict(network.named_parameters()).get("logit_bias")
@@ -173,11 +177,15 @@ class PretrainedClip(ClipNetwork):
         return features
 
     def _encoded(self, prompt: str) -> tuple[Tensor, bool]:
-        settings: dict[str, Any] = {"padding": "max_length", "max_length": self._length, "return_tensors": "pt"}
+        if self._lowercase:
+            prompt = prompt.lower()
+        settings: dict[str, Any] = {"padding": "max_length", "max_length": self.max_tokens, "return_tensors": "pt"}
         tokens = self._processor(text=[prompt], truncation=True, **settings).to(self._device)
         with torch.inference_mode():
             features = self._network.get_text_features(**tokens).pooler_output[0].float()
-        return features, len(self._processor.tokenizer(prompt)["input_ids"]) > self._length
+        # These tokens are only counted. Without `verbose=False`, transformers warns that they would overflow the model.
+        all_tokens = self._processor.tokenizer(prompt, verbose=False)["input_ids"]
+        return features, len(all_tokens) > self.max_tokens
 
 
 class ClipFeaturesPass(FramePass):
@@ -187,6 +195,7 @@ class ClipFeaturesPass(FramePass):
         image: float32 [T, D], raw image features.
         text: float32 [D], raw text features of the prompt; [K, D] of each of K texts where it changes.
         truncated: bool [1], whether the prompt was cut off.
+        max_tokens: int [1], the length it was cut to; only if it was.
         activation, scale, bias: [1], those of `ClipNetwork`; `bias` of a sigmoid model alone.
         style: float32 [D], of a `StyledText` alone: raw text features of the name of the style.
     """
@@ -208,6 +217,8 @@ class ClipFeaturesPass(FramePass):
             "activation": np.array([network.activation]),
             "scale": np.array([network.scale], np.float32),
         }
+        if any(cut):
+            arrays["max_tokens"] = np.array([network.max_tokens])
         if network.bias is not None:
             arrays["bias"] = np.array([network.bias], np.float32)
         if isinstance(prompt, StyledText):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
@@ -10,6 +11,9 @@ HUB = "hub:"
 
 MODEL_TYPES = ("altclip", "chinese_clip", "clip", "metaclip_2", "siglip", "siglip2")
 """Models of transformers that compare pictures with texts, as their `config.json` calls them."""
+
+LOWERCASING_TOKENIZERS = ("BertTokenizer", "CLIPTokenizer", "SiglipTokenizer")
+"""Tokenizer classes that apply `do_lower_case` themselves. Others, such as Gemma's, ignore it."""
 
 
 def name_of(model: str) -> str:
@@ -34,6 +38,26 @@ def folder_of(model: str) -> Path | None:
     repository, _, revision = model.removeprefix(HUB).partition("@")
     kept = try_to_load_from_cache(repository, "config.json", revision=revision or None)
     return Path(kept).parent if isinstance(kept, str) else None
+
+
+def needs_lowercase(folder: Path) -> bool:
+    """Return whether a model was trained on lowercase text but its tokenizer may keep capitals, as SigLIP 2's does."""
+    tokenizer = _read_config(folder / "tokenizer_config.json")
+    tokenizer_class = str(tokenizer.get("tokenizer_class", ""))
+    if tokenizer_class.startswith(LOWERCASING_TOKENIZERS):
+        return False
+    # Saving a tokenizer again can drop `do_lower_case`. Every SigLIP model was trained on lowercase text.
+    is_siglip = _read_config(folder / "config.json").get("model_type") in ("siglip", "siglip2")
+    return bool(tokenizer.get("do_lower_case", is_siglip))
+
+
+def _read_config(path: Path) -> Mapping[str, object]:
+    """Return a JSON configuration, or nothing if it is unreadable. Loading the model reports that error."""
+    try:
+        config = json.loads(path.read_text("utf-8"))
+    except (OSError, ValueError):
+        return {}
+    return config if isinstance(config, dict) else {}
 
 
 def refusal(config: Mapping[str, object]) -> str:

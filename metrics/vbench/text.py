@@ -87,6 +87,9 @@ class AppearanceStyle(ClipSettings, SeriesMean, FeatureReader):
     def features(self) -> tuple[Feature, ...]:
         return (self.clip_feature(),)
 
+    def resolved(self) -> Mapping[str, str]:
+        return self.clip_feature().text_settings()
+
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
         found = tables[self.clip_feature()]
         if not isinstance(video.prompt, StyledText):

@@ -14,9 +14,10 @@ import numpy as np
 import pytest
 
 from baselines.program.command import Command, filled
+from baselines.program.output import read_output_frames
 from bench.config.catalog import find_plugins
 from generators.api import Frames, Request, Start, TextChange, TimedFrames
-from generators.video_files import answer_frames, write_clip
+from generators.video_files import write_clip
 from generators.weights import MissingWeightsError
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -26,7 +27,8 @@ import argparse, sys
 sys.path.insert(0, {root!r})
 from pathlib import Path
 import numpy as np
-from generators.video_files import answer_frames, write_clip
+from baselines.program.output import read_output_frames
+from generators.video_files import write_clip
 parser = argparse.ArgumentParser()
 for name in ("prompt", "video", "out"):
     parser.add_argument("--" + name)
@@ -36,7 +38,7 @@ parser.add_argument("--fps", type=float)
 a = parser.parse_args()
 print("prompt:", a.prompt, flush=True)
 if a.video:
-    given = np.stack(list(answer_frames(Path(a.video))))
+    given = np.stack(list(read_output_frames(Path(a.video))))
     assert given.shape[1:] == (a.height, a.width, 3), given.shape
     new = np.repeat(given[-1:] // 2, a.frames - len(given), axis=0)
     write_clip(Path(a.out), np.concatenate([given, new]), a.fps)
@@ -174,7 +176,7 @@ def test_native_size_and_latents(tmp_path: Path) -> None:
     [
         ("import sys; print('no weights at x'); sys.exit(3)", {}, "exit code 3; it said last: no weights at x"),
         ("pass", {}, r"no result matches out\.mp4: the program left"),
-        ("open('out.mp4', 'w').write('x')", {}, "cannot be read as a video"),
+        ("open('out.mp4', 'w').write('x')", {}, "cannot be opened as a video"),
         ("import os; os.mkdir('f')", {"result": "f"}, "holds no frame"),
     ],
 )
@@ -252,4 +254,4 @@ def test_a_placeholder_in_a_prompt_stays_text() -> None:
 def test_clips_are_written_without_loss(tmp_path: Path) -> None:
     noise = np.random.default_rng(0).integers(0, 256, (3, 16, 32, 3)).astype(np.uint8)
     write_clip(tmp_path / "a.mp4", noise, 7.5)
-    np.testing.assert_array_equal(np.stack(list(answer_frames(tmp_path / "a.mp4"))), noise)
+    np.testing.assert_array_equal(np.stack(list(read_output_frames(tmp_path / "a.mp4"))), noise)

@@ -161,7 +161,7 @@ def test_a_range_that_is_not_known_is_refused(tmp_path: Path, values: np.ndarray
 @pytest.mark.parametrize(
     ("names", "reason", "words"),
     [
-        (["0.ppm", "1.ppm"], "no-frames", "It holds .ppm"),
+        (["0.tga", "1.tga"], "no-frames", "It holds .tga"),
         (["a.mp4"], "no-frames", "It holds .mp4"),
         ([], "no-frames", "It is empty"),
         (["a/0.png"], "no-frames", "It holds folders: name what lies in them, such as '"),

@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import io
+import logging
+import shutil
+import string
 from pathlib import Path
 
 import numpy as np
@@ -12,6 +15,7 @@ import torch
 from transformers import (
     AutoModel,
     AutoProcessor,
+    GemmaTokenizer,
     SiglipConfig,
     SiglipImageProcessor,
     SiglipModel,
@@ -19,7 +23,9 @@ from transformers import (
     SiglipTokenizer,
 )
 
+import bench
 from bench.cli import main
+from generators.video_files import write_clip
 from metrics import SettingError, WeightsError, score_frames
 from metrics.api import StyledText
 from metrics.clip import ClipScore
@@ -89,6 +95,35 @@ def test_it_takes_the_place_of_the_weights_that_a_profile_names(siglip: Path) ->
 def test_another_preprocessing_than_its_own_is_refused(siglip: Path) -> None:
     with pytest.raises(SettingError, match="prepares pictures in its own way, not by 'crop'"):
         ClipScore(model=str(siglip), preprocess="crop")
+
+
+def test_siglip2_gets_its_prompts_in_lowercase(siglip, tmp_path):
+    folder = shutil.copytree(siglip, tmp_path / "siglip2", ignore=shutil.ignore_patterns("*token*", "spiece.model"))
+    tokens = ["<pad>", "<eos>", "<bos>", "<unk>", "<mask>", "▁", *string.ascii_letters]
+    vocabulary = {token: index for index, token in enumerate(tokens)}
+    GemmaTokenizer(vocab=vocabulary, merges=[], do_lower_case=True, padding_side="right").save_pretrained(folder)
+    metric = ClipScore(model=str(folder))
+    values = [score_frames(frames(2), 10, prompt, [metric])["clip"].value for prompt in ("A Ball", "a ball", "a cube")]
+    assert values[0] == values[1] != values[2]
+    # Scores and cached features from before this rule are not reused. Those of other models are.
+    assert metric.resolved() == {"preprocess": "own", "text_case": "lower"}
+    assert metric.features()[0].identity("A Ball").endswith(" lower")
+    assert ClipScore(model=str(siglip)).resolved() == {"preprocess": "own"}
+
+
+def test_score_reports_truncation_and_the_report_has_curves(
+    siglip, tmp_path, capfd, caplog, monkeypatch, blank_figures
+):
+    monkeypatch.setattr(logging.getLogger("transformers"), "propagate", True)
+    folder = shutil.copytree(siglip, tmp_path / "model")
+    write_clip(tmp_path / "a.mp4", frames(48), 8)
+    options = ["--metrics", "clip", "--set", f"metrics.clip.model={folder}", "--out", str(tmp_path / "out")]
+    code, printed = said(capfd, "score", str(tmp_path / "a.mp4"), "--prompts", 9 * PROMPT, *options, "--no-cache")
+    assert code == 0
+    assert f"clip: 1 prompt was truncated to {LENGTH} tokens" in printed
+    assert "indexing errors" not in printed + caplog.text
+    shutil.rmtree(folder)  # The report may be written on another machine.
+    assert "\nclip," in bench.report(tmp_path / "out").with_name("curves.csv").read_text()
 
 
 def said(capsys: pytest.CaptureFixture[str], *words: str) -> tuple[object, str]:

@@ -1,0 +1,51 @@
+"""Keeps `compare` from mixing scores of frames that different revisions of the video reader produced."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from bench.store.external import is_animated_image, may_be_outdated, outdated_reason, stated_rate
+from bench.store.records import Record
+from metrics.decoding.rates import same_rate
+from metrics.decoding.revisions import READER_REVISION
+from metrics.decoding.sources import IRREGULAR_STEPS
+
+OUTDATED_FRAMES = "outdated frames"
+"""Flag of a record whose scores are, or may be, of other frames than the reader yields now. It is never stored."""
+
+OUTDATED_OBSTACLE = (
+    "an earlier release read some of the videos differently (it did not expand held frames of GIF, WebP and APNG, or "
+    "select the nearest frames for --rate); run the `score` command of the older results again"
+)
+
+
+def flag_outdated(records: Sequence[Record]) -> tuple[Record, ...]:
+    """Return the records, with `OUTDATED_FRAMES` added to those that cannot be compared with the others."""
+    current = [
+        record
+        for record in records
+        if record.status == "ok" and (record.reader_revision == READER_REVISION or not record.source)
+    ]
+    rates = {stated_rate(record) for record in current}
+    irregular = any(flag.startswith(IRREGULAR_STEPS) for record in current for flag in record.flags)
+
+    def is_outdated(record: Record) -> bool:
+        animated = is_animated_image(record)
+        # If an earlier release resampled both sides, they agree with each other. Merged frames are wrong regardless.
+        if not may_be_outdated(record) or not (animated or current):
+            return False
+        path = Path(record.source)
+        reason = outdated_reason(record, path) if path.is_absolute() else None
+        if reason is not None:
+            return bool(reason)
+        # The video is gone, so only the records can tell. Merged frames lowered the average frame rate.
+        if not animated:
+            return irregular
+        resampled = record.wanted is not None and record.wanted.rate > 0
+        return any(resampled or not same_rate(stated_rate(record), rate) for rate in rates)
+
+    return tuple(
+        replace(record, flags=(*record.flags, OUTDATED_FRAMES)) if is_outdated(record) else record for record in records
+    )

@@ -1,0 +1,60 @@
+"""Measures how much the conversion from YUV to RGB moves MAWE.
+
+The official script reads videos with torchvision's `read_video`, which uses PyAV's default conversion. That conversion
+repeats chroma samples, whereas `metrics.decoding` interpolates them. This study scores the same frame pairs both ways.
+
+    python -m bench.studies.color_conversion VIDEO [VIDEO ...]
+"""
+
+from __future__ import annotations
+
+import argparse
+from collections.abc import Iterable, Iterator
+from itertools import pairwise
+from pathlib import Path
+
+import av
+import numpy as np
+
+from metrics.api import Frames
+from metrics.decoding import read_frames
+from metrics.mawe import Mawe
+
+
+def default_conversion(path: Path) -> Iterator[Frames]:
+    """Yield the frames of a video as PyAV converts them by default."""
+    with av.open(str(path)) as container:
+        for frame in container.decode(video=0):
+            yield frame.to_ndarray(format="rgb24")
+
+
+def sampled_mawe(metric: Mawe, frames: Iterable[Frames], stride: int) -> float:
+    """Return MAWE over every `stride`-th pair of consecutive frames, skipping pairs without motion."""
+    values = []
+    for index, pair in enumerate(pairwise(frames)):
+        if index % stride == 0:
+            accumulator = metric.begin("", 1.0)
+            accumulator.update(np.stack(pair))
+            values.append(accumulator.compute(()).value)
+    return float(np.mean([value for value in values if value is not None]))
+
+
+def main() -> None:
+    """Print MAWE under both conversions for each video, then the distribution of the relative change."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("videos", nargs="+", type=Path)
+    parser.add_argument("--flow", default="dis", help="optical flow estimator")
+    parser.add_argument("--stride", type=int, default=1, help="score every N-th pair of frames")
+    arguments = parser.parse_args()
+    metric = Mawe(flow=arguments.flow)
+    changes = []
+    for path in arguments.videos:
+        ours = sampled_mawe(metric, (chunk[0] for chunk in read_frames(path, chunk=1)), arguments.stride)
+        official = sampled_mawe(metric, default_conversion(path), arguments.stride)
+        changes.append(100 * (official / ours - 1))
+        print(f"{path}: ours {ours:.4f}, official conversion {official:.4f} ({changes[-1]:+.1f} %)", flush=True)
+    print(f"{len(changes)} videos: median {np.median(changes):+.1f} %, {min(changes):+.1f} to {max(changes):+.1f} %")
+
+
+if __name__ == "__main__":
+    main()

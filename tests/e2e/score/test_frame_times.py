@@ -1,0 +1,134 @@
+"""`score`, `run` and `compare` agree on which frames a file has, and when they are shown."""
+
+import shutil
+import sys
+
+import av
+import numpy as np
+import pytest
+from click.testing import CliRunner
+from PIL import Image
+
+import bench
+from baselines.program.command import Command
+from bench.cli import cli
+from bench.store.store import Store
+from generators.api import Request, Start
+from generators.video_files import write_clip, write_pictures
+from metrics.decoding import read_frames
+from metrics.decoding.delays import Timeline
+
+MOVING = np.random.default_rng(0).integers(0, 250, (32, 32, 32, 3), np.uint8)
+FROZEN = MOVING[np.minimum(np.arange(32), 15)]
+
+
+def write_webp(path, frames, duration):
+    path.parent.mkdir(exist_ok=True)
+    first, *rest = map(Image.fromarray, frames)
+    first.save(path, save_all=True, append_images=rest, duration=duration, lossless=True)
+
+
+def write_mp4(path, frames, fps):
+    path.parent.mkdir(exist_ok=True)
+    write_clip(path, frames, fps)
+
+
+def records_of(folder):
+    return Store(folder).records()
+
+
+@pytest.fixture(autouse=True)
+def in_empty_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+
+
+@pytest.fixture
+def earlier_results(tmp_path, monkeypatch):
+    """Score a frozen WebP into "old" without expanding held frames, as earlier releases did."""
+    write_webp(tmp_path / "model/a.webp", FROZEN, 125)
+    with monkeypatch.context() as patch:
+        patch.setattr("metrics.decoding.reader.read_timeline", lambda path: Timeline((1,) * 16, 4.0, 4.0))
+        patch.setattr("bench.execution.external.READER_REVISION", 0)
+        assert bench.score("model", "a ball", metrics="stillness", out="old").value.item() == 0
+
+
+def test_merged_frames_are_scored_again_once_and_not_from_the_cache(earlier_results):
+    command = ["score", "model", "--prompts", "a ball", "--metrics", "stillness", "--out", "old"]
+    assert "scored again, because an earlier release counted each held frame" in CliRunner().invoke(cli, command).output
+    (record,) = records_of("old")
+    assert (record.num_frames, record.fps) == (32, 8.0)
+    assert record.scores["stillness"].value == pytest.approx(100 * 16 / 31)
+    assert "scored again" not in CliRunner().invoke(cli, command).output
+
+
+@pytest.mark.parametrize("video_is_gone", [False, True])
+def test_compare_does_not_mix_merged_and_expanded_frames(earlier_results, video_is_gone):
+    bench.score("model", "a ball", metrics="stillness", out="new", frames=16)
+    if video_is_gone:
+        shutil.rmtree("model")
+    comparison = bench.compare("old", "new", "stillness")
+    assert not comparison.passed
+    assert "an earlier release read some of the videos differently" in comparison.failures["stillness"][0]
+
+
+def psnr(**options):
+    table = bench.score("fast", reference="base", metrics="psnr", out="out", **options)
+    return table.value.dropna().item()
+
+
+@pytest.mark.parametrize("options", [{}, {"rate": 24}, {"rate": 8}])
+def test_a_webp_with_rounded_delays_matches_its_reference(tmp_path, options):
+    write_mp4(tmp_path / "base/a.mp4", MOVING, 24)
+    write_webp(tmp_path / "fast/a.webp", MOVING + 2, 41)
+    assert psnr(**options) == pytest.approx(42.11, abs=0.01)
+
+
+def test_an_assumed_frame_rate_does_not_contradict_a_stated_one(tmp_path):
+    write_pictures(tmp_path / "base/a", MOVING)
+    write_mp4(tmp_path / "fast/a.mp4", MOVING + 2, 16)
+    assert psnr() == pytest.approx(42.11, abs=0.01)
+
+
+def test_a_second_command_keeps_the_resampled_frame_rate(tmp_path):
+    write_pictures(tmp_path / "a", MOVING)
+    for _ in range(2):
+        bench.score("a", metrics="stillness", out="out", fps=16, rate=8)
+    assert [record.fps for record in records_of("out")] == [8]
+
+
+def test_every_video_in_numpy_files_is_scored(blank_figures):
+    np.save("clip.npy", MOVING)
+    np.savez("samples.npz", np.stack([MOVING[::-1], FROZEN]))
+    table = bench.score(["clip.npy", "samples.npz"], metrics="stillness", out="out", fps=8)
+    assert sorted(table.value) == pytest.approx([0, 0, 100 * 16 / 31])
+    store = Store("out")
+    np.testing.assert_array_equal(np.concatenate(list(store.frames(store.records()[-1]))), FROZEN)
+
+
+def write_lossy_mp4(path):
+    with av.open(str(path), "w") as container:
+        stream = container.add_stream("libx264", rate=8)
+        stream.width, stream.height, stream.pix_fmt = 32, 32, "yuv420p"
+        for frame in MOVING:
+            container.mux(stream.encode(av.VideoFrame.from_ndarray(frame, "rgb24")))
+        container.mux(stream.encode())
+
+
+def generate_by_copying(source, count):
+    copy = "copytree" if source.is_dir() else "copy"
+    argv = [sys.executable, "-c", f"import shutil, sys; shutil.{copy}(*sys.argv[1:])", str(source), "{out}"]
+    return list(Command(argv=argv).generate(Request("a ball", 0, count, 32, 32, 8.0), Start(MOVING[:0], MOVING[:0])))
+
+
+def test_a_program_output_has_the_pixels_that_score_reads(tmp_path):
+    write_lossy_mp4(tmp_path / "a.mp4")
+    chunks = generate_by_copying(tmp_path / "a.mp4", 32)
+    np.testing.assert_array_equal(np.concatenate(chunks), np.concatenate(list(read_frames(tmp_path / "a.mp4"))))
+
+
+def test_a_program_output_has_the_order_that_score_reads(tmp_path):
+    (tmp_path / "frames").mkdir()
+    for name, frame in zip(("t0", "t0.25", "t0.5"), MOVING, strict=False):
+        Image.fromarray(frame).save(tmp_path / f"frames/{name}.png")
+    np.testing.assert_array_equal(np.concatenate(generate_by_copying(tmp_path / "frames", 3)), MOVING[:3])
