@@ -20,14 +20,23 @@ from metrics.decoding.sources import Picture
 EXACT = "bicubic+accurate_rnd+full_chroma_int+bitexact"
 """Flags of FFmpeg's filter `scale`."""
 
+DRAFT = "bilinear"
+"""Its flags for previews."""
+
 PLANES = "gbrp"
 """FFmpeg's name of planes of green, blue and red."""
 
 
 class RgbConverter:
-    """Converts the frames of one video."""
+    """Converts the frames of one video.
 
-    def __init__(self) -> None:
+    Args:
+        draft_side: If positive, larger frames are scaled down to this longest side with a fast, inexact filter. Such
+            frames are for previews, never for scores.
+    """
+
+    def __init__(self, draft_side: int = 0) -> None:
+        self._draft_side = draft_side
         self._graph: Any = None
         self._fits: tuple[object, ...] | None = None
 
@@ -35,7 +44,7 @@ class RgbConverter:
         """Returns a frame of PyAV as RGB [H, W, 3], as it is stored."""
         looks = frame.width, frame.height, frame.format.name, frame.colorspace, frame.color_range
         if looks != self._fits:
-            self._graph, self._fits = _graph(frame), looks
+            self._graph, self._fits = _graph(frame, self._draft_side), looks
         self._graph.push(frame)
         converted = self._graph.pull()
         return _packed(converted) if converted.format.name == PLANES else np.asarray(converted.to_ndarray(), np.uint8)
@@ -51,14 +60,18 @@ def _packed(frame: Any) -> Picture:
     return np.asarray(cv2.merge([red, green, blue]), np.uint8)
 
 
-def _graph(frame: Any) -> Any:
+def _graph(frame: Any, draft_side: int) -> Any:
     """Returns a graph that converts frames like this one: to planes where chroma is converted, else to packed RGB."""
     target = "rgb24" if frame.format.is_rgb or len(frame.format.components) < 3 else PLANES
+    scaling = f"flags={EXACT}"
+    if 0 < draft_side < (longest := max(frame.width, frame.height)):
+        width, height = (max(2, 2 * round(side * draft_side / longest / 2)) for side in (frame.width, frame.height))
+        scaling, target = f"w={width}:h={height}:flags={DRAFT}", "rgb24"
     graph = Graph()
     graph.link_nodes(
         graph.add_buffer(width=frame.width, height=frame.height, format=frame.format, time_base=frame.time_base),
         graph.add("setparams", "chroma_location=unspecified"),
-        graph.add("scale", f"flags={EXACT}"),
+        graph.add("scale", scaling),
         graph.add("format", f"pix_fmts={target}"),
         graph.add("buffersink"),
     ).configure()

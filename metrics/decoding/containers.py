@@ -38,13 +38,13 @@ PROGRESSIVE = (0, 1)
 """FFmpeg's field orders "unknown" and "progressive". An interlaced stream may store each field in its own packet."""
 
 
-def container_pictures(path: Path, condition: Condition) -> Iterator[Picture]:
+def container_pictures(path: Path, condition: Condition, draft_side: int = 0) -> Iterator[Picture]:
     """Yields the frames of a container and notes their condition; a packet that cannot be decoded counts as damaged."""
     with _opened(path) as (container, stream):
         codec = stream.codec_context.codec
         condition.lossy = bool(codec.lossy or codec.name == "gif")  # which keeps 256 colours
         rate = condition.rate = _rate(container, stream)
-        converter, corrupt, times = RgbConverter(), set[int | None](), list[float]()
+        converter, corrupt, times = RgbConverter(draft_side), set[int | None](), list[float]()
         packets, end = 0, 0.0
         for packet in _packets(container, path):
             end = max(end, _end_of(packet, (packet.stream == stream) / (rate or DEFAULT_FPS)))

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import astuple, dataclass, field
+from functools import partial
 from itertools import chain, islice, repeat
 from pathlib import Path
 
@@ -75,15 +76,17 @@ class VideoReader:
 
     Args:
         max_damaged: damaged frames that are accepted, >= 0; one more is an error. None to count them only.
+        draft_side: If positive, larger frames of a container are scaled down to this longest side, quickly and
+            inexactly. For previews only.
 
     Attributes:
         condition: of what was read; complete once the last chunk was taken.
     """
 
-    def __init__(self, path: str | Path, max_damaged: int | None = None) -> None:
+    def __init__(self, path: str | Path, max_damaged: int | None = None, *, draft_side: int = 0) -> None:
         self._path = absolute(path)
         self.condition = Condition()
-        self._pictures = _read_pictures(self._path, source_kind(path), self.condition, max_damaged)
+        self._pictures = _read_pictures(self._path, source_kind(path), self.condition, max_damaged, draft_side)
 
     def probe(self) -> Probe:
         """Returns rate and size, from the header and the first frame; called before `frames`."""
@@ -142,7 +145,9 @@ def check_resampling(path: Path, fps: float, rate: float) -> None:
         )
 
 
-def _read_pictures(path: Path, kind: str, condition: Condition, max_damaged: int | None) -> Iterator[Picture]:
+def _read_pictures(
+    path: Path, kind: str, condition: Condition, max_damaged: int | None, draft_side: int
+) -> Iterator[Picture]:
     """Yield every frame of a video, at least one.
 
     This is not a method of `VideoReader`: a reader that stops early would be in a reference cycle with its generator,
@@ -150,11 +155,11 @@ def _read_pictures(path: Path, kind: str, condition: Condition, max_damaged: int
     """
     from metrics.decoding.containers import container_pictures
 
-    sources = {
+    sources: dict[str, Callable[[Path, Condition], Iterator[Picture]]] = {
         "folder": folder_pictures,
         "animation": moving_pictures,
         "array": array_pictures,
-        "container": container_pictures,
+        "container": partial(container_pictures, draft_side=draft_side),
     }
     pictures = sources[kind](path, condition)
     if kind in ("animation", "container") and (timeline := read_timeline(path)).repeats:

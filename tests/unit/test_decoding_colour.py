@@ -31,3 +31,12 @@ def test_planes_and_packed_pixels_are_the_same_bytes(
     # where chroma lies is unsaid in this frame, so that it needs no help to be converted
     packed = VideoReformatter().reformat(frame, format="rgb24", interpolation=EXACT).to_ndarray()
     np.testing.assert_array_equal(RgbConverter().convert(frame), packed)
+
+
+def test_a_draft_is_smaller_and_nearly_the_same_color() -> None:
+    frame = av.VideoFrame.from_ndarray(np.full((90, 160, 3), (200, 60, 30), np.uint8)).reformat(format="yuv420p")
+    frame.time_base = Fraction(1, 8)
+    exact, draft = RgbConverter().convert(frame), RgbConverter(draft_side=64).convert(frame)
+    assert draft.shape == (36, 64, 3)
+    assert np.abs(draft.astype(int) - exact[0, 0]).max() <= 3
+    np.testing.assert_array_equal(RgbConverter(draft_side=160).convert(frame), exact)
