@@ -66,7 +66,7 @@ def _graph(frame: Any, draft_side: int) -> Any:
     scaling = f"flags={EXACT}"
     if 0 < draft_side < (longest := max(frame.width, frame.height)):
         width, height = (max(2, 2 * round(side * draft_side / longest / 2)) for side in (frame.width, frame.height))
-        scaling, target = f"w={width}:h={height}:flags={DRAFT}", "rgb24"
+        scaling = f"w={width}:h={height}:flags={DRAFT}"
     graph = Graph()
     graph.link_nodes(
         graph.add_buffer(width=frame.width, height=frame.height, format=frame.format, time_base=frame.time_base),
