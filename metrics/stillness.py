@@ -117,7 +117,7 @@ def repetition(thumbnails: NDArray[np.uint8]) -> tuple[float, int | None]:
         >>> repetition(np.broadcast_to(levels[:, None, None, None], (24, 4, 4, 3)))
         (1.0, 8)
     """
-    pictures = thumbnails.reshape(len(thumbnails), -1).astype(np.float32)
+    pictures = thumbnails.reshape(len(thumbnails), -1)
     shares = [_repeated(pictures, period) for period in range(2, min(LONGEST_PERIOD, len(pictures) // 2) + 1)]
     best = max(shares, default=0.0)
     if best < REPEAT_SHARE:
@@ -125,9 +125,19 @@ def repetition(thumbnails: NDArray[np.uint8]) -> tuple[float, int | None]:
     return best, 2 + next(i for i, share in enumerate(shares) if share >= 0.95 * best)
 
 
-def _repeated(pictures: NDArray[np.float32], period: int) -> float:
-    """Returns the share of the frames from `period` on that repeat the frame one period before."""
-    half = period // 2
-    same = np.abs(pictures[period:] - pictures[:-period]).mean(axis=1) <= REPEAT_DIFFERENCE
-    moved = np.abs(pictures[period:] - pictures[period - half : -half]).mean(axis=1) > 2 * REPEAT_DIFFERENCE
-    return float((same & moved).mean())
+def _repeated(pictures: NDArray[np.uint8], period: int) -> float:
+    """Returns the fraction of the frames from index `period` on that repeat the frame one period earlier."""
+    same = _mean_differences(pictures[period:], pictures[:-period]) <= REPEAT_DIFFERENCE
+    candidates = period + np.flatnonzero(same)
+    if not len(candidates):
+        return 0.0
+    moved = _mean_differences(pictures[candidates], pictures[candidates - period // 2]) > 2 * REPEAT_DIFFERENCE
+    return int(moved.sum()) / len(same)
+
+
+def _mean_differences(first: NDArray[np.uint8], second: NDArray[np.uint8]) -> NDArray[np.float64]:
+    """Returns the mean absolute difference of each pair of rows."""
+    import cv2
+
+    totals = np.asarray(cv2.absdiff(first, second)).sum(axis=1, dtype=np.uint32)
+    return np.asarray(totals / first.shape[1], np.float64)

@@ -16,6 +16,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from metrics.api import Frames
+from metrics.features.area_resize import downscale_area
 from metrics.features.base import Arrays, PreparingPass
 from metrics.features.rows import FrameRows
 
@@ -50,6 +51,9 @@ pieces of memory back to the kernel each time, and clearing new ones takes longe
 
 STRIP = 64
 """Rows of frames that are converted to luma at once: what belongs to them stays in a core's cache."""
+
+STRIP_PIXELS = 100_000
+"""Pixels whose saturation and clipping are measured at once."""
 
 EXPOSURE = ("luma", "saturation", "clipped_high", "clipped_low", "contrast")
 """What `exposures` measures: mean luma, mean saturation, shares of clipped pixels, standard deviation of luma."""
@@ -138,7 +142,7 @@ class FrameStatisticsPass(PreparingPass):
 
         shown = [*self._last, *frames]
         self._last = [frame.copy() for frame in shown[-1:]]
-        return [np.mean(means(cv2.absdiff(frame, before))) for before, frame in pairwise(shown)]
+        return [cv2.norm(frame, before, cv2.NORM_L1) / frame.size for before, frame in pairwise(shown)]
 
     def _anchor_distances(self, frame: NDArray[np.uint8]) -> list[float]:
         if len(self._anchors) < self._num_anchors:
@@ -212,20 +216,33 @@ def exposures(frames: Frames) -> list[tuple[float, ...]]:
 
 
 def _light(frame: NDArray[np.uint8]) -> tuple[float, ...]:
-    """Returns the exposure of a frame without its contrast."""
+    """Returns the mean luma, the mean saturation and both fractions of clipped pixels of a frame.
+
+    The frame is processed in strips that fit in the CPU cache.
+    """
     import cv2
 
-    planes = list(np.empty((3, *frame.shape[:2]), np.uint8))
-    cv2.split(frame, planes)  # into arrays that are there, for it copies those it makes
+    saturation = np.empty(frame.shape[:2], np.float32)
+    rows = max(1, STRIP_PIXELS // frame.shape[1])
+    strips = [slice(top, top + rows) for top in range(0, len(frame), rows)]
+    sums = np.sum([_sum_light(frame[strip], saturation[strip]) for strip in strips], axis=0)
+    color = sums[:3] * (1 / saturation.size)
+    high, low = sums[3:] / saturation.size
+    return float(np.dot(LUMA, color)) / 255, cv2.mean(saturation)[0], high, low
+
+
+def _sum_light(strip: NDArray[np.uint8], saturation: NDArray[np.float32]) -> list[float]:
+    """Fills `saturation`, and returns the sums of red, green and blue and the counts of pixels clipped high and low."""
+    import cv2
+
+    planes = list(np.empty((3, *strip.shape[:2]), np.uint8))
+    cv2.split(strip, planes)  # without preallocated planes, OpenCV makes another copy
     red, green, blue = planes
-    largest = cv2.max(cv2.max(red, green), blue)
-    smallest = cv2.min(cv2.min(red, green), blue)
-    pixels = largest.size
-    # A black pixel has no saturation: 0 / 1. Every other one is divided by its own maximum.
-    saturation = np.divide(cv2.subtract(largest, smallest), cv2.max(largest, 1), dtype=np.float32)
-    high = cv2.countNonZero(cv2.compare(largest, CLIPPED_HIGH, cv2.CMP_GE))
-    low = cv2.countNonZero(cv2.compare(largest, CLIPPED_LOW, cv2.CMP_LE))
-    return float(np.dot(LUMA, means(frame))) / 255, cv2.mean(saturation)[0], high / pixels, low / pixels
+    largest = np.maximum(np.maximum(red, green), blue)
+    chroma = largest - np.minimum(np.minimum(red, green), blue)
+    np.divide(chroma, cv2.max(largest, 1), out=saturation, dtype=np.float32)  # 0 / 1 for a black pixel
+    sums = [cv2.sumElems(plane)[0] for plane in planes]
+    return [*sums, int(np.count_nonzero(largest >= CLIPPED_HIGH)), int(np.count_nonzero(largest <= CLIPPED_LOW))]
 
 
 def _contrasts(group: Frames) -> list[float]:
@@ -241,23 +258,18 @@ def _contrasts(group: Frames) -> list[float]:
 
 
 def details(frames: Frames) -> list[tuple[float, float]]:
-    """Returns the edge width of every frame in pixels, and its noise in grey levels, both of its `small_greys`."""
-    return [(edge_width(levels), noise(levels)) for group in groups(frames) for levels in small_greys(group)]
+    """Returns the edge width (pixels) and the noise (gray levels) of every frame, measured on `to_small_gray`."""
+    return [(edge_width(levels), noise(levels)) for levels in map(to_small_gray, frames)]
 
 
-def small_greys(group: Frames) -> list[NDArray[np.float32]]:
-    """Returns the grey levels of up to `TOGETHER` frames, whose shorter side then has `EDGE_SIDE` pixels at most."""
+def to_small_gray(frame: NDArray[np.uint8]) -> NDArray[np.float32]:
+    """Returns the gray levels of a frame, scaled down so that the shorter side has at most `EDGE_SIDE` pixels."""
     import cv2
 
-    greys = [cv2.cvtColor(frame, cv2.COLOR_RGB2GRAY) for frame in group]
-    side = min(greys[0].shape)
-    if side > EDGE_SIDE:
-        # Whole pixels are quick to shrink alone, and halves are rounded otherwise where there are several channels.
-        pictures = [cv2.merge(greys)] if side % EDGE_SIDE else greys
-        scale = EDGE_SIDE / side
-        shrunk = (cv2.resize(p, None, fx=scale, fy=scale, interpolation=cv2.INTER_AREA) for p in pictures)
-        greys = [levels for picture in shrunk for levels in cv2.split(picture)]
-    return [levels.astype(np.float32) for levels in greys]
+    gray = cv2.cvtColor(frame, cv2.COLOR_RGB2GRAY)
+    if min(gray.shape) > EDGE_SIDE:
+        gray = downscale_area(gray, EDGE_SIDE)
+    return np.asarray(gray, np.float32)
 
 
 def edge_width(levels: NDArray[np.float32]) -> float:
@@ -286,7 +298,7 @@ def noise(levels: NDArray[np.float32]) -> float:
 
     Example: noise of ten grey levels in each channel, which is less in their weighted sum.
         >>> grain = np.random.default_rng(0).normal(120, 10, (64, 64, 3)).astype(np.uint8)
-        >>> round(noise(small_greys(grain[None])[0])), noise(np.full((64, 64), 120, np.float32))
+        >>> round(noise(to_small_gray(grain))), noise(np.full((64, 64), 120, np.float32))
         (6, 0.0)
 
     Source: Immerkær (1996), Fast noise variance estimation, Computer Vision and Image Understanding 64(2).

@@ -4,6 +4,7 @@ import cv2
 import numpy as np
 import pytest
 
+from metrics.features.area_resize import downscale_area
 from metrics.features.frame_statistics import LUMA, THUMBNAIL, FrameStatistics, exposures, thumbnail
 
 SIZES = [(480, 832), (512, 512), (300, 304), (48, 32), (17, 40)]
@@ -45,6 +46,24 @@ def test_exposure_is_that_of_whole_frames_at_once(size: tuple[int, int]) -> None
         mean, contrast = np.dot(LUMA, cv2.mean(frame)[:3]), cv2.meanStdDev(luma)[1][0, 0]
         expected = (mean / 255, saturation, (largest >= 252).mean(), (largest <= 3).mean(), contrast / 255)
         assert exposures(frame[None])[0] == expected
+
+
+@pytest.mark.parametrize("short", [257, 288, 320, 384, 480, 512, 576, 704, 720, 1080])
+@pytest.mark.parametrize("excess", [0, 1, 8, 16, 350, 352, 374, 560])
+def test_area_downscaling_equals_opencv(short: int, excess: int) -> None:
+    noise = np.random.default_rng(short + excess).integers(0, 256, (short, short + excess), np.uint8)
+    for image in (noise, noise.T.copy(), noise | 0xF0, 255 * (noise & 1)):
+        expected = cv2.resize(image, None, fx=256 / short, fy=256 / short, interpolation=cv2.INTER_AREA)
+        np.testing.assert_array_equal(downscale_area(image, 256), expected)
+
+
+@pytest.mark.parametrize("size", SIZES)
+def test_the_difference_is_the_mean_over_pixels_and_channels(size: tuple[int, int]) -> None:
+    frames = np.random.default_rng(0).integers(0, 256, (3, *size, 3), np.uint8)
+    statistics = FrameStatistics("difference").begin("")
+    statistics.update(frames)
+    expected = np.abs(np.diff(frames.astype(np.int16), axis=0)).mean(axis=(1, 2, 3)).astype(np.float32)
+    np.testing.assert_array_equal(statistics.arrays()["difference"], expected)
 
 
 def test_fewer_first_frames_are_the_first_columns_of_all() -> None:
