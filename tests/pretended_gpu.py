@@ -44,6 +44,8 @@ ONE_PRECISION = (*PRODUCTS, "native_layer_norm", "native_group_norm")
 FETCHES = ("_local_scalar_dense", "nonzero", "masked_select", "_unique2", "unique_dim", "equal")
 """Operators whose result the CPU needs before it can go on."""
 
+CUDNN_SAMPLER_BATCH = 65_535
+"""Largest batch of cuDNN's grid sampler, which handles bilinear sampling with zero padding and aligned corners."""
 
 OF_GPU = 2**63
 """Seeds of the pretended GPU's generators begin here; those of this project end below."""
@@ -149,6 +151,7 @@ class Dispatch(TorchDispatchMode):
                     return made
         name = function._schema.name.removeprefix("aten::")
         check(name, function, tensors)
+        check_grid_sampler(name, args)
         if kind := waits_for(name, args, kwargs, place):
             self.waits[f"{kind} at {caller()}"] += 1
         if place.type != "cuda":
@@ -197,6 +200,13 @@ def check(name: str, function: Any, tensors: Sequence[Tensor]) -> None:
         raise RuntimeError(f"{name} takes tensors of one device, not {places}")
     if name in ONE_PRECISION and len({tensor.dtype for tensor in tensors}) > 1:
         raise RuntimeError(f"{name} takes tensors of one precision, not {[str(tensor.dtype) for tensor in tensors]}")
+
+
+def check_grid_sampler(name: str, args: Sequence[Any]) -> None:
+    """Raises RuntimeError where cuDNN would reject the batch size of `grid_sample`."""
+    uses_cudnn = name == "grid_sampler_2d" and tuple(args[2:]) == (0, 0, True)
+    if uses_cudnn and len(args[0]) > CUDNN_SAMPLER_BATCH:
+        raise RuntimeError(f"cuDNN error: CUDNN_STATUS_NOT_SUPPORTED for a batch of {len(args[0])} in grid_sample")
 
 
 def waits_for(name: str, args: Sequence[Any], kwargs: Mapping[str, Any], place: torch.device) -> str:

@@ -78,7 +78,8 @@ def load_dino(weights: str, device: str) -> Network:
     described = stated_config(file)
     if described.get("model_type") == "dinov2":  # it scales the position table in its own way
         dinov2 = load_pretrained(transformers.Dinov2Model, file.parent).float().to(device)
-        return lambda pictures: dinov2(pixel_values=pictures).pooler_output
+        # `pooler_output` is a view that would keep the features of all patches alive.
+        return lambda pictures: dinov2(pixel_values=pictures).pooler_output.clone()
     if described.get("model_type") == "clip_vision_model":
         clip = load_pretrained(transformers.CLIPVisionModelWithProjection, file.parent).float().to(device)
         return lambda pictures: clip(pixel_values=pictures, interpolate_pos_encoding=True).image_embeds

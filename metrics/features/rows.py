@@ -46,7 +46,7 @@ class DeviceRows:
         if rows.device.type == "cpu":
             self._rows.append(rows.numpy())
         else:
-            self._waiting.append(rows)
+            self._waiting.append(rows.clone())  # a view would keep its whole base tensor on the GPU
 
     def array(self, empty: tuple[int, ...]) -> NDArray[Any]:
         """Returns all rows; see `FrameRows.array`."""

@@ -31,6 +31,15 @@ PRECISIONS = MappingProxyType({"float32": None, "tf32": None, "bfloat16": torch.
 PAIRS_PER_BATCH = 8
 """Pairs that go through a network together, where that pays."""
 
+MAX_SAMPLER_BATCH = 65_535
+"""Largest batch that cuDNN accepts in `grid_sample`. The correlation lookup has one batch entry per pair and cell.
+
+Source: pytorch/pytorch issue 88380.
+"""
+
+CELL_SIDE = 8
+"""Side of the square of pixels that one cell of RAFT's feature maps covers."""
+
 SMALL_FRAME = 128 * 128
 """Largest frame, in pixels, whose pairs are batched on a CPU: there, calling an operator costs more than its work."""
 
@@ -147,9 +156,16 @@ def look_up(pyramid: Sequence[Tensor], places: Tensor, window: Tensor) -> Tensor
         x, y = (middle + window).unbind(dim=-1)
         rows, columns = level.shape[-2:]
         grid = torch.stack([2 * x / (columns - 1) - 1, 2 * y / (rows - 1) - 1], dim=-1)
-        found.append(functional.grid_sample(level, grid, align_corners=True).view(n, height, width, -1))
+        found.append(_sample(level, grid).view(n, height, width, -1))
         middle = middle / 2
     return torch.cat(found, dim=-1).permute(0, 3, 1, 2).contiguous()
+
+
+def _sample(maps: Tensor, grid: Tensor) -> Tensor:
+    """Applies `grid_sample`, in several calls if a single pair has more cells than cuDNN accepts (from 2048 x 2048)."""
+    batches = [slice(start, start + MAX_SAMPLER_BATCH) for start in range(0, len(maps), MAX_SAMPLER_BATCH)]
+    parts = [functional.grid_sample(maps[batch], grid[batch], align_corners=True) for batch in batches]
+    return parts[0] if len(parts) == 1 else torch.cat(parts)
 
 
 def window_of(radius: int, device: torch.device) -> Tensor:
@@ -260,5 +276,9 @@ def _check_size(frames: Tensor, network: RaftFlow) -> None:
 
 
 def _pairs_per_batch(frames: Tensor) -> int:
-    small = frames.shape[-2] * frames.shape[-1] <= SMALL_FRAME
-    return PAIRS_PER_BATCH if frames.is_cuda or small else 1
+    """Returns the number of frame pairs that go through the network together."""
+    pixels = frames.shape[-2] * frames.shape[-1]
+    if not frames.is_cuda and pixels > SMALL_FRAME:
+        return 1
+    cells = pixels // CELL_SIDE**2
+    return max(1, min(PAIRS_PER_BATCH, MAX_SAMPLER_BATCH // cells))

@@ -37,6 +37,7 @@ def offloaded(call: Callable[[nn.Module, torch.Tensor], object]) -> None:
         (lambda: torch.rand(2, generator=torch.Generator("cuda")), "a generator on cuda:0"),
         (lambda: ones(2).numpy(), "numpy"),
         (lambda: ones(2).to("cpu", non_blocking=True), "read before they are there"),
+        (lambda: nn.functional.grid_sample(ones(2**16, 1, 2, 2), ones(2**16, 1, 1, 2), align_corners=True), "cuDNN"),
     ],
 )
 def test_what_a_gpu_refuses(wrong: Callable[[], object], words: str) -> None:
