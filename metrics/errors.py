@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-NETWORK_PACKAGES = frozenset({"accelerate", "diffusers", "open_clip", "torch", "torchvision", "transformers"})
+NETWORK_PACKAGES = frozenset(
+    {"accelerate", "diffusers", "open_clip", "safetensors", "timm", "torch", "torchvision", "transformers"}
+)
 """Packages that the light installation leaves out: only networks need them."""
 
 FULL_INSTALLATION = "pip install -c constraints.txt ."

@@ -1,0 +1,69 @@
+"""Every imported package is declared in pyproject.toml, and in requirements-light.txt unless only networks need it."""
+
+import ast
+import re
+import sys
+import tomllib
+from functools import cache
+from importlib.metadata import packages_distributions
+
+from metrics.errors import NETWORK_PACKAGES
+from tests.conftest import REPOSITORY
+
+OWN_PACKAGES = ("baselines", "bench", "generators", "metrics", "prompts")
+PROJECT = tomllib.loads((REPOSITORY / "pyproject.toml").read_text("utf-8"))["project"]
+EXTRAS = [line for name, lines in PROJECT["optional-dependencies"].items() if name != "dev" for line in lines]
+LIGHT = [
+    line for line in (REPOSITORY / "requirements-light.txt").read_text("utf-8").splitlines() if not line.startswith("#")
+]
+
+INSTALLED_SEPARATELY = {"ptlflow"}
+"""Installed with --no-deps, because it would pull in a second OpenCV."""
+
+
+def normalize(requirement):
+    """Returns the canonical distribution name of a requirement."""
+    return re.sub(r"[-_.]+", "-", re.match(r"[\w.-]+", requirement)[0]).lower()
+
+
+def find_imports(package):
+    """Yields the top-level name and the file of every import in a package, including imports inside functions."""
+    for path in (REPOSITORY / package).rglob("*.py"):
+        for node in ast.walk(ast.parse(path.read_text("utf-8"))):
+            if isinstance(node, ast.Import):
+                yield from ((alias.name.partition(".")[0], path) for alias in node.names)
+            elif isinstance(node, ast.ImportFrom) and not node.level:
+                yield node.module.partition(".")[0], path
+
+
+@cache
+def third_party_imports(package):
+    ignored = {*sys.stdlib_module_names, *OWN_PACKAGES, *INSTALLED_SEPARATELY}
+    return {
+        module: str(path.relative_to(REPOSITORY)) for module, path in find_imports(package) if module not in ignored
+    }
+
+
+def find_undeclared(packages, requirements):
+    """Returns the imported modules that no requirement provides, each with a file that imports it."""
+    declared = set(map(normalize, requirements))
+    providers = packages_distributions()
+    return {
+        module: file
+        for package in packages
+        for module, file in third_party_imports(package).items()
+        if declared.isdisjoint(map(normalize, providers.get(module, [module])))
+    }
+
+
+def test_every_imported_package_is_declared():
+    assert find_undeclared(OWN_PACKAGES, PROJECT["dependencies"] + EXTRAS) == {}
+
+
+def test_the_light_installation_lacks_only_packages_for_networks():
+    missing = find_undeclared(("bench", "metrics"), LIGHT + EXTRAS)
+    assert {module: file for module, file in missing.items() if module not in NETWORK_PACKAGES} == {}
+
+
+def test_the_light_installation_has_the_version_bounds_of_the_full_one():
+    assert set(LIGHT) <= set(PROJECT["dependencies"])
