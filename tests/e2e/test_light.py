@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import json
+import os
 import subprocess
 import sys
 from pathlib import Path
@@ -57,13 +59,32 @@ def test_breaks_are_listed_and_what_was_not_looked_for(videos: Path) -> None:
 
 def test_a_metric_with_a_network_says_how_to_install_it(videos: Path) -> None:
     scored = command(videos, "score", "old", "--metrics", "scuts,mawe", "--out", "mawe")
-    assert "the light installation leaves out: `pip install -c constraints.txt .`" in scored.stderr
+    assert "skipped mawe: the light installation has no torch. Run `pip install -c constraints.txt ." in scored.stderr
 
 
 def test_the_default_metrics_are_scored_as_far_as_they_need_no_network(videos: Path) -> None:
     scored = command(videos, "score", "new", "--reference", "old", "--out", "default")
     assert scored.returncode == 0, scored.stderr
     assert "2 videos ok, no score by clip" in scored.stdout
+
+
+def test_flow_metrics_are_scored_with_dis(videos: Path) -> None:
+    line = "score new --flow dis --set metrics.mawe.size=0 --set metrics.seams.size=0 --set metrics.stillness.size=0"
+    scored = command(videos, *line.split(), "--chunk", "8", "--out", "dis", "--json", "dis.json")
+    assert scored.returncode == 0, scored.stderr
+    (video,) = json.loads((videos / "dis.json").read_text())["videos"]
+    assert [name for name, value in video["values"].items() if value is None] == ["clip"]
+
+
+def test_the_full_installation_does_not_import_torch_to_find_weights_missing(videos: Path, tmp_path: Path) -> None:
+    environment = {**os.environ, "TORCH_HOME": str(tmp_path), "HF_HUB_CACHE": str(tmp_path)}
+    line = [sys.executable, "-X", "importtime", "-m", "bench", "score", "new", "--prompts", "a fox", "--out", "full"]
+    scored = subprocess.run(line, cwd=videos, env=environment, capture_output=True, text=True, check=True)
+    imported = {line.rpartition("|")[2].strip() for line in scored.stderr.splitlines()}
+    assert "metrics.availability" in imported
+    assert "torch" not in imported
+    (note,) = (line for line in scored.stderr.splitlines() if "bench fetch mawe clip" in line)
+    assert "the motion floor of stillness" in note
 
 
 @pytest.mark.parametrize(
