@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import errno
 import signal
+import sys
 import sysconfig
 import threading
 import traceback
@@ -49,7 +50,7 @@ _PACKAGES = tuple({sysconfig.get_path(name) for name in ("purelib", "platlib")})
 """Where the files of installed packages lie; below Python's own."""
 
 
-_LINUX_ONLY = tuple(number for number, name in errno.errorcode.items() if name == "EREMOTEIO")
+_LINUX_ONLY = (errno.EREMOTEIO,) if hasattr(errno, "EREMOTEIO") else ()
 _OF_DISKS = (errno.EIO, errno.ESTALE, errno.EAGAIN, errno.EBUSY, *_LINUX_ONLY)
 _OF_LIMITS = (errno.EMFILE, errno.ENFILE, errno.ENOMEM)
 _OF_LINKS = (errno.ETIMEDOUT, errno.ENOTCONN, errno.ECONNRESET, errno.ENETDOWN, errno.ENETUNREACH, errno.EHOSTUNREACH)
@@ -96,6 +97,12 @@ class MethodFailure(BenchError):
 
 class MetricFailure(BenchError):
     """A metric failed on one video: recorded there, the run goes on."""
+
+
+def require_supported_platform() -> None:
+    """Raises ConfigError on native Windows, which lacks the process groups and file semantics that runs rely on."""
+    if sys.platform == "win32":
+        raise ConfigError("native Windows is not supported: run longvideo-bench in WSL (`wsl --install`)")
 
 
 class Interruption:

@@ -11,7 +11,6 @@ Any other line on its standard output belongs to its log, and so does its standa
 from __future__ import annotations
 
 import contextlib
-import fcntl
 import json
 import os
 import queue
@@ -19,7 +18,6 @@ import re
 import struct
 import subprocess
 import tempfile
-import termios
 import threading
 import time
 import weakref
@@ -170,6 +168,9 @@ class ServedProgram:
 
     def _unread(self) -> bool:
         """Returns whether the program left some of its standard input unread."""
+        import fcntl  # POSIX only, and this module is imported by every command that lists methods
+        import termios
+
         (count,) = struct.unpack("i", fcntl.ioctl(self._input, termios.FIONREAD, bytes(4)))
         return bool(count)
 

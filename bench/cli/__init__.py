@@ -16,7 +16,7 @@ from bench.cli import audit, breaks, check, compare, doctor, fetch, judge, repor
 from bench.cli import list as list_
 from bench.config.environment import stay_offline
 from bench.config.messages import say
-from bench.errors import BenchError, ConfigError, storage_errors
+from bench.errors import BenchError, ConfigError, require_supported_platform, storage_errors
 
 COMMANDS = (
     *(run.run, score.score, report.report, compare.compare, breaks.breaks, judge.judge, audit.audit, verify.verify),
@@ -48,6 +48,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
             stream.reconfigure(errors="backslashreplace")  # Python raises for characters that a terminal lacks
     words = _without_comment(sys.argv[1:] if arguments is None else arguments)
     try:
+        require_supported_platform()
         with storage_errors():
             cli.main(args=words, prog_name=_program(), standalone_mode=False)
     except click.exceptions.Abort:

@@ -45,7 +45,8 @@ LAUNCHER = """
 import resource, subprocess, sys
 code = subprocess.call([sys.executable, *sys.argv[1:]], stdout=sys.stderr)
 spent = resource.getrusage(resource.RUSAGE_CHILDREN)
-print(f"{spent.ru_utime + spent.ru_stime:.1f} s, {spent.ru_maxrss / 1e6:.2f} GB")
+kilobytes = spent.ru_maxrss / (1024 if sys.platform == "darwin" else 1)  # macOS reports bytes
+print(f"{spent.ru_utime + spent.ru_stime:.1f} s, {kilobytes / 1e6:.2f} GB")
 sys.exit(code)
 """
 """Starts a command from a small process: a process takes over the peak memory of the one that starts it."""

@@ -90,7 +90,7 @@ def by_all_cores(work: Callable[[Sequence[int]], T], count: int) -> list[T]:
 
 def map_by_all_cores(work: Callable[[S], T], given: Iterable[S]) -> Iterator[T]:
     """Yields, in order, what `work` makes of each of `given`, in as many processes as cores and a few ahead."""
-    cores = len(os.sched_getaffinity(0))
+    cores = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
     waiting: deque[Future[T]] = deque()
     with ProcessPoolExecutor(cores, get_context("spawn")) as pool:  # fork breaks under a GPU's runtime
         for one in given:
