@@ -177,7 +177,7 @@ def test_native_size_and_latents(tmp_path: Path) -> None:
         ("import sys; print('no weights at x'); sys.exit(3)", {}, "exit code 3; it said last: no weights at x"),
         ("pass", {}, r"no result matches out\.mp4: the program left"),
         ("open('out.mp4', 'w').write('x')", {}, "cannot be opened as a video"),
-        ("import os; os.mkdir('f')", {"result": "f"}, "holds no frame"),
+        ("import os; os.mkdir('f')", {"result": "f"}, "holds no pictures to read as frames"),
     ],
 )
 def test_failures_say_what_the_program_said(
