@@ -12,7 +12,7 @@ from bench.config.messages import on_terminal, printable, printable_lines, say
 from bench.errors import BenchError
 from bench.execution.run import Progress
 from bench.grid.task import Outcome, Task
-from bench.rendering.plan_table import near
+from bench.rendering.plan_table import SCREEN_VIDEOS, near
 
 if TYPE_CHECKING:
     from rich.progress import Progress as Bar
@@ -38,6 +38,7 @@ class Display(Progress):
         self._name, self._total, self._workers = name, len(tasks), workers
         self._parts = Counter(task.part for task in tasks if task.kind != "start")
         self._count, self._frames, self._seconds, self._began = 0, 0, 0.0, time.perf_counter()
+        self._lists_all = sum(task.cell.external is not None for task in tasks) <= SCREEN_VIDEOS
         self._bar = _bar() if on_terminal() else None
         if self._bar is None:
             yield
@@ -64,7 +65,8 @@ class Display(Progress):
         line = printable(line + (f" ({outcome.reason})" if outcome.reason else ""))
         if self._bar is not None:
             self._bar.update(self._bar.task_ids[0], completed=self._count, speed=speed, left=left)
-            self._print(line)
+            if self._lists_all or outcome.status == "failed":
+                self._print(line)
         else:
             self._print(f"[{self._count}/{self._total} {self._name}] {line} · {speed} · {left}")
         self._parts[outcome.task.part] -= 1

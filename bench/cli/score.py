@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NoReturn
@@ -21,7 +21,7 @@ from bench.cli.options import (
     shared_options,
     under,
 )
-from bench.config.messages import answer, say, words
+from bench.config.messages import answer, on_terminal, say, words
 
 if TYPE_CHECKING:
     from bench.execution.run import Progress
@@ -31,8 +31,12 @@ if TYPE_CHECKING:
     from bench.grid.prepare import PreparedWork
     from bench.store.records import Record
     from bench.store.store import Store
+    from metrics.api import MetricInfo
 
 NAMES_HELP = "How names give the prompt: 'rank{_}-{n}-{seed}'; {n} counts from 1, {n0} from 0; '*' for in order."
+
+VIDEO_TABLE = "scores-per-video.txt"
+"""The file in the output directory that gets the per-video table when it is too long for the terminal."""
 
 VIDEOS = "Videos"
 """Heading of the options that say what the videos are."""
@@ -118,7 +122,7 @@ def score_videos(options: ScoreOptions, progress: Progress | None) -> tuple[Prep
     from bench.execution.external import keep_timing
     from bench.execution.run import execute
     from bench.grid.prepare import prepare_scoring
-    from bench.rendering.plan_table import plan_table
+    from bench.rendering.plan_table import SCREEN_VIDEOS, plan_table
     from bench.videos.collection import collect
     from bench.videos.folders import with_matched_folders
     from bench.videos.timing import timing_of
@@ -129,7 +133,8 @@ def score_videos(options: ScoreOptions, progress: Progress | None) -> tuple[Prep
     videos = collect(named, options.prompts, options.manifest, options.score_prompt, options.names)
     work = prepare_scoring(videos, options)
     ready = timing_of(Path(options.timing), work.grid.cells) if options.timing else {}
-    say(plan_table(work.grid, videos))
+    compact = progress is not None and on_terminal() and len(videos) > SCREEN_VIDEOS
+    say(plan_table(work.grid, videos, compact))
     if progress is None:
         return work, None
     check_imports(options.imports, work.store)
@@ -147,6 +152,25 @@ def _found(grid: Grid, store: Store) -> Iterator[Record]:
             yield replace(record, extra=dict(cell.external.extra))
 
 
+def _print_results(records: Sequence[Record], metrics: Sequence[MetricInfo], store: Store, summary: RunSummary) -> None:
+    """Print the tables and the next step. A terminal gets the per-video table only if it fits on a screen."""
+    from bench.rendering import scores_table
+    from bench.rendering.plan_table import SCREEN_VIDEOS
+    from bench.store.files import write_text
+
+    next_step = f"{store}: {summary.sentence()}. Next: python -m bench report --out {shlex.quote(str(store))}"
+    if len(records) <= SCREEN_VIDEOS or not sys.stdout.isatty():
+        answer(scores_table.results_table(records, metrics))
+        answer(next_step)
+        return
+    answer(scores_table.format_model_table(records, metrics))
+    for line in scores_table.list_failed_videos(records, metrics):
+        answer(line)
+    answer(next_step)
+    write_text(store.path / VIDEO_TABLE, scores_table.format_video_table(records, metrics) + "\n")
+    answer(f"Scores of each video: {store.upload(VIDEO_TABLE)}")
+
+
 def _conclude(grid: Grid, store: Store, summary: RunSummary, json_path: Path | None) -> NoReturn:
     """Prints the scores, writes them as JSON where asked, and ends the process."""
     from bench.rendering import scores_table
@@ -160,8 +184,7 @@ def _conclude(grid: Grid, store: Store, summary: RunSummary, json_path: Path | N
         say(hint)
     for warning in scores_table.damage(records):
         say(f"warning: {warning}")
-    answer(scores_table.results_table(records, metrics))
-    answer(f"{store}: {summary.sentence()}. Next: python -m bench report --out {shlex.quote(str(store))}")
+    _print_results(records, metrics, store, summary)
     earlier = Path(store.location, "scores.json")  # release 0.1.0 (d6e5b39) wrote one: it must not keep old numbers
     for path in filter(None, (json_path, earlier if earlier.is_file() else None)):  # last: a full disk takes no table
         scores_table.write_results(path, list(_found(grid, store)), metrics)

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Sequence
+from pathlib import PurePath
 from textwrap import shorten
 
 from bench.grid.grid import Grid
@@ -21,16 +22,23 @@ from metrics.decoding.sources import absolute
 ENDS = 20
 """Videos of a long plan that are shown at either end."""
 
+SCREEN_VIDEOS = 20
+"""The most videos that a terminal lists one by one."""
+
+COMPACT_MODELS = 6
+"""Number of models that a compact plan lists."""
+
 PROMPT_WIDTH = 40
 """Characters of a prompt in a table: enough to see that it belongs to the video."""
 
 
-def plan_table(grid: Grid, videos: Sequence[VideoEntry]) -> str:
+def plan_table(grid: Grid, videos: Sequence[VideoEntry], compact: bool = False) -> str:
     """Returns a line for each row of external videos.
 
     Args:
         grid: their grid.
         videos: as they were collected.
+        compact: whether to abbreviate the paths and list only the first `COMPACT_MODELS` models.
     """
     usual = (videos[0].paired_by, videos[0].listed)
     others = {str(absolute(v.path)): (v.paired_by, v.listed) for v in videos if (v.paired_by, v.listed) != usual}
@@ -44,11 +52,15 @@ def plan_table(grid: Grid, videos: Sequence[VideoEntry]) -> str:
                     grid.titles[method],
                     str(len(cells)),
                     _count({cell.prompt.text for cell in cells} - {""}, [listed for _, listed in of_row]),
-                    near(_path(cells[0])),
+                    _abbreviate(_path(cells[0])) if compact else near(_path(cells[0])),
                     shorten(cells[0].prompt.text, PROMPT_WIDTH, placeholder="…") or "-",
                     "; ".join(by for by, _ in of_row if by) or "-",
                 )
             )
+    hidden = len(rows) - 1 - COMPACT_MODELS
+    if compact and hidden > 1:
+        more = f"… and {hidden} more models, {len(grid.cells)} videos in all; --dry-run lists every model"
+        return "\n".join([text_table(rows[:-hidden]), more, *_formats(grid)])
     return "\n".join([text_table(rows), *_formats(grid)])
 
 
@@ -78,9 +90,15 @@ def pairs_table(grid: Grid) -> str:
 
 
 def near(path: str) -> str:
-    """Returns a path as it is shortest to name from here."""
-    found = os.path.relpath(path)
-    return path if found.startswith("..") else found
+    """Return a path relative to the working directory, unless it lies outside and the absolute path is shorter."""
+    relative = os.path.relpath(path)
+    return path if relative.startswith("..") and len(path) <= len(relative) else relative
+
+
+def _abbreviate(path: str) -> str:
+    """Return the last two components of a long path."""
+    parts = PurePath(near(path)).parts
+    return str(PurePath(*parts) if len(parts) <= 3 else PurePath("…", *parts[-2:]))
 
 
 def _path(cell: Cell) -> str:

@@ -9,6 +9,7 @@ Example:
 from __future__ import annotations
 
 import dataclasses
+import os
 from collections.abc import Sequence
 from pathlib import Path
 from textwrap import shorten
@@ -36,10 +37,18 @@ RESULTS_FORMAT = 1
 
 
 def results_table(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> str:
-    """Returns both tables as text; of very many videos the first and the last ones."""
-    names = [metric.name for metric in metrics]
-    head = ("video", "prompt", "row", "frames", *names, "state")
+    """Return the per-video table and the per-model table. Of very many videos, only the first and last are listed."""
     listed = records if len(records) <= MOST_LISTED else [*records[:ENDS], *records[-ENDS:]]
+    lines = format_video_table(listed, metrics).splitlines()
+    if len(listed) < len(records):
+        lines.insert(1 + ENDS, f"… {len(records) - len(listed)} more: `load` and the report have them …")
+    return "\n".join(lines) + "\n\n" + format_model_table(records, metrics)
+
+
+def format_video_table(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> str:
+    """Return a text table with the scores and the state of each video."""
+    names = [metric.name for metric in metrics]
+    header = ("video", "prompt", "row", "frames", *names, "state")
     videos = [
         (
             near(record.source),
@@ -49,9 +58,14 @@ def results_table(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> s
             *(_shown(_value(record, metric.name), metric.unit) for metric in metrics),
             "; ".join((_state(record, names), *record.flags)),
         )
-        for record in listed
+        for record in records
     ]
-    row_head = ("row", "videos", "scored", "excluded", *names)
+    return text_table([header, *videos])
+
+
+def format_model_table(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> str:
+    """Return a text table with the number of videos and the mean scores of each model."""
+    header = ("row", "videos", "scored", "excluded", *(metric.name for metric in metrics))
     rows = [
         (
             row["title"],
@@ -60,10 +74,20 @@ def results_table(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> s
         )
         for row in mean_rows(records, metrics)
     ]
-    lines = text_table([head, *videos]).splitlines()
-    if len(listed) < len(records):
-        lines.insert(1 + ENDS, f"… {len(records) - len(listed)} more: `load` and the report have them …")
-    return "\n".join(lines) + "\n\n" + text_table([row_head, *rows])
+    return text_table([header, *rows])
+
+
+def list_failed_videos(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> list[str]:
+    """Return a line that names each video that could not be read, or on which a metric failed."""
+    lines = []
+    for record in records:
+        scores = {metric.name: record.scores.get(metric.name) for metric in metrics}
+        failed = [name for name, score in scores.items() if score is not None and score.status == "failed"]
+        if record.status != "ok":
+            lines.append(f"{record.status}: {near(record.source)}")
+        elif failed:
+            lines.append(f"failed: {near(record.source)} ({listed_words(failed)})")
+    return lines
 
 
 def mean_rows(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> list[dict[str, Any]]:
@@ -104,7 +128,9 @@ def write_results(path: Path, records: Sequence[Record], metrics: Sequence[Metri
 
 def _as_before(record: Record) -> dict[str, Any]:
     """Returns the fields of a video that release 0.1.0 (d6e5b39) wrote under other names."""
-    job = {"path": near(record.source), "prompt": record.prompt.text, "method": record.title, "seed": str(record.seed)}
+    relative = os.path.relpath(record.source)
+    path = record.source if relative.startswith("..") else relative
+    job = {"path": path, "prompt": record.prompt.text, "method": record.title, "seed": str(record.seed)}
     return {
         "job": job,
         "values": {name: score.value for name, score in record.scores.items()},

@@ -84,6 +84,11 @@ class Store:
         """Reads what other processes have written since."""
         self._files.refresh()
 
+    def upload(self, name: str) -> str:
+        """Upload a file of this run if the run is in object storage, and return the file's path or address."""
+        self._files.upload(name)
+        return self._files.address(name)
+
     def published(self, page: Path) -> str:
         """Uploads a page of this run with the files beside it; returns its address."""
         if not page.is_relative_to(self.path):

@@ -1,0 +1,68 @@
+"""On a terminal, the output for many videos fits on a screen. Piped output keeps every video."""
+
+import sys
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from bench.rendering.plan_table import near
+from bench.store.ffv1 import VideoWriter
+from tests.e2e.score.scoring import PLUGIN, score
+
+
+@pytest.fixture(autouse=True)
+def videos(tmp_path, monkeypatch):
+    """Two videos each of eleven models. One video is unreadable, and one is too long for the metric."""
+    monkeypatch.chdir(tmp_path)
+    Path("plugin.py").write_text(PLUGIN)
+    for index in range(22):
+        path = Path(f"clips/model{index // 2}/clip{index % 2}.mkv")
+        path.parent.mkdir(parents=True, exist_ok=True)
+        with VideoWriter(path, 8.0) as video:
+            video.write(np.full((9 if index == 20 else 4, 16, 16, 3), index, np.uint8))
+    Path("clips/model9/clip1.mkv").write_text("not a video")
+
+
+def use_terminal(monkeypatch):
+    monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
+    monkeypatch.setattr(sys.stderr, "isatty", lambda: True)
+
+
+def score_all():
+    score(*(f"clips/model{index}" for index in range(11)), "--set", "metrics.brightness.limit=8", code=1)
+
+
+def test_a_terminal_shows_models_and_failures_and_names_the_file(monkeypatch, capsys):
+    use_terminal(monkeypatch)
+    score_all()
+    output, messages = capsys.readouterr()
+    lines = output.splitlines()
+    assert [line for line in lines if ".mkv" in line] == [
+        "failed: clips/model9/clip1.mkv",
+        "failed: clips/model10/clip0.mkv (brightness)",
+    ]
+    assert sum(line.startswith("model") for line in lines) == 11
+    assert ": ok, " not in messages
+    assert "22/22" in messages
+    assert "and 5 more models" in messages
+    table = Path(lines[-1].removeprefix("Scores of each video: ")).read_text()
+    assert table.count(".mkv") == 22
+
+
+def test_piped_output_keeps_every_video(capsys):
+    score_all()
+    assert capsys.readouterr().out.count(".mkv") == 22
+    assert not list(Path("results/scores").glob("*.txt"))
+
+
+def test_a_terminal_lists_a_few_videos(monkeypatch, capsys):
+    use_terminal(monkeypatch)
+    score("clips/model0")
+    assert capsys.readouterr().out.count(".mkv") == 2
+
+
+def test_paths_beside_the_working_directory_are_relative(tmp_path, monkeypatch):
+    monkeypatch.chdir("clips/model0")
+    assert near(str(tmp_path / "clips/model1/clip0.mkv")) == "../model1/clip0.mkv"
+    assert near("/a.mkv") == "/a.mkv"
