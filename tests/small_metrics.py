@@ -21,6 +21,9 @@ from metrics.mawe import Mawe
 from metrics.repetition import Repetition, SinkCollapse
 from metrics.scuts import SceneCuts
 from metrics.seams import Seams
+from metrics.stability.degradation import Degradation
+from metrics.stability.stable_time import StableTime
+from metrics.stability.stagnation import Stagnation
 from metrics.stillness import Stillness
 from metrics.tcuts import TransNetCuts
 from metrics.vbench.consistency import BackgroundConsistency, SubjectConsistency
@@ -57,6 +60,9 @@ def small_metrics(folder: Path) -> Mapping[str, Metric]:
         Seams(flow="dis", size=0, clip_weights=CLIP),
         Stillness(flow="dis", size=0),
         Exposure(),
+        Degradation(),
+        StableTime(),
+        Stagnation(),
         Flickering(),
         SinkCollapse(),
         Repetition(),

@@ -1,0 +1,126 @@
+"""Color, contrast and detail statistics of two small frames per second, shared by all metrics of this package.
+
+Every statistic is measured on a 112 x 112 image in CIELAB. At that size, resolution and compression hardly matter.
+
+Example:
+    >>> values, thumbnail = measure_image(np.zeros((IMAGE_SIZE, IMAGE_SIZE, 3), np.uint8))
+    >>> values["lightness"], values["clipped"], thumbnail.shape
+    (0.0, 1.0, (28, 28))
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+import numpy as np
+from numpy.typing import NDArray
+
+from metrics.api import Frames
+from metrics.decoding import DEFAULT_FPS
+from metrics.features.base import Arrays, PreparingPass
+from metrics.features.rows import FrameRows
+from metrics.stability.sampling import FrameSampler, Image
+
+IMAGE_SIZE = 112
+THUMBNAIL_SIZE = 28
+TILES_PER_SIDE = 14
+
+STATISTICS = (
+    "lightness",
+    "green_red",
+    "blue_yellow",
+    "chroma",
+    "contrast",
+    "color_spread",
+    "edges",
+    "grain",
+    "color_detail",
+    "black",
+    "clipped",
+)
+"""Names of the values that `measure_image` returns."""
+
+_NEAR_BLACK = np.clip((30 - np.arange(256, dtype=np.float32)) / 25, 0, 1)
+_NEAR_WHITE = _NEAR_BLACK[::-1].copy()
+"""How close each 8-bit level is to clipping, 0 to 1. A soft limit is less sensitive to compression than a hard one."""
+
+
+@dataclass(frozen=True)
+class ImageStatistics:
+    """Feature with the arrays `frame` (int64 [N]), `thumbnail` (float32 [N, 28, 28]) and `STATISTICS` (float64 [N])."""
+
+    fps: float = DEFAULT_FPS
+
+    def identity(self, prompt: str) -> str:
+        return f"image statistics 1 {float(self.fps)!r}"
+
+    def load(self) -> ImageStatistics:
+        return self
+
+    def begin(self, prompt: str) -> ImageStatisticsPass:
+        return ImageStatisticsPass(self.fps)
+
+
+class ImageStatisticsPass(PreparingPass):
+    """Measure the sampled frames of one video."""
+
+    def __init__(self, fps: float) -> None:
+        self._sampler = FrameSampler(fps, IMAGE_SIZE)
+        self._values = FrameRows(np.float64)
+        self._thumbnails = FrameRows(np.float32)
+
+    def prepare(self, frames: Frames) -> None:
+        self._measure(self._sampler.push(frames))
+
+    def take(self, prepared: None) -> None:
+        """Do nothing: `prepare` has done all the work."""
+
+    def arrays(self) -> Arrays:
+        self._measure(self._sampler.finish())
+        return {
+            "frame": np.array(self._sampler.indices, np.int64),
+            "thumbnail": self._thumbnails.array((0, THUMBNAIL_SIZE, THUMBNAIL_SIZE)),
+            **dict(zip(STATISTICS, self._values.array((0, len(STATISTICS))).T, strict=True)),
+        }
+
+    def _measure(self, images: list[Image]) -> None:
+        for values, thumbnail in map(measure_image, images):
+            self._values.append([[values[name] for name in STATISTICS]])
+            self._thumbnails.append(thumbnail[None])
+
+
+def measure_image(image: Image) -> tuple[dict[str, float], NDArray[np.float32]]:
+    """Return the `STATISTICS` of a 112 x 112 image, and a thumbnail of its lightness.
+
+    Amplitudes are logarithms, so their differences are ratios. The constant inside each logarithm is an amplitude that
+    is barely visible, which keeps changes in nearly flat images small.
+    """
+    import cv2
+
+    lab = cv2.cvtColor(image.astype(np.float32) / 255, cv2.COLOR_RGB2Lab)
+    lightness, green_red, blue_yellow = cv2.split(lab)
+    means, deviations = (column.ravel() for column in cv2.meanStdDev(lab))
+
+    # The finest level of a Laplacian pyramid. Its busiest tiles hold the edges, and its calmest tiles show grain.
+    detail = cv2.absdiff(lab, cv2.pyrUp(cv2.pyrDown(lab)))
+    tiles = cv2.resize(detail, (TILES_PER_SIDE, TILES_PER_SIDE), interpolation=cv2.INTER_AREA)
+    tile_detail = np.sort(tiles[..., 0], axis=None)
+
+    red, green, blue = cv2.split(image)
+    brightest = np.maximum(np.maximum(red, green), blue)
+    darkest = np.minimum(np.minimum(red, green), blue)
+    values = {
+        "lightness": means[0],
+        "green_red": means[1],
+        "blue_yellow": means[2],
+        "chroma": cv2.magnitude(green_red, blue_yellow).mean(),
+        "contrast": np.log(deviations[0] + 2),
+        "color_spread": np.log(np.hypot(deviations[1], deviations[2]) + 3),
+        "edges": np.log(tile_detail[-len(tile_detail) // 10 :].mean() + 0.15),
+        "grain": np.log(tile_detail[: len(tile_detail) // 4].mean() + 0.5),
+        "color_detail": np.log(tiles[..., 1:].mean() + 0.3),
+        "black": np.sqrt(cv2.LUT(brightest, _NEAR_BLACK).mean() + 0.01),
+        "clipped": np.maximum(cv2.LUT(brightest, _NEAR_WHITE), cv2.LUT(darkest, _NEAR_BLACK)).mean(),
+    }
+    thumbnail = cv2.resize(lightness, (THUMBNAIL_SIZE, THUMBNAIL_SIZE), interpolation=cv2.INTER_AREA)
+    return {name: float(value) for name, value in values.items()}, np.asarray(thumbnail, np.float32)

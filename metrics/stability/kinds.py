@@ -1,0 +1,63 @@
+"""Name the kinds of degradation that a video shows.
+
+Example:
+    >>> [KINDS[kind] for kind in parse_kinds("blur,color_cast")], parse_kinds("")
+    (['blur', 'color cast'], ())
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from types import MappingProxyType
+
+KINDS = MappingProxyType(
+    {
+        "oversaturation": "oversaturation",
+        "color_cast": "color cast",
+        "darkening": "darkening",
+        "washing_out": "washing out",
+        "blur": "blur",
+        "noise": "noise",
+        "loss_of_structure": "loss of structure",
+    }
+)
+"""Display names by identifier. The identifiers are stored in results and never change."""
+
+MIN_RELATIVE_STRENGTH = 0.6
+"""A kind is reported if its evidence is at least this fraction of the strongest kind's evidence."""
+
+MAX_KINDS = 3
+
+
+def parse_kinds(text: object) -> tuple[str, ...]:
+    """Return the identifiers in the stored part `kinds`, strongest first."""
+    return tuple(text.split(",")) if isinstance(text, str) and text else ()
+
+
+def weigh_kinds(change: Mapping[str, float], layout_change: float) -> dict[str, float]:
+    """Return the evidence for each kind.
+
+    Args:
+        change: The signals of `PixelChanges` in the worst part of the video, each divided by its scale.
+        layout_change: The `layout_change` in that part.
+    """
+    burnt = (change["more_contrast"] + change["more_clipping"]) / 2
+    faded = (change["less_chroma"] + change["less_contrast"]) / 2
+    # Darkening also weakens contrast and edges, and burnt colors also strengthen fine detail.
+    blur = change["softer_edges"] - change["darker"] / 3
+    noise = max(change["more_grain"], change["more_color_detail"] - change["more_color_spread"] / 2)
+    return {
+        "oversaturation": max(change["more_chroma"], change["more_color_spread"], burnt),
+        "color_cast": change["color_shift"],
+        "darkening": max(change["darker"], (change["darker"] + change["more_black"]) / 2),
+        "washing_out": max(change["brighter"], faded - change["darker"]),
+        "blur": blur,
+        "noise": noise,
+        "loss_of_structure": layout_change**2 * max(change["softer_edges"], change["less_contrast"], noise),
+    }
+
+
+def select_kinds(evidence: Mapping[str, float]) -> str:
+    """Return the strongest kinds as a comma-separated string, strongest first."""
+    ranked = sorted(evidence, key=lambda kind: -evidence[kind])[:MAX_KINDS]
+    return ",".join(kind for kind in ranked if evidence[kind] >= MIN_RELATIVE_STRENGTH * evidence[ranked[0]])

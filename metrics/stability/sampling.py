@@ -1,0 +1,80 @@
+"""Select frames by time, so that scores and cost do not depend on the frame rate.
+
+Example:
+    >>> sampler = FrameSampler(fps=8.0, size=4)
+    >>> len(sampler.push(np.zeros((10, 16, 16, 3), np.uint8))), sampler.indices
+    (3, [0, 4, 8])
+"""
+
+from __future__ import annotations
+
+import numpy as np
+from numpy.lib.stride_tricks import sliding_window_view
+from numpy.typing import NDArray
+
+from metrics.api import Frames
+
+SAMPLES_PER_SECOND = 2
+
+Image = NDArray[np.uint8]
+"""One RGB frame [H, W, 3]."""
+
+
+class FrameSampler:
+    """Select the frames nearest to a regular time grid from a stream, and resize them to a square.
+
+    Args:
+        fps: Frame rate of the video.
+        size: Side of the returned images, in pixels. The aspect ratio is not preserved, so nothing is cropped.
+
+    Attributes:
+        indices: Frame index of every sample so far.
+    """
+
+    def __init__(self, fps: float, size: int) -> None:
+        self.indices: list[int] = []
+        self._frames_per_sample = max(1.0, fps / SAMPLES_PER_SECOND)
+        self._size = size
+        self._num_frames = 0
+        self._last_frame: Image | None = None
+
+    def push(self, frames: Frames) -> list[Image]:
+        """Return the samples among the next frames."""
+        start = self._num_frames
+        self._num_frames += len(frames)
+        samples = []
+        while (index := int(len(self.indices) * self._frames_per_sample + 0.5)) < self._num_frames:
+            self.indices.append(index)
+            samples.append(resize_square(frames[index - start], self._size))
+        self._last_frame = frames[-1].copy() if len(self.indices) == 1 and self._num_frames > 1 else None
+        return samples
+
+    def finish(self) -> list[Image]:
+        """Return the last frame if the video ended before its second sample, so that there is something to compare."""
+        if self._last_frame is None:
+            return []
+        self.indices.append(self._num_frames - 1)
+        return [resize_square(self._last_frame, self._size)]
+
+
+def resize_square(frame: Image, size: int) -> Image:
+    """Resize a frame to `size` x `size`. Area averaging removes the detail that depends on resolution and codec."""
+    import cv2
+
+    interpolation = cv2.INTER_AREA if min(frame.shape[:2]) >= size else cv2.INTER_LINEAR
+    return np.asarray(cv2.resize(frame, (size, size), interpolation=interpolation), np.uint8)
+
+
+def window_values(
+    frames: NDArray[np.float64], values: NDArray[np.float64], start: int, stop: int
+) -> NDArray[np.float64]:
+    """Return the values of the samples in frames start <= i < stop, or one interpolated value if there is no sample."""
+    inside = values[(frames >= start) & (frames < stop)]
+    return inside if len(inside) else np.interp([(start + stop - 1) / 2], frames, values)
+
+
+def running_median(values: NDArray[np.float64]) -> NDArray[np.float64]:
+    """Smooth one value per sample over an eighth of the video, but over at least 1 s and at most 4 s."""
+    radius = min(max(len(values) // 16, 1), 2 * SAMPLES_PER_SECOND) if len(values) > 3 else 0
+    windows = sliding_window_view(np.pad(values, radius, mode="reflect"), 2 * radius + 1)
+    return np.asarray(np.median(windows, axis=1), np.float64)

@@ -1,0 +1,58 @@
+"""Stable time: how many seconds a video lasts before it clearly degrades.
+
+Example:
+    >>> series = {"frame": [0, 4, 8, 12, 16], "severity": [0.0, 0.0, 2.0, 3.0, 3.0], "fps": [8.0]}
+    >>> StableTime().window(series, 0, 20), StableTime().window(series, 0, 6)
+    (1.0, 0.75)
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from metrics.api import AssumedRate, Part, Score, Series, metric
+from metrics.features.base import VideoFacts
+from metrics.stability.degradation import Assessment, SeverityReader
+from metrics.stability.severity import find_onset
+
+UNKNOWN_RATE = "stable time is measured in seconds, but the video has no frame rate; pass one with --fps"
+
+
+@metric(
+    name="stable_time",
+    title="Stable time",
+    unit="s",
+    better="higher",
+    version="1",
+    definition="Seconds until the onset of degradation, or the whole length if the video does not clearly degrade.",
+    reads="fps",
+)
+@dataclass
+class StableTime(SeverityReader):
+    """Seconds until the onset of `degradation`, or the length of the video if there is no onset.
+
+    Give it the same settings as `degradation`. The two metrics then share their features.
+
+    Parts: `variant`, `capped` (true if the value is the length, and therefore only a lower bound), `length_seconds`
+    and `onset_frame`. Series: `frame` and `severity` as in `degradation`, and `fps` (a single value).
+    """
+
+    def window(self, series: Series, start: int, stop: int) -> float | None:
+        fps = series["fps"][0] if series.get("fps") else None
+        if fps is None or stop <= start:
+            return None
+        onset = find_onset(series, start, stop)
+        return ((stop if onset is None else onset) - start) / fps
+
+    def build_score(self, assessment: Assessment, video: VideoFacts) -> Score:
+        if isinstance(video.fps, AssumedRate):
+            return Score(None, {"variant": assessment.variant}, reason=UNKNOWN_RATE)
+        series = {**assessment.series, "fps": [float(video.fps)]}
+        onset = find_onset(series)
+        parts: dict[str, Part] = {
+            "variant": assessment.variant,
+            "capped": onset is None,
+            "length_seconds": video.num_frames / video.fps,
+            "onset_frame": onset,
+        }
+        return Score(self.window(series, 0, video.num_frames), parts, series)
