@@ -1,29 +1,33 @@
-"""Measures what a frame costs before any network sees it, in CPU time of all threads together.
+"""Measures the CPU time of scoring without neural networks, relative to a plain PyAV decoding loop.
 
-The steps take turns, so that a busy machine slows all of them alike; compare their ratios, not the milliseconds of two
-machines.
+With `--videos`, whole processes are compared on real videos: `score --profile gate --no-cache`, the PyAV loop and
+FFmpeg with comparable filters, if installed. Otherwise, single processing steps are timed on synthetic frames.
+
+The measurements take turns, so that a busy machine slows all of them alike. Compare ratios between machines, not times.
 
 Example:
+    $ python -m bench.studies.speed --videos a.mp4 b.mp4
     $ python -m bench.studies.speed
 """
 
 from __future__ import annotations
 
 import argparse
+import os
+import shutil
+import subprocess
+import sys
 import tempfile
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
 import av
 import cv2
 import numpy as np
 import pandas as pd
-import torch
-from open_clip.transform import PreprocessCfg, image_transform_v2
 from PIL import Image
 
-from bench.validate.invariances import write_h264
 from bench.validate.markdown import markdown_table
 from metrics import Frames, read_frames, score
 from metrics.features.frame_statistics import FrameStatistics
@@ -39,6 +43,23 @@ PLAIN = "PyAV: decode and convert to RGB"
 
 WITHOUT_NETWORKS = ("scuts", "exposure", "flickering", "collapse", "repetition")
 
+GATE = "score --profile gate --no-cache"
+
+FFMPEG_FILTERS = "scdet,freezedetect,signalstats,blurdetect"
+"""FFmpeg's filters for cuts, freezes, exposure and blur: the closest counterpart of the gate profile."""
+
+DECODING_LOOP = """
+import sys
+import av
+
+for path in sys.argv[1:]:
+    with av.open(path) as container:
+        for frame in container.decode(video=0):
+            frame.to_ndarray(format="rgb24")
+"""
+
+Command = Sequence[str]
+
 
 def moving_texture(num_frames: int, height: int, width: int) -> Frames:
     """Returns a smooth texture that moves by two pixels a frame, [T, H, W, 3]."""
@@ -49,6 +70,8 @@ def moving_texture(num_frames: int, height: int, width: int) -> Frames:
 
 def steps(path: Path, frames: Frames) -> Mapping[str, Callable[[], object]]:
     """Returns what is done with the frames of a video, by name."""
+    from open_clip.transform import PreprocessCfg, image_transform_v2
+
     for_clip = image_transform_v2(PreprocessCfg(), is_train=False)
     return {
         "PyAV: decode alone": lambda: decoded(path, convert=False),
@@ -83,23 +106,73 @@ def least_seconds(todo: Mapping[str, Callable[[], object]], rounds: int) -> pd.S
     return pd.Series(least)
 
 
-def main() -> None:
-    """Prints the table."""
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--frames", type=int, default=16)
-    parser.add_argument("--rounds", type=int, default=10)
-    options = parser.parse_args()
+def compare_steps(num_frames: int, rounds: int) -> pd.DataFrame:
+    """Returns the CPU time per frame of each processing step, with one thread, at each of `SIZES`."""
+    import torch
+
+    from bench.validate.invariances import write_h264
+
     torch.set_num_threads(1)
     cv2.setNumThreads(1)
     table = pd.DataFrame()
     for height, width in SIZES:
         with tempfile.TemporaryDirectory() as scratch:
-            frames, path = moving_texture(options.frames, height, width), Path(scratch, "video.mp4")
+            frames, path = moving_texture(num_frames, height, width), Path(scratch, "video.mp4")
             write_h264(path, frames)
-            seconds = least_seconds(steps(path, frames), options.rounds)
-        table[f"{width}×{height}, ms a frame"] = 1000 * seconds / options.frames
+            seconds = least_seconds(steps(path, frames), rounds)
+        table[f"{width}×{height}, ms a frame"] = 1000 * seconds / num_frames
         table[f"{width}×{height}, × PyAV's reading"] = seconds / seconds[PLAIN]
-    print(markdown_table(table.rename_axis("step"), ".2f"))
+    return table.rename_axis("step")
+
+
+def build_commands(videos: Sequence[Path], out: Path) -> dict[str, list[Command]]:
+    """Returns, for each program, the commands that process all videos. The gate writes its results to `out`."""
+    paths = [str(video.absolute()) for video in videos]
+    commands: dict[str, list[Command]] = {
+        PLAIN: [[sys.executable, "-c", DECODING_LOOP, *paths]],
+        GATE: [[sys.executable, "-m", "bench", *GATE.split(), "--out", str(out), *paths]],
+    }
+    if ffmpeg := shutil.which("ffmpeg"):
+        commands[f"ffmpeg -vf {FFMPEG_FILTERS}"] = [
+            [ffmpeg, "-nostdin", "-v", "error", "-i", path, "-an", "-vf", FFMPEG_FILTERS, "-f", "null", "-"]
+            for path in paths
+        ]
+    return commands
+
+
+def measure_cpu_seconds(command: Command) -> float:
+    """Runs a command and returns its user and system CPU time, including start-up and worker processes."""
+    before = os.times()
+    result = subprocess.run(command, capture_output=True, text=True, errors="replace", check=False)  # noqa: S603
+    after = os.times()
+    if result.returncode:
+        raise SystemExit(f"error: {command[0]} exited with code {result.returncode}:\n{result.stderr}")
+    return after.children_user - before.children_user + after.children_system - before.children_system
+
+
+def compare_programs(videos: Sequence[Path], rounds: int) -> pd.DataFrame:
+    """Returns the median CPU time of each program over several rounds, and its ratio to the PyAV loop."""
+    measurements = []
+    for _ in range(rounds):
+        with tempfile.TemporaryDirectory() as scratch:
+            programs = build_commands(videos, Path(scratch, "run"))
+            measurements.append({name: sum(map(measure_cpu_seconds, lines)) for name, lines in programs.items()})
+    seconds = pd.DataFrame(measurements).median()
+    return pd.DataFrame({"CPU seconds": seconds, "× PyAV's reading": seconds / seconds[PLAIN]}).rename_axis("program")
+
+
+def main() -> None:
+    """Prints the measurements as a Markdown table."""
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--videos", type=Path, nargs="+", help="video files on which whole programs are compared")
+    parser.add_argument("--frames", type=int, default=16, help="length of the synthetic videos")
+    parser.add_argument("--rounds", type=int, help="repetitions (default: 3 with --videos, otherwise 10)")
+    options = parser.parse_args()
+    if options.videos:
+        table = compare_programs(options.videos, options.rounds or 3)
+    else:
+        table = compare_steps(options.frames, options.rounds or 10)
+    print(markdown_table(table, ".2f"))
 
 
 if __name__ == "__main__":

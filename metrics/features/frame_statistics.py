@@ -116,6 +116,12 @@ class FrameStatisticsPass(PreparingPass):
     """
 
     def __init__(self, columns: Sequence[str] = tuple(FRAME_COLUMNS), anchors: int = ANCHORS) -> None:
+        self._rows = {name: FrameRows(FRAME_COLUMNS[name][0]) for name in columns}
+        self._num_anchors, self._anchors = anchors, list[NDArray[np.uint8]]()
+        self._last: list[NDArray[np.uint8]] = []
+
+    def prepare(self, frames: Frames) -> None:
+        # Not an attribute: bound methods would form a reference cycle, which keeps frames alive after the video.
         measures: Mapping[str, Callable[[Frames], Sequence[Any]]] = {
             "colour": lambda frames: list(map(means, frames)),
             "thumbnail": lambda frames: list(map(thumbnail, frames)),
@@ -124,14 +130,8 @@ class FrameStatisticsPass(PreparingPass):
             "anchor_distance": lambda frames: list(map(self._anchor_distances, frames)),
             "detail": details,
         }
-        self._measures = {name: measures[name] for name in columns}
-        self._rows = {name: FrameRows(FRAME_COLUMNS[name][0]) for name in columns}
-        self._num_anchors, self._anchors = anchors, list[NDArray[np.uint8]]()
-        self._last: list[NDArray[np.uint8]] = []
-
-    def prepare(self, frames: Frames) -> None:
-        for name, measure in self._measures.items():
-            self._rows[name].append(measure(frames))
+        for name, rows in self._rows.items():
+            rows.append(measures[name](frames))
 
     def take(self, prepared: None) -> None:
         """Has nothing left to do."""

@@ -1,5 +1,7 @@
 """Frames are measured one by one, however they come, and as OpenCV measures them."""
 
+import weakref
+
 import cv2
 import numpy as np
 import pytest
@@ -64,6 +66,14 @@ def test_the_difference_is_the_mean_over_pixels_and_channels(size: tuple[int, in
     statistics.update(frames)
     expected = np.abs(np.diff(frames.astype(np.int16), axis=0)).mean(axis=(1, 2, 3)).astype(np.float32)
     np.testing.assert_array_equal(statistics.arrays()["difference"], expected)
+
+
+def test_a_pass_is_freed_without_the_garbage_collector() -> None:
+    statistics = FrameStatistics().begin("")
+    statistics.update(frames_of(48, 32))
+    reference = weakref.ref(statistics)
+    del statistics
+    assert reference() is None
 
 
 def test_fewer_first_frames_are_the_first_columns_of_all() -> None:

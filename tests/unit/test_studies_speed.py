@@ -1,17 +1,34 @@
 """The study of speed runs through, on small frames."""
 
+import shutil
 import sys
 
+import pytest
+import torch
+
 from bench.studies import speed
+from bench.validate.invariances import write_h264
 
 
 def test_every_figure_is_printed(monkeypatch, capsys):
     monkeypatch.setattr(speed, "SIZES", ((48, 64),))
     monkeypatch.setattr(speed, "FLOW_SIDE", 72)
-    monkeypatch.setattr(speed.torch, "set_num_threads", lambda count: None)  # of the tests that follow
+    monkeypatch.setattr(torch, "set_num_threads", lambda count: None)  # of the tests that follow
     monkeypatch.setattr(speed.cv2, "setNumThreads", lambda count: None)
     monkeypatch.setattr(sys, "argv", ["speed", "--frames", "4", "--rounds", "1"])
     speed.main()
     printed = capsys.readouterr().out
     for name in (speed.PLAIN, "read, and all metrics without networks", "64×48"):
         assert name in printed
+
+
+def test_whole_programs_are_compared_on_video_files(tmp_path):
+    write_h264(tmp_path / "video.mp4", speed.moving_texture(8, 48, 64))
+    ratios = speed.compare_programs([tmp_path / "video.mp4"], rounds=1)["× PyAV's reading"]
+    assert ratios[speed.GATE] > ratios[speed.PLAIN] == 1
+    assert len(ratios) == (3 if shutil.which("ffmpeg") else 2)
+
+
+def test_a_program_that_fails_is_not_timed():
+    with pytest.raises(SystemExit, match="exited with code 1:\nno video"):
+        speed.measure_cpu_seconds([sys.executable, "-c", "raise SystemExit('no video')"])
