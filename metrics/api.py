@@ -175,7 +175,11 @@ class Score:
 
 
 class Accumulator(Protocol):
-    """State of one metric on one video; fresh per video, never reset."""
+    """State of one metric on one video; fresh per video, never reset.
+
+    An accumulator receives its own copy of the frames. One that never modifies them can avoid that copy by setting the
+    class attribute `preserves_frames = True`.
+    """
 
     def update(self, frames: Frames) -> None:
         """Takes the next frames. How a video is cut into calls never changes the score."""

@@ -109,7 +109,8 @@ class VideoScorer:
         for name, accumulator in self._accumulators.items():
             if name not in self.failed:
                 with self.step(name):
-                    accumulator.update(frames.copy())  # it may write into them, and others read them, too
+                    # Other metrics read the same frames, so an accumulator that might modify them gets a copy.
+                    accumulator.update(frames if getattr(accumulator, "preserves_frames", False) else frames.copy())
 
     def compute(self, seams: Sequence[int] = ()) -> dict[str, Score]:
         """Returns the score of every metric; called once, see `metrics.api.Accumulator.compute`."""

@@ -90,6 +90,8 @@ class SceneCuts:
 class _Detection:
     """The detector on one video."""
 
+    preserves_frames = True  # spares `VideoScorer` a copy of every frame
+
     def __init__(self, metric: SceneCuts, fps: float) -> None:
         from scenedetect import AdaptiveDetector
 

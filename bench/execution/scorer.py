@@ -24,10 +24,11 @@ from bench.execution.contracts import checked_score
 from bench.execution.isolation import plugin_step, put_back
 from bench.store.records import StoredScore
 from generators.weights import MissingWeightsError
-from metrics.api import Metric
+from metrics.api import Frames, Metric
 from metrics.availability import OMITTED, HasOptionalPart
 from metrics.errors import WeightsError, networks_for
 from metrics.features.cache import KeptFeatures
+from metrics.features.flow_statistics import DisStatisticsPass
 from metrics.scoring import VideoScorer
 
 MISSING = (MissingWeightsError, WeightsError)
@@ -117,6 +118,22 @@ class ScoredVideo(VideoScorer):
             # Scores are compared only if their stored settings are equal.
             score = self._scores[name]
             self._scores[name] = replace(score, settings={**score.settings, OMITTED: metric.optional_part.name})
+
+    def read(self, chunks: Iterator[Frames]) -> int:
+        """Scores all frames of a video and returns their number.
+
+        Decoding and metrics already run in parallel. OpenCV's own threads would only add busy waiting to the short
+        operations of the pixel metrics, so they are turned off unless DIS optical flow, which needs them, is computed.
+        """
+        import cv2
+
+        threads = cv2.getNumThreads()
+        if not any(isinstance(pass_, DisStatisticsPass) for pass_ in self._passes.values()):
+            cv2.setNumThreads(1)
+        try:
+            return super().read(chunks)
+        finally:
+            cv2.setNumThreads(threads)
 
     def scores(self, seams: Sequence[int]) -> dict[str, StoredScore]:
         """Returns the scores of all metrics; called once, after the last `update`."""

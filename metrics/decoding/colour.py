@@ -68,6 +68,7 @@ def _graph(frame: Any, draft_side: int) -> Any:
         width, height = (max(2, 2 * round(side * draft_side / longest / 2)) for side in (frame.width, frame.height))
         scaling = f"w={width}:h={height}:flags={DRAFT}"
     graph = Graph()
+    graph.threads = 1  # sharing one frame among threads costs CPU time that other videos can use
     graph.link_nodes(
         graph.add_buffer(width=frame.width, height=frame.height, format=frame.format, time_base=frame.time_base),
         graph.add("setparams", "chroma_location=unspecified"),
