@@ -10,15 +10,13 @@ Example:
 from __future__ import annotations
 
 import re
-from collections import Counter
+import sys
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from bench.videos.manifest import VideoEntry
     from generators.api import Frames
 
 VIDEO = 4
@@ -43,20 +41,23 @@ def step_of(row: str) -> int | None:
 
 @dataclass(frozen=True)
 class Monitor:
-    """Scores and stores the videos of a training run in this process; nothing runs on between two calls.
+    """Stores and scores the videos of a training run.
+
+    Each call of `log` scores in a child process that ends before the call returns. The training process keeps its
+    random state and its GPU memory, and it may have its own module named `metrics`.
 
     Attributes:
-        out: folder of the run; later calls, and later monitors, add to it.
-        profile: gives the settings of the metrics: a packaged profile or a .toml file.
-        metrics: names; empty for those of the profile.
-        fps: frames per second of the videos.
-        device: a torch device for the metrics.
+        out: the results folder. Later calls and later monitors add to it.
+        profile: a packaged profile or a .toml file with the settings of the metrics.
+        metrics: metric names, as a list or separated by commas; empty for the profile's metrics.
+        fps: the frame rate of the videos.
+        device: the torch device for the metrics; "cuda" is the current device of the training process.
         set: settings of the profile by dotted name.
     """
 
     out: str | Path = "results/train"
     profile: str | Path = "paper"
-    metrics: Sequence[str] = ()
+    metrics: str | Sequence[str] = ()
     fps: float = 8.0
     device: str = "cpu"
     set: Mapping[str, object] = field(default_factory=dict)
@@ -68,106 +69,62 @@ class Monitor:
         prompt: str | Sequence[str] = "",
         seed: int | None = None,
     ) -> dict[str, float]:
-        """Returns the mean score of all videos of a step by metric, for TensorBoard or Weights & Biases.
+        """Add videos to a step, and return the step's mean score per metric, for TensorBoard or Weights & Biases.
 
-        Calls of one step add up, whichever process makes them. A metric that has a value for no video is left out.
+        The calls of one process, of concurrent processes and of different ranks add up. Identical frames with the same
+        prompt count once, so a padded sampler does not shift the mean. A resumed training run replaces the videos that
+        an earlier, ended process of the same rank logged for the same step and prompt.
+
+        A metric that is undefined for all videos is left out of the result.
 
         Args:
-            step: of the training; names the row.
-            frames: a video, uint8 RGB [T, H, W, 3], or several: a list of videos, or one array [N, T, H, W, 3].
-            prompt: the text of all videos, or a list with one for each.
-            seed: of the first sample of a prompt; further ones count on from it. What was logged with this prompt and
-                seed is replaced. None to add further samples to those of the step.
+            step: the training step, which names the row in the results.
+            frames: one video, uint8 RGB [T, H, W, 3], or several as a list or as one array [N, T, H, W, 3]. A rank
+                without videos may pass an empty list.
+            prompt: the prompt of all videos, or a list with one prompt per video.
+            seed: the seed of each prompt's first video; further videos count up from it. A video replaces the one
+                with the same prompt and seed. If None, the videos get the next free seeds.
 
         Raises:
-            MetricError: these are no frames.
-            BenchError: a setting is wrong, there are not as many prompts as videos, or the folder cannot be written.
+            MetricError: `frames` is not a video.
+            BenchError: a setting is invalid, the numbers of prompts and videos differ, or `out` cannot be written.
         """
+        from bench.analysis.monitoring.client import score_in_child
+        from bench.analysis.monitoring.request import Request
+        from bench.analysis.monitoring.writer import register_writer
+        from bench.config.messages import words
+        from bench.config.profile import override
         from bench.errors import ConfigError
-        from bench.store.files import locked
 
         videos = videos_of(frames)
         prompts = [prompt] * len(videos) if isinstance(prompt, str) else list(prompt)
-        if len(videos) != len(prompts) or step < 0:
-            raise ConfigError(f"step {step}: {len(videos)} videos and {len(prompts)} prompts; give one for each")
-        row = row_of_step(step)
-        own = self._kept(row, videos, prompts, seed)
-        known = {entry.path: entry for entry in self._scored(row)} | {entry.path: entry for entry in own}
-        means = self._score(step, known.values())
-        with locked(Path(self.out, "logged", row, ".lock"), wait=True):
-            whole = self._scored(row)
-            if {entry.path for entry in whole} != known.keys():  # another process has scored others of this step
-                means = self._score(step, whole)
-        return means
-
-    def _kept(
-        self, row: str, videos: Sequence[Iterable[Frames]], prompts: Sequence[str], seed: int | None
-    ) -> list[VideoEntry]:
-        """Stores videos without loss, under names made of prompt and seed, and returns them as ones to score."""
-        from bench.config.prompt import Prompt
-        from bench.store.ffv1 import VideoWriter
-        from bench.store.files import locked
-        from bench.videos.manifest import VideoEntry
-        from metrics.arrays import frame_chunks
-
-        folder = Path(self.out, "logged", row).absolute()
-        folder.mkdir(parents=True, exist_ok=True)
-        entries, samples = [], Counter[str]()
-        with TemporaryDirectory(dir=folder, prefix=".new-") as new:
-            written = [Path(new, f"{number}.mkv") for number in range(len(videos))]
-            for path, frames in zip(written, videos, strict=True):
-                with VideoWriter(path, self.fps) as video:
-                    for chunk in frame_chunks(frames):
-                        video.write(chunk)
-            with locked(folder / ".lock", wait=True):  # others may be looking for a free number, too
-                for path, prompt in zip(written, prompts, strict=True):
-                    name = Prompt("", prompt).text_hash
-                    number = (seed or 0) + samples[prompt]
-                    while seed is None and (folder / f"{name}-{number}.mkv").exists():
-                        number += 1
-                    samples[prompt] += 1
-                    kept = path.replace(folder / f"{name}-{number}.mkv")
-                    entries.append(VideoEntry(str(kept), prompt, row, str(number)))
-        return entries
-
-    def _scored(self, row: str) -> list[VideoEntry]:
-        """Returns the videos of a step that have been scored, whoever did it."""
-        from bench.store.store import open_store
-        from bench.videos.manifest import VideoEntry
-
-        latest = {record.source: record for record in open_store(str(self.out)).of_rows([row])}
-        return [VideoEntry(path, record.prompt.text, row, str(record.seed)) for path, record in latest.items()]
-
-    def _score(self, step: int, videos: Iterable[VideoEntry]) -> dict[str, float]:
-        """Makes videos the row of a step, scores those that are not yet, and returns the means by metric."""
-        from bench.analysis.statistics import mean_defined
-        from bench.config.environment import offline
-        from bench.config.profile import override
-        from bench.execution.run import execute
-        from bench.grid.options import ScoreOptions
-        from bench.grid.prepare import prepare_scoring
-
-        settings = [override(name, value) for name, value in {"run.executor": "serial", **self.set}.items()]
-        with offline():
-            work = prepare_scoring(
-                list(videos),
-                ScoreOptions(
-                    title=f"step {step}",
-                    out=str(self.out),
-                    profile=str(self.profile),
-                    overrides=settings,
-                    device=self.device,
-                    metrics=self.metrics,
-                    cache=False,
-                ),
+        if step < 0:
+            raise ConfigError(f"step must be at least 0, got {step}")
+        if len(videos) != len(prompts):
+            raise ConfigError(
+                f"step {step}: {len(videos)} videos and {len(prompts)} prompts; pass one prompt per video"
             )
-            execute(work)
-        records = [record for cell in work.grid.cells if (record := work.store.find(cell)) is not None]
-        means = {
-            name: mean_defined([record.scores[name].value for record in records if name in record.scores])
-            for name in work.grid.metrics
-        }
-        return {name: mean for name, mean in means.items() if mean is not None}
+        request = Request(
+            out=str(self.out),
+            profile=str(self.profile),
+            metrics=words(self.metrics) if isinstance(self.metrics, str) else list(self.metrics),
+            fps=float(self.fps),
+            device=_resolve_device(str(self.device)),
+            overrides=[override(name, value) for name, value in {"run.executor": "serial", **self.set}.items()],
+            step=int(step),
+            prompts=prompts,
+            seed=None if seed is None else int(seed),
+            writer=register_writer(Path(self.out)),
+        )
+        return score_in_child(request, videos)
+
+
+def _resolve_device(device: str) -> str:
+    """Return "cuda" with the index that this process selected, which a child process would not inherit."""
+    torch = sys.modules.get("torch")
+    if device == "cuda" and torch is not None and torch.cuda.is_initialized():
+        return f"cuda:{torch.cuda.current_device()}"
+    return device
 
 
 def videos_of(frames: Frames | Iterable[Frames]) -> list[Iterable[Frames]]:
@@ -178,11 +135,15 @@ def videos_of(frames: Frames | Iterable[Frames]) -> list[Iterable[Frames]]:
         >>> video = np.zeros((8, 32, 32, 3), np.uint8)
         >>> [len(videos_of(given)) for given in (video, [video, video], np.stack([video] * 3), list(video))]
         [1, 2, 3, 1]
+        >>> videos_of([])
+        []
     """
     import numpy as np  # `import bench` answers at once without it
 
     if isinstance(frames, np.ndarray):
-        return [frames] if frames.ndim <= VIDEO else list(frames)
+        return list(frames) if frames.ndim > VIDEO or frames.shape == (0,) else [frames]
+    if isinstance(frames, Sequence) and not frames:
+        return []
     if isinstance(frames, Sequence) and any(
         isinstance(part, Sequence) or getattr(part, "ndim", 0) == VIDEO for part in frames
     ):

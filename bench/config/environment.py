@@ -16,6 +16,9 @@ OFFLINE = "HF_HUB_OFFLINE"
 OUR_PACKAGES = ("baselines", "generators", "metrics", "prompts")
 """Our packages beside `bench`, which itself has been found when this is asked."""
 
+PACKAGE_ROOT = Path(__file__).resolve().parents[2]
+"""The folder that contains our packages."""
+
 SAFE_PATH, MARK = "PYTHONSAFEPATH", "bench"
 """Variable that keeps Python from searching the working folder, and its value where we have set it."""
 
@@ -59,13 +62,19 @@ def variables(**values: str) -> Iterator[None]:
         os.environ.update(before)
 
 
+def hiding_file(package: str) -> str:
+    """Return the user's file that Python imports instead of one of our packages; empty if there is none."""
+    spec = importlib.util.find_spec(package)
+    if spec is None or not spec.origin or PACKAGE_ROOT / package in Path(spec.origin).resolve().parents:
+        return ""
+    return spec.origin
+
+
 def refuse_hidden_packages() -> None:
     """Raises ConfigError if a file hides one of our packages: Python searches the folder of a script first."""
-    home = Path(__file__).resolve().parents[2]
     for name in OUR_PACKAGES:
-        spec = importlib.util.find_spec(name)
-        if spec is not None and spec.origin and home / name not in Path(spec.origin).resolve().parents:
+        if file := hiding_file(name):
             raise ConfigError(
-                f"{spec.origin} hides the benchmark's own package {name!r}, because Python searches that folder first: "
+                f"{file} hides the benchmark's own package {name!r}, because Python searches that folder first: "
                 "rename that file, or start Python with -P, which leaves the folder out"
             )

@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import csv
+import json
+import os
+import random
 import subprocess
 import sys
 import threading
@@ -115,3 +118,71 @@ def test_what_is_no_video_is_refused(tmp_path: Path) -> None:
         monitor.log(0, np.zeros((4, 32, 32, 3)), prompt="rain")
     with pytest.raises(ConfigError, match="1 videos and 2 prompts"):
         monitor.log(0, [np.zeros((4, 32, 32, 3), np.uint8)], PROMPTS[:2])
+
+
+def test_a_video_that_a_padded_sampler_repeats_counts_once(tmp_path: Path) -> None:
+    monitor = Monitor(tmp_path, profile="mini", metrics="exposure, scuts")
+    assert monitor.log(1, [], []) == {}
+    first = monitor.log(1, [drifting(0), drifting(120), drifting(0)], ["rain", "snow", "rain"])
+    assert sorted(first) == ["exposure", "scuts"]
+    assert monitor.log(1, [drifting(120)], ["snow"]) == first
+    assert monitor.log(1, [], []) == first
+    assert len(load(tmp_path).query("metric == 'exposure'")) == 2
+
+
+def test_logging_leaves_the_random_state_of_the_training_process_alone(tmp_path: Path) -> None:
+    state = random.getstate()
+    Monitor(tmp_path, profile="mini", metrics="exposure").log(1, drifting(0), "rain")
+    assert random.getstate() == state
+
+
+TRAINING = """
+import json, sys
+import numpy as np
+{before}
+from bench import Monitor
+ramp = 60 + np.linspace(0, {levels}, 16, dtype=np.uint8)
+video = np.broadcast_to(ramp[:, None, None, None], (16, 32, 32, 3))
+monitor = Monitor("out", profile="mini", metrics="exposure")
+print(json.dumps(monitor.log(5, video, "rain")))
+{after}
+"""
+
+
+def train(folder: Path, levels: int, before: str = "", after: str = "", **variables: str) -> dict[str, float]:
+    """Run a training script that logs one video, and return the result of `log`."""
+    script = folder / "train.py"
+    script.write_text(TRAINING.format(levels=levels, before=before, after=after))
+    ended = subprocess.run(
+        [sys.executable, script],
+        cwd=folder,
+        env={**os.environ, **variables},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    assert ended.returncode == 0, ended.stderr
+    return json.loads(ended.stdout)
+
+
+def test_a_resumed_training_replaces_the_videos_of_its_rank(tmp_path: Path) -> None:
+    assert train(tmp_path, 120)["exposure"] > 0
+    assert train(tmp_path, 0)["exposure"] == 0
+    assert len(load(tmp_path / "out")) == 1
+    train(tmp_path, 60, RANK="1")
+    assert len(load(tmp_path / "out")) == 2
+
+
+@pytest.mark.parametrize(
+    ("own_file", "before", "after"),
+    [
+        ("metrics.py", "import metrics", "assert metrics.MINE and sys.modules['metrics'] is metrics"),
+        ("metrics/__init__.py", "", "import metrics, generators; assert metrics.MINE and generators.MINE"),
+    ],
+    ids=["imported before", "imported after"],
+)
+def test_a_training_repository_may_have_its_own_metrics(tmp_path: Path, own_file: str, before: str, after: str) -> None:
+    for name in (own_file, "generators.py"):
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).write_text("MINE = True")
+    assert train(tmp_path, 120, before, after, PYTHONPATH=str(tmp_path))["exposure"] > 0

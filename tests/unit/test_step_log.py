@@ -1,0 +1,85 @@
+"""Which logged videos count for a training step."""
+
+import time
+from dataclasses import replace
+
+import pytest
+
+from bench.analysis.monitoring.step_log import NewVideo, StepLog
+from bench.analysis.monitoring.writer import Writer, register_writer
+from bench.errors import ConfigError
+
+
+@pytest.fixture
+def log(tmp_path):
+    step = StepLog(tmp_path, "step_0000001")
+    step.folder.mkdir(parents=True)
+    return step
+
+
+def new_process(name, rank=0):
+    return Writer(name, rank, time.time())
+
+
+def add(log, writer, content, prompt="rain", seed=None):
+    path = log.folder / "new"
+    path.write_text(content)
+    log.add([NewVideo(path, prompt, content)], seed, writer)
+
+
+def stored(log):
+    files = sorted(log.folder.glob("*.mkv"))
+    assert sorted(video.path for video in log.videos()) == [str(file) for file in files]
+    return sorted(file.read_text() for file in files)
+
+
+def test_a_later_process_replaces_all_samples_of_the_prompt_and_no_others(log):
+    first = new_process("first")
+    for content, prompt in (("a", "rain"), ("b", "rain"), ("c", "snow")):
+        add(log, first, content, prompt)
+    resumed = new_process("resumed")
+    add(log, resumed, "d")
+    assert stored(log) == ["c", "d"]
+    add(log, resumed, "e")
+    assert stored(log) == ["c", "d", "e"]
+
+
+def test_processes_that_overlapped_add_up(log):
+    one = new_process("one")
+    other = new_process("other")
+    add(log, one, "a")
+    add(log, other, "b")
+    assert stored(log) == ["a", "b"]
+
+
+def test_a_process_that_still_runs_keeps_its_videos(log, monkeypatch):
+    add(log, new_process("one"), "a")
+    monkeypatch.setattr("bench.analysis.monitoring.step_log.is_running", lambda out, name: name == "one")
+    add(log, new_process("other"), "b")
+    assert stored(log) == ["a", "b"]
+
+
+def test_a_padded_video_is_replaced_once_both_ranks_have_resumed(log):
+    for rank in (0, 1):
+        add(log, new_process(f"first {rank}", rank), "old")
+    assert stored(log) == ["old"]
+    for rank in (0, 1):
+        add(log, new_process(f"resumed {rank}", rank), "new")
+    assert stored(log) == ["new"]
+
+
+def test_one_process_per_seed_adds_up_and_an_equal_seed_replaces(log):
+    for content, seed in (("a", 0), ("b", 1), ("c", 0)):
+        add(log, new_process(content), content, seed=seed)
+    assert stored(log) == ["b", "c"]
+
+
+def test_the_rank_comes_from_the_environment(tmp_path, monkeypatch):
+    monkeypatch.setenv("RANK", "3")
+    writer = register_writer(tmp_path)
+    assert writer.rank == 3
+    monkeypatch.setenv("RANK", "-1")
+    assert register_writer(tmp_path) == replace(writer, rank=0)
+    monkeypatch.setenv("RANK", "first")
+    with pytest.raises(ConfigError, match="RANK must be an integer"):
+        register_writer(tmp_path)
