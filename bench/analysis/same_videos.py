@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from operator import itemgetter
 from pathlib import Path
 
@@ -19,6 +20,7 @@ from bench.config.settings import construct, with_local_weights
 from bench.errors import ConfigError
 from bench.execution.fidelity import compare
 from bench.store.records import Record
+from bench.videos.references import Identity, match_rows
 from metrics.api import MetricInfo, Score
 from metrics.fidelity import Fidelity, Lpips, Psnr, Ssim
 
@@ -51,7 +53,7 @@ def compare_videos(old: str, new: str, options: CompareOptions) -> VersionCompar
     metrics = [_loaded(name) for name in margins]
     versions = sides.open_sides(old, new)
     results = Results(versions)
-    pairs = [(was, now) for was, now in sides.pairs(results) if was.status == now.status == "ok"]
+    pairs = [(was, now) for was, now in _pairs(versions.records) if was.status == now.status == "ok"]
     missing = len(sides.videos(results, OLD)) + results.unmade(OLD) - len(pairs)
     gaps = (f"videos are missing: {missing} of {sides.title(results, OLD)} have no finished pair",) if missing else ()
     changes, notes = [], list[str]()
@@ -65,6 +67,27 @@ def compare_videos(old: str, new: str, options: CompareOptions) -> VersionCompar
         notes += _furthest(metric.info, scores, margin.size)
     objects = [_as_object(*row) for row in zip(metrics, margins.values(), changes, strict=True)]
     return comparison_of(results, changes, notes, objects)
+
+
+def _pairs(records: Sequence[Record]) -> list[tuple[Record, Record]]:
+    """Return the old and the new video of each pair.
+
+    Raises:
+        ConfigError: there is no pair.
+    """
+    identities = []
+    for record in records:
+        identity = Identity.of_record(record)
+        has_name_as_prompt = record.source and record.prompt.text == record.prompt.id  # See `paired_by_name`.
+        identities.append(replace(identity, prompt="") if has_name_as_prompt else identity)
+    by_key = {record.key: record for record in records}
+    pairs = [(by_key[old], by_key[new]) for new, old in match_rows(identities, OLD).items()]
+    if not pairs:
+        raise ConfigError(
+            "--reference found no pair: no videos of the two versions have the same prompt and seed, or the same name. "
+            "Generate both versions with the same prompts and seeds"
+        )
+    return pairs
 
 
 def _as_object(metric: Fidelity, margin: Margin, change: Change) -> MetricComparison:

@@ -111,7 +111,7 @@ def score(
     work, summary = score_videos(chosen, None if dry_run else Display())
     if summary is not None:
         _conclude(work.part, work.store, summary, json_path)
-    answer(pairs_table(work.part))
+    answer(pairs_table(work.part, work.pairs))
     for line in describe(work):
         answer(line)
 
@@ -122,19 +122,20 @@ def score_videos(options: ScoreOptions, progress: Progress | None) -> tuple[Prep
     from bench.execution.external import keep_timing
     from bench.execution.run import execute
     from bench.grid.prepare import prepare_scoring
-    from bench.rendering.plan_table import SCREEN_VIDEOS, plan_table
+    from bench.rendering.plan_table import SCREEN_VIDEOS, plan_table, reference_summary
     from bench.videos.collection import collect
     from bench.videos.folders import with_matched_folders
+    from bench.videos.reference_paths import with_reference
     from bench.videos.timing import timing_of
 
-    named = with_matched_folders(options.paths)
-    if options.reference and Path(options.reference).exists() and options.reference not in named:
-        named = [*named, options.reference]
+    named = with_reference(with_matched_folders(options.paths), options.reference)
     videos = collect(named, options.prompts, options.manifest, options.score_prompt, options.names)
     work = prepare_scoring(videos, options)
     ready = timing_of(Path(options.timing), work.grid.cells) if options.timing else {}
     compact = progress is not None and on_terminal() and len(videos) > SCREEN_VIDEOS
     say(plan_table(work.grid, videos, compact))
+    for line in reference_summary(work.grid, work.pairs):
+        say(line)
     if progress is None:
         return work, None
     check_imports(options.imports, work.store)

@@ -126,4 +126,5 @@ def _scored(
         wanted=wanted,
         reader_revision=record.reader_revision if record.status == "ok" else READER_REVISION,
         source_size=(facts.width, facts.height) if wanted is not None and wanted.width else None,
+        by_position=external.by_position,
     )

@@ -1,117 +1,125 @@
-"""Compares finished videos with those of a reference row: how far is the changed model from the untouched one?
+"""Scores a video against its reference video: how far is the changed model from the original one?
 
-Both videos of a pair are read from the store, so the reference has to be finished first, and a score is
-computed again where another video has taken its place.
+Both videos are read from the store. Each score notes which reference video it was computed against, so that it is
+computed again when that video changes. `bench.videos.references` decides which videos are pairs.
 """
 
 from __future__ import annotations
 
+import threading
 from collections import Counter
 from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor, as_completed
+from concurrent.futures import CancelledError
 from contextlib import closing
 from dataclasses import replace
-from pathlib import Path
 
 from bench.config.catalog import Catalog
-from bench.config.cores import usable_cores
-from bench.config.profile import Settings
-from bench.config.settings import construct, with_local_weights
+from bench.config.settings import construct, score_settings, with_local_weights
 from bench.errors import BenchError, MetricFailure, PassingError, traceback_of, wrap_errors
 from bench.execution.contracts import checked_score
 from bench.execution.scorer import MISSING
 from bench.grid.grid import Grid
-from bench.grid.task import Wanted
+from bench.grid.task import Outcome, Task
 from bench.store.cell import Cell
 from bench.store.external import stated_rate
 from bench.store.records import Record, StoredScore
 from bench.store.store import Store
+from bench.videos.references import Identity, match_rows
 from generators.api import Frames
-from metrics.api import BESIDE, AssumedRate, Score
+from metrics.api import AssumedRate, Score
 from metrics.errors import networks_for
-from metrics.fidelity import NO_REFERENCE, Fidelity, Reference
+from metrics.fidelity import Fidelity, Reference
 
-PIXELS_AT_ONCE = 2**26
-"""Pixels of the frames that all threads look at together, two of 8K: LPIPS takes 16 GB for them."""
-
-
-def needs_reference(catalog: Catalog, metrics: Mapping[str, Settings]) -> dict[str, Settings]:
-    """Returns those of some metrics that compare a video with a reference."""
-    return {name: own for name, own in metrics.items() if catalog.metrics[name].info.reads == BESIDE}
+NO_PARTNER = "none"
+"""`StoredScore.reference` of a video for which the reference row has no finished partner."""
 
 
-def compare_with_reference(grid: Grid, catalog: Catalog, store: Store) -> Iterator[str]:
-    """Scores the fidelity of every finished video of a grid that lacks it; yields sentences on what is done."""
-    if not grid.reference:
-        yield NO_REFERENCE
-        return
-    yield from _score_pairs(grid, catalog, store)
-    yield from refusals(filter(None, map(store.outline, grid.cells)), grid.reference)
+class PairScorer:
+    """Compares pairs of videos, and keeps the metrics loaded from one pair to the next."""
+
+    def __init__(self, grid: Grid, catalog: Catalog, store: Store) -> None:
+        self._grid = grid
+        self._catalog = catalog
+        self._store = store
+        self._metrics: dict[str, Fidelity] = {}
+        self._skip_reasons: dict[str, str] = {}
+
+    def load(self, names: Iterable[str]) -> None:
+        """Load metrics with their networks. A metric whose weights are missing is skipped later."""
+        for name in set(names) - self._metrics.keys() - self._skip_reasons.keys():
+            try:
+                settings = with_local_weights(name, self._grid.metrics[name], self._grid.profile.run.weights_dir)
+                metric: Fidelity = construct(self._catalog.metrics[name].cls, settings, name)
+                with networks_for(name):
+                    metric.beside(None, 1.0)
+                self._metrics[name] = metric
+            except MISSING as missing:
+                self._skip_reasons[name] = str(missing)
+
+    def run(self, task: Task) -> Outcome:
+        """Compare the pair of a task and store its scores."""
+        record = self._store.find(task.cell)
+        if record is None:
+            return Outcome(task, "failed", "the video's record was deleted while the command ran")
+        self.load(task.stale)
+        save_scores(task.cell, self.score(record, task, threading.Event()), self._store)
+        return Outcome(task, "ok")
+
+    def score(self, record: Record, task: Task, stop: threading.Event) -> dict[str, StoredScore]:
+        """Return the scores of a pair, by loaded metrics. Once `stop` is set, return only those that are finished."""
+        reference = task.reference
+        assert reference is not None
+        scores = {}
+        for name in task.stale:
+            empty = self.empty_score(name, reference_identity(reference))
+            if name in self._skip_reasons:
+                scores[name] = replace(empty, status="skipped", reason=self._skip_reasons[name])
+                continue
+            frames = _until_stopped(self._store.frames(record), stop)
+            try:
+                with wrap_errors(MetricFailure, name, passing=(CancelledError,)):
+                    score = compare(self._metrics[name], (record, frames), (reference, self._store.frames(reference)))
+                    scores[name] = empty.with_score(checked_score(score, name))
+            except CancelledError:
+                break
+            except PassingError:
+                raise
+            except BenchError as error:
+                scores[name] = replace(empty, status="failed", reason=str(error), traceback=traceback_of(error))
+        return scores
+
+    def empty_score(self, name: str, reference: str) -> StoredScore:
+        """Return a score without a value, with the metric's version and settings."""
+        metric = self._catalog.metrics[name]
+        return StoredScore(
+            None,
+            version=metric.info.version,
+            settings=score_settings(metric, self._grid.metrics[name]),
+            profile=self._grid.profile.name,
+            reference=reference,
+        )
 
 
-def refusals(records: Iterable[Record], reference: str) -> Iterator[str]:
-    """Yields a sentence for every row and reason why its videos have no fidelity, though they have a reference."""
-    counts = Counter(
-        (record.title, reason)
-        for record in records
-        for reason in {s.reason for s in record.scores.values() if s.reference and s.status == "ok" and s.value is None}
-    )
-    for (title, reason), count in sorted(counts.items()):
-        videos = "1 video is" if count == 1 else f"{count} videos are"
-        yield f"{title}: {videos} not compared with {reference}: {reason}."
+def _until_stopped(chunks: Generator[Frames, None, None], stop: threading.Event) -> Generator[Frames, None, None]:
+    """Yield chunks of frames, and raise CancelledError once `stop` is set."""
+    with closing(chunks):
+        for chunk in chunks:
+            if stop.is_set():
+                raise CancelledError
+            yield chunk
 
 
-def without_outdated(records: Sequence[Record], row: str) -> tuple[list[Record], list[str]]:
-    """Returns records without the scores against videos that others have replaced in the reference row, and a note."""
-    replaced = {_place(record) for record in records if record.method == row and record.status == "ok"}
-    if not replaced:
-        return list(records), []
-    known, found, titles = {"", *map(_identity, records)}, [], dict[str, None]()
-    for record in records:
-        kept = {name: score for name, score in record.scores.items() if score.reference in known}
-        outdated = len(kept) < len(record.scores) and _place(record) in replaced
-        found.append(replace(record, scores=kept) if outdated else record)
-        titles |= {record.title: None} if outdated else {}
-    advice = "give it to `score` or `run` again, with --reference"
-    return found, [f"{title}: scores against videos that {row} has no more are left out; {advice}." for title in titles]
+def save_scores(cell: Cell, scores: Mapping[str, StoredScore], store: Store) -> None:
+    """Add scores to the record of a cell."""
+    with store.lock(cell, wait=True):
+        if scores and (record := store.find(cell)) is not None:
+            store.save(replace(record, scores={**record.scores, **scores}))
 
 
-def _identity(reference: Record) -> str:
-    return f"{reference.key} {reference.video_sha256}"
-
-
-def _score_pairs(grid: Grid, catalog: Catalog, store: Store) -> Iterator[str]:
-    row, chosen = grid.reference, needs_reference(catalog, grid.metrics)
-    references = {_place(record): record for record in store.of_rows([row]) if record.status == "ok"}
-    wanted, lonely = Wanted(catalog, chosen), 0
-    pairs = list[tuple[Cell, tuple[Record, Record, dict[str, StoredScore]]]]()
-    for cell in grid.cells:
-        record = store.outline(cell) if cell.method != row else None
-        if record is None or record.status != "ok":
-            continue
-        if (reference := references.get(_place(record))) is None:
-            lonely += 1
-            continue
-        compared_with = _identity(reference)
-        done = {name for name, own in record.scores.items() if (own.status, own.reference) == ("ok", compared_with)}
-        if stale := [name for name in chosen if name not in done or not wanted.is_current(name, record.scores[name])]:
-            unscored = StoredScore(None, profile=grid.profile.name, reference=compared_with)
-            versions = {name: catalog.metrics[name].info.version for name in stale}
-            scores = {name: replace(unscored, version=versions[name], settings=wanted.settings[name]) for name in stale}
-            pairs.append((cell, (record, reference, scores)))
-    if lonely:
-        yield f"{lonely} videos are not compared: {row} has no finished video of the same prompt and seed, or name"
-    if not pairs:
-        return
-    yield f"comparing with the videos of {row}: {len(pairs)} to do"
-    metrics = {name: _ready(name, grid, catalog) for name in chosen}
-    largest = max(1, *(record.height * record.width for _, (record, _, _) in pairs))
-    with ThreadPoolExecutor(max(1, min(usable_cores(), PIXELS_AT_ONCE // largest))) as threads:
-        running = {threads.submit(_scored, *pair, metrics, store): cell for cell, pair in pairs}
-        for future in as_completed(running):
-            with store.lock(cell := running[future]) as mine:
-                if mine and (record := store.find(cell)) is not None:
-                    store.save(replace(record, scores={**record.scores, **future.result()}))
+def reference_identity(reference: Record) -> str:
+    """Return `StoredScore.reference` for a score against this video."""
+    revision = f" {reference.reader_revision}" if reference.reader_revision else ""
+    return f"{reference.key} {reference.video_sha256}{revision}"
 
 
 def compare(
@@ -133,45 +141,34 @@ def compare(
         return comparison.compute()
 
 
-def _place(record: Record) -> tuple[str, int]:
-    """Returns by what videos pair: prompt and seed, or the name of the file where nobody knows the prompt."""
-    known = record.prompt.text or not record.source
-    return record.prompt_key if known else Path(record.source).stem, record.seed
+def refusals(records: Iterable[Record], reference: str) -> Iterator[str]:
+    """Yields a sentence for every row and reason why its videos have no fidelity, though they have a reference."""
+    counts = Counter(
+        (record.title, reason)
+        for record in records
+        for reason in {s.reason for s in record.scores.values() if s.reference and s.status == "ok" and s.value is None}
+    )
+    for (title, reason), count in sorted(counts.items()):
+        videos = "1 video is" if count == 1 else f"{count} videos are"
+        yield f"{title}: {videos} not compared with {reference}: {reason}."
 
 
-def _ready(name: str, grid: Grid, catalog: Catalog) -> Fidelity | str:
-    """Returns a metric with its network loaded, for all videos; a reason in place of one that lacks its weights."""
-    try:
-        placed = with_local_weights(name, grid.metrics[name], grid.profile.run.weights_dir)
-        metric: Fidelity = construct(catalog.metrics[name].cls, placed, name)
-        with networks_for(name):
-            metric.beside(None, 1.0)
-    except MISSING as missing:
-        return str(missing)
-    return metric
-
-
-def _scored(
-    record: Record,
-    reference: Record,
-    scores: Mapping[str, StoredScore],
-    metrics: Mapping[str, Fidelity | str],
-    store: Store,
-) -> dict[str, StoredScore]:
-    """Returns the scores of a pair; both videos are read once for each metric."""
-    found = {}
-    for name, unscored in scores.items():
-        metric = metrics[name]
-        if isinstance(metric, str):
-            found[name] = replace(unscored, status="skipped", reason=metric)
-            continue
-        try:
-            with wrap_errors(MetricFailure, name):
-                compared = compare(metric, (record, store.frames(record)), (reference, store.frames(reference)))
-                score = checked_score(compared, name)
-            found[name] = unscored.with_score(score)
-        except PassingError:
-            raise
-        except BenchError as error:
-            found[name] = replace(unscored, status="failed", reason=str(error), traceback=traceback_of(error))
-    return found
+def without_outdated(records: Sequence[Record], row: str) -> tuple[list[Record], list[str]]:
+    """Remove scores against videos that the reference row has replaced, and return a note for each affected row."""
+    if not row:
+        return list(records), []
+    current = {"", NO_PARTNER, *map(reference_identity, records)}
+    outdated = {record.key for record in records if any(s.reference not in current for s in record.scores.values())}
+    finished = [Identity.of_record(record) for record in records if record.status == "ok"]
+    outdated &= match_rows(finished, row).keys()
+    cleaned = [
+        replace(record, scores={name: score for name, score in record.scores.items() if score.reference in current})
+        if record.key in outdated
+        else record
+        for record in records
+    ]
+    titles = dict.fromkeys(record.title for record in records if record.key in outdated)
+    advice = "give it to `score` or `run` again, with --reference"
+    return cleaned, [
+        f"{title}: scores against videos that {row} has no more are left out; {advice}." for title in titles
+    ]

@@ -21,10 +21,11 @@ from bench.errors import StoreError
 from bench.execution.executors import idle_gpus, open_executor
 from bench.execution.executors.pool import Pool
 from bench.execution.executors.scaling import open_scaled_pool
-from bench.execution.fidelity import compare_with_reference, needs_reference
+from bench.execution.reference_phase import compare_with_reference
 from bench.execution.summary import RunSummary, summarise
 from bench.grid.grid import Grid, empty_record, run_info
 from bench.grid.prepare import PreparedWork
+from bench.grid.references import needs_reference
 from bench.grid.task import Outcome, Task, rename, skip, todo
 from bench.store.cell import Cell
 from bench.store.records import Record, Status
@@ -67,8 +68,8 @@ def execute(work: PreparedWork, progress: Progress | None = None) -> RunSummary:
         starts = _phase("first chunks", _first_chunks(tasks, store), pool, store, progress)
         outcomes = starts + _phase("cells", _with_first_chunk(tasks, starts, grid, store), pool, store, progress)
     store.refresh()
-    for sentence in compare_with_reference(whole, catalog, store) if compared else ():
-        progress.note(sentence)
+    if compared:
+        compare_with_reference(whole, work.pairs, catalog, store, progress.note)
     now = store.known()
     if now is not None and not set(info.methods) <= set(now.methods):  # another command wrote run.json at the same time
         store.open(merge_run_info(info, now))

@@ -31,6 +31,7 @@ from bench.errors import (
 from bench.execution.contracts import checked_frames, new_frames
 from bench.execution.cost import Meter, machine_facts
 from bench.execution.external import score_external
+from bench.execution.fidelity import PairScorer
 from bench.execution.isolation import contained, plugin_step, put_back, seed_generators, seed_of
 from bench.execution.methods import KeptMethod, give_memory_back
 from bench.execution.scorer import Scorer
@@ -60,6 +61,7 @@ class Worker:
         self._methods: dict[str, KeptMethod] = {}
         self._latest = ""  # name of the one that was at work last
         self._scorer = Scorer(self._catalog, grid.profile.run.weights_dir, grid.profile.name)
+        self._pair_scorer = PairScorer(grid, self._catalog, self.store)
         self._damage: list[str] = []  # sentences about files that the task under way made again
         self._warnings = self._scorer.warnings  # likewise about what plugins changed
         self._seed = 0  # of the global generators for that task
@@ -71,6 +73,8 @@ class Worker:
         """
         cell, start = task.cell, task.kind == "start"
         self._check_plugins()
+        if task.reference is not None:
+            return self._pair_scorer.run(task)
         with storage_errors(), self.store.lock(cell, start=start, wait=task.waits) as mine:
             if not mine:
                 return Outcome(task, "locked")

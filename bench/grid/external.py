@@ -174,6 +174,7 @@ def _cells(
             max_damaged=options.max_damaged,
             fps=place.video.fps or options.fps,
             wanted=_format(place.video, options),
+            by_position=place.by_position,
         )
         key = external_key(external, place.row, place.prompt.identity, place.seed)
         if key in cells:

@@ -16,6 +16,7 @@ import shlex
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import cached_property
 from pathlib import Path
 
 from baselines.program.command import Command
@@ -28,11 +29,13 @@ from bench.errors import ConfigError
 from bench.grid.external import displaced, plan_external
 from bench.grid.grid import Grid, part_of, plan, shard_of, with_plugin_metrics
 from bench.grid.options import RunOptions, ScoreOptions
+from bench.grid.references import ReferencePairs, plan_pairs, shard_with_pairs
 from bench.grid.scoring_settings import scoring_profile, with_flow, without_absent_metrics
 from bench.store.records import Record
 from bench.store.run_info import RunInfo
 from bench.store.store import Store, open_store
 from bench.videos.manifest import VideoEntry
+from bench.videos.reference_paths import reference_videos
 from metrics.api import BESIDE
 from metrics.named import GROUPS
 
@@ -53,9 +56,16 @@ class PreparedWork:
     shard: tuple[int, int] = (1, 1)
     scale_workers: bool = False
 
+    @cached_property
+    def pairs(self) -> ReferencePairs:
+        """The reference video of each cell in the whole grid."""
+        return plan_pairs(self.grid, self.catalog, self.store)
+
     @property
     def part(self) -> Grid:
         """The grid with the cells of this command alone."""
+        if self.pairs.partners and self.pairs.row in self.grid.methods:
+            return shard_with_pairs(self.grid, self.shard, self.pairs)
         return part_of(self.grid, self.shard)
 
 
@@ -203,12 +213,12 @@ def reference_row(reference: str, titles: Mapping[str, str]) -> str:
 def reference_of_videos(grid: Grid, run: RunInfo | None, reference: str) -> str:
     """Returns the name of the reference row where videos are given; without a word, that of the folder.
 
-    `reference` is the folder in which its videos lie, or the name of the row.
+    `reference` is the folder of its videos, a glob that matches them, or the name of the row.
     """
     if not reference:
         return "" if run is None else run.reference
-    place = Path(reference).resolve()
-    rows = {cell.method for cell in grid.cells if cell.external and place in Path(cell.external.path).resolve().parents}
+    row_of = {cell.external.path: cell.method for cell in grid.cells if cell.external}
+    rows = {row_of[path] for path in reference_videos(reference, row_of)}
     if len(rows) == 1:
         return rows.pop()
     earlier = {} if run is None else {name: info.title for name, info in run.method_infos.items()}

@@ -37,6 +37,7 @@ class Task:
         waits: another command had locked the cell before; the worker waits for it now.
         part: names what it helps to complete in the results table: one prompt and seed for all methods, or a row.
         reread: for "video", a clause that says why a finished external video is read and scored again.
+        reference: for "scores", the video to compare with, if the metrics are those of fidelity.
     """
 
     kind: Literal["start", "video", "scores"]
@@ -46,6 +47,7 @@ class Task:
     waits: bool = False
     part: str = ""
     reread: str = ""
+    reference: Record | None = None
 
 
 @dataclass(frozen=True)
@@ -226,6 +228,8 @@ def _with_current_names(record: Record, cell: Cell, grid: Grid, wanted: Wanted) 
         resampled = record.wanted is not None and record.wanted.rate > 0
         if cell.external.fps and record.status == "ok" and not resampled:
             today["fps"] = cell.external.fps
+        if record.status == "ok" and cell.external.by_position != (record.by_position or ()):
+            today["by_position"] = cell.external.by_position
     same = all(getattr(record, name) == value for name, value in today.items())
     return record if same else replace(record, **today)
 

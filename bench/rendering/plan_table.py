@@ -9,11 +9,13 @@ Example:
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import PurePath
 from textwrap import shorten
 
+from bench.config.messages import printable, some_of
 from bench.grid.grid import Grid
+from bench.grid.references import ReferencePairs
 from bench.rendering.text_table import text_table
 from bench.store.cell import Cell
 from bench.videos.manifest import VideoEntry
@@ -70,18 +72,36 @@ def _formats(grid: Grid) -> list[str]:
     return [f"frames are brought to {' and '.join(sorted(found))} as they are read"] if found else []
 
 
-def pairs_table(grid: Grid) -> str:
-    """Returns a line for each external video: its prompt in full, its row and its seed, and the text that scores it.
+def reference_summary(grid: Grid, pairs: ReferencePairs) -> Iterator[str]:
+    """Yield a line per row with its number of reference pairs, its first pair, and the videos without a partner."""
+    for row in grid.methods if pairs.row else ():
+        cells = [cell for cell in grid.cells if cell.method == row]
+        if row == pairs.row or not cells:
+            continue
+        paired = [cell for cell in cells if cell.key in pairs.partners]
+        line = f"{grid.titles[row]}: {len(paired)} of {len(cells)} videos have a partner in {pairs.row}"
+        if paired:
+            line += f", such as {_label(paired[0])} and {_label(pairs.partners[paired[0].key])}"
+        if unpaired := [_label(cell) for cell in cells if cell.key not in pairs.partners]:
+            line += f"; no partner: {some_of(unpaired, 3)}"
+        yield printable(line)
 
-    Of a long plan these are its first and last ones.
+
+def pairs_table(grid: Grid, pairs: ReferencePairs | None = None) -> str:
+    """Return a line per external video with its prompt, row, seed, scoring prompt and reference video.
+
+    A long plan shows only its first and last videos.
     """
-    lines = [("video", "prompt", "row", "seed", "scored by")]
+    partners = pairs.partners if pairs is not None else {}
+    lines = [("video", "prompt", "row", "seed", "scored by", "compared with")]
     long = len(grid.cells) > 2 * ENDS
     for cell in (*grid.cells[:ENDS], *grid.cells[-ENDS:]) if long else grid.cells:
         prompt = cell.prompt
         text = " ".join([prompt.text or "-", *(f"[{change.at}] {change.text}" for change in prompt.changes)])
-        lines.append((near(_path(cell)), text, grid.titles[cell.method], str(cell.seed), prompt.score_prompt))
-    table = text_table(lines if any(line[-1] for line in lines[1:]) else [line[:-1] for line in lines])
+        partner = _label(partners[cell.key]) if cell.key in partners else ""
+        lines.append((_label(cell), text, grid.titles[cell.method], str(cell.seed), prompt.score_prompt, partner))
+    used = [column for column in zip(*lines, strict=True) if any(column[1:])]
+    table = text_table(list(zip(*used, strict=True)))
     if not long:
         return table
     shown = table.splitlines()
@@ -99,6 +119,11 @@ def _abbreviate(path: str) -> str:
     """Return the last two components of a long path."""
     parts = PurePath(near(path)).parts
     return str(PurePath(*parts) if len(parts) <= 3 else PurePath("…", *parts[-2:]))
+
+
+def _label(cell: Cell) -> str:
+    """Return the path of an external video, or the prompt id and the seed of a generated one."""
+    return near(cell.external.path) if cell.external is not None else f"{cell.prompt.id}, seed {cell.seed}"
 
 
 def _path(cell: Cell) -> str:

@@ -4,9 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import Literal
 
 from bench.config.prompt import Prompt
 from metrics.decoding import FrameFormat
+
+Positional = Literal["prompt", "seed"]
+"""A property that an external video can get from its position among the files, if nothing states it."""
 
 
 @dataclass(frozen=True)
@@ -23,6 +27,7 @@ class ExternalVideo:
         max_damaged: more damaged frames than this are an error; None to count them only.
         fps: frames per second as the user states them; 0 for those of the file.
         wanted: size and rate to which frames are brought as they are read; None for those of the file.
+        by_position: which of its prompt and seed follow from its position only, and so do not identify it.
     """
 
     path: str
@@ -35,6 +40,7 @@ class ExternalVideo:
     max_damaged: int | None = None
     fps: float = 0.0
     wanted: FrameFormat | None = None
+    by_position: tuple[Positional, ...] = ()
 
 
 @dataclass(frozen=True)

@@ -27,6 +27,7 @@ import msgspec
 from msgspec import Meta
 
 from bench.config.prompt import Prompt
+from bench.store.cell import Positional
 from bench.store.files import check_format, converted, finite, parse_json, read_bytes, write_text, wrong
 from generators.seeds import LARGEST_SEED
 from metrics.api import Score
@@ -158,6 +159,7 @@ class Record:
         follows_prompts: whether the method says that it reads the later texts of a prompt that changes.
         reader_revision: Revision of the reader that decoded an external video; see `metrics.decoding.revisions`.
         source_size: Width and height of an external video before `--size` resized it; None if it was not resized.
+        by_position: see `bench.store.cell.ExternalVideo`; None for generated videos and in earlier releases.
     """
 
     key: Key
@@ -195,6 +197,7 @@ class Record:
     wanted: FrameFormat | None = None
     reader_revision: Count = 0
     source_size: tuple[Count, Count] | None = None
+    by_position: tuple[Positional, ...] | None = None
 
     @property
     def lacks_weights(self) -> bool:

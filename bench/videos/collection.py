@@ -14,14 +14,22 @@ from pathlib import Path
 from bench.config.messages import listed_words, printable, say, some_of
 from bench.errors import ConfigError
 from bench.videos.columns import CATEGORIES, plain
+from bench.videos.embedded import (
+    BY_METADATA,
+    by_embedded_prompts,
+    check_embedded_prompts,
+    with_metadata,
+    with_pattern_seed,
+)
 from bench.videos.folders import Found, ask_for_models, entries_of, find, row_folders
 from bench.videos.manifest import VideoEntry, read_manifest
 from bench.videos.names import held_texts, letters
-from bench.videos.pairing import IN_ORDER, Listing, Pairing, Videos, counts_all, pair, question
+from bench.videos.pairing import IN_ORDER, Listing, Pairing, Videos, check_batches, counts_all, pair, question
 from bench.videos.prompt_lists import ListedPrompt, caption_of, read_prompts, read_text, scored_by
 from bench.videos.rows import by_model
 from bench.videos.table import ENDINGS
 from bench.videos.timed_texts import whole_number
+from bench.videos.unknown_columns import merged_models_warning
 from metrics.decoding.sources import absolute, stored_file
 
 KINDS = CATEGORIES | {"group", "kind", "method", "model", "type"}
@@ -54,7 +62,7 @@ def collect(
     if manifest and paths:
         raise ConfigError(f"{printable(manifest)} names the videos and their prompts itself: give no others with it")
     if manifest:
-        return _listed(manifest, prompts, score_prompt, names)
+        return _checked_manifest(_listed(manifest, prompts, score_prompt, names), manifest)
     words = [find(word) for word in paths if word not in tables]  # a shell lists tables between videos
     if not words:
         raise ConfigError("no videos to score: give files, folders of pictures, globs, or --manifest FILE")
@@ -68,12 +76,13 @@ def collect(
     videos = []
     for found in words:
         if found.metadata is not None:
-            videos += _with_metadata(_videos(found), absolute(found.word), found.metadata, score_prompt)
+            listed = _with_metadata(_videos(found), absolute(found.word), found.metadata, score_prompt)
+            videos += _checked_manifest(listed, str(found.metadata))
         elif found.prompts is not None:
             entries = read_prompts(str(found.prompts), score_prompt)
             videos += _paired(_videos(found, entries), entries, str(found.prompts), names)
         else:
-            videos += _captioned(_videos(found))
+            videos += [with_pattern_seed(video, names) for video in _captioned(_videos(found))]
     return videos
 
 
@@ -87,7 +96,8 @@ def _videos(found: Found, prompts: Sequence[ListedPrompt] = ()) -> list[VideoEnt
         used = {found.metadata, found.prompts, *captions, *(stored_file(Path(path)) for path in paths)}
         if others := [entry for entry in entries_of(Path(word)) if entry not in used]:
             say(f"note: {printable(word)}: left out, no videos: {_names_of(others)}")
-    return [VideoEntry(path, folder=row) for path, row in zip(paths, row_folders(word, paths), strict=True)]
+    videos = [VideoEntry(path, folder=row) for path, row in zip(paths, row_folders(word, paths), strict=True)]
+    return videos if found.metadata and not prompts else [with_metadata(video) for video in videos]
 
 
 def _label(prompts: str | Sequence[str]) -> str:
@@ -126,6 +136,22 @@ def _listed(
     for video in videos:
         rows.setdefault(video.method, []).append(video)
     return [video for row in rows.values() for video in _paired(row, entries, label, names)]
+
+
+def _checked_manifest(videos: Sequence[VideoEntry], manifest: str) -> list[VideoEntry]:
+    """Return the videos of a manifest, with the prompts that their files store where the manifest has none.
+
+    Warns if the manifest seems to put several models into one row.
+
+    Raises:
+        ConfigError: the files contradict the manifest's prompts.
+    """
+    # A manifest leaves nothing to names, so the seeds in them are not used.
+    videos = [_with_embedded_prompt(replace(with_metadata(video), seed_hint=None)) for video in videos]
+    check_embedded_prompts(videos, inferred=False)
+    if warning := merged_models_warning(videos, manifest):
+        say(f"warning: {warning}")
+    return videos
 
 
 def _by_id(videos: Sequence[VideoEntry], prompts: Sequence[ListedPrompt], label: str) -> list[ListedPrompt]:
@@ -182,16 +208,25 @@ def _with_metadata(
 
 
 def _captioned(videos: Sequence[VideoEntry]) -> list[VideoEntry]:
-    """Returns videos with the texts that stand beside them; those that have none stay as they are."""
+    """Return videos with the prompts in their sidecar files, or else with those that the videos store."""
     found = []
     for video in videos:
         file = caption_of(Path(video.path))
         text = read_text(file) if file else ""
         found.append(replace(video, prompt=text, paired_by="the files beside them") if text else video)
+    check_embedded_prompts(found, inferred=False)
+    found = [_with_embedded_prompt(video) for video in found]
     without = [video.path for video in found if not video.prompt]
     if 0 < len(without) < len(found):
         say(f"warning: no text beside {_names_of(without)}: scored without a prompt")
     return found
+
+
+def _with_embedded_prompt(video: VideoEntry) -> VideoEntry:
+    """Return a video without a prompt with the one that its file stores."""
+    if video.prompt or not video.embedded_prompt:
+        return video
+    return replace(video, prompt=video.embedded_prompt, paired_by=BY_METADATA)
 
 
 # -- a list ------------------------------------------------------------------------------------------------------------
@@ -213,27 +248,45 @@ def _with_prompt(video: VideoEntry, entry: ListedPrompt, paired_by: str, listed:
 
 
 def _paired(videos: Sequence[VideoEntry], prompts: Sequence[ListedPrompt], label: str, names: str) -> list[VideoEntry]:
-    """Returns the videos of one or several models with the prompts of a list, those of a model in its order."""
+    """Return the videos of one or several models with the prompts of a list, each model's in the order of the list."""
     if len(prompts) == 1:
-        return [_with_prompt(video, prompts[0], "one prompt for all", 1) for video in videos]
+        paired = [_with_prompt(video, prompts[0], "one prompt for all", 1) for video in videos]
+        check_embedded_prompts(paired, inferred=True)
+        return [with_pattern_seed(video, names) for video in paired]
     texts = _texts_in_names(prompts, [Path(video.path).stem for video in videos])
-    line_of = {text: line for line, text in reversed([*enumerate(texts)])}
-    listing, paired, lines_of = Listing(label, texts, [prompt.cells for prompt in prompts]), [], []
+    first_line_of = {text: line for line, text in reversed(list(enumerate(texts)))}
+    listing = Listing(label, texts, [prompt.cells for prompt in prompts])
+    paired = []
+    pairings = []
     for model, places in _numbered_on(by_model(videos, texts), listing):
-        own = pair(model, listing, names) if names else _in_category(model, listing)
-        lines = [line_of[text] for text in own.texts]
-        for line, place, seed in sorted(zip(lines, places, own.seeds or [""] * len(lines), strict=True)):
-            paired.append(_with_prompt(videos[place], prompts[line], own.by, len(line_of), seed))
-        lines_of.append((printable(model.folder), {*lines}))
-    anew = len(lines_of) > 1 and all(lines == {*range(len(lines))} for _, lines in lines_of)
-    if anew and not names and sum(len(lines) for _, lines in lines_of) == len(line_of):
-        folders = [folder for folder, _ in lines_of]
+        if names:
+            pairing = pair(model, listing, names)
+        else:
+            embedded = [videos[place].embedded_prompt for place in places]
+            pairing = by_embedded_prompts(embedded, model, listing) or _in_category(model, listing)
+        pairings.append((model, pairing))
+        lines = [first_line_of[text] for text in pairing.texts]
+        for line, place, seed in sorted(zip(lines, places, pairing.seeds or [""] * len(lines), strict=True)):
+            video = _with_prompt(videos[place], prompts[line], pairing.by, len(first_line_of), seed)
+            paired.append(replace(video, in_list_order=pairing.by_position))
+    check_embedded_prompts(paired, inferred=True)
+    if not names and any(pairing.by != BY_METADATA for _, pairing in pairings):
+        check_batches(pairings, listing)
+        _check_joined_list(pairings, listing)
+    return paired
+
+
+def _check_joined_list(pairings: Sequence[tuple[Videos, Pairing]], listing: Listing) -> None:
+    """Raise ConfigError if the list may be the concatenation of one list per folder, each numbered from the start."""
+    used = [set(pairing.texts) for _, pairing in pairings]
+    all_start_at_top = all(texts == set(listing.texts[: len(texts)]) for texts in used)
+    if len(used) > 1 and all_start_at_top and sum(map(len, used)) == len(set(listing.texts)):
+        folders = [printable(model.folder) for model, _ in pairings]
         raise ConfigError(
-            f"{printable(label)} has as many prompts as {listed_words(folders)} have videos together, and each "
+            f"{printable(listing.label)} has as many prompts as {listed_words(folders)} have videos together, and each "
             f"numbers its own anew: score each by itself with its part of the list (score {folders[0]} --prompts "
             f"{folders[0]}.txt); or, if they share prompts, give a list of those alone"
         )
-    return paired
 
 
 def _numbered_on(models: list[tuple[Videos, list[int]]], listing: Listing) -> list[tuple[Videos, list[int]]]:

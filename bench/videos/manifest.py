@@ -63,6 +63,9 @@ class VideoEntry:
         folder: after which its row is called where the manifest does not say it; None for the one in which it lies.
         paired_by: what gave it its prompt, a few words; empty if it has none.
         listed: different prompts in the list from which it has its own; 0 where no list gave it.
+        seed_hint: a seed that its name or its file mentions. It is used if `seed` is empty and the hint fits.
+        embedded_prompt: the prompt that its file stores; empty if there is none.
+        in_list_order: whether its prompt follows from the order of the files alone.
     """
 
     path: str
@@ -78,6 +81,9 @@ class VideoEntry:
     folder: Path | None = field(default=None, compare=False)
     paired_by: str = field(default="", compare=False)
     listed: int = field(default=0, compare=False)
+    seed_hint: int | None = field(default=None, compare=False)
+    embedded_prompt: str = field(default="", compare=False)
+    in_list_order: bool = field(default=False, compare=False)
 
     @property
     def row_folder(self) -> Path:

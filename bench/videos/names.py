@@ -31,7 +31,11 @@ SHORTEST_WHOLE = 3
 DROPPED = ("", r"[^\x00-\x7f]", r"[^\x00-\x7f]|[0-9]")
 """Characters of a prompt that generators drop from file names: none, all but ASCII, or the digits, too."""
 
+PROMPT_LABELS = frozenset({"caption", "id", "idx", "index", "item", "line", "p", "prompt", "text"})
+"""Words that precede the number of a prompt."""
+
 _RUN = re.compile(r"\d+(?:\.\d+)?|[^\W\d_]+")
+_SEED = re.compile(r"seed[-_ =/]?(\d+)", re.IGNORECASE)
 _LETTERS = re.compile(r"[^\W_]+")
 
 _DAY = r"20\d\d([-_.]?)(?:0[1-9]|1[0-2])\1(?:0[1-9]|[12]\d|3[01])"
@@ -68,6 +72,17 @@ def words_in(text: str) -> set[str]:
     return {run for run in runs_of(text) if len(run) > 2 and run.isalpha()}
 
 
+def seed_in(name: str) -> str:
+    """Return the last number that a name labels as a seed, without leading zeros; empty if there is none.
+
+    Example:
+        >>> seed_in("kite_seed042_480p"), seed_in("kite_42")
+        ('42', '')
+    """
+    seeds: list[str] = _SEED.findall(name)
+    return (seeds[-1].lstrip("0") or "0") if seeds else ""
+
+
 def held_texts(names: Sequence[str], prompts: Sequence[str]) -> list[set[str]]:
     """Returns the prompts that each name can hold, whole or cut off; nothing for names that hold none."""
     readings = []
@@ -101,7 +116,7 @@ def says_prompt(name: str, prompts: Sequence[str]) -> bool:
 
 
 def _says_number(name: str, count: int) -> bool:
-    found = re.fullmatch(r"(seed |sample |prompt |p |)(\d+)", " ".join(runs_of(name)))
+    found = re.fullmatch(rf"((?:seed|sample|{'|'.join(PROMPT_LABELS)}) |)(\d+)", " ".join(runs_of(name)))
     return found is not None and (found[1] in ("seed ", "sample ") or int(found[2]) <= count)
 
 

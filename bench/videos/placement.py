@@ -7,15 +7,17 @@ from __future__ import annotations
 
 import os
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from bench.config.messages import printable, some_of
+from bench.config.messages import listed_words, printable, some_of
 from bench.config.prompt import Prompt, comparable
 from bench.errors import ConfigError
+from bench.store.cell import Positional
 from bench.store.run_info import RunInfo
 from bench.videos.manifest import VideoEntry
+from bench.videos.unknown_columns import differing_columns
 from generators.api import TextChange
 from generators.seeds import LARGEST_SEED, stated_seed
 from metrics.decoding.sources import absolute
@@ -30,8 +32,18 @@ class Placement:
     prompt: Prompt
     seed: int
 
+    @property
+    def by_position(self) -> tuple[Positional, ...]:
+        """Which of the prompt and the seed follow from the video's position only."""
+        positional: list[Positional] = []
+        if self.video.in_list_order:
+            positional.append("prompt")
+        if self.prompt.text and not self.video.seed.strip():
+            positional.append("seed")
+        return tuple(positional)
 
-def place_in_run(named: Iterable[tuple[VideoEntry, str]], run: RunInfo) -> tuple[list[Placement], tuple[str, ...]]:
+
+def place_in_run(named: Sequence[tuple[VideoEntry, str]], run: RunInfo) -> tuple[list[Placement], tuple[str, ...]]:
     """Returns the placement of the videos whose prompt and seed the run has, and a note about the others.
 
     A prompt is found by its id, or by its text, spacing aside; several that begin with the same text, by their ids
@@ -41,7 +53,7 @@ def place_in_run(named: Iterable[tuple[VideoEntry, str]], run: RunInfo) -> tuple
     by_text = {comparable(prompt.text): prompt for prompt in run.prompts if texts[comparable(prompt.text)] == 1}
     by_id = {prompt.id: prompt for prompt in run.prompts}
     places, left_out, taken = [], [], Counter[tuple[str, str]]()
-    for video, row in named:
+    for video, row in _with_hinted_seeds(named, run.seeds):
         text = video.prompt.strip()
         prompt = by_id.get(text) or by_text.get(comparable(text)) or by_text.get(comparable(video.score_prompt))
         if prompt is None:
@@ -70,6 +82,7 @@ def place_alone(named: Sequence[tuple[VideoEntry, str]], run: RunInfo | None) ->
 
     Seeds that are not stated are counted: the second video of a row and prompt has seed 1.
     """
+    named = _with_hinted_seeds(named)
     ids = {prompt.text_hash: prompt.id for prompt in run.prompts} if run is not None else {}
     prompts, unknown = [_prompt_of(video) for video, _ in named], defaultdict[str, list[str]](list)
     for (video, row), prompt in zip(named, prompts, strict=True):
@@ -83,6 +96,29 @@ def place_alone(named: Sequence[tuple[VideoEntry, str]], run: RunInfo | None) ->
         taken[row, prompt.text_hash] += bool(prompt.text)  # a video whose prompt is unknown has no sibling
         places.append(Placement(video, row, replace(prompt, id=name), seed))
     return places
+
+
+def _with_hinted_seeds(
+    named: Sequence[tuple[VideoEntry, str]], allowed: Collection[int] | None = None
+) -> list[tuple[VideoEntry, str]]:
+    """Return the videos with their seed hints as seeds, for each row and prompt whose videos all have different hints.
+
+    Args:
+        named: each video with its row.
+        allowed: the seeds of the run that the videos join; None if any seed is allowed.
+    """
+    samples: dict[tuple[str, str], list[int]] = defaultdict(list)
+    for index, (video, row) in enumerate(named):
+        if video.prompt:
+            samples[row, comparable(video.score_prompt or video.prompt)].append(index)
+    seeded = list(named)
+    for indices in samples.values():
+        videos = [named[index][0] for index in indices]
+        hints = {video.seed_hint for video in videos if video.seed_hint is not None and not video.seed.strip()}
+        if len(hints) == len(videos) and (allowed is None or hints <= set(allowed)):
+            for index, video in zip(indices, videos, strict=True):
+                seeded[index] = (replace(video, seed=str(video.seed_hint)), named[index][1])
+    return seeded
 
 
 def _prompt_of(video: VideoEntry) -> Prompt:
@@ -123,14 +159,17 @@ def _stated_seed(video: VideoEntry) -> int:
 
 
 def refuse_duplicates(places: Sequence[Placement]) -> None:
-    """Raises ConfigError if two videos have the same row, prompt and seed."""
-    seen: dict[tuple[str, str, int], str] = {}
+    """Raise ConfigError if two videos have the same row, prompt and seed."""
+    seen: dict[tuple[str, str, int], VideoEntry] = {}
     for place in places:
-        where = (place.row, place.prompt.text_hash, place.seed)
-        path = printable(place.video.path)
-        if place.prompt.text and where in seen:
+        slot = (place.row, place.prompt.text_hash, place.seed)
+        if place.prompt.text and slot in seen:
+            advice = "give them different seeds, or rows of their own"
+            if columns := differing_columns([seen[slot], place.video]):
+                names = listed_words([repr(column) for column in columns])
+                advice += f". They differ in {names}: if a column names the model, rename it to `method`"
             raise ConfigError(
-                f"{seen[where]} and {path} are both of row {place.row!r}, prompt {printable(place.prompt.text)!r} and "
-                f"seed {place.seed}: give them different seeds, or rows of their own"
+                f"{printable(seen[slot].path)} and {printable(place.video.path)} are both of row {place.row!r}, prompt "
+                f"{printable(place.prompt.text)!r} and seed {place.seed}: {advice}"
             )
-        seen[where] = path
+        seen[slot] = place.video

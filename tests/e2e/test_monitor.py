@@ -177,12 +177,12 @@ def test_a_resumed_training_replaces_the_videos_of_its_rank(tmp_path: Path) -> N
     ("own_file", "before", "after"),
     [
         ("metrics.py", "import metrics", "assert metrics.MINE and sys.modules['metrics'] is metrics"),
-        ("metrics/__init__.py", "", "import metrics, generators; assert metrics.MINE and generators.MINE"),
+        ("metrics/__init__.py", "", "import metrics, prompts; assert metrics.MINE and prompts.MINE"),
     ],
     ids=["imported before", "imported after"],
 )
 def test_a_training_repository_may_have_its_own_metrics(tmp_path: Path, own_file: str, before: str, after: str) -> None:
-    for name in (own_file, "generators.py"):
+    for name in (own_file, "prompts.py"):
         (tmp_path / name).parent.mkdir(exist_ok=True)
         (tmp_path / name).write_text("MINE = True")
     assert train(tmp_path, 120, before, after, PYTHONPATH=str(tmp_path))["exposure"] > 0

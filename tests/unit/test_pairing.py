@@ -143,7 +143,7 @@ def test_names_of_models_and_of_runs_that_are_not_done(names: list[str], count: 
     [
         (["the_best_1", "the_best_2", "the_best_3"], 3, "the_best_{n}", (0, 1, 2)),
         ([f"{line}_{seed}" for line in range(3) for seed in (0, 1)], 6, "{n0}_{seed}", (0, 0, 1, 1, 2, 2)),
-        ([f"{line // 4}_{line % 4}" for line in range(10)], 10, "*", (*range(10),)),
+        ([f"{line // 3}_{line % 3}" for line in range(8)], 8, "*", (*range(8),)),
         ([f"gpu{line // 4}_{line % 4}_seed{line}" for line in range(4)], 4, "gpu{_}_{n0}_seed{seed}", (*range(4),)),
         (["x1-a long r", "x2-an owl"], 3, "x{_}-{prompt}", (0, 2)),
         (["1-0", "2-0"], 3, "{n}-{seed}", (0, 1)),
@@ -252,3 +252,23 @@ def test_names_may_count_all_lines_of_a_list_that_has_other_ids() -> None:
 def test_the_line_to_copy_has_the_likeliest_prompt() -> None:
     with pytest.raises(ConfigError, match=r"bedroom\.mp4\|children in a bedroom"):
         paired(["bedroom", "dog"], ["a dog runs", "children in a bedroom", "bikes in a street"])
+
+
+@pytest.mark.parametrize(("first_batch", "first_index"), [(0, 0), (1, 1), (1, 0)])
+def test_batches_with_a_partial_last_batch_count_the_prompts(first_batch: int, first_index: int) -> None:
+    names = [f"{line // 4 + first_batch}_{line % 4 + first_index}" for line in range(10)]
+    assert paired(names, TEXTS).texts == tuple(TEXTS)
+
+
+@pytest.mark.parametrize(
+    "template",
+    [
+        "20250301_10{}722",
+        "2025-03-01_10-{}7-22",
+        "wan_20250301-10{}722",
+        "20250301_10{0}722_{0}31",
+        "v2_20250301T10{}722",
+    ],
+)
+def test_dates_with_times_give_the_order(template: str) -> None:
+    assert paired([template.format(minute) for minute in (0, 2, 5)], TEXTS[:3]).texts == tuple(TEXTS[:3])

@@ -1,0 +1,71 @@
+"""The inputs and the result of pairing videos with prompts."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+
+BY_LIST = "the names in the list"
+IN_ORDER = "their order, as their names say nothing"
+
+
+@dataclass(frozen=True)
+class Videos:
+    """The videos of one model.
+
+    Attributes:
+        folder: the name of the model's folder.
+        names: the path of each video below that folder, without the file extension.
+        paths: the full path of each video, which a list may use to name it.
+    """
+
+    folder: str
+    names: tuple[str, ...]
+    paths: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True)
+class Listing:
+    """A prompt list.
+
+    Attributes:
+        label: the name of the list in messages.
+        texts: the prompt of each line. Prompts may repeat.
+        cells: the other values of each line, by column.
+    """
+
+    label: str
+    texts: Sequence[str]
+    cells: Sequence[Mapping[str, str]] = ()
+
+    def each_once(self) -> Sequence[str]:
+        """Return the distinct prompts if all repeat equally often, as with one line per seed; otherwise all lines."""
+        repeats = Counter(self.texts)
+        return list(repeats) if len(set(repeats.values())) == 1 else self.texts
+
+    def columns(self) -> Iterator[tuple[str, list[str]]]:
+        """Yield the name of each other column, with one value per line."""
+        for column in dict.fromkeys(column for entry in self.cells for column in entry):
+            yield column, [entry.get(column, "") for entry in self.cells]
+
+
+@dataclass(frozen=True)
+class Pairing:
+    """One way to assign prompts to videos.
+
+    Attributes:
+        texts: the prompt of each video.
+        seeds: the seed of each video; empty if the names do not state seeds.
+        by: the rule that produced it, in words for the user.
+        whole: whether every prompt has the same number of videos.
+        by_position: whether a lost video could shift the prompts of the others.
+        batched: whether the names were read as a batch and an index in it.
+    """
+
+    texts: tuple[str, ...]
+    seeds: tuple[str, ...] = ()
+    by: str = ""
+    whole: bool = field(default=True, compare=False)
+    by_position: bool = field(default=False, compare=False)
+    batched: bool = field(default=False, compare=False)

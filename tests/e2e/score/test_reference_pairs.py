@@ -1,0 +1,122 @@
+"""`--reference` finds the right partner of every video, and the comparison can be interrupted and sharded."""
+
+import signal
+import threading
+import time
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+import bench
+from bench.execution import reference_phase
+from bench.store.ffv1 import VideoWriter
+from metrics.fidelity import Psnr
+from tests.tiny_grid import call
+
+RIGHT_PARTNER = pytest.approx(10 * np.log10(255**2 / 4))
+"""PSNR of a video that is its reference plus 2 gray levels."""
+
+
+@pytest.fixture(autouse=True)
+def in_empty_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def write_rows(names, lost=(), sidecar="", num_frames=4):
+    """Write the rows `base` and `fast` with different content per name. `lost` lists files such as "fast/a" to omit."""
+    for index, name in enumerate(names):
+        frames = np.random.default_rng(index).integers(0, 200, (num_frames, 16, 16, 3), dtype=np.uint8)
+        for row, offset in (("base", 0), ("fast", 2)):
+            if f"{row}/{name}" not in lost:
+                path = Path(row, f"{name}.mkv")
+                path.parent.mkdir(parents=True, exist_ok=True)
+                with VideoWriter(path, 8.0) as video:
+                    video.write(frames + np.uint8(offset))
+                if sidecar:
+                    path.with_suffix(".txt").write_text(sidecar)
+
+
+def fast_scores(*arguments, **options):
+    table = bench.score(*arguments, metrics="psnr", out="out", **options)
+    return table[table.method == "fast"]
+
+
+@pytest.mark.parametrize(
+    ("paths", "options"),
+    [
+        (["fast/*/*.mkv", "base/*/*.mkv"], {"reference": "base"}),
+        ("fast", {"reference": "base", "prompts": ["a kite", "a tram"]}),
+        ("fast/*/*.mkv", {"reference": "base/*/*.mkv"}),
+    ],
+)
+def test_equal_file_names_in_different_folders_are_different_videos(paths, options):
+    write_rows([f"idx_{prompt:04}/{sample:04}" for prompt in (0, 1) for sample in (0, 1)])
+    if isinstance(paths, list):  # The reference is the name of a row here, not a folder.
+        Path("videos").mkdir()
+        for row in ("fast", "base"):
+            Path(row).rename(Path("videos", row))
+        paths = [f"videos/{path}" for path in paths]
+    assert fast_scores(paths, **options).value.tolist() == [RIGHT_PARTNER] * 4
+
+
+@pytest.mark.parametrize(
+    ("stem", "sidecar", "options", "seeds"),
+    [
+        ("kite_seed", "", {"prompts": "a red kite"}, [41, 43]),
+        ("kite_seed", "a red kite", {}, [41, 43]),
+        ("kite_s", "", {"prompts": "a red kite", "names": "{prompt}_s{seed}"}, [41, 43]),
+        ("kite_s", "a red kite", {}, [0, 1]),
+    ],
+)
+def test_a_lost_sample_does_not_shift_the_pairs(stem, sidecar, options, seeds):
+    write_rows([f"{stem}{seed}" for seed in (41, 42, 43)], lost=[f"fast/{stem}42"], sidecar=sidecar)
+    table = fast_scores("fast", reference="base", **options)
+    assert table.value.tolist() == [RIGHT_PARTNER] * 2
+    assert table.seed.tolist() == seeds
+    assert bench.compare("out:base", "out:fast", reference=True, allow_missing=True).table.new.item() == RIGHT_PARTNER
+
+
+def test_the_plan_shows_the_pairs_and_a_video_without_partner_says_why(capsys):
+    write_rows("abc", lost=["base/b"], sidecar="a kite")
+    assert call("score", "fast", "--reference", "base", "--metrics", "psnr", "--dry-run") == 0
+    plan = capsys.readouterr()
+    assert "2 of 3 videos have a partner in base" in plan.err
+    assert "no partner: fast/b.mkv" in plan.err
+    assert any(line.startswith("fast/c.mkv") and line.endswith("base/c.mkv") for line in plan.out.splitlines())
+    table = fast_scores("fast", reference="base")
+    assert table.value.dropna().tolist() == [RIGHT_PARTNER] * 2
+    assert "the reference has no video with the same prompt and seed" in table.reason.tolist()[1]
+
+
+def test_every_shard_compares_its_own_pairs():
+    write_rows("abcde")
+    for shard in ("1/2", "2/2"):
+        assert call("score", "fast", "--reference", "base", "--metrics", "psnr", "--shard", shard, "--out", "out") == 0
+    assert bench.load("out").query("method == 'fast'").value.tolist() == [RIGHT_PARTNER] * 5
+
+
+def test_ctrl_c_keeps_finished_pairs_and_abandons_the_rest(monkeypatch):
+    write_rows("abcdef", num_frames=64)
+    monkeypatch.setattr(reference_phase, "usable_cores", lambda: 1)
+    compare = Psnr.compare
+    batches = []
+
+    def interrupt_third_pair(self, frames, reference):
+        batches.append(len(frames))
+        if sum(batches) == 2 * 64 + len(frames):
+            signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
+            time.sleep(0.5)
+        return compare(self, frames, reference)
+
+    monkeypatch.setattr(Psnr, "compare", interrupt_third_pair)
+    with pytest.raises(KeyboardInterrupt):
+        fast_scores("fast", reference="base")
+    assert sum(batches) < 3 * 64
+    assert bench.load("out").query("method == 'fast'").value.dropna().tolist() == [RIGHT_PARTNER] * 2
+
+
+def test_lpips_threads_fit_into_the_memory_budget():
+    measured_per_thread = 850e6  # at 832 x 480
+    threads = reference_phase.thread_count(832 * 480, with_lpips=True, cores=128)
+    assert 1 <= threads <= reference_phase.MEMORY_BUDGET / measured_per_thread
