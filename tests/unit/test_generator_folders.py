@@ -295,7 +295,7 @@ def test_a_number_means_the_same_in_every_folder(tmp_path: Path) -> None:
     """One of two folders with batches lacks a video, and could be read as prompts and samples."""
     batches = [f"{line // 2}_{line % 2}" for line in range(9)]
     words = folders(tmp_path, {"ours": [name for name in batches if name != "1_1"], "theirs": batches})
-    with pytest.raises(ConfigError, match=ASKED):
+    with pytest.raises(ConfigError, match="in a folder that is numbered in batches"):
         collect(words, [f"text {letter}" for letter in "abcdefghi"], "")
 
 
