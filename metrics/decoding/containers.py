@@ -22,6 +22,12 @@ from metrics.errors import VideoError
 TOLERANCE = 2.0
 """Degrees by which a stated angle may miss a right angle: tools that write angles as decimals round them."""
 
+PAUSE_SECONDS = 0.5
+"""Shortest gap between two frames that is flagged as a pause, as when an encoder drops duplicate frames."""
+
+PAUSE_RATIO = 3.0
+"""A pause also lasts at least this multiple of the usual gap."""
+
 ALLOWED_LOSS = 2.0
 """Frames by which a stated end may lie behind the last packet: writers round, and few say how long the last one is."""
 
@@ -70,6 +76,9 @@ def container_pictures(path: Path, condition: Condition, draft_side: int = 0) ->
         if rate and times and times[-1] > times[0]:
             shown = (len(times) - 1) / (times[-1] - times[0])
             condition.uneven = (rate, shown) if abs(shown / rate - 1) > EVEN else None
+            gaps = np.diff(times)
+            if gaps.max() >= max(PAUSE_SECONDS, PAUSE_RATIO * np.median(gaps)):
+                condition.pause = float(gaps.max())
 
 
 def count_packets(path: Path) -> tuple[int, bool]:

@@ -17,7 +17,7 @@ import os
 import struct
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from statistics import fmean
 from typing import BinaryIO
@@ -46,11 +46,13 @@ class Timeline:
         repeats: Number of video frames that each stored frame stands for.
         fps: Frame rate of the base delay, or None if no frame has a delay.
         seconds: Sum of all delays.
+        is_gif: Whether the file is a GIF.
     """
 
     repeats: tuple[int, ...] = ()
     fps: float | None = None
     seconds: float = 0.0
+    is_gif: bool = False
 
     @property
     def repeated(self) -> int:
@@ -70,7 +72,7 @@ def read_timeline(path: Path) -> Timeline:
         with path.open("rb") as file:
             signature = file.read(12)
             if signature.startswith(b"GIF8"):
-                timeline = timeline_of(list(_gif_delays(file)), GIF_STEP)
+                timeline = replace(timeline_of(list(_gif_delays(file)), GIF_STEP), is_gif=True)
             elif signature.startswith(b"RIFF") and signature.endswith(b"WEBP"):
                 timeline = timeline_of(list(_webp_delays(file)), MILLISECOND_STEP)
             elif signature.startswith(b"\x89PNG"):
@@ -124,9 +126,13 @@ def _unrounded_delay(base: float, held: set[float], step: float) -> float:
 
 def _webp_delays(file: BinaryIO) -> Iterator[float]:
     """Yield the duration of every ANMF chunk. Source: RFC 9649, section 2.7.1.1."""
+    file.seek(4)
+    end = 8 + int.from_bytes(file.read(4), "little")
     file.seek(12)
-    while len(chunk := file.read(24)) >= 8:
+    while file.tell() < end and len(chunk := file.read(24)) >= 8:
         name, size = struct.unpack_from("<4sI", chunk)
+        if not any(name):  # libwebp would skip the zeros and read a shorter video.
+            raise VideoError("truncated", f"{file.name} is cut off: it ends in zeros, as an unfinished download does")
         if name == b"ANMF":
             yield int.from_bytes(chunk[20:23], "little")
         file.seek(8 + size + size % 2 - len(chunk), os.SEEK_CUR)

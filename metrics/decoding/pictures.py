@@ -7,7 +7,7 @@ import struct
 import zlib
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from itertools import islice, pairwise
+from itertools import islice, pairwise, zip_longest
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -56,6 +56,18 @@ def moving_pictures(path: Path, condition: Condition) -> Iterator[Picture]:
         for frame in islice(ImageSequence.Iterator(picture), hidden, None):
             yield _rgb(frame.copy(), path)
     condition.end_known = True
+
+
+def verified_gif_pictures(path: Path, pictures: Iterator[Picture]) -> Iterator[Picture]:
+    """Yield FFmpeg's frames of a GIF while Pillow decodes the file too, because FFmpeg conceals corrupt GIF data."""
+    from PIL import ImageSequence
+
+    with _opened(path, "truncated") as image:
+        for picture, frame in zip_longest(pictures, ImageSequence.Iterator(image)):
+            if picture is None or frame is None:
+                raise VideoError("truncated", f"{path} is corrupt: not all of its frames can be decoded")
+            frame.load()
+            yield picture
 
 
 def frame_files(folder: Path) -> list[Path]:

@@ -14,7 +14,7 @@ import numpy as np
 from metrics.api import AssumedRate, Frames
 from metrics.decoding.arrays import array_pictures
 from metrics.decoding.delays import Timeline, read_timeline
-from metrics.decoding.pictures import folder_pictures, moving_pictures
+from metrics.decoding.pictures import folder_pictures, moving_pictures, verified_gif_pictures
 from metrics.decoding.rates import FrameSelector, frame_stride, same_rate
 from metrics.decoding.sources import DEFAULT_FPS, EVEN, Condition, Picture, absolute, source_kind
 from metrics.errors import VideoError
@@ -163,6 +163,8 @@ def _read_pictures(
     }
     pictures = sources[kind](path, condition)
     if kind in ("animation", "container") and (timeline := read_timeline(path)).repeats:
+        if timeline.is_gif:
+            pictures = verified_gif_pictures(path, pictures)
         pictures = _expand_held_frames(pictures, timeline, condition)
     size = None
     for picture in pictures:
@@ -185,6 +187,7 @@ def _expand_held_frames(pictures: Iterator[Picture], timeline: Timeline, conditi
         condition.seconds = None
         yield from repeat(picture, count)
     condition.uneven = None
+    condition.pause = 0.0
     if timeline.fps and timeline.repeated:
         shown = sum(timeline.repeats) / timeline.seconds
         if abs(shown / timeline.fps - 1) > EVEN:

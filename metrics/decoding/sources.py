@@ -57,6 +57,7 @@ class Condition:
         lossy: whether the format gives other pixels than were saved, as H.264, JPEG and GIF do.
         seconds: when the latest frame is shown, counted from the first; None where the file does not say.
         repeated: Number of frames that expanding the held frames of an animated image adds.
+        pause: Seconds for which a variable-rate video holds one frame, if that is unusually long; otherwise 0.
         irregular: The video's frame rate and the rate it is resampled to, if the first is no multiple of the second.
     """
 
@@ -68,6 +69,7 @@ class Condition:
     seconds: float | None = None
     repeated: int = 0
     irregular: tuple[float, float] | None = None
+    pause: float = 0.0
 
     def flags(self) -> tuple[str, ...]:
         """Returns the faults to list beside a video's scores, a few words each; none for an undamaged video.
@@ -81,6 +83,8 @@ class Condition:
             flags.append(END_UNKNOWN)
         if self.uneven:
             flags.append(f"{UNEVEN} {{:.4g}} fps, shows {{:.3g}}".format(*self.uneven))
+        elif self.pause:
+            flags.append(f"{UNEVEN} {self.rate:.4g} fps, holds a frame for {self.pause:.1f} s")
         if self.irregular:
             flags.append(f"{IRREGULAR_STEPS} from {self.irregular[0]:.4g} to {self.irregular[1]:.4g} fps")
         return tuple(flags)

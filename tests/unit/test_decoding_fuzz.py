@@ -17,7 +17,7 @@ from typing import Any
 
 import av
 import numpy as np
-from hypothesis import event, given, settings
+from hypothesis import event, example, given, settings
 from hypothesis import strategies as st
 from PIL import Image
 
@@ -161,6 +161,8 @@ def apply(data: bytes, step: tuple[Any, ...]) -> bytes:
 
 @settings(max_examples=EXAMPLES)
 @given(case=broken())
+@example(case=("moving.webp", [("zeros", 4224)]))
+@example(case=("moving.gif", [("middle", 141, 1)]))
 def test_broken_files_never_crash_hang_or_pass_as_shorter_videos(case: tuple[str, list[tuple[Any, ...]]]) -> None:
     name, steps = case
     data = made()[name].data

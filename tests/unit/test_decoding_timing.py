@@ -23,7 +23,7 @@ def write_animation(path, levels, duration):
     return path
 
 
-def write_mp4(path, count, fps, jitter_ms=0):
+def write_mp4(path, count, fps, jitter_ms=0, dropped=()):
     """Write a lossless MP4 whose gray level is the frame's index."""
     offsets = np.random.default_rng(0).integers(-jitter_ms, jitter_ms + 1, count)
     offsets[0] = 0
@@ -31,7 +31,7 @@ def write_mp4(path, count, fps, jitter_ms=0):
         stream = container.add_stream("libx264rgb", rate=fps, options={"qp": "0"})
         stream.width, stream.height, stream.pix_fmt = 16, 16, "rgb24"
         stream.codec_context.time_base = Fraction(1, 120_000)
-        for index in range(count):
+        for index in sorted(set(range(count)) - set(dropped)):
             frame = av.VideoFrame.from_ndarray(np.full((16, 16, 3), index, np.uint8), "rgb24")
             frame.pts = round(120_000 * index / fps) + 120 * int(offsets[index])
             frame.time_base = Fraction(1, 120_000)
@@ -118,6 +118,19 @@ def test_the_nearest_frame_is_selected_and_irregular_steps_are_flagged(tmp_path)
         reader = VideoReader(path)
         list(reader.frames(wanted=FrameFormat(rate=rate)))
         assert reader.condition.flags() == flags
+
+
+def test_a_pause_in_a_variable_rate_video_is_flagged(tmp_path):
+    reader = VideoReader(write_mp4(tmp_path / "a.mp4", 96, 24, dropped=range(25, 72)))
+    list(reader.frames())
+    (flag,) = reader.condition.flags()
+    assert flag.endswith("fps, holds a frame for 2.0 s")
+
+
+def test_an_expanded_gif_is_not_flagged(tmp_path):
+    reader = VideoReader(write_animation(tmp_path / "a.gif", [0, 10, *[20] * 20, 30, 40], 100))
+    list(reader.frames())
+    assert reader.condition.flags() == ()
 
 
 def test_only_videos_that_read_differently_are_outdated(tmp_path):
