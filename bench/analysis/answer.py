@@ -13,8 +13,9 @@ from dataclasses import dataclass, replace
 
 import pandas as pd
 
+from bench.analysis.columns import DEGRADATION, GUARD_METRICS, STABLE_TIME, STAGNATION, display_title
 from bench.analysis.comparisons import family, significant
-from bench.analysis.flags import FLOW, computed_by_flow, depends_on_rate, standstill
+from bench.analysis.flags import FLOW, FlagKind, computed_by_flow, depends_on_rate, standstill
 from bench.analysis.over_time.windows import metric_of
 from bench.analysis.rows import BLOCKS, MINIATURE, TableRow
 from bench.analysis.significance import SIGNIFICANT, fewest_prompts
@@ -37,19 +38,23 @@ SHARED_LEAD = 2
 FROZEN_WINS = frozenset(
     {
         *("subject_consistency", "subject_consistency_long", "background_consistency", "background_consistency_long"),
-        *("flickering", "motion_smoothness", "exposure", "collapse"),
+        *("flickering", "motion_smoothness", "exposure", "collapse", DEGRADATION, STABLE_TIME),
     }
 )
 """Metrics on which a frozen video scores best, on any scale; it has nearly no drift, either."""
 
-MOTION = ("dynamic_degree", "stillness")
+MOTION = ("dynamic_degree", "stillness", STAGNATION)
 """Metrics that expose a frozen video; the notes name those that the run has scored."""
 
 RAFT, BY_RAFT = "raft_large", ("mawe", "dynamic_degree")
 """The flow network of published numbers, and the metrics that papers compute with it."""
 
-OTHER = ("other size", "other rate", "other coding")
-"""Flags of rows that are not compared on metrics of neighbouring frames."""
+FORMAT_FLAGS = {
+    FlagKind.OTHER_RESOLUTION: "resolution",
+    FlagKind.OTHER_FRAME_RATE: "frame rate",
+    FlagKind.OTHER_COMPRESSION: "compression",
+}
+"""Flags that exclude a model from metrics of adjacent frames, with the property in which its videos differ."""
 
 MINIATURES = "miniature networks, not the released systems."
 """What nobody may take the numbers of small networks for."""
@@ -148,35 +153,57 @@ def sorted_by(rows: Sequence[TableRow], column: MetricInfo) -> list[TableRow]:
 
 
 def headline(rows: Sequence[TableRow], columns: Sequence[MetricInfo], comparisons: pd.DataFrame) -> Iterator[str]:
-    """Yields the main results: who is not ranked, significant differences, then best means, then floors."""
+    """Yield the main results by metric: unranked models, the findings, their certainty, and trivial baselines."""
     ranks = [column for column in columns if column.better != "neither"]
     if columns and not ranks:
         yield "These metrics are diagnostic: they rank nothing."
         return
     titles = {row.method: row.title for row in rows}
     standings = {column: standing(rows, column, comparisons) for column in ranks}
+    contests = {column: found for column, found in standings.items() if column.name not in GUARD_METRICS}
     ranked = list(dict.fromkeys(titles[method] for own in standings.values() for method, _ in own.order))
-    reasons: dict[str, list[str]] = {}
-    for row in rows:
-        if row.unranked and row.ok and not row.stands_alone:  # caveats name those that stand alone
-            reasons.setdefault(row.unranked, []).append(row.title)
-    for why, who in reasons.items():
-        yield f"{listed_words(who)} {'is' if len(who) == 1 else 'are'} not ranked: {why}."
+    unranked = list(describe_unranked(rows))
+    yield from unranked
     if len(ranked) > 1:
+        yield from _no_leader(rows, contests)
+        yield from _describe_wins(contests, titles)
+        yield from _describe_guard_failures(standings, titles)
+        yield from _describe_best_means(contests, titles)
         if comparisons["difference"].any() and not len(significant(comparisons)):
             prompts, (tests, _) = int(comparisons["prompts"].max()), family(comparisons)
             verb = "can be" if prompts < fewest_prompts(tests) else "is"
-            yield f"With {prompts} prompt{'s' * (prompts != 1)} no difference between systems {verb} significant."
-        yield from _no_leader(rows, standings)
-        yield from _leaders(standings, titles)
-    elif not reasons:
+            yield f"With {prompts} prompt{'s' * (prompts != 1)}, no difference {verb} statistically significant."
+        elif not contests and not len(significant(comparisons)):
+            yield f"The models do not differ on {listed_metrics(ranks)}."
+        yield from _describe_ties(contests)
+    elif not unranked:
         yield from _nobody(rows, ranked)
-    yield from _references(rows, standings)
+    yield from _references(rows, contests)
+
+
+def describe_significant(
+    rows: Sequence[TableRow], columns: Sequence[MetricInfo], comparisons: pd.DataFrame
+) -> Iterator[str]:
+    """Yield only the significant differences on some columns, for a report whose headline is about other columns."""
+    titles = {row.method: row.title for row in rows}
+    standings = {column: standing(rows, column, comparisons) for column in columns}
+    yield from _describe_wins({c: found for c, found in standings.items() if c.name not in GUARD_METRICS}, titles)
+    yield from _describe_guard_failures(standings, titles)
+
+
+def describe_unranked(rows: Sequence[TableRow]) -> Iterator[str]:
+    """Yield which models are not ranked, and why. The caveats name those that cannot be compared at all."""
+    reasons: dict[str, list[str]] = {}
+    for row in rows:
+        if row.unranked and row.ok and not row.stands_alone:
+            reasons.setdefault(row.unranked, []).append(row.title)
+    for reason, titles in reasons.items():
+        yield f"{listed_words(titles)} {'is' if len(titles) == 1 else 'are'} not ranked: {reason}."
 
 
 def listed_metrics(columns: Sequence[MetricInfo]) -> str:
     """Returns the titles of metrics as a list in a sentence; of many, the first ones and the number of the others."""
-    titles = [column.title for column in columns]
+    titles = [display_title(column) for column in columns]
     if len(titles) > METRICS_NAMED + 1:
         titles = [*titles[:METRICS_NAMED], f"{len(titles) - METRICS_NAMED} more metrics"]
     return listed_words(titles)
@@ -197,36 +224,62 @@ def _no_leader(rows: Sequence[TableRow], standings: Mapping[MetricInfo, Standing
             break
         unbeaten, columns = further, [*columns, column]
     who = listed_words([row.title for row in unbeaten], "or")
-    but = f", but on {listed_metrics(columns)} nobody is significantly better than {who}"
-    yield f"No system leads throughout{but if len(columns) > 1 and len(unbeaten) <= SYSTEMS_NAMED else ''}."
+    but = f", but on {listed_metrics(columns)} none is significantly better than {who}"
+    yield f"No model leads on every metric{but if len(columns) > 1 and len(unbeaten) <= SYSTEMS_NAMED else ''}."
 
 
-def _leaders(standings: Mapping[MetricInfo, Standing], titles: Mapping[str, str]) -> Iterator[str]:
-    """Yields who is significantly better than whom, then who leads without that; metrics share their sentences."""
-    sure: dict[str, list[MetricInfo]] = {}
-    unsure: dict[str, list[MetricInfo]] = {}
-    level: dict[str, list[MetricInfo]] = {}
-    shares: dict[str, float] = {}
-    systems = {method for found in standings.values() for method, _ in found.order}
+def _describe_wins(standings: Mapping[MetricInfo, Standing], titles: Mapping[str, str]) -> Iterator[str]:
+    """Yield which model is significantly better than which. Metrics with the same result share a sentence."""
+    claims: dict[str, list[MetricInfo]] = {}
+    fractions: dict[str, float] = {}
+    models = {method for found in standings.values() for method, _ in found.order}
     for column, found in standings.items():
-        if found.beats:
-            beaten = [titles[method] for method in found.beats[found.leader]]
-            others = [titles[method] for method, _ in found.order if method not in (found.leader, *found.best)]
-            whom = _whom(beaten, others, "others" if len(found.order) == len(systems) else "others with a score")
-            claim = f"{titles[found.leader]} is significantly better than {whom}"
-            sure.setdefault(claim, []).append(column)
-            shares[claim] = len(beaten) / len(found.order)
-        elif found.stands_out:
-            unsure.setdefault(listed_words([titles[method] for method in found.best]), []).append(column)
-        elif found.best:
-            level.setdefault("all" if len(found.best) == len(found.order) else "most", []).append(column)
-    for claim in sorted(sure, key=lambda claim: -shares[claim]):
-        yield f"On {listed_metrics(sure[claim])}, {claim}."
-    if unsure:
-        leads = "; of ".join(f"{who} on {listed_metrics(where)}" for who, where in unsure.items())
-        yield f"{'Without a significant difference, t' if sure else 'T'}he best mean is that of {leads}."
-    for who, where in level.items():
-        yield f"On {listed_metrics(where)}, {who} systems have the same mean."
+        if not found.beats:
+            continue
+        beaten = [titles[method] for method in found.beats[found.leader]]
+        others = [titles[method] for method, _ in found.order if method not in (found.leader, *found.best)]
+        whom = _whom(beaten, others, "others" if len(found.order) == len(models) else "others with a score")
+        claim = f"{titles[found.leader]} is significantly better than {whom}"
+        claims.setdefault(claim, []).append(column)
+        fractions[claim] = len(beaten) / len(found.order)
+    for claim in sorted(claims, key=lambda claim: -fractions[claim]):
+        yield f"On {listed_metrics(claims[claim])}, {claim}."
+
+
+def _describe_guard_failures(standings: Mapping[MetricInfo, Standing], titles: Mapping[str, str]) -> Iterator[str]:
+    """Yield the significantly worst model on each guard metric. Passing a guard is no merit, so no winner is named."""
+    for column, found in standings.items():
+        if column.name not in GUARD_METRICS or not found.beats:
+            continue
+        worst = next(method for method, _ in reversed(found.order) if method not in found.unbeaten)
+        better = [titles[method] for method, beaten in found.beats.items() if worst in beaten]
+        whom = better[0] if len(found.order) == 2 else f"{len(better)} of {len(found.order) - 1} others"
+        yield f"On {display_title(column)}, {titles[worst]} is significantly worse than {whom}."
+
+
+def _describe_best_means(standings: Mapping[MetricInfo, Standing], titles: Mapping[str, str]) -> Iterator[str]:
+    """Yield the best means on metrics without a significant difference."""
+    leads: dict[tuple[str, ...], list[MetricInfo]] = {}
+    for column, found in standings.items():
+        if found.stands_out and not found.beats:
+            leads.setdefault(tuple(titles[method] for method in found.best), []).append(column)
+    if leads:
+        clauses = "; ".join(
+            f"{listed_words(best)} {'has' if len(best) == 1 else 'have'} the best mean on {listed_metrics(columns)}"
+            for best, columns in leads.items()
+        )
+        follows_wins = any(found.beats for found in standings.values())
+        yield f"{clauses}{', but not significantly' if follows_wins else ''}."
+
+
+def _describe_ties(standings: Mapping[MetricInfo, Standing]) -> Iterator[str]:
+    """Yield the metrics on which most or all models share the best mean."""
+    ties: dict[str, list[MetricInfo]] = {}
+    for column, found in standings.items():
+        if found.best and not found.stands_out and not found.beats:
+            ties.setdefault("all" if len(found.best) == len(found.order) else "most", []).append(column)
+    for quantifier, columns in ties.items():
+        yield f"On {listed_metrics(columns)}, {quantifier} models have the same mean."
 
 
 def _whom(beaten: Sequence[str], others: Sequence[str], called: str) -> str:
@@ -245,13 +298,13 @@ def _nobody(rows: Sequence[TableRow], ranked: Sequence[str]) -> Iterator[str]:
     if any(row.incomparable or row.stands_alone for row in systems):
         return
     if rows and not systems:
-        yield "Floors and ceiling are references: none is ranked."
+        yield "Trivial baselines and the upper bound are references: none is ranked."
     elif ranked:
-        yield f"{ranked[0]} is the only system with a score: there is nothing to compare it with."
+        yield f"{ranked[0]} is the only model with a score: there is nothing to compare it with."
     elif any(row.ok for row in systems):
-        yield "No system has a value in these columns; the details of the page say why."
+        yield "No model has a value in these columns; the details of the page say why."
     else:
-        yield "No system has a score yet."
+        yield "No model has a score yet."
 
 
 def _references(rows: Sequence[TableRow], standings: Mapping[MetricInfo, Standing]) -> Iterator[str]:
@@ -266,7 +319,8 @@ def _references(rows: Sequence[TableRow], standings: Mapping[MetricInfo, Standin
             if (mean > best) == (column.better == "higher"):
                 ahead[column], who[row.title] = None, None
     if ahead:
-        yield f"On {listed_metrics([*ahead])}, a floor ({', '.join(who)}) has a better mean than every system."
+        baselines = ", ".join(who)
+        yield f"On {listed_metrics([*ahead])}, a trivial baseline ({baselines}) has a better mean than every model."
 
 
 # -- without which the numbers are taken for what they are not ---------------------------------------------------------
@@ -287,8 +341,8 @@ def caveats(rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Se
         unseen = not made or any(standstill(record) is None for record in made)
         if won and unseen and not any(column.name in MOTION for column in columns):
             yield (
-                f"Nobody looked whether videos stand still, which scores best on {listed_metrics(won)}: score "
-                "stillness, too."
+                f"The videos were not checked for frozen frames, and a frozen video scores best on "
+                f"{listed_metrics(won)}. Score the metric stillness, too."
             )
     if not small:
         yield from _other_networks(columns, made)
@@ -301,16 +355,16 @@ def _other_networks(columns: Sequence[MetricInfo], made: Sequence[Record]) -> It
         scores = [record.scores[name] for record in made if name in record.scores]
         settings = [score.settings for score in scores if score.value is not None]
         if name in BY_RAFT and (flows := sorted({str(own.get(FLOW, RAFT)) for own in settings} - {RAFT})):
-            yield f"{column.title} is by the optical flow {listed_words(flows)}; papers use {RAFT}."
+            yield f"{column.title} uses the optical flow {listed_words(flows)}; papers use {RAFT}."
         if name == "clip" and any(str(own.get("weights")).startswith(MINIATURE) for own in settings):
-            yield f"{column.title} is by our miniature network, which knows nothing but the miniature world."
+            yield f"{column.title} uses our toy model, which knows only the synthetic dataset."
         models = {str(own.get("model")) for own in settings} if name == "clip" else set()
         if others := sorted(model for model in models if model.startswith(HUB)):
-            yield f"{column.title} is by {listed_words(others)}; papers use OpenAI's CLIP."
+            yield f"{column.title} uses {listed_words(others)}; papers use OpenAI's CLIP."
 
 
 def _named(titles: Sequence[str]) -> str:
-    return listed_words(titles) if len(titles) <= SYSTEMS_NAMED else f"{len(titles)} systems"
+    return listed_words(titles) if len(titles) <= SYSTEMS_NAMED else f"{len(titles)} models"
 
 
 def _rows_apart(systems: Sequence[TableRow], made: Sequence[Record]) -> Iterator[str]:
@@ -319,34 +373,27 @@ def _rows_apart(systems: Sequence[TableRow], made: Sequence[Record]) -> Iterator
     if not apart:
         return
     everybody = len(systems) - len(apart) < 2
-    words = {flag.word for row in apart for flag in row.flags if not flag.compared}
-    reasons = ["they share no prompts"] if "other prompts" in words else []
-    reasons += ["they continue different first chunks"] if "other start" in words else []
+    kinds = {flag.kind for row in apart for flag in row.flags}
+    reasons = ["they share no prompts"] if FlagKind.NO_SHARED_PROMPTS in kinds else []
+    reasons += ["they continue different first chunks"] if FlagKind.OTHER_START in kinds else []
     reasons += [f"their videos have {shapes}"] if (shapes := _shapes(made)) else []
-    advice = ["give all the same prompts"] if "other prompts" in words else []
-    yield (
-        f"{_named([row.title for row in (systems if everybody else apart)])} cannot be compared"
-        f"{'' if everybody else ' with the other rows'}: {', and '.join(reasons)}{_advice([*advice, *_options(made)])}."
-    )
+    advice = ["give all the same prompts"] if FlagKind.NO_SHARED_PROMPTS in kinds else []
+    subject = _named([row.title for row in (systems if everybody else apart)])
+    others = "" if everybody else " with the other models"
+    yield f"{subject} cannot be compared{others}: {', and '.join(reasons)}{_advice([*advice, *_options(made)])}."
 
 
 def _metrics_apart(systems: Sequence[TableRow], columns: Sequence[MetricInfo], made: Sequence[Record]) -> Iterator[str]:
-    """Yields who is not compared on metrics of neighbouring frames, which depend on size, rate and coding."""
-    ways = {
-        row.method: [flag.word.removeprefix("other ") for flag in row.flags if flag.word in OTHER]
-        for row in systems
-        if not row.stands_alone
-    }
-    apart = [row for row in systems if ways.get(row.method)]
-    differs = [word.removeprefix("other ") for word in OTHER if any(word[6:] in own for own in ways.values())]
-    reads = depends_on_rate if "rate" in differs else computed_by_flow
-    ranked = [column for column in columns if column.better != "neither" and reads(made, metric_of(column.name))]
-    if said := [column for column in ranked if any(row.scores[column.name].mean is not None for row in apart)]:
-        whom = listed_words([row.title for row in apart])
-        advice = _advice(_options(made)) if differs != ["coding"] else ""
-        yield (
-            f"{whom} cannot be compared on {listed_metrics(said)}: videos have another {listed_words(differs)}{advice}."
-        )
+    """Yield which models are not compared on metrics that depend on resolution, frame rate or compression."""
+    apart = [row for row in systems if not row.stands_alone and any(flag.kind in FORMAT_FLAGS for flag in row.flags)]
+    kinds = {flag.kind for row in apart for flag in row.flags}.intersection(FORMAT_FLAGS)
+    is_affected = depends_on_rate if FlagKind.OTHER_FRAME_RATE in kinds else computed_by_flow
+    ranked = [column for column in columns if column.better != "neither" and is_affected(made, metric_of(column.name))]
+    if affected := [column for column in ranked if any(row.scores[column.name].mean is not None for row in apart)]:
+        models = listed_words([row.title for row in apart])
+        properties = listed_words([name for kind, name in FORMAT_FLAGS.items() if kind in kinds])
+        advice = _advice(_options(made)) if kinds != {FlagKind.OTHER_COMPRESSION} else ""
+        yield f"{models} cannot be compared on {listed_metrics(affected)}: the videos differ in {properties}{advice}."
 
 
 def _shapes(made: Sequence[Record]) -> str:

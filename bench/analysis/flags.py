@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, replace
+from enum import Enum, auto
 from operator import eq
 from typing import Any
 
@@ -26,6 +27,7 @@ from bench.store.records import UNNAMED_RELEASES, Record, StoredScore
 from bench.store.run_info import EXTERNAL
 from generators.api import MethodInfo
 from metrics.decoding import END_UNKNOWN, UNEVEN
+from metrics.decoding.sources import IRREGULAR_STEPS
 
 STILLNESS = "stillness"
 """Name of the metric whose part `flag` says "frozen", "loop" or nothing."""
@@ -48,6 +50,34 @@ FLOW = "flow"
 BY_NEIGHBOURS = frozenset({"flickering", "motion_smoothness"})
 """Metrics without optical flow that score neighbouring frames: the less time is between these, the better."""
 
+
+class FlagKind(Enum):
+    """What a flag is about. Code tests the kind of a flag, never its wording."""
+
+    STATIC = auto()
+    NO_SHARED_PROMPTS = auto()
+    OTHER_START = auto()
+    OTHER_LENGTH = auto()
+    OTHER_RESOLUTION = auto()
+    OTHER_FRAME_RATE = auto()
+    OTHER_COMPRESSION = auto()
+    FEWER_VIDEOS = auto()
+    MORE_VIDEOS = auto()
+    MIXED_LENGTHS = auto()
+    CONVERTED = auto()
+    TRUNCATED = auto()
+    CORRUPT_FRAMES = auto()
+    UNKNOWN_END = auto()
+    ASSUMED_FRAME_RATE = auto()
+    VARIABLE_FRAME_RATE = auto()
+    IRREGULAR_STEPS = auto()
+    OFFLOADED = auto()
+    OLD_RELEASE = auto()
+    PROMPT_TRUNCATED = auto()
+    FIRST_PROMPT_ONLY = auto()
+    REMARK = auto()
+
+
 # -- in what videos of one prompt and seed differ ----------------------------------------------------------------------
 
 
@@ -68,7 +98,7 @@ FACTS: Mapping[str, tuple[Callable[[Record], Any], Callable[[Any, Any], bool]]] 
     "length": (lambda record: (record.num_frames, stated_rate(record)), _as_long),
     "size": (lambda record: (record.height, record.width), eq),
     "rate": (lambda record: stated_rate(record) or None, close),
-    "coding": (lambda record: record.lossy if record.source else False, eq),  # ours are kept without loss
+    "coding": (lambda record: record.lossy if record.source else bool(record.lossy), eq),
 }
 """In what videos may differ: the fact of a video, None where unknown, and when two are one."""
 
@@ -167,69 +197,113 @@ def not_compared(records: Sequence[Record], metrics: Sequence[str]) -> dict[str,
 
 @dataclass(frozen=True)
 class Flag:
-    """A warning on a row.
+    """A warning about one model's videos.
 
     Attributes:
-        word: for the table.
-        sentence: what is behind it, without the name of the row.
-        unranked: why it takes the row out of ranks and tests, as a clause; empty if it does not.
-        compared: False if its scores may not stand beside those of other rows at all; such a row is not ranked, either.
+        word: Short label for tables. It is also stored in the `flags` column of `table1.csv`.
+        sentence: The explanation, without the model's name.
+        unranked: A clause that says why the model is excluded from rankings and tests. Empty if it is not.
+        compared: False if the model's scores cannot be compared with the others at all. Such a model is not ranked.
+        kind: What the flag is about.
     """
 
     word: str
     sentence: str
     unranked: str = ""
     compared: bool = True
+    kind: FlagKind = FlagKind.REMARK
 
 
-OTHERS = "so its means are over other videos; the tests compare those that two rows share."
+OTHER_VIDEOS = "so its means cover different videos. Tests use only the videos that two models share."
 
-FLAGS: Mapping[str, Flag] = {
-    "still": Flag("{what} {count}", "{said}.", "{why}"),
-    "alone": Flag("other prompts", "shares no prompt and seed with another row.", "no shared prompts", compared=False),
-    "start": Flag("other start", "continues another first chunk than the others.", "another first chunk", False),
-    "length": Flag("other length", "has videos of another length than the others.", "another length", compared=False),
-    "size": Flag("other size", "its frames of {sizes} are not compared on metrics of optical flow."),
-    "rate": Flag("other rate", "its {rates} frames per second are not compared on metrics of neighbouring frames."),
-    "coding": Flag("other coding", "its videos are coded otherwise, and not compared on metrics of optical flow."),
-    "fewer": Flag("{made} of {usual} videos", f"has {{made}} of the {{usual}} videos that most rows have, {OTHERS}"),
-    "more": Flag("{more} more {videos}", f"has {{more}} {{videos}} that other rows lack, {OTHERS}"),
-    "lengths": Flag("mixed lengths", "its videos have {lengths} frames."),
-    "wanted": Flag("{detail}", "{videos} were brought to {detail} as they were read."),
-    "first": Flag("{detail}", "of {videos} no more than the {detail} were read."),
-    "damaged": Flag("damaged {count}", "{videos} hold frames that the decoder marks as damaged."),
-    "end": Flag(
-        f"{END_UNKNOWN} {{count}}", "of {videos} the file does not tell whether frames are missing at its end."
+FLAGS: Mapping[FlagKind, Flag] = {
+    FlagKind.STATIC: Flag("{what} {count}", "{said}.", "{why}"),
+    FlagKind.NO_SHARED_PROMPTS: Flag(
+        "other prompts", "shares no prompt and seed with another model.", "no shared prompts", compared=False
     ),
-    "assumed": Flag(
-        "rate assumed {count}", f"{{videos}} state no frame rate: {ASSUMED_RATE}, and what depends on it has no value."
+    FlagKind.OTHER_START: Flag(
+        "other start", "continues a different first chunk than the other models.", "another first chunk", compared=False
     ),
-    "uneven": Flag(
-        "uneven rate {count}",
-        "of {videos} the frames do not keep the rate of the file ({detail}); seconds are counted at the stated one.",
+    FlagKind.OTHER_LENGTH: Flag(
+        "other length", "its videos differ in length from the other models'.", "another length", compared=False
     ),
-    "memory": Flag("offloaded {count}", "{videos} were made with {detail}; they took longer for that."),
-    "release": Flag(
+    FlagKind.OTHER_RESOLUTION: Flag(
+        "other size", "its resolution is {sizes}, so it is not compared on metrics that use optical flow."
+    ),
+    FlagKind.OTHER_FRAME_RATE: Flag(
+        "other rate", "its frame rate is {rates} fps, so it is not compared on metrics that use adjacent frames."
+    ),
+    FlagKind.OTHER_COMPRESSION: Flag(
+        "other coding", "its videos are compressed differently, so it is not compared on metrics that use optical flow."
+    ),
+    FlagKind.FEWER_VIDEOS: Flag(
+        "{made} of {usual} videos", f"has {{made}} of the {{usual}} videos that most models have, {OTHER_VIDEOS}"
+    ),
+    FlagKind.MORE_VIDEOS: Flag(
+        "{more} more {videos}", f"has {{more}} {{videos}} that other models lack, {OTHER_VIDEOS}"
+    ),
+    FlagKind.MIXED_LENGTHS: Flag("mixed lengths", "its videos have {lengths} frames."),
+    FlagKind.CONVERTED: Flag("{detail}", "{videos} were converted to {detail} while decoding."),
+    FlagKind.TRUNCATED: Flag("{detail}", "only the {detail} of {videos} were scored."),
+    FlagKind.CORRUPT_FRAMES: Flag("damaged {count}", "{videos} contain frames that the decoder reports as corrupt."),
+    FlagKind.UNKNOWN_END: Flag(
+        f"{END_UNKNOWN} {{count}}", "for {videos}, the file does not show whether frames are missing at the end."
+    ),
+    FlagKind.ASSUMED_FRAME_RATE: Flag(
+        "rate assumed {count}", f"{{videos}} state no frame rate: {ASSUMED_RATE}. Metrics that need one have no value."
+    ),
+    FlagKind.VARIABLE_FRAME_RATE: Flag(
+        "uneven rate {count}", "{videos} have a variable frame rate ({detail}). Times use the file's stated frame rate."
+    ),
+    FlagKind.IRREGULAR_STEPS: Flag(
+        "judder {count}",
+        "{videos} were resampled in {detail}, which adds judder and raises motion metrics. Use a --rate that divides "
+        "every frame rate.",
+    ),
+    FlagKind.OFFLOADED: Flag("offloaded {count}", "{videos} were generated with {detail}, which takes longer."),
+    FlagKind.OLD_RELEASE: Flag(
         "made by {detail}",
-        "{videos} were made by release {detail}, with its packaged weights and defaults; `run --redo all` makes them "
-        "anew.",
+        "{videos} were made by release {detail}, with its packaged weights and defaults. `run --redo all` regenerates "
+        "them.",
     ),
-    "cut": Flag("text cut {count}", "of {videos} {detail} read the prompt in part: the rest did not fit its network."),
-    "text": Flag("first text only", "cannot switch texts: its videos are made from the first text of each prompt."),
-    "note": Flag("{note}", "{note}, as its section says."),
+    FlagKind.PROMPT_TRUNCATED: Flag(
+        "text cut {count}", "for {videos}, {detail} read only part of the prompt: the rest exceeds its token limit."
+    ),
+    FlagKind.FIRST_PROMPT_ONLY: Flag(
+        "first text only", "cannot switch prompts: its videos use only the first prompt of each sequence."
+    ),
+    FlagKind.REMARK: Flag("{note}", "{note}, according to its section in the profile."),
 }
-"""Texts of every flag, in the order of the table."""
+"""Text templates of every flag, in the order in which tables list them."""
 
-DETAILS: Mapping[str, Callable[[Record], object]] = {
-    "wanted": lambda record: record.wanted or "",
-    "first": lambda record: first_frames(record.num_frames) if first_frames(record.num_frames) in record.flags else "",
-    "damaged": lambda record: record.damaged,
-    "end": lambda record: END_UNKNOWN in record.flags,
-    "assumed": lambda record: ASSUMED_RATE in record.flags,
-    "uneven": lambda record: next((flag for flag in record.flags if flag.startswith(f"{UNEVEN} ")), ""),
-    "memory": lambda record: record.memory,
-    "release": lambda r: r.release if not r.source and r.release == UNNAMED_RELEASES[0] else "",
-    "cut": lambda record: listed_words([f"`{name}`" for name, s in record.scores.items() if s.parts.get(CUT_TEXT)]),
+MISMATCH_FLAGS: Mapping[str, FlagKind] = {
+    "start": FlagKind.OTHER_START,
+    "length": FlagKind.OTHER_LENGTH,
+    "size": FlagKind.OTHER_RESOLUTION,
+    "rate": FlagKind.OTHER_FRAME_RATE,
+    "coding": FlagKind.OTHER_COMPRESSION,
+}
+"""The flag of a model whose videos differ from most others, by key of `FACTS`."""
+
+DETAILS: Mapping[FlagKind, Callable[[Record], object]] = {
+    FlagKind.CONVERTED: lambda record: record.wanted or "",
+    FlagKind.TRUNCATED: lambda record: (
+        first_frames(record.num_frames) if first_frames(record.num_frames) in record.flags else ""
+    ),
+    FlagKind.CORRUPT_FRAMES: lambda record: record.damaged,
+    FlagKind.UNKNOWN_END: lambda record: END_UNKNOWN in record.flags,
+    FlagKind.ASSUMED_FRAME_RATE: lambda record: ASSUMED_RATE in record.flags,
+    FlagKind.VARIABLE_FRAME_RATE: lambda record: next(
+        (flag for flag in record.flags if flag.startswith(f"{UNEVEN} ")), ""
+    ),
+    FlagKind.IRREGULAR_STEPS: lambda record: next(
+        (flag for flag in record.flags if flag.startswith(IRREGULAR_STEPS)), ""
+    ),
+    FlagKind.OFFLOADED: lambda record: record.memory,
+    FlagKind.OLD_RELEASE: lambda r: r.release if not r.source and r.release == UNNAMED_RELEASES[0] else "",
+    FlagKind.PROMPT_TRUNCATED: lambda record: listed_words(
+        [f"`{name}`" for name, s in record.scores.items() if s.parts.get(CUT_TEXT)]
+    ),
 }
 """What single videos have that earns their row a flag; empty or 0 for nothing."""
 
@@ -251,40 +325,48 @@ def flags_of(
     shared = {place for place, count in held.items() if count > 1 or rows == 1}
     found = {}
     for method, own in made.items():
-        told = dict(_of_videos([record for record in own if record.status == "ok"]))
+        finished = [record for record in own if record.status == "ok"]
+        told = dict(_of_videos(finished))
         told |= dict(_of_places(places[method], usual, shared))
-        told |= {what: told["shape"] for what, others in unlike.items() if method in others}
+        told |= {
+            MISMATCH_FLAGS[what]: _describe_formats(finished) for what, others in unlike.items() if method in others
+        }
         told |= dict(_of_method(infos.get(method), any(record.prompt.changes for record in own)))
-        found[method] = tuple(_filled(flag, told[name]) for name, flag in FLAGS.items() if name in told)
+        found[method] = tuple(_fill_flag(kind, told[kind]) for kind in FLAGS if kind in told)
     return found
 
 
 def still_flag(done: Sequence[Record]) -> Flag | None:
     """Returns the flag of a row with these finished videos if some of them stand still, or repeat themselves."""
-    return next((_filled(FLAGS[name], told) for name, told in _still(done)), None)
+    return next((_fill_flag(kind, told) for kind, told in _still(done)), None)
 
 
-def _filled(flag: Flag, told: Mapping[str, object]) -> Flag:
-    word, sentence, unranked = (text.format(**told) for text in (flag.word, flag.sentence, flag.unranked))
-    return Flag(word, sentence, unranked, flag.compared)
+def _fill_flag(kind: FlagKind, fields: Mapping[str, object]) -> Flag:
+    template = FLAGS[kind]
+    word, sentence, unranked = (text.format(**fields) for text in (template.word, template.sentence, template.unranked))
+    return Flag(word, sentence, unranked, template.compared, kind)
 
 
-Told = Iterator[tuple[str, Mapping[str, object]]]
-"""Flags of a row, by their names in `FLAGS`, with what their texts name."""
+Told = Iterator[tuple[FlagKind, Mapping[str, object]]]
+"""The kinds of a model's flags, each with the fields of its text templates."""
+
+
+def _describe_formats(finished: Sequence[Record]) -> Mapping[str, object]:
+    """Return the resolutions and frame rates of a model's videos as template fields."""
+    sizes = " and ".join(f"{height} x {width}" for height, width in sorted({(r.height, r.width) for r in finished}))
+    rates = " and ".join(f"{rate:g}" for rate in sorted({stated_rate(r) for r in finished} - {0.0}))
+    return {"sizes": sizes, "rates": rates}
 
 
 def _of_videos(done: Sequence[Record]) -> Told:
-    """Yields what finished videos earn their row, and under "shape" their sizes and rates."""
-    sizes = " and ".join(f"{height} x {width}" for height, width in sorted({(r.height, r.width) for r in done}))
-    rates = " and ".join(f"{rate:g}" for rate in sorted({stated_rate(r) for r in done} - {0.0}))
-    yield "shape", {"sizes": sizes, "rates": rates}
+    """Yield the flags that follow from a model's finished videos alone."""
     yield from _still(done)
     if len(lengths := sorted({record.num_frames for record in done})) > 1:
-        yield "lengths", {"lengths": ", ".join(map(str, lengths))}
-    for name, detail in DETAILS.items():
+        yield FlagKind.MIXED_LENGTHS, {"lengths": ", ".join(map(str, lengths))}
+    for kind, detail in DETAILS.items():
         if details := [str(found) for record in done if (found := detail(record))]:
             videos = "its videos" if len(details) == len(done) else f"{len(details)} of its {len(done)} videos"
-            yield name, {"count": f"{len(details)}/{len(done)}", "detail": details[-1], "videos": videos}
+            yield kind, {"count": f"{len(details)}/{len(done)}", "detail": details[-1], "videos": videos}
 
 
 def standstill(record: Record) -> str | None:
@@ -315,17 +397,20 @@ def _still(done: Sequence[Record]) -> Told:
             who = "its video" if videos == 1 else f"all {videos} videos"
         said = f"{who} {' or '.join(verbs.get(what, what) for what in sorted(found, reverse=True))}"
         why = said if number >= STILL_SHARE * videos else ""
-        yield "still", {"what": found.most_common(1)[0][0], "count": f"{number}/{videos}", "said": said, "why": why}
+        yield (
+            FlagKind.STATIC,
+            {"what": found.most_common(1)[0][0], "count": f"{number}/{videos}", "said": said, "why": why},
+        )
 
 
 def _of_places(own: Set[Place], usual: Set[Place], shared: Set[Place]) -> Told:
     """Yields what a row with videos lacks of those that most rows have, what it has beyond, or that it is alone."""
     if own and not own & shared:
-        yield "alone", {}
+        yield FlagKind.NO_SHARED_PROMPTS, {}
     if own and len(own & usual) < len(usual):
-        yield "fewer", {"made": len(own & usual), "usual": len(usual)}
+        yield FlagKind.FEWER_VIDEOS, {"made": len(own & usual), "usual": len(usual)}
     if usual and (more := len(own - usual)):
-        yield "more", {"more": more, "videos": f"video{'s' * (more != 1)}"}
+        yield FlagKind.MORE_VIDEOS, {"more": more, "videos": f"video{'s' * (more != 1)}"}
 
 
 def _of_method(info: MethodInfo | None, changing: bool) -> Told:
@@ -334,6 +419,6 @@ def _of_method(info: MethodInfo | None, changing: bool) -> Told:
     Floors read no text at all; of what made given videos nothing is known.
     """
     if info is not None and changing and not info.follows_prompts and info.group not in ("floor", EXTERNAL):
-        yield "text", {}
+        yield FlagKind.FIRST_PROMPT_ONLY, {}
     if info is not None and info.note:
-        yield "note", {"note": info.note}
+        yield FlagKind.REMARK, {"note": info.note}

@@ -16,19 +16,22 @@ from pathlib import Path, PurePath
 import pandas as pd
 
 from bench.analysis import answer, fidelity
-from bench.analysis.columns import table_columns
+from bench.analysis.columns import DEGRADATION, STABILITY_METRICS, STABLE_TIME, table_columns
 from bench.analysis.comparisons import compared
-from bench.analysis.footnotes import footnotes
+from bench.analysis.footnotes import Note, NoteKind, footnotes
+from bench.analysis.headline import write_headline
 from bench.analysis.monitor import step_of
 from bench.analysis.over_time import broken_videos
 from bench.analysis.over_time.all_breaks import cuts_notes
 from bench.analysis.over_time.derived import yardsticks
 from bench.analysis.over_time.windows import VIDEO, column_name, metric_of
 from bench.analysis.published.protocol_table import ProtocolTable, protocol_for, protocol_table
+from bench.analysis.published.table_1 import TABLE_1
 from bench.analysis.results import Results
 from bench.analysis.rows import BLOCKS, TableRow, ranked, table_rows
 from bench.analysis.selection import with_columns
 from bench.analysis.sources import Sources
+from bench.analysis.stability import ModelStability, describe_detector, summarize_stability
 from bench.config.catalog import Catalog, find_plugins, was_named
 from bench.config.garbage import uncollected
 from bench.config.messages import listed_words
@@ -66,9 +69,14 @@ class Report:
         rows: methods, block by block.
         comparisons: the frame of that name, of the ranked rows on these columns.
         caveats: sentences without which the numbers are taken for what they are not.
-        headline: who is best, how sure that is, and where videos break, in a few sentences.
-        notes: sentences that belong under the table.
+        headline: The main findings and their certainty, in a few sentences.
+        footnotes: The notes under the table.
         protocol: the published table with our rows, if the run's profile is of one.
+        findings: Further sentences that the headline has no room for.
+        stability: How long each model lasts, the longest-lasting first. Empty if that was not scored.
+        leads_with_stability: Whether the headline is about how long models last, rather than about a paper's table.
+        has_row_order: Whether the user chose the order of the rows, or the rows are steps of a training run.
+        has_column_order: Whether the user chose the order of the columns.
     """
 
     results: Results
@@ -78,8 +86,23 @@ class Report:
     comparisons: pd.DataFrame
     caveats: tuple[str, ...]
     headline: tuple[str, ...]
-    notes: tuple[str, ...]
+    footnotes: tuple[Note, ...]
     protocol: ProtocolTable | None = None
+    findings: tuple[str, ...] = ()
+    stability: tuple[ModelStability, ...] = ()
+    leads_with_stability: bool = False
+    has_row_order: bool = False
+    has_column_order: bool = False
+
+    @property
+    def notes(self) -> tuple[str, ...]:
+        """The text of every note under the table."""
+        return tuple(note.text for note in self.footnotes)
+
+    @property
+    def detector(self) -> str:
+        """A sentence that names the variant of the degradation metric. Empty if it was not scored."""
+        return describe_detector(self.results.records) if self.stability else ""
 
     @property
     def info(self) -> RunInfo:
@@ -89,7 +112,8 @@ class Report:
     @property
     def by_name(self) -> dict[str, MetricInfo]:
         """Every metric that tables or curves speak of, by name, the columns first."""
-        return {metric.name: metric for metric in (*self.columns, *self.info.metrics)}
+        columns = {column.name: column for column in self.columns}
+        return columns | {metric.name: metric for metric in self.info.metrics if metric.name not in columns}
 
     @property
     def profile(self) -> str:
@@ -160,6 +184,20 @@ def short_report(results: Results, reading: str = VIDEO, sort: str = "") -> Repo
         rows = answer.sorted_by(rows, named[metric_of(sort)])
     comparisons = compared(ranked(rows, columns), columns, results.scores)
     rows = answer.marked(rows, columns, comparisons)
+    stability = summarize_stability(results, rows) if reading == VIDEO else ()
+    has_models = any(model.row.block == "systems" for model in stability)
+    leads_with_stability = has_models and not _has_own_main_table(results, rows)
+    durations = write_headline(stability, columns, comparisons) if has_models else ()
+    if leads_with_stability:
+        headline = (*durations, *answer.describe_unranked(rows))
+        others = [column for column in columns if column.name not in (STABLE_TIME, DEGRADATION)]
+        findings = tuple(answer.describe_significant(rows, others, comparisons))
+    else:
+        main = [column for column in columns if column.name not in STABILITY_METRICS] if has_models else columns
+        tests = comparisons[comparisons["metric"].isin([column.name for column in main])]
+        headline = tuple(answer.headline(rows, main, tests))
+        findings = durations
+    remarks = (*filter(None, [describe_detector(results.records) if stability else ""]), *results.notes)
     return Report(
         results=results,
         reading=reading,
@@ -167,9 +205,28 @@ def short_report(results: Results, reading: str = VIDEO, sort: str = "") -> Repo
         rows=tuple(rows),
         comparisons=comparisons,
         caveats=tuple(answer.caveats(rows, columns, results.records)),
-        headline=tuple(answer.headline(rows, columns, comparisons)),
-        notes=(*footnotes(rows, columns, comparisons, results.records), *results.notes),
+        headline=headline,
+        footnotes=(*footnotes(rows, columns, comparisons, results.records), *_as_notes(remarks)),
+        findings=findings,
+        stability=stability,
+        leads_with_stability=leads_with_stability,
+        has_row_order=bool(sort) or sum(step_of(row.method) is not None for row in rows) > 1,
     )
+
+
+def _has_own_main_table(results: Results, rows: Sequence[TableRow]) -> bool:
+    """Return whether a run follows a paper's protocol or compares with a reference, so that those scores come first."""
+    names = {metric.name for metric in results.info.metrics}
+    if names <= {*STABILITY_METRICS}:
+        return False
+    if results.info.reference or protocol_for(results.sources) is not None:
+        return True
+    generated = {record.method for record in results.records if not record.source}
+    return names >= {*TABLE_1} and any(row.published and row.method in generated for row in rows)
+
+
+def _as_notes(sentences: Sequence[str]) -> tuple[Note, ...]:
+    return tuple(Note(NoteKind.OTHER, sentence) for sentence in sentences)
 
 
 def whole_report(sources: Sources, options: ReportOptions) -> Report:
@@ -184,14 +241,21 @@ def whole_report(sources: Sources, options: ReportOptions) -> Report:
         results = Results(replace(sources, info=info), classes, method_infos)
     report = _arranged(short_report(results, options.drift or options.scale or VIDEO, options.sort), options)
     published = protocol_table(protocol, everything, report.rows, printed) if protocol else None
-    said = (*fidelity.followed(results), *report.headline, *yardsticks(results.records))
     breaking = broken_videos.sentences(results, report.rows)
+    if report.leads_with_stability:
+        headline = report.headline
+        findings = (*report.findings, *yardsticks(results.records), *breaking)
+    else:
+        said = (*fidelity.followed(results), *report.headline, *yardsticks(results.records))
+        headline = (*said[:2], *breaking[:1], *said[2:], *breaking[1:])
+        findings = report.findings
     return replace(
         report,
         protocol=published,
         caveats=(*(published.caveats if published else ()), *report.caveats),
-        headline=(*said[:2], *breaking[:1], *said[2:], *breaking[1:]),
-        notes=(*report.notes, *sources.notes, *missing, *cuts_notes(results.records)),
+        headline=headline,
+        findings=findings,
+        footnotes=(*report.footnotes, *_as_notes((*sources.notes, *missing, *cuts_notes(results.records)))),
     )
 
 
@@ -203,7 +267,13 @@ def _arranged(report: Report, options: ReportOptions) -> Report:
     if options.metrics:
         names = [metric.name for metric in report.info.metrics]
         columns.sort(key=lambda column: names.index(metric_of(column.name)))
-    return replace(report, rows=tuple(rows), columns=tuple(columns))
+    return replace(
+        report,
+        rows=tuple(rows),
+        columns=tuple(columns),
+        has_row_order=report.has_row_order or bool(options.methods),
+        has_column_order=bool(options.metrics),
+    )
 
 
 def _catalog(info: RunInfo, named: Sequence[str]) -> tuple[Catalog, tuple[str, ...]]:

@@ -13,20 +13,25 @@ from bench.config.messages import answer, say
 @click.command()
 @click.argument("video", type=click.Path(path_type=Path))
 @click.option(
-    "--prompt", default="", help="Its text: with it, leaving the text counts, too. Needs the weights of CLIP."
+    "--prompt", default="", help="The video's prompt. Enables detection of drift away from it; needs CLIP's weights."
 )
 @click.option("--seams", default="", help="First frame of every chunk but the first: 16,24,32.")
 @click.option("--profile", default="", help=f"Gives the settings of the metrics. {PROFILE_HELP} Default: their own.")
 def breaks(video: Path, prompt: str, seams: str, profile: str) -> None:
-    """List the moments at which a VIDEO gets worse, the surest first: cuts, seams, loops, standstills and drifts."""
+    """Show how long a VIDEO holds up, and where it degrades, stagnates or jumps."""
+    from bench.analysis.headline import describe_video
     from bench.analysis.over_time.single_video import scored_breaks
+    from bench.analysis.stability import read_stability
     from bench.grid.scoring_settings import boundaries
     from bench.rendering.break_tables import breaks_text, not_looked_for
 
     scored, found = scored_breaks(video, prompt, boundaries(seams, None, None), profile)
+    fps = scored.probe.fps if scored.probe.fps_known else 0.0
+    if stability := read_stability(scored.scores, scored.num_frames, fps):
+        answer(f"{describe_video(stability)}\n")
     answer(breaks_text(found))
     if scored.scores["stillness"].value == 100:
-        answer("The video stands still from its first frame to its last.")
+        answer("The video is frozen from its first frame to its last.")
     lacking = {name: scored.scores[name].reason for name in scored.lacking}
-    for sentence in not_looked_for(lacking | ({} if prompt else {"clip": "give it with --prompt"})):
+    for sentence in not_looked_for(lacking | ({} if prompt else {"clip": "pass the prompt with --prompt"})):
         say(sentence)

@@ -14,25 +14,25 @@ from bench.config.messages import answer
 @click.command()
 @click.argument("runs", nargs=-1)
 @click.option("--out", help="With RUNS, where to write; else the run itself.")
-@click.option("--methods", default="", metavar="A,B=TITLE", help="Rows to show, in this order. Default: all.")
-@click.option("--metrics", default="", metavar="A,B=TITLE", help="Columns to show, in this order. Default: all.")
-@click.option("--drift", default="", metavar="NAME", help="Table 1 of drifts by one definition, such as start_end_15.")
-@click.option("--scale", type=click.Choice(["vbench"]), callback=or_empty, help="Table 1 on VBench's final scale.")
-@click.option("--sort", default="", metavar="METRIC", help="Order rows by it. Default: the published table's order.")
+@click.option("--methods", default="", metavar="A,B=TITLE", help="Models to show, in this order. Default: all.")
+@click.option("--metrics", default="", metavar="A,B=TITLE", help="Metrics to show, in this order. Default: all.")
+@click.option("--drift", default="", metavar="NAME", help="Show drift by one definition, such as start_end_15.")
+@click.option("--scale", type=click.Choice(["vbench"]), callback=or_empty, help="Show scores on VBench's scale.")
+@click.option("--sort", default="", metavar="METRIC", help="Sort models by this metric. Default: stable time.")
 @click.option(
-    "--bundle", type=click.Path(path_type=Path), metavar="FILE.zip", help="Pack all but the videos, to share."
+    "--bundle", type=click.Path(path_type=Path), metavar="FILE.zip", help="Pack everything except the videos."
 )
 @import_option
 @click.option(
     "--export",
     type=click.Choice(["vbench"]),
     callback=or_empty,
-    help="Write scores in VBench's form, too.",
+    help="Also write the scores in VBench's format.",
 )
-@click.option("--xlsx", is_flag=True, help="Write the main tables as one workbook, too: tables.xlsx.")
-@click.option("--all-videos", is_flag=True, help="Show every video of a long row, not 24 at most.")
+@click.option("--xlsx", is_flag=True, help="Also write the main tables as a workbook, tables.xlsx.")
+@click.option("--all-videos", is_flag=True, help="Show every video, instead of at most 24 per model.")
 @plugin_option
-@click.option("--quiet", is_flag=True, help="Print no table, only where the page is.")
+@click.option("--quiet", is_flag=True, help="Print only the path of the page, not the table.")
 def report(runs: tuple[str, ...], out: str | None, quiet: bool, **chosen: Any) -> None:
     """Write tables, curves, frames and one page that shows them all; several RUNS share one table."""
     from bench.analysis.report import ReportOptions
@@ -48,7 +48,9 @@ def report(runs: tuple[str, ...], out: str | None, quiet: bool, **chosen: Any) -
             address = stores[0].published(page)
         if not quiet and (table := (page.parent / TERMINAL_TABLE).read_text(encoding="utf-8")):
             tex = "protocol.tex" if (page.parent / "protocol.tex").is_file() else "table1.tex"
-            answer(f"{table}\n\nFor a paper: {address.removesuffix(page.name)}{tex}")
+            others = [name for name in ("stability.tex", "survival.pdf") if (page.parent / name).is_file()]
+            beside = f" (beside it: {', '.join(others)})" if others else ""
+            answer(f"{table}\n\nFor a paper: {address.removesuffix(page.name)}{tex}{beside}")
         answer(f"Open {address}" + (f"; packed into {options.bundle}" if options.bundle else ""))
         for store in stores:
             store.refuse_damage()  # the page says what is damaged, and so does the end of the command

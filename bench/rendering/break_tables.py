@@ -1,4 +1,4 @@
-"""Lays out the breaks of videos for people.
+"""Describes the breaks of a video in words.
 
 Example:
     >>> breaks_text([])
@@ -9,41 +9,44 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
+from bench.analysis.columns import DEGRADATION
 from bench.analysis.over_time.breaks import DRIFTS, GAUGES, KINDS, USUAL, Break
 from bench.rendering.text_table import text_table
 
 
 def breaks_text(found: Sequence[Break]) -> str:
-    """Returns the breaks of one video as a table."""
+    """Return the breaks of one video as a table, in the order in which they happen."""
     if not found:
         return "No break found."
     rows = [
         (
-            "–" if one.seconds is None else f"{one.seconds:.1f}",
+            "–" if one.seconds is None else f"{one.seconds:.1f} s",
             str(one.frame),
             one.kind,
+            KINDS[one.kind],
             f"{one.certainty:.0%}",
             amount(one),
-            KINDS[one.kind],
         )
-        for one in found
+        for one in sorted(found, key=lambda one: one.frame)
     ]
-    return text_table([("second", "frame", "kind", "sure", "by", "meaning"), *rows])
+    return text_table([("time", "frame", "kind", "what happens", "confidence", "evidence"), *rows])
 
 
 def not_looked_for(lacking: Mapping[str, str]) -> list[str]:
-    """Returns a sentence for every kind of break that nothing looked for, by metrics without a score and the reason.
+    """Return a sentence for every check that was skipped, given the reason by metric name.
 
     Example:
-        >>> not_looked_for({"clip": "give it with --prompt"})
-        ['Not looked for: whether the picture leaves its text (give it with --prompt).']
+        >>> not_looked_for({"scuts": "the video has one frame"})
+        ['Not checked: scuts (the video has one frame).']
     """
-    kinds = {gauge.metric: KINDS[gauge.kind] for gauge in GAUGES}
-    return [f"Not looked for: whether {kinds.get(name, name)} ({reason})." for name, reason in lacking.items()]
+    checks = {gauge.metric: f"whether {KINDS[gauge.kind]}" for gauge in GAUGES}
+    return [f"Not checked: {checks.get(name, name)} ({reason})." for name, reason in lacking.items()]
 
 
 def amount(one: Break) -> str:
-    """Returns which metric sees a break, and by how much; of a cut, what anybody can see."""
+    """Return the evidence for a break: the metric that shows it, and by how much."""
     if one.unit == USUAL:
         return f"this frame changes {one.size:.2g} times as much as usual"
+    if one.metric == DEGRADATION:
+        return f"degradation {one.size:.1f} of 3"
     return f"{one.metric} {one.size:{'+' if one.kind in DRIFTS else ''}.3g} {one.unit}"

@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
+from bench.analysis.columns import STABLE_TIME
 from bench.analysis.costs import watched
 from bench.analysis.over_time.windows import LOCAL_FRAMES, LOCAL_STEP
 from bench.analysis.published.table_1 import TABLE_1
@@ -106,7 +107,7 @@ def draw_figures(report: Report, folder: ReportFolder) -> dict[str, Picture]:
         for name, lines in _lines(report, "prefix").items():
             if any(line["mean"].count() > 1 for line in lines.values()):
                 column = report.by_name[name]
-                text = f"{column.title} on the first n frames, a line per method"
+                text = f"{column.title} on the first n frames, a line per model"
                 figure = _curve_figure(report, column, lines)
                 save(figure, f"curve-{name}", text, "curves.csv")
                 with folder.replacing(f"curve-{name}.png") as temporary:
@@ -116,13 +117,13 @@ def draw_figures(report: Report, folder: ReportFolder) -> dict[str, Picture]:
             save(
                 _break_figure(report, strips),
                 "breaks",
-                "Scores in sliding windows, a strip per method",
+                "Scores in sliding windows, a strip per model",
                 "timelines.csv",
             )
         for profiles in _lines(report, "seam").values():
-            save(_seam_figure(report, profiles), "seams", "Contrast at each seam, a line per method", "seams.csv")
+            save(_seam_figure(report, profiles), "seams", "Contrast at each seam, a line per model", "seams.csv")
         for number, (hardware, videos) in enumerate(watched(report.results.records).items(), 1):
-            text = f"Seconds of video that are ready against time, a line per method, on {hardware}"
+            text = f"Seconds of video that are ready against time, a line per model, on {hardware}"
             save(_live_figure(report, videos), f"live-{number}", text, "chunks.csv")
     return found
 
@@ -138,9 +139,14 @@ Lines = Mapping[str, "pd.DataFrame"]
 
 
 def _lines(report: Report, reading: str) -> dict[str, Lines]:
-    """Returns the lines of one reading by metric, those of Table 1 first; identical frames have no point."""
+    """Return the lines of one reading by metric. The stable time of a part of a video is no curve worth drawing."""
+    summary = report.summary
+    return group_lines(report, summary[(summary["reading"] == reading) & (summary["metric"] != STABLE_TIME)])
+
+
+def group_lines(report: Report, rows: pd.DataFrame) -> dict[str, Lines]:
+    """Return summary rows by metric and model, with Table 1's metrics first. Identical frames get no point."""
     found: dict[str, dict[str, pd.DataFrame]] = {}
-    rows = report.summary[report.summary["reading"] == reading]
     units = {metric.name: metric.unit for metric in report.info.metrics}  # seams are read of any run that has them
     for (metric, method), line in rows.groupby(["metric", "method"], observed=True):
         unit, numbers = units.get(metric, ""), line[["mean", "low", "high"]]
@@ -150,33 +156,33 @@ def _lines(report: Report, reading: str) -> dict[str, Lines]:
 
 
 def _curve_figure(report: Report, column: MetricInfo, lines: Lines) -> Figure:
-    figure, axes = _plot(f"{literal(head(column))} on the first n frames", literal(column.unit), "n")
+    figure, axes = create_plot(f"{literal(head(column))} on the first n frames", literal(column.unit), "n (frames)")
     for method, line in lines.items():
         colour = _plot_means(axes, report, method, line["stop"], line)
         if len(lines) <= BANDS:
             axes.fill_between(line["stop"], line["low"], line["high"], color=colour, alpha=0.08, linewidth=0)
     if not any(line["mean"].any() for line in lines.values()):  # no cut in any video: nothing lies below none
         axes.set_ylim(-0.05, 1)
-    _log_if_wide(axes, lines)
+    use_log_scale_if_wide(axes, lines)
     return figure
 
 
 def _seam_figure(report: Report, profiles: Lines) -> Figure:
-    figure, axes = _plot("Contrast at seams (1: unseen)", "contrast", "first frame after the seam")
+    figure, axes = create_plot("Contrast at seams (1: unseen)", "contrast", "first frame after the seam")
     for method, profile in profiles.items():
         _plot_means(axes, report, method, profile["start"], profile)
     axes.axhline(1.0, color="#64748b", linewidth=0.9, linestyle="--")
-    _log_if_wide(axes, profiles)
+    use_log_scale_if_wide(axes, profiles)
     return figure
 
 
 def _live_figure(report: Report, videos: Sequence[Record]) -> Figure:
     """Draws how much of each video is ready at every moment, and how much is played if playback begins at once."""
-    figure, axes = _plot("Video ready while it is made (dashed: playback)", "s of video", "s since the method began")
+    figure, axes = create_plot("Video generated so far (dashed: playback)", "video (s)", "wall-clock time (s)")
     for video in videos:
         colour, marker = look(report, video.method)
         ready = accumulate((chunk.frames / video.fps for chunk in video.chunks), initial=0.0)
-        seconds, label = [0.0, *(chunk.seconds for chunk in video.chunks)], _label(_row(report, video.method))
+        seconds, label = [0.0, *(chunk.seconds for chunk in video.chunks)], label_row(_row(report, video.method))
         axes.step(seconds, list(ready), where="post", marker=marker, markersize=3.5, color=colour, label=label)
     axes.axline((0, 0), slope=1, color="#64748b", linewidth=0.9, linestyle="--")
     axes.set_xlim(left=0)
@@ -184,7 +190,7 @@ def _live_figure(report: Report, videos: Sequence[Record]) -> Figure:
     return figure
 
 
-def _plot(title: str, unit: str, across: str) -> tuple[Figure, Axes]:
+def create_plot(title: str, unit: str, across: str) -> tuple[Figure, Axes]:
     """Returns a figure with empty axes."""
     figure = empty_figure(WIDTH, 3.1)
     figure.subplots_adjust(left=0.15, right=0.96, bottom=0.14, top=0.9)
@@ -201,7 +207,7 @@ def _plot_means(axes: Axes, report: Report, method: str, frames: pd.Series, poin
     colour, marker = look(report, method)
     row, counts = _row(report, method), points["n"]
     axes.plot(
-        frames, points["mean"], marker=marker, markersize=3.5, linewidth=1.4, color=colour, label=_label(row, counts)
+        frames, points["mean"], marker=marker, markersize=3.5, linewidth=1.4, color=colour, label=label_row(row, counts)
     )
     hollow = (counts > 0) & (counts < row.ok)
     axes.plot(
@@ -244,7 +250,7 @@ def _strip_panel(figure: Figure, axes: Axes, report: Report, column: MetricInfo,
         axes.vlines(own[0].seams if own else (), place + 0.33, place + 0.46, color="#334155", linewidth=0.8)
         if shared := max(map(report.results.shared_frames, own), default=0):
             axes.broken_barh([(0, shared)], (place - 0.36, 0.66), **SHARED)
-        labels.append(_label(_row(report, method), line["n"]))
+        labels.append(label_row(_row(report, method), line["n"]))
     axes.set_xlim(0, max(line["start"].max() for line in lines.values()) + LOCAL_FRAMES)
     axes.set_ylim(len(lines) - 0.4, -0.6)
     axes.set_yticks(range(len(lines)), labels)
@@ -280,7 +286,8 @@ def _is_wide(values: Sequence[float]) -> bool:
     return bool(values) and min(values) > 0 and max(values) > LOG_FROM * min(values)
 
 
-def _log_if_wide(axes: Axes, lines: Lines) -> None:
+def use_log_scale_if_wide(axes: Axes, lines: Lines) -> None:
+    """Make the y axis logarithmic if the means span more than a factor of `LOG_FROM`."""
     if _is_wide([mean for line in lines.values() for mean in line["mean"].dropna()]):
         axes.set_yscale("log")
         axes.yaxis.set_major_formatter("{x:g}")
@@ -290,7 +297,7 @@ def _row(report: Report, method: str) -> TableRow:
     return next(row for row in report.rows if row.method == method)
 
 
-def _label(row: TableRow, counts: pd.Series | None = None) -> str:
+def label_row(row: TableRow, counts: pd.Series | None = None) -> str:
     """Returns both ends of a long title, and the fewest videos behind a mean where these are not all of the row."""
     title, half = row.title, LONGEST_TITLE // 2
     short = title if len(title) <= LONGEST_TITLE else f"{title[:half].rstrip()} … {title[-half:].lstrip()}"

@@ -7,15 +7,17 @@ Example:
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from datetime import datetime
 from importlib import resources
 
 from markupsafe import Markup, escape
 
 from bench.analysis.backticks import split_code
+from bench.analysis.columns import STABLE_TIME
 from bench.analysis.comparisons import significant
 from bench.analysis.footnotes import FAR_MEDIAN, NOT_COMPARED, OWN_START, TIED, brackets
+from bench.analysis.headline import count_videos, describe_outcome, format_length, name_kinds
 from bench.analysis.judging.judged import judged
 from bench.analysis.over_time.all_breaks import kinds_of_breaks
 from bench.analysis.over_time.breaks import KINDS
@@ -24,11 +26,16 @@ from bench.analysis.report import Report
 from bench.rendering import protocol, tables
 from bench.rendering.break_tables import amount
 from bench.rendering.definitions import definitions
+from bench.rendering.display import find_shared_flags
 from bench.rendering.figures import Picture, look
+from bench.rendering.filmstrips import FilmstripGroup, build_filmstrips
 from bench.rendering.first_seconds import CAPTION, first_seconds
 from bench.rendering.previews import Previews
+from bench.rendering.stability_tables import find_lower_bounds
+from bench.rendering.survival_chart import choose_ticks, trace_survival
 from bench.rendering.templates import environment
 from bench.rendering.viewer import as_script, viewer_data
+from bench.store.external import stated_rate
 
 SCRIPTS = ("tables.js", "players.js", "compare.js", "judge.js")
 """Scripts of the page, in the order in which they run; none is a module, so that they work from disk."""
@@ -39,6 +46,9 @@ MOST_LISTED = 500
 PROMPTS_NAMED = 8
 """Most prompts that the page names where a result is missing for one reason."""
 
+VISIBLE_CURVES = 3
+"""Curves that the page shows without a click: one row on a desktop screen."""
+
 
 def page(
     report: Report,
@@ -47,10 +57,10 @@ def page(
     sample: tuple[Collection[str], str],
     links: Mapping[str, str],
 ) -> str:
-    """Returns the page.
+    """Return the page.
 
     Args:
-        report: what there is to say.
+        report: Arranged by `bench.rendering.display.arrange_for_display`.
         figures: by name, in the folder of the page.
         previews: of the videos that it shows, likewise.
         sample: keys of these videos, and how they were chosen.
@@ -61,7 +71,7 @@ def page(
     stored = results.sources.records
     templates = environment(autoescape=True)
     templates.filters["coded"] = code_as_html
-    first = next((record for record in results.records if record.key in previews.by_key), None)
+    filmstrips = build_filmstrips(report, previews)
     return templates.get_template("index.html.j2").render(
         report=report,
         info=report.info,
@@ -75,7 +85,14 @@ def page(
         titles={row.method: tables.name(row) for row in report.rows},
         previews=previews,
         links=links,
-        first_prompt=[r for r in results.records if first and (r.prompt_key, r.seed) == (first.prompt_key, first.seed)],
+        filmstrips=filmstrips,
+        first_filmstrips=max(filmstrips, key=lambda group: len(group.strips), default=None),
+        survival=describe_survival_chart(report, filmstrips),
+        lower_bounds={STABLE_TIME: find_lower_bounds(report)},
+        shared_flags=find_shared_flags(report.rows),
+        name_kinds=name_kinds,
+        count_videos=count_videos,
+        lengths=_describe_lengths(report),
         videos_of={row.method: [r for r in stored if r.method == row.method and r.key in shown] for row in report.rows},
         rule=rule,
         judged=judged(report),
@@ -102,18 +119,42 @@ def page(
     )
 
 
+def describe_survival_chart(report: Report, filmstrips: Sequence[FilmstripGroup]) -> dict[str, object] | None:
+    """Return the template variables of the survival chart, or None if stability was not scored."""
+    if not report.stability:
+        return None
+    axis_seconds = max(max(model.lengths) for model in report.stability)
+    strips = {strip.record.key: strip for group in filmstrips for strip in group.strips}
+    places = {row.method: place for place, row in enumerate(report.rows)}
+    models = sorted(report.stability, key=lambda m: places[m.row.method]) if report.has_row_order else report.stability
+    lines = [
+        {
+            "model": model,
+            "paths": trace_survival(model, axis_seconds),
+            "outcome": describe_outcome(model),
+            "length": format_length(model.lengths),
+            "example": strips.get(model.pick_typical_video(strips) or ""),
+        }
+        for model in models
+    ]
+    ticks = [(seconds, round(100 * seconds / axis_seconds, 2)) for seconds in choose_ticks(axis_seconds)]
+    return {"lines": lines, "ticks": ticks}
+
+
 def figures_by_part(figures: Mapping[str, Picture]) -> dict[str, list[Picture]]:
-    """Returns the figures by the part of the page that shows them; "over time", the first three curves, stands open.
+    """Return the figures by the part of the page that shows them. Only "over time" is visible without a click.
 
     Example:
-        >>> drawn = {name: name for name in ("curve-mawe", "curve-blur", "breaks", "seams", "live-1")}
-        >>> figures_by_part(drawn)
-        {'over time': ['curve-mawe', 'curve-blur'], 'breaks': ['breaks'], 'live': ['live-1'], 'more': ['seams']}
+        >>> parts = figures_by_part({name: name for name in ("curve-mawe", "window-mawe", "seams", "live-1")})
+        >>> parts["over time"], parts["curve"], parts["live"], parts["more"]
+        (['window-mawe'], ['curve-mawe'], ['live-1'], ['seams'])
     """
-    first = ["training", *[name for name in figures if name.startswith("curve-")][:3]]
-    parts: dict[str, list[Picture]] = {"over time": [], "breaks": [], "live": [], "more": []}
+    visible = ["training", *[name for name in figures if name.startswith("window-")][:VISIBLE_CURVES]]
+    parts: dict[str, list[Picture]] = {
+        name: [] for name in ("over time", "curve", "survival", "breaks", "live", "more")
+    }
     for name, picture in figures.items():
-        part = "over time" if name in first else name.partition("-")[0]
+        part = "over time" if name in visible else name.partition("-")[0]
         parts[part if part in parts else "more"].append(picture)
     return parts
 
@@ -135,6 +176,13 @@ def code_as_html(sentence: str) -> Markup:
     return Markup("").join(
         Markup("<code>{}</code>").format(piece) if code else escape(piece) for piece, code in split_code(sentence)
     )
+
+
+def _describe_lengths(report: Report) -> str:
+    """Return the range of the videos' durations, or "" if no video states a frame rate."""
+    finished = (record for record in report.results.records if record.status == "ok")
+    lengths = [record.num_frames / rate for record in finished if (rate := stated_rate(record))]
+    return format_length(lengths) if lengths else ""
 
 
 def _in_words(time: str) -> str:

@@ -10,13 +10,14 @@ Example:
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from bench.analysis.costs import LIVE_COSTS, MAKING_COSTS, UNKNOWN_HARDWARE
-from bench.analysis.footnotes import NOT_COMPARED, OWN_START, TIED
+from bench.analysis.footnotes import NOT_COMPARED, OWN_START, TIED, NoteKind
 from bench.analysis.report import Report
 from bench.analysis.rows import TableRow
 from bench.config.messages import one_line, printable
+from bench.rendering.display import find_shared_flags
 from bench.rendering.first_seconds import CAPTION, first_seconds
 from bench.rendering.tables import (
     BLOCK_TITLES,
@@ -36,8 +37,10 @@ from metrics.api import MetricInfo
 MOST_WITH_INTERVALS = 24
 """Rows up to which intervals stand below the means: of more, the table would be higher than a page."""
 
-MARKS = (OWN_START, NOT_COMPARED, TIED, "Brackets", "Median")
-"""Beginnings of the notes that explain what stands in cells."""
+CAPTION_NOTES = frozenset(
+    {NoteKind.OWN_START, NoteKind.NOT_COMPARED, NoteKind.TESTS, NoteKind.INTERVALS, NoteKind.MEDIAN}
+)
+"""The notes that explain marks in the table, and therefore belong in its caption."""
 
 _LATEX = str.maketrans(
     {
@@ -108,20 +111,31 @@ def tex_tables(tables: Sequence[TexTable]) -> str:
 
 
 def latex(report: Report) -> str:
-    """Returns Table 1; metrics that no row has a value of are left out, unless none has any."""
-    columns = [
-        c for c in report.columns if any(row.scores[c.name].mean is not None for row in report.rows)
-    ] or report.columns
+    """Return the main results table, followed by the distances from a reference run if there is one."""
+    return tex_tables([build_score_table(report), *_first_seconds(report)])
+
+
+def build_score_table(report: Report, remarks: Sequence[str] = ()) -> TexTable:
+    """Return the table of a report's columns, with `remarks` at the end of its caption.
+
+    Metrics for which no model has a value are left out, unless that would leave no column.
+    """
+    scored = [c for c in report.columns if any(row.scores[c.name].mean is not None for row in report.rows)]
+    columns = scored or report.columns
     counted = len({f"{row.ok}/{row.planned}" for row in report.rows}) > 1
     heads = [*map(head, columns), *(["n"] if counted else [])]
+    shared = find_shared_flags(report.rows)
     groups = []
     for block, rows in blocks(report.rows):
         lines: list[Line] = []
         for row in rows:
-            lines += _lines(row, columns, counted, len(report.rows) <= MOST_WITH_INTERVALS)
+            own = replace(row, flags=tuple(flag for flag in row.flags if flag not in shared))
+            lines += _lines(own, columns, counted, len(report.rows) <= MOST_WITH_INTERVALS)
         groups.append(("" if block == "systems" else BLOCK_TITLES[block], lines))
+    everyone = [f"Every model: {', '.join(flag.word for flag in shared)}."] if shared else []
+    caption = " ".join([_caption(report), *map(tex, [*everyone, *remarks])])
     about = f"Profile {report.profile}; seeds {', '.join(map(str, report.results.seeds))}."
-    return tex_tables([TexTable(_caption(report), heads, groups, (about, *report.notes)), *_first_seconds(report)])
+    return TexTable(caption, heads, groups, (about, *report.notes))
 
 
 def _first_seconds(report: Report) -> Iterator[TexTable]:
@@ -183,6 +197,6 @@ def _caption(report: Report) -> str:
         *map(tex, report.caveats),
         f"Mean over {number} videos of a method: {prompts}{seeds}.",
         *([r"Best \textbf{bold}, second \underline{underlined}."] if any(row.marks for row in report.rows) else []),
-        *(tex(note.replace("`", "")) for note in report.notes if note.startswith(MARKS)),
+        *(tex(note.text.replace("`", "")) for note in report.footnotes if note.kind in CAPTION_NOTES),
     ]
     return " ".join(found)

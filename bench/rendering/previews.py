@@ -1,4 +1,4 @@
-"""Shows videos on the page: what a browser plays, a strip of frames from first to last, and sheets of such strips.
+"""Shows videos on the page: what a browser plays, and a strip of frames from first to last.
 
 Each video is decoded once for both of its files. These are named after its content, so a later report finds them. They
 are accelerators of the page: a video that cannot be shown costs a sentence and nothing else.
@@ -13,26 +13,25 @@ Example:
 from __future__ import annotations
 
 import shutil
-import textwrap
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from fractions import Fraction
 from pathlib import Path
 from typing import Any
-from urllib.parse import quote
 
 import numpy as np
 
-from bench.analysis.report import Report
 from bench.analysis.sources import Sources, preview_file
 from bench.config.cores import usable_cores
+from bench.config.messages import printable
 from bench.errors import BenchError, StoreError
-from bench.rendering.figures import can_draw, empty_figure, house_style, literal
 from bench.rendering.folder import ReportFolder
 from bench.store.ffv1 import pick_frames
 from bench.store.records import Record
 from generators.api import Frames
+from metrics.decoding.reader import VideoReader
+from metrics.errors import VideoError
 
 PREVIEW_SIDE = 384
 """Longest side of a preview in pixels: four players stand beside each other on a desk's screen."""
@@ -143,9 +142,9 @@ def _make(sources: Sources, record: Record, preview: Preview, folder: ReportFold
         with folder.replacing(preview.file) as film:
             if made is not None:
                 shutil.copyfile(made, film)
-                picked = pick_frames(film, wanted)
+                picked = {index: _make_thumbnail(frame) for index, frame in pick_frames(film, wanted).items()}
             else:
-                frames = _picking(sources.frames(record), wanted, picked)
+                frames = _picking(_decode_for_preview(sources, record), wanted, picked)
                 encode_preview(frames, film, (preview.height, preview.width), record.fps)
         with folder.replacing(preview.strip) as strip:
             _draw_strip([picked[index] for index in wanted if index in picked], strip)
@@ -153,13 +152,27 @@ def _make(sources: Sources, record: Record, preview: Preview, folder: ReportFold
         raise StoreError(f"{preview.file}: cannot be made ({cause}); the page goes without it") from cause
 
 
+def _decode_for_preview(sources: Sources, record: Record) -> Iterator[Frames]:
+    """Yield the frames that were scored. External videos are scaled down while decoding, which halves the time."""
+    store, stored = sources.places[record.key]
+    if not stored.source or (stored.wanted and stored.wanted.width):
+        yield from sources.frames(record)
+        return
+    path = store.verified_video(stored)
+    try:
+        reader = VideoReader(path, draft_side=PREVIEW_SIDE)
+        yield from reader.frames(num_frames=stored.num_frames, wanted=stored.wanted)
+    except VideoError as error:
+        raise StoreError(f"{printable(str(path))}: {error}") from error
+
+
 def _picking(chunks: Iterable[Frames], wanted: Collection[int], picked: dict[int, Frames]) -> Iterator[Frames]:
-    """Yields chunks of frames, and notes those that are wanted by their index."""
+    """Yield chunks of frames, and keep thumbnails of the wanted ones by their index."""
     index = 0
     for chunk in chunks:
         for number in wanted:
             if index <= number < index + len(chunk):
-                picked[number] = chunk[number - index].copy()  # A view would keep the whole chunk in memory.
+                picked[number] = _make_thumbnail(chunk[number - index])
         index += len(chunk)
         yield chunk
 
@@ -184,8 +197,8 @@ def encode_preview(chunks: Iterable[Frames], preview: Path, size: tuple[int, int
         stream = _stream(target, height, width, rate)
         for number, pixels in enumerate(frame for chunk in chunks for frame in chunk):
             picture = av.VideoFrame.from_ndarray(pixels, format="rgb24")
-            rule = "POINT" if height >= picture.height else "AREA"
-            picture = converter.reformat(picture, width, height, "yuv420p", interpolation=rule)
+            rule = "POINT" if height >= picture.height else "BILINEAR"
+            picture = converter.reformat(picture, width, height, "yuv420p", interpolation=rule, threads=1)
             picture.pts, picture.time_base = number, 1 / rate
             target.mux(stream.encode(picture))
         target.mux(stream.encode())
@@ -197,7 +210,7 @@ def _stream(target: Any, height: int, width: int, rate: Fraction) -> Any:
     stream.codec_context.thread_count = 1  # one video per core; and the bytes must not follow the number of cores
     stream.codec_context.gop_size = PREVIEW_GROUP
     stream.codec_context.options = {
-        "preset": "veryfast",
+        "preset": "superfast",
         "crf": QUALITY,
         "bf": "0",  # pictures are coded in the order they are shown: a step of one frame is one picture
         "flags": "bitexact",
@@ -205,57 +218,19 @@ def _stream(target: Any, height: int, width: int, rate: Fraction) -> Any:
     return stream
 
 
-def _draw_strip(frames: Sequence[Frames], path: Path) -> None:
+def _make_thumbnail(frame: Frames) -> Frames:
     from PIL import Image
 
-    height, width = frames[0].shape[:2]
+    height, width = frame.shape[:2]
     size = (max(1, round(width * STRIP_HEIGHT / height)), STRIP_HEIGHT)
-    row = Image.new("RGB", (len(frames) * (size[0] + GAP) - GAP, STRIP_HEIGHT), "white")
-    for place, frame in enumerate(frames):
-        row.paste(Image.fromarray(frame).resize(size, Image.Resampling.LANCZOS), (place * (size[0] + GAP), 0))
-    row.save(path, format="JPEG", quality=92, subsampling=0)
+    return np.asarray(Image.fromarray(frame).resize(size, Image.Resampling.LANCZOS))
 
 
-SHEET_VIDEOS = 5
-"""Videos on the contact sheet of a row: those of the first prompts, which the page shows of every row."""
-
-DPI, PITCH, MARGIN, TEXT_WIDTH, LINE = 100, STRIP_HEIGHT + 4, 14, 190, 26
-"""Pixels: of an inch, from row to row, around the picture, of the titles, and letters of one of their lines."""
-
-
-def draw_sheets(report: Report, previews: Previews, folder: ReportFolder) -> None:
-    """Writes a contact sheet of every row, and `together.png` where several rows have a video of the first prompt."""
-    finished = [record for record in report.results.records if record.status == "ok"]
-    together = []
-    for row in report.rows:
-        own = [(r, previews.by_key[r.key]) for r in finished if r.method == row.method and r.key in previews.by_key]
-        if strips := [(_caption(record), preview) for record, preview in own[:SHEET_VIDEOS]]:
-            _draw_sheet(strips, f"contact-{quote(row.method, safe='')[:100]}.png", folder)
-        first = [one for r, one in own if (r.prompt_key, r.seed) == (finished[0].prompt_key, finished[0].seed)]
-        together += [(row.title, preview) for preview in first]
-    if len(together) > 1:
-        _draw_sheet(together, "together.png", folder)
-
-
-def _caption(record: Record) -> str:
-    """Returns the prompt of a video; where it has none, or no font has its letters, its id or else its key."""
-    return next(text for text in (record.prompt.text, record.prompt.id, record.key) if text and can_draw(text))
-
-
-def _draw_sheet(rows: Sequence[tuple[str, Preview]], name: str, folder: ReportFolder) -> None:
-    """Writes strips of frames below each other, each beside its title."""
+def _draw_strip(thumbnails: Sequence[Frames], path: Path) -> None:
     from PIL import Image
 
-    strips = [np.asarray(Image.open(folder.path / preview.strip)) for _, preview in rows]
-    width = 2 * MARGIN + TEXT_WIDTH + max(strip.shape[1] for strip in strips)
-    height = 2 * MARGIN + PITCH * len(rows)
-    with house_style():
-        figure = empty_figure(width / DPI, height / DPI)
-        for place, ((title, _), strip) in enumerate(zip(rows, strips, strict=True), start=1):
-            bottom = height - MARGIN - PITCH * place
-            figure.figimage(strip, MARGIN + TEXT_WIDTH, bottom)
-            lines = "\n".join(textwrap.wrap(literal(title), LINE)[:4])
-            middle = (bottom + STRIP_HEIGHT / 2) / height
-            figure.text(MARGIN / width, middle, lines, va="center", fontsize=9, fontweight="bold")
-        with folder.replacing(name) as temporary:
-            figure.savefig(temporary, dpi=DPI, metadata={"Software": None})
+    pitch = thumbnails[0].shape[1] + GAP
+    row = Image.new("RGB", (len(thumbnails) * pitch - GAP, STRIP_HEIGHT), "white")
+    for place, thumbnail in enumerate(thumbnails):
+        row.paste(Image.fromarray(thumbnail), (place * pitch, 0))
+    row.save(path, format="JPEG", quality=92, subsampling=0)

@@ -26,6 +26,8 @@ ARROWS = {"lower": "↓", "higher": "↑", "neither": ""}
 BLOCK_TITLES = {"systems": "Systems", "floors": "Floors", "ceiling": "Ceiling"}
 """What stands over each part of the table below the first."""
 
+REFERENCE_TITLES = {"floors": "trivial baseline", "ceiling": "upper bound"}
+"""What the page and the terminal call a row that is not a model, by block."""
 
 FINE_UNITS = frozenset({"cosine", "cosine, fused", "0..1", "1 - difference / 255", "1 if equal", "0 if equal"})
 """Units of metrics that end at 1, where systems differ in the third and fourth decimal."""

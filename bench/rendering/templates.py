@@ -54,6 +54,7 @@ def environment(*, autoescape: bool, **options: Any) -> Environment:
         "shown": tables.shown_value,
         "cost": tables.shown_cost,
         "block_titles": tables.BLOCK_TITLES,
+        "reference_titles": tables.REFERENCE_TITLES,
         "making_costs": MAKING_COSTS,
         "live_costs": LIVE_COSTS,
         "unknown_hardware": UNKNOWN_HARDWARE,

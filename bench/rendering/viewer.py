@@ -12,10 +12,12 @@ import math
 from collections.abc import Collection, Mapping
 from typing import Any
 
+from bench.analysis.columns import STABLE_TIME
 from bench.analysis.over_time.windows import LOCAL_FRAMES
 from bench.analysis.report import Report
 from bench.config.prompt import Prompt
 from bench.rendering.figures import look
+from bench.rendering.filmstrips import index_prompts
 from bench.rendering.previews import Previews
 from bench.rendering.tables import is_identical, name
 from bench.store.records import Record
@@ -39,7 +41,7 @@ def viewer_data(report: Report, previews: Previews) -> dict[str, Any]:
     shown = [record for record in report.results.records if record.key in previews.by_key]
     methods = {row.method: place for place, row in enumerate(report.rows)}
     prompts = {record.prompt_key: record.prompt for record in shown}
-    places = {key: place for place, key in enumerate(prompts)}
+    places = index_prompts(report, previews)
     lines = _lines(report, previews.by_key)
     return {
         "run": report.info.name,
@@ -81,6 +83,7 @@ def _lines(report: Report, keys: Collection[str]) -> dict[str, dict[str, list[li
     lines: dict[str, dict[str, list[list[float | None]]]] = {}
     shown = [number for number, record in enumerate(report.results.records) if record.key in keys]
     rows = report.results.scores[report.results.scores["reading"] == "sliding"]
+    rows = rows[rows["metric"] != STABLE_TIME]
     rows = rows[rows["video"].isin(shown)].sort_values(["video", "metric", "start"])
     columns = (rows[name].tolist() for name in ("video", "metric", "start", "value"))
     for video, metric, start, value in zip(*columns, strict=True):

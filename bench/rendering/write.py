@@ -15,16 +15,23 @@ from bench.analysis.report import Report, ReportOptions, whole_report
 from bench.analysis.sample import sample_videos
 from bench.analysis.scores import tidy
 from bench.analysis.sources import Sources
+from bench.analysis.timelines import summarize_time_windows
 from bench.config.messages import printable_lines
 from bench.rendering import bundle, data_files, latex, protocol, terminal, vbench_files, workbook
+from bench.rendering.contact_sheets import draw_sheets
 from bench.rendering.csv_text import frame_csv
+from bench.rendering.display import arrange_for_display
 from bench.rendering.figures import draw_figures
 from bench.rendering.first_seconds import first_seconds
 from bench.rendering.folder import ReportFolder
 from bench.rendering.html import page
-from bench.rendering.previews import draw_sheets, make_previews
+from bench.rendering.previews import make_previews
+from bench.rendering.stability_tables import format_stability_latex, tabulate_survival
+from bench.rendering.survival_chart import draw_survival
 from bench.rendering.templates import drift_markdown, markdown
 from bench.rendering.text_table import text_table
+from bench.rendering.time_curves import DATA_FILE as TIME_WINDOWS_FILE
+from bench.rendering.time_curves import draw_time_curves
 from bench.store.files import is_there
 
 SHEETS = {"Table 1": "table1.csv", "Scores": "scores.csv", "Tests": "comparisons.csv", "Videos": "videos.csv"}
@@ -45,12 +52,16 @@ def write(sources: Sources, path: Path, options: ReportOptions) -> Path:
     if options.xlsx:
         with folder.replacing(workbook.WORKBOOK) as temporary:
             workbook.write_workbook({sheet: frames[name] for sheet, name in SHEETS.items()}, temporary)
-    pictured = with_picture_titles(report)
-    figures = draw_figures(pictured, folder)
+    displayed = arrange_for_display(report)
+    pictured = with_picture_titles(displayed)
+    figures = draw_figures(with_picture_titles(report), folder)
+    figures |= draw_time_curves(pictured, frames[TIME_WINDOWS_FILE], folder)
+    if report.stability:
+        figures["survival"] = draw_survival(pictured, folder)
     shown, rule = sample_videos(report, every=options.all_videos)
     previews = make_previews(sources, shown, folder)
     draw_sheets(pictured, previews, folder)
-    linked = partial(page, report, figures, previews, (shown, rule))
+    linked = partial(page, displayed, figures, previews, (shown, rule))
     folder.write_text("index.html", linked(links(sources, path)))
     folder.drop_others()
     if options.bundle is not None:
@@ -69,6 +80,7 @@ def tables(report: Report, sources: Sources) -> dict[str, pd.DataFrame]:
         "drift-tests.csv": data_files.drift_tests(report.drift_tests),
         "segments.csv": data_files.segments(report),
         **{name: data_files.summary_table(report, name) for name in data_files.SUMMARIES},
+        TIME_WINDOWS_FILE: summarize_time_windows(results),
         "breaks.csv": data_files.breaks(results),
         "worst.csv": data_files.worst(report),
         "cuts.csv": data_files.cuts(results),
@@ -78,6 +90,8 @@ def tables(report: Report, sources: Sources) -> dict[str, pd.DataFrame]:
         frames["fidelity.csv"] = fidelity_table(results)
     if report.protocol is not None:
         frames["protocol.csv"] = protocol.frame(report.protocol)
+    if report.stability:
+        frames["survival.csv"] = tabulate_survival(report)
     if report.steps:
         frames["training.csv"] = data_files.training(report)
     return frames
@@ -92,6 +106,8 @@ def pages_of_text(report: Report) -> dict[str, str]:
         "costs.tex": latex.costs_latex(report),
         "drift.md": drift_markdown(report),
     }
+    if report.stability:
+        texts["stability.tex"] = format_stability_latex(report)
     if report.protocol is not None:
         summary.append(protocol.terminal_text(report.protocol))
         texts |= {

@@ -64,7 +64,7 @@ def dead_links(page: Chrome, report: Path) -> list[str]:
     links, pictures = page.execute_script(LINKS)
     anchors = [link[1:] for link in links if link.startswith("#") and "?" not in link]
     dead = [a for a in anchors if not page.execute_script("return !!document.getElementById(arguments[0])", a)]
-    files = [link for link in [*links, *pictures] if not link.startswith("#")]
+    files = [link.partition("#")[0] for link in [*links, *pictures] if not link.startswith("#")]
     return dead + [link for link in files if not (report.parent / link).is_file()]
 
 
@@ -193,7 +193,7 @@ def test_a_phone_shows_when_and_how_systems_break(browser: Chrome, report: Path)
         "return [...document.querySelectorAll('#break-list th')].filter((h) => h.getBoundingClientRect().right < 390)"
     )
     shown = page.execute_script(f"{heads}.map((h) => h.textContent)")
-    assert shown[:3] == ["Method", "Break", "Videos"]
+    assert shown[:3] == ["Model", "Break", "Videos"]
 
 
 @pytest.mark.parametrize(("width", "dark"), [(1400, False), (1400, True), (390, False), (390, True)])

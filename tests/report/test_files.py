@@ -17,7 +17,7 @@ import pytest
 
 from bench import load
 from bench.analysis.flags import Flag
-from bench.analysis.footnotes import footnotes
+from bench.analysis.footnotes import Note, NoteKind, footnotes
 from bench.analysis.published.protocol_table import ProtocolRow, ProtocolTable
 from bench.analysis.report import Report
 from bench.analysis.statistics import Summary
@@ -170,11 +170,12 @@ def test_parquet_is_long_and_complete(report: Path) -> None:
 def test_text_of_others_is_no_link_no_entity_and_no_code(data: Report) -> None:
     title = "[Fast](javascript:alert(1)) b &lt;i&gt; \\*x_y `z`"
     rows = [replace(row, title=title, own_start=True) for row in data.rows]
-    notes = [*footnotes(rows, data.columns, data.comparisons, data.results.records)]
+    found = [*footnotes(rows, data.columns, data.comparisons, data.results.records)]
+    notes = [note.text for note in found]
     escaped = r"\[Fast\](javascript:alert(1)) b &amp;lt;i&amp;gt; \\\*x\_y"
     assert not any("`z`" in note for note in notes)
     assert all("<code>z" not in code_as_html(note) for note in notes)
-    text = markdown(replace(data, rows=tuple(rows), notes=(*notes, "see `a_[b]` for x_y")))
+    text = markdown(replace(data, rows=tuple(rows), footnotes=(*found, Note(NoteKind.OTHER, "see `a_[b]` for x_y"))))
     assert f"| {escaped} \\`z\\` " in text
     assert f"{escaped} 'z'" in text
     assert "[Fast](" not in text.replace(r"\[Fast\](", "")

@@ -18,9 +18,10 @@ from bench.analysis.problems import problems
 from bench.analysis.report import ReportOptions
 from bench.config.prompt import Prompt
 from bench.rendering import write_report
+from bench.rendering.contact_sheets import MARGIN, TEXT_WIDTH
 from bench.rendering.figures import can_draw, empty_figure, literal
 from bench.rendering.latex import tex
-from bench.rendering.previews import GAP, MARGIN, STRIP_HEIGHT, TEXT_WIDTH, frames_over_time
+from bench.rendering.previews import GAP, STRIP_HEIGHT, frames_over_time
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from tests.report.sample import NUM_FRAMES, PROMPTS, record, run_info
@@ -44,7 +45,7 @@ def test_a_strip_shows_frames_from_first_to_last(report: Path, store: Store) -> 
     indices = frames_over_time(NUM_FRAMES)
     assert indices == (0, 3, 6, 9, 12, 14, 17, 20, 23)
     page = (report / "index.html").read_text()
-    (strip,) = re.findall(r'<img src="(videos/[^"]+)"[^>]*Frames of Beta', page)
+    strip = re.findall(r'aria-label="Beta at [^>]*><img src="(videos/[^"]+)"', page)[0]
     pixels = np.asarray(Image.open(report / strip), dtype=int)
     middles = pixels[48, 48 :: STRIP_HEIGHT + GAP]
     assert np.abs(middles - [[10 * index, 40, 90] for index in indices]).max() <= 3
@@ -94,7 +95,7 @@ def test_page_is_well_formed_and_every_link_leads_somewhere(report: Path) -> Non
     page = Links((report / "index.html").read_text())
     assert page.open == []
     anchors = {link[1:] for link in page.links if link.startswith("#") and "?" not in link}
-    files = [link for link in page.links if not link.startswith("#")]
+    files = [link.partition("#")[0] for link in page.links if not link.startswith("#")]
     assert anchors <= page.ids
     assert any(link.endswith("alpha-fox.mkv") for link in files)
     for link in files:

@@ -29,7 +29,7 @@ from bench.analysis.significance import paired_tests, prompts_needed, smallest_p
 from bench.analysis.versions import CompareOptions, compare_versions
 from bench.config.catalog import find_plugins
 from bench.config.prompt import Prompt
-from bench.grid.alike import RATE_UNKNOWN
+from bench.grid.alike import IRREGULAR, RATE_UNKNOWN
 from bench.rendering.csv_text import frame_csv
 from bench.rendering.data_files import table, tidy
 from bench.rendering.latex import latex
@@ -163,18 +163,18 @@ def test_with_few_prompts_every_row_ties_and_the_caption_says_how_many_would_do(
     }
     assert family(data.comparisons) == (3, "pairs of a metric")
     assert any("With 4 prompts no difference can be significant" in note and "0.12" in note for note in data.notes)
-    assert "With 4 prompts no difference between systems can be significant." in " ".join(data.headline)
+    assert "With 4 prompts, no difference can be statistically significant." in " ".join(data.headline)
 
 
 @pytest.mark.parametrize(
     ("values", "said"),
     [
-        ({"svd": [1.0, 1.0], "seine": [1.0, 1.0]}, ["On MAWE, all systems have the same mean."]),
+        ({"svd": [1.0, 1.0], "seine": [1.0, 1.0]}, ["On MAWE, all models have the same mean."]),
         (
             {"svd": [1.0], "seine": [2.0]},
             [
-                "With 1 prompt no difference between systems can be significant.",
-                "The best mean is that of Svd on MAWE.",
+                "Svd has the best mean on MAWE.",
+                "With 1 prompt, no difference can be statistically significant.",
             ],
         ),
     ],
@@ -187,10 +187,10 @@ def test_the_answer_names_winners_ties_and_floors() -> None:
     text = " ".join(data_of(FAR, GROUPS).headline)
     assert "On MAWE, " in text
     assert "Seine is significantly better than Svd." in text
-    assert "On MAWE, a floor (Pan) has a better mean than every system." in text
+    assert "On MAWE, a trivial baseline (Pan) has a better mean than every model." in text
     alone = data_of({"svd": FAR["svd"], "seine": FAR["seine"]})
     assert alone.headline[0] == "On MAWE, Seine is significantly better than Svd."
-    assert "No system has a score yet" in next(headline((), (MAWE,), data_of({"a": [1.0]}).comparisons))
+    assert "No model has a score yet" in next(headline((), (MAWE,), data_of({"a": [1.0]}).comparisons))
 
 
 def with_metrics(data: Report, further: dict[str, dict[str, Sequence[float]]]) -> Report:
@@ -217,8 +217,8 @@ def test_the_answer_begins_with_a_regression_on_any_metric_not_with_a_better_mea
     exposure = {"old": [0.25 + 0.01 * i for i in range(12)], "new": [10.9 + 0.1 * i for i in range(12)]}
     headline = with_metrics(data, {"exposure": exposure}).headline
     assert [*headline] == [
-        "On Exposure, Old is significantly better than New.",
-        "Without a significant difference, the best mean is that of New on MAWE.",
+        "On Exposure change, Old is significantly better than New.",
+        "New has the best mean on MAWE, but not significantly.",
     ]
 
 
@@ -232,12 +232,12 @@ def _led_in_turn(without: tuple[str, Sequence[int]] = ("", ())) -> Report:
 
 
 def test_where_the_lead_changes_the_answer_names_whom_nobody_beats_and_no_best_mean() -> None:
-    said = "No system leads throughout, but on MAWE and Flicker nobody is significantly better than D."
+    said = "No model leads on every metric, but on MAWE and Flicker none is significantly better than D."
     assert _led_in_turn().headline[0] == said
 
 
 def test_a_row_with_fewer_videos_is_not_named_for_being_unbeaten() -> None:
-    assert _led_in_turn(("d", range(3, 14))).headline[0] == "No system leads throughout."
+    assert _led_in_turn(("d", range(3, 14))).headline[0] == "No model leads on every metric."
 
 
 def test_a_leader_is_not_better_than_all_others_where_some_have_no_score() -> None:
@@ -246,7 +246,7 @@ def test_a_leader_is_not_better_than_all_others_where_some_have_no_score() -> No
     records = [replace(r, scores={"mawe": r.scores["mawe"]}) if r.method == "f" else r for r in data.results.records]
     assert report_of(data.info, records).headline == (
         "On MAWE, A is significantly better than all 5 others.",
-        "On Seams, A is significantly better than all 4 others with a score.",
+        "On Jump at seams, A is significantly better than all 4 others with a score.",
     )
 
 
@@ -264,7 +264,7 @@ def test_every_table_names_a_flow_that_papers_do_not_use(flow: str) -> None:
     ]
     data = report_of(data.info, records)
     for text in (summary_table(data), markdown(data), latex(data)):
-        assert ("MAWE is by the optical flow" in text) == (flow == "dis")
+        assert ("MAWE uses the optical flow" in text) == (flow == "dis")
 
 
 def test_metrics_that_say_the_same_share_a_sentence() -> None:
@@ -363,7 +363,7 @@ def test_a_row_has_its_title_before_its_first_video() -> None:
 
 def test_videos_that_are_not_made_yet_are_not_called_excluded() -> None:
     data = data_of({"a": [1.0] * 3, "b": [2.0] * 3})
-    assert summary_table(data).splitlines()[0].split() == ["method", "MAWE", "↓"]
+    assert summary_table(data).splitlines()[0].split() == ["model", "MAWE", "↓"]
     rows = [replace(row, planned=row.planned + 2 * (row.method == "b")) for row in data.rows]
     head, first, second, *_ = summary_table(replace(data, rows=tuple(rows))).splitlines()
     assert head.endswith("↓  not made yet")
@@ -373,7 +373,7 @@ def test_videos_that_are_not_made_yet_are_not_called_excluded() -> None:
 @pytest.mark.parametrize("name", ["brightness", "collapse"])
 def test_a_diagnosis_stands_in_the_terminal_if_a_plugin_adds_it_or_nothing_else_was_scored(name: str) -> None:
     alone = data_of({"a": [5.0] * 3}, column=MetricInfo(name, "Found", "px", "neither", "1"))
-    assert summary_table(alone).splitlines()[0].split() == ["method", "Found"]
+    assert summary_table(alone).splitlines()[0].split() == ["model", "Found"]
     beside = replace(alone, columns=(CLIP, *alone.columns), rows=tuple(_with_clip(row) for row in alone.rows))
     assert ("Found" in summary_table(beside)) is (name == "brightness")
 
@@ -391,7 +391,7 @@ def test_equal_systems_on_many_prompts_are_not_called_too_few() -> None:
 
 def test_a_single_system_and_columns_that_rank_nothing_have_an_answer_of_their_own() -> None:
     alone = data_of({"a": [1.0, 2.0]})
-    assert alone.headline[0] == "A is the only system with a score: there is nothing to compare it with."
+    assert alone.headline[0] == "A is the only model with a score: there is nothing to compare it with."
     assert "none is ranked" in data_of({"still": [1.0], "truth": [2.0]}, GROUPS).headline[0]
     diagnosis = MetricInfo("mawe", "M", "px", "neither", "1")
     assert "rank nothing" in data_of({"a": [1.0], "b": [2.0]}, column=diagnosis).headline[0]
@@ -404,9 +404,9 @@ def test_very_many_pairs_can_still_be_told_apart() -> None:
 def test_floors_that_tie_are_named_together_and_one_that_ties_with_a_system_is_not() -> None:
     scores = {"svd": [3.0] * 8, "seine": [4.0] * 8, "still": [0.0] * 8, "pan": [0.0] * 8}
     said = data_of(scores, GROUPS).headline
-    assert "On MAWE, a floor (Still, Pan) has a better mean than every system." in said
+    assert "On MAWE, a trivial baseline (Still, Pan) has a better mean than every model." in said
     level = scores | {"still": [3.0 + 1e-12] * 8, "pan": [3.0] * 8}
-    assert not any("floor" in sentence for sentence in data_of(level, GROUPS).headline)
+    assert not any("baseline" in sentence for sentence in data_of(level, GROUPS).headline)
 
 
 def test_the_only_system_with_a_score_is_no_winner_of_that_metric() -> None:
@@ -453,8 +453,8 @@ def test_what_is_not_compared_says_so_in_every_table_and_leads_nowhere(changes: 
     assert "Svd" in said
     assert "Pan" not in said
     assert "Seine" not in said
-    reason = word.removeprefix("other ")
-    assert (f"Seine cannot be compared on MAWE: videos have another {reason}" in apart) == bool(word)
+    reason = {"other size": "resolution", "other rate": "frame rate", "other coding": "compression"}.get(word)
+    assert (f"Seine cannot be compared on MAWE: the videos differ in {reason}" in apart) == bool(word)
     assert f"0.50 {NOT_COMPARED}" in markdown(data)
     assert r"0.50$\neq$" in latex(data)
     assert f"{NOT_COMPARED}: not compared" in " ".join(data.notes)
@@ -500,7 +500,7 @@ def test_a_row_with_videos_that_most_rows_lack_says_so_and_the_answer_counts_sha
     found = report_of(data.info, records)
     assert [flag.word for flag in row(found, "a").flags] == ["6 more videos"]
     assert not row(found, "b").flags
-    assert "With 4 prompts no difference" in " ".join(found.headline)
+    assert "With 4 prompts, no difference" in " ".join(found.headline)
 
 
 @pytest.mark.parametrize(
@@ -529,7 +529,7 @@ def test_equal_values_have_no_interval_and_the_notes_say_why() -> None:
     data = data_of({"a": [0.0] * 4, "b": [0.0, 1.0, 2.0, 5.0]})
     assert (row(data, "a").scores["mawe"].low, row(data, "a").scores["mawe"].high) == (None, None)
     assert row(data, "b").scores["mawe"].low is not None
-    assert "bootstrap intervals" in " ".join(data.notes)
+    assert "bootstrap confidence intervals" in " ".join(data.notes)
     assert "none where all" not in " ".join(data_of({"b": [0.0, 1.0, 2.0, 5.0]}).notes)
     assert "[0.00, 0.00]" not in markdown(data)
 
@@ -575,7 +575,7 @@ def test_flickering_is_not_compared_at_another_rate() -> None:
     records = [replace(r, fps=24.0) if r.method == "c" else r for r in data.results.records]
     found = report_of(data.info, records)
     assert [row(found, method).marks.get("flickering") for method in "abc"] == ["best", "second", None]
-    assert any("C cannot be compared on Flickering: videos have another rate" in s for s in found.caveats)
+    assert any("C cannot be compared on Flicker-free: the videos differ in frame rate" in s for s in found.caveats)
 
 
 def test_two_rows_alone_are_corrected_over_their_metrics_as_their_comparison_is() -> None:
@@ -609,9 +609,9 @@ def test_nobody_is_best_among_rows_that_cannot_be_compared() -> None:
     longer = {"b": {"num_frames": 58, "fps": 24.0}, "c": {"num_frames": 90, "width": 576, "height": 320}}
     unstated = {"b": {"num_frames": 58, "fps": 24.0}, "c": {"num_frames": 90, "flags": (ASSUMED_RATE,)}}
     for data, why in (
-        (as_given(made, **unstated), f"--rate 10 --frames 24{RATE_UNKNOWN}."),
+        (as_given(made, **unstated), f"--rate 10 --frames 24{RATE_UNKNOWN}{IRREGULAR}."),
         (as_given(unknown), "they share no prompts; give all the same prompts."),
-        (as_given(made, **longer), "score them with --size 96x64 --rate 10 --frames 24."),
+        (as_given(made, **longer), f"score them with --size 96x64 --rate 10 --frames 24{IRREGULAR}."),
     ):
         first = summary_table(data).splitlines()[0]
         assert first.startswith("A, B and C cannot be compared: ")
@@ -639,7 +639,7 @@ def test_the_row_with_mixed_sizes_is_named_and_not_its_neighbour() -> None:
     found = report_of(data.info, records)
     assert [flag.word for flag in row(found, "ours").flags] == ["other size"]
     assert row(found, "theirs").flags == ()
-    assert found.caveats[0].startswith("Ours cannot be compared on MAWE: videos have another size")
+    assert found.caveats[0].startswith("Ours cannot be compared on MAWE: the videos differ in resolution")
 
 
 def test_a_row_that_is_not_ranked_says_why_where_it_stands() -> None:
@@ -701,8 +701,8 @@ def _a_beats_b(data: Report) -> bool:
 def test_a_table_that_would_not_notice_a_frozen_video_says_so() -> None:
     exposure = replace(data_of(FAR, GROUPS).columns[0], name="exposure", title="Exposure")
     rows = data_of(FAR, GROUPS).rows
-    (said,) = [sentence for sentence in caveats(rows, [exposure], []) if "stand still" in sentence]
-    assert "Exposure: score stillness" in said
+    (said,) = [sentence for sentence in caveats(rows, [exposure], []) if "frozen frames" in sentence]
+    assert "Exposure change. Score the metric stillness" in said
     stillness = replace(exposure, name="stillness")
     assert not any("stand still" in sentence for sentence in caveats(rows, [exposure, stillness], []))
 
@@ -721,10 +721,10 @@ def test_systems_that_break_alike_are_named_together() -> None:
     ("settings", "said"),
     [
         ({"model": "ViT-B-32-quickgelu", "weights": ""}, ""),
-        ({"model": "ViT-B-32-quickgelu", "weights": "mini:clip_score#ec2c"}, "CLIP is by our miniature network"),
+        ({"model": "ViT-B-32-quickgelu", "weights": "mini:clip_score#ec2c"}, "CLIP uses our toy model"),
         (
             {"model": "hub:google/siglip-base-patch16-224", "weights": ""},
-            "CLIP is by hub:google/siglip-base-patch16-224",
+            "CLIP uses hub:google/siglip-base-patch16-224",
         ),
     ],
 )
@@ -737,4 +737,4 @@ def test_every_table_names_a_scorer_of_text_that_papers_do_not_use(settings: dic
 def test_videos_without_any_value_are_not_called_unscored() -> None:
     data = data_of({"a": [1.0, 2.0]})
     records = [replace(r, scores={"mawe": StoredScore(None, reason="nothing moves")}) for r in data.results.records]
-    assert report_of(data.info, records).headline[0].startswith("No system has a value in these columns")
+    assert report_of(data.info, records).headline[0].startswith("No model has a value in these columns")

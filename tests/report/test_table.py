@@ -45,7 +45,7 @@ def test_a_row_with_another_start_is_neither_ranked_nor_tested(data: Report) -> 
     assert delta.scores["wobble"].mean < row(data, "alpha").scores["wobble"].mean
     assert not delta.ranked
     assert delta.marks == {}
-    assert any("another first chunk" in note for note in data.notes)
+    assert any("a different first chunk" in note for note in data.notes)
     assert {*data.comparisons["first"], *data.comparisons["second"]} == {"alpha", "beta"}
 
 
@@ -62,11 +62,11 @@ def test_median_stands_beside_a_mean_that_few_videos_decide(tmp_path: Path) -> N
         store.save(record("even", prompt, even, video_bytes=1))
         store.save(record("skewed", prompt, skewed, video_bytes=1))
     report = write_report(store).parent
-    lines = [(report / file).read_text().splitlines() for file in ("table1.txt", "table1.md", "index.html")]
+    lines = [(report / file).read_text().splitlines() for file in ("table1.md", "index.html")]
     for text in lines:
-        assert any("median where it is not 0 and lies more than half of the mean away" in line.lower() for line in text)
+        assert any("the median is shown where a few videos dominate the mean" in line.lower() for line in text)
     skewed, even = ([next(line for line in text if mean in line) for text in lines] for mean in ("96.64", "8.88"))
-    assert ["med 5.92" in skewed[0], *("median 5.92" in line for line in skewed[1:])] == [True] * 3
+    assert all("median 5.92" in line for line in skewed)
     assert not any("med" in line for line in even)
 
 
@@ -124,7 +124,9 @@ def test_a_row_says_how_many_prompts_a_metric_read_only_in_part() -> None:
     others = [record("beta", prompt, 1.0, scores={"match": whole}) for prompt in PROMPTS]
     data = report_of(run_info(("alpha", "beta"), Path("none")), [*made, *others])
     assert [[flag.word for flag in row.flags] for row in data.rows] == [["text cut 2/3"], []]
-    assert any(note.startswith("Alpha: of 2 of its 3 videos `match` read the prompt in part") for note in data.notes)
+    assert any(
+        note.startswith("Alpha: for 2 of its 3 videos, `match` read only part of the prompt") for note in data.notes
+    )
 
 
 def test_frozen_videos_are_flagged_and_cannot_win() -> None:

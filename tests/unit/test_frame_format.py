@@ -111,7 +111,7 @@ def test_plan_and_report_name_the_same_options(
     assert "--size 32x32 --frames 18 makes them alike" in capsys.readouterr().err
     page = bench.report(tmp_path / "out").read_text(encoding="utf-8")
     assert "score them with --size 32x32 --frames 18" in page
-    assert "≠ not compared with the other rows" in page
+    assert "≠ not compared with the other models" in page
     assert "no difference is significant" not in page
 
 

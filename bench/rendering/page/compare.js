@@ -20,8 +20,8 @@ if (shown) {
   $("curve").parentElement.hidden = !drawn.length;
   for (const id of ["wipe-a", "wipe-b"]) options($(id), titles);
   $("wipe-b").value = (titles[1] || titles[0])[0];
-  const places = shown.prompts.flatMap((prompt, place) => seeds.filter((seed) => shown.videos.some((v) => v.prompt === place && v.seed === seed)).map((seed) => [`${place}/${seed}`, `${prompt.id}${seeds.length > 1 ? `, seed ${seed}` : ""}`]));
-  options($("prompt"), places);
+  const groups = [...document.querySelectorAll(".filmstrips")];
+  options($("prompt"), groups.map((group) => [group.dataset.prompt, group.querySelector("summary").textContent]));
   for (const method of shown.methods) {
     const box = make("input", { type: "checkbox", value: method.name });
     box.addEventListener("change", () => {
@@ -41,6 +41,9 @@ if (shown) {
     $("prompt").value = `${state.place}/${state.seed}`;
     $("curve").value = state.metric;
     $("said").textContent = shown.prompts[state.place].text;
+    for (const group of groups) group.open = group.dataset.prompt === $("prompt").value;
+    $("said").hidden = $("said").textContent === $("prompt").selectedOptions[0]?.textContent;
+    for (const strip of document.querySelectorAll(".filmstrips[open] .filmstrip")) strip.hidden = !state.methods.has(strip.dataset.method);
     for (const box of document.querySelectorAll("#methods input")) box.checked = state.methods.has(box.value);
     const known = new Map(items.map((item) => [item.video.key, item]));
     items = methodNames
@@ -59,24 +62,22 @@ if (shown) {
     const metric = metricOf(state.metric);
     const value = metric && video.scores[metric.name];
     const head = make("h3", {}, make("span", { class: "dot", style: `background:${method.colour}` }), make("b", { title: method.title }, method.title));
-    const first = [...video.breaks].sort((a, b) => a[0] - b[0])[0];
-    const broken = make("b", {}, first ? `${first[1]} at ${(first[0] / video.fps).toFixed(1)} s` : "");
     const identical = metric && metric.unit === "dB" && value === 200;
     const score = make("span", {}, value == null ? "" : `${metric.title} ${identical ? "identical" : Number(value.toPrecision(3))}`);
-    return make("div", { class: "player", "data-method": method.name }, head, element, curve(video, at), make("p", {}, broken, score));
+    return make("div", { class: "player", "data-method": method.name }, head, element, curve(video, at), make("p", {}, score));
   }
 
   // One scale for all curves of the metric; logarithmic where the values span more than a factor of twenty.
   function scaleOf(videos) {
     const values = videos.flatMap((v) => (v.lines[state.metric] || []).map((p) => p[1])).filter((v) => v !== null);
-    const [low, high] = values.length ? [Math.min(...values), Math.max(...values)] : [0, 1];
+    const [low, high] = state.metric === "degradation" ? [0, 3] : values.length ? [Math.min(...values), Math.max(...values)] : [0, 1];
     const map = low > 0 && high > 20 * low ? Math.log : (x) => x;
     const span = map(high) - map(low) || 1;
     return (value) => 36 - (32 * (map(value) - map(low))) / span;
   }
 
   function curve(video, at) {
-    const svg = make("svg", { class: "curve", viewBox: `0 0 ${video.frames} 40`, preserveAspectRatio: "none", role: "img", "aria-label": `${shown.methods[video.method].title} over time; a click goes there` });
+    const svg = make("svg", { class: "curve", viewBox: `0 0 ${video.frames} 40`, preserveAspectRatio: "none", role: "img", "aria-label": `${shown.methods[video.method].title} over time; click to seek` });
     if (video.shared) svg.append(make("rect", { class: "shared", x: 0, y: 0, width: video.shared, height: 40 }));
     for (const seam of video.seams) svg.append(make("line", { class: "seam", x1: seam, x2: seam, y1: 34, y2: 40 }));
     for (const [frame, kind] of video.breaks) svg.append(make("line", { class: "cut", x1: frame, x2: frame, y1: 0, y2: 12 }, make("title", {}, kind)));
@@ -169,7 +170,10 @@ if (shown) {
     clock.seek(video ? frameOf(video, frame) : frame);
     remember();
     if (words.has("around")) clock.playAround(Number(words.get("around")));
-    $("compare").scrollIntoView();
+    const strip = video && [...document.querySelectorAll(".filmstrips[open] .filmstrip")].find((one) => one.dataset.key === video.key);
+    if (strip && words.has("around")) items.find((item) => item.video === video).element.scrollIntoView({ block: "center" });
+    else $("compare").scrollIntoView();
+    for (const one of document.querySelectorAll(".filmstrip")) one.classList.toggle("chosen", one === strip);
     return true;
   }
 
@@ -207,7 +211,23 @@ if (shown) {
     work();
     remember();
   });
+  // Without scripts, a frame or a mark links to that moment of its own video. With scripts, it seeks all players.
+  $("filmstrips").addEventListener("click", (event) => {
+    const link = event.target.closest("a[data-frame]");
+    if (!link || event.ctrlKey || event.metaKey || event.shiftKey) return;
+    event.preventDefault();
+    const { video, element } = items.find((item) => item.video.key === link.closest(".filmstrip").dataset.key);
+    touched = true;
+    clock.pause();
+    clock.seek(frameOf(video, Number(link.dataset.frame)));
+    remember();
+    element.parentElement.scrollIntoView({ block: "nearest" });
+  });
   addEventListener("hashchange", recall);
   window.compareClock = clock;
-  if (!recall()) choosePlace(places[0][0]);
+  if (!recall()) {
+    choosePlace(groups.find((group) => group.open).dataset.prompt);
+    // Every model looks fine in its first frame, so the players open on the last one. Play starts from the beginning.
+    clock.seek(clock.frames - 1);
+  }
 }

@@ -51,7 +51,7 @@ def test_a_run_leaves_videos_scores_and_costs(here: Path, capsys: pytest.Capture
     assert command("--seeds", "0,1") == 0
     output = capsys.readouterr()
     table, last = output.out.rsplit("\n\n", 1)
-    assert table.splitlines()[0].split() == ["method", "Brightness", "↑"]
+    assert table.splitlines()[0].split() == ["model", "Brightness", "↑"]
     assert last == "out: 4 videos ok. Next: python -m bench report --out out\n"
     assert "[4/4 cells] walk · p002 · seed 1: ok" in output.err
     records = Store("out").records()

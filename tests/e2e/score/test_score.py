@@ -298,7 +298,7 @@ def test_the_report_says_what_of_the_videos_was_read_and_shows_no_more(here: Pat
     assert flags["raw"].endswith("completeness unknown 1/1; rate assumed 1/1")
     assert "first 8 frames" in flags["limited"]
     page = Path("results/scores/report/index.html").read_text()
-    assert "limited: of its videos no more than the first 8 frames were read" in page
+    assert "limited: only the first 8 frames of its videos were scored" in page
     assert "raw: its videos state no frame rate: 10 frames a second assumed" in page
     lengths = {
         path.name.count("-8-"): len(decoded(path)) for path in Path("results/scores/report/videos").glob("*.mp4")

@@ -1,0 +1,83 @@
+"""Contact sheets: the filmstrips of one model, or of all models on one prompt, as a single image."""
+
+from __future__ import annotations
+
+import textwrap
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+from urllib.parse import quote
+
+import numpy as np
+
+from bench.analysis.report import Report
+from bench.rendering.figures import can_draw, empty_figure, house_style, literal
+from bench.rendering.folder import ReportFolder
+from bench.rendering.previews import STRIP_HEIGHT, Preview, Previews
+from bench.store.records import Record
+
+if TYPE_CHECKING:
+    from PIL.Image import Image
+
+SHEET_VIDEOS = 5
+"""Videos on a model's contact sheet. They are those of the first prompts, which the page shows for every model."""
+
+DPI = 100
+ROW_PITCH = STRIP_HEIGHT + 4
+MARGIN = 14
+TEXT_WIDTH = 190
+"""Width of the captions in pixels."""
+
+CAPTION_COLUMNS, CAPTION_LINES = 26, 4
+
+
+def draw_sheets(report: Report, previews: Previews, folder: ReportFolder) -> None:
+    """Write a contact sheet for every model, and `together.png` if several models have a video of the first prompt."""
+    finished = [record for record in report.results.records if record.status == "ok"]
+    together = []
+    with house_style():
+        for row in report.rows:
+            own = [(r, previews.by_key[r.key]) for r in finished if r.method == row.method and r.key in previews.by_key]
+            if strips := [(_choose_caption(record), preview) for record, preview in own[:SHEET_VIDEOS]]:
+                _draw_sheet(strips, f"contact-{quote(row.method, safe='')[:100]}.png", folder)
+            first = [one for r, one in own if (r.prompt_key, r.seed) == (finished[0].prompt_key, finished[0].seed)]
+            together += [(row.title, preview) for preview in first]
+        if len(together) > 1:
+            _draw_sheet(together, "together.png", folder)
+
+
+def _choose_caption(record: Record) -> str:
+    """Return a video's prompt. If it has none, or no font has its letters, return the prompt's id or the key."""
+    visible = " ".join(_wrap(record.prompt.text))
+    return next(text for text in (visible, record.prompt.id, record.key) if text and can_draw(text))
+
+
+def _wrap(caption: str) -> list[str]:
+    return textwrap.wrap(caption, CAPTION_COLUMNS)[:CAPTION_LINES]
+
+
+def _draw_sheet(rows: Sequence[tuple[str, Preview]], name: str, folder: ReportFolder) -> None:
+    """Write filmstrips below each other, each beside its caption."""
+    from PIL import Image
+
+    strips = [Image.open(folder.path / preview.strip).convert("RGB") for _, preview in rows]
+    height = 2 * MARGIN + ROW_PITCH * len(rows)
+    sheet = Image.new("RGB", (2 * MARGIN + TEXT_WIDTH + max(strip.width for strip in strips), height), "white")
+    sheet.paste(_draw_captions([caption for caption, _ in rows], height))
+    for place, strip in enumerate(strips, start=1):
+        sheet.paste(strip, (MARGIN + TEXT_WIDTH, MARGIN + ROW_PITCH * place - STRIP_HEIGHT))
+    with folder.replacing(name) as temporary:
+        sheet.save(temporary, format="PNG", compress_level=1)
+
+
+def _draw_captions(captions: Sequence[str], height: int) -> Image:
+    """Return the column of captions. Matplotlib draws it because Pillow cannot fall back to other fonts."""
+    from PIL import Image
+
+    width = MARGIN + TEXT_WIDTH
+    figure = empty_figure(width / DPI, height / DPI)
+    for place, caption in enumerate(captions, start=1):
+        middle = 1 - (MARGIN + ROW_PITCH * place - STRIP_HEIGHT / 2) / height
+        lines = "\n".join(_wrap(literal(caption)))
+        figure.text(MARGIN / width, middle, lines, va="center", fontsize=9, fontweight="bold")
+    figure.canvas.draw()
+    return Image.fromarray(np.asarray(figure.canvas.buffer_rgba()))

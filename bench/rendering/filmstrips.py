@@ -1,0 +1,131 @@
+"""The filmstrips of the page: for each prompt, one row of frames per model, with onsets and jumps marked."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from bench.analysis.report import Report
+from bench.analysis.rows import TableRow
+from bench.analysis.stability import VideoStability, read_record_stability
+from bench.config.prompt import Prompt
+from bench.rendering.previews import Preview, Previews, frames_over_time
+from bench.store.records import Record
+
+JUMP_KINDS = frozenset({"cut", "seam", "loop", "flash"})
+"""Kinds of breaks that happen from one frame to the next."""
+
+
+@dataclass(frozen=True)
+class Moment:
+    """A point in a video.
+
+    Attributes:
+        frame: Its frame index.
+        seconds: Its time.
+        position: Where it lies between the first and the last frame, in percent.
+        kind: The kind of break, if it is one.
+    """
+
+    frame: int
+    seconds: float
+    position: float
+    kind: str = ""
+
+
+@dataclass(frozen=True)
+class Filmstrip:
+    """One video as a row of frames.
+
+    Attributes:
+        row: The model's row in the table.
+        record: The video's record.
+        preview: The files that show it.
+        frames: The moments at which its frames were taken.
+        jumps: Its cuts, visible seams, loops and flashes.
+        drifts: Its other breaks, for a video without a stability score.
+        stability: How long it lasts, or None if that was not scored.
+    """
+
+    row: TableRow
+    record: Record
+    preview: Preview
+    frames: tuple[Moment, ...]
+    jumps: tuple[Moment, ...]
+    drifts: tuple[Moment, ...]
+    stability: VideoStability | None
+
+    @property
+    def onset(self) -> Moment | None:
+        """The moment from which the video is clearly degraded."""
+        return self._locate_seconds(self.stability.onset if self.stability else None)
+
+    @property
+    def stagnation(self) -> Moment | None:
+        """The moment from which the video shows no progress."""
+        return self._locate_seconds(self.stability.stagnation_onset if self.stability else None)
+
+    def _locate_seconds(self, seconds: float | None) -> Moment | None:
+        return None if seconds is None else locate_frame(self.record, round(seconds * self.record.fps))
+
+
+@dataclass(frozen=True)
+class FilmstripGroup:
+    """The filmstrips of one prompt and seed, in the order of the table.
+
+    Attributes:
+        value: Identifies the group in the page's prompt selector, as "PROMPT INDEX/SEED".
+        prompt: The prompt.
+        seed: The seed.
+        strips: One per model.
+    """
+
+    value: str
+    prompt: Prompt
+    seed: int
+    strips: tuple[Filmstrip, ...]
+
+
+def locate_frame(record: Record, frame: int, kind: str = "") -> Moment:
+    """Return a frame of a video as a moment."""
+    position = 100 * min(1.0, frame / max(1, record.num_frames - 1))
+    return Moment(frame, frame / record.fps, round(position, 2), kind)
+
+
+def index_prompts(report: Report, previews: Previews) -> dict[str, int]:
+    """Return the index of every prompt that has a preview, by prompt key. Links to the players contain it."""
+    keys = dict.fromkeys(record.prompt_key for record in report.results.records if record.key in previews.by_key)
+    return {key: index for index, key in enumerate(keys)}
+
+
+def build_filmstrips(report: Report, previews: Previews) -> list[FilmstripGroup]:
+    """Return the filmstrips of all videos that have a preview, grouped by prompt and seed."""
+    records = report.results.records
+    breaks: dict[str, list[Moment]] = {}
+    for found in report.results.breaks.sort_values("frame", kind="stable").itertuples():
+        record = records[found.video]
+        if record.key in previews.by_key:
+            breaks.setdefault(record.key, []).append(locate_frame(record, found.frame, found.kind))
+    rows = {row.method: row for row in report.rows}
+    places = {method: place for place, method in enumerate(rows)}
+    prompts = index_prompts(report, previews)
+    groups: dict[tuple[int, int], list[Filmstrip]] = {}
+    for record in sorted((r for r in records if r.key in previews.by_key), key=lambda r: places[r.method]):
+        strip = _build_filmstrip(rows[record.method], record, previews.by_key[record.key], breaks.get(record.key, []))
+        groups.setdefault((prompts[record.prompt_key], record.seed), []).append(strip)
+    return [
+        FilmstripGroup(f"{index}/{seed}", strips[0].record.prompt, seed, tuple(strips))
+        for (index, seed), strips in sorted(groups.items(), key=lambda item: item[0])
+    ]
+
+
+def _build_filmstrip(row: TableRow, record: Record, preview: Preview, breaks: list[Moment]) -> Filmstrip:
+    stability = read_record_stability(record)
+    return Filmstrip(
+        row=row,
+        record=record,
+        preview=preview,
+        frames=tuple(locate_frame(record, frame) for frame in frames_over_time(record.num_frames)),
+        jumps=tuple(moment for moment in breaks if moment.kind in JUMP_KINDS),
+        drifts=tuple(moment for moment in breaks if moment.kind not in JUMP_KINDS and stability is None),
+        stability=stability,
+    )

@@ -1,0 +1,46 @@
+"""The survival curves as a data table, and the stability of each model as a LaTeX table."""
+
+from __future__ import annotations
+
+from dataclasses import asdict, fields, replace
+
+import pandas as pd
+
+from bench.analysis.columns import STABILITY_METRICS, STABLE_TIME
+from bench.analysis.report import Report
+from bench.analysis.stability import ModelStability
+from bench.analysis.survival import SurvivalStep
+from bench.rendering import latex
+from bench.rendering.display import arrange_for_display
+
+
+def tabulate_survival(report: Report) -> pd.DataFrame:
+    """Return the table of `survival.csv`: one row per model and step of its Kaplan-Meier curve."""
+    curves = {model.row.method: model.survival for model in report.stability}
+    lines = [
+        {"method": row.method, "title": row.title, **asdict(step)}
+        for row in report.rows
+        for step in curves.get(row.method, ())
+    ]
+    return pd.DataFrame(lines, columns=["method", "title", *(field.name for field in fields(SurvivalStep))])
+
+
+def find_lower_bounds(report: Report) -> set[str]:
+    """Return the models whose mean stable time is a lower bound, because a video ends before it degrades."""
+    return {model.row.method for model in report.stability if _has_censored_video(model)}
+
+
+def format_stability_latex(report: Report) -> str:
+    """Return `stability.tex`: stable time, degradation and stagnation, in the order of the page."""
+    shown = arrange_for_display(report)
+    by_name = {column.name: column for column in shown.columns}
+    columns = [by_name[name] for name in STABILITY_METRICS if name in by_name]
+    columns = [replace(column, title=f"{column.title} ({column.unit})") for column in columns]
+    remarks = [report.detector] if report.detector else []
+    if STABLE_TIME in by_name:
+        remarks.append("A video that does not degrade counts with its whole length, so stable time is a lower bound.")
+    return latex.tex_tables([latex.build_score_table(replace(shown, columns=tuple(columns)), remarks)])
+
+
+def _has_censored_video(model: ModelStability) -> bool:
+    return len(model.onsets) < len(model.videos)

@@ -1,0 +1,149 @@
+"""The survival chart: one small curve per model for the page, and a figure for papers."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass
+from itertools import pairwise
+from typing import TYPE_CHECKING
+
+from bench.analysis.report import Report
+from bench.analysis.stability import ModelStability
+from bench.analysis.survival import SurvivalStep
+from bench.rendering.figures import Picture, empty_figure, house_style, label_row, look, saved
+from bench.rendering.folder import ReportFolder
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+    from matplotlib.figure import Figure
+
+MAX_BANDS = 4
+"""Models whose confidence bands can overlap in one panel and stay readable. More models get a panel each."""
+
+PANEL_COLUMNS = 4
+PANEL_INCHES = (2.1, 1.45)
+
+MAX_TICKS = 8
+TICK_SECONDS = (0.5, 1, 2, 5, 10, 20, 30, 60)
+
+
+@dataclass(frozen=True)
+class SurvivalPaths:
+    """One model's curve as SVG paths in a box of 100 x 100. Time runs to the right, and all videos are at the top.
+
+    Attributes:
+        line: The Kaplan-Meier estimate.
+        area: The area under it.
+        band: Its confidence band.
+        censored: Tick marks where videos end without having degraded.
+        end: Horizontal position at which the model's longest video ends.
+    """
+
+    line: str
+    area: str
+    band: str
+    censored: str
+    end: float
+
+
+def trace_survival(model: ModelStability, axis_seconds: float) -> SurvivalPaths:
+    """Return the paths of a model's curve on a time axis of `axis_seconds`."""
+    steps = _extend_to_end(model)
+    xs = [100 * step.seconds / axis_seconds for step in steps]
+    line = _trace_steps(xs, [step.fraction for step in steps])
+    upper = _trace_steps(xs, [step.high for step in steps])
+    lower = _trace_steps(xs, [step.low for step in steps])
+    ticks = [f"M{x:.2f} {100 * (1 - s.fraction) - 9:.1f}v18" for x, s in zip(xs, steps, strict=True) if s.censored]
+    return SurvivalPaths(
+        line=f"M{' '.join(line)}",
+        area=f"M0,100 {' '.join(line)} {xs[-1]:.2f},100Z",
+        band=f"M{' '.join([*upper, *reversed(lower)])}Z",
+        censored="".join(ticks),
+        end=round(100 * max(model.lengths) / axis_seconds, 2),
+    )
+
+
+def choose_ticks(axis_seconds: float) -> list[float]:
+    """Return round times from 0 to the end of an axis.
+
+    Example:
+        >>> choose_ticks(15.06), choose_ticks(250.0)
+        ([0, 2, 4, 6, 8, 10, 12, 14], [0, 60, 120, 180, 240])
+    """
+    shortest = axis_seconds / MAX_TICKS
+    step = next((seconds for seconds in TICK_SECONDS if seconds >= shortest), 60 * math.ceil(shortest / 60))
+    return [number * step for number in range(int(axis_seconds / step) + 1)]
+
+
+def draw_survival(report: Report, folder: ReportFolder) -> Picture:
+    """Write `survival.svg` and `survival.pdf`."""
+    with house_style():
+        figure = _draw_overlay(report) if len(report.stability) <= MAX_BANDS else _draw_panels(report)
+        text = "Fraction of videos that have not yet degraded, over time"
+        return saved(figure, "survival", text, "survival.csv", folder)
+
+
+def _extend_to_end(model: ModelStability) -> list[SurvivalStep]:
+    """Return the steps of a curve. One that has reached zero stays there until the longest video ends."""
+    last, end = model.survival[-1], max(model.lengths)
+    if last.fraction or last.seconds >= end:
+        return list(model.survival)
+    return [*model.survival, SurvivalStep(end, 0.0, last.low, last.high, 0, 0, 0)]
+
+
+def _trace_steps(xs: Sequence[float], fractions: Sequence[float]) -> list[str]:
+    """Return the corners of a step function as SVG points."""
+    corners = [(xs[0], fractions[0])]
+    for x, (before, after) in zip(xs[1:], pairwise(fractions), strict=True):
+        corners += [(x, before), (x, after)]
+    return list(dict.fromkeys(f"{x:.2f},{100 * (1 - fraction):.1f}" for x, fraction in corners))
+
+
+def _draw_overlay(report: Report) -> Figure:
+    figure = empty_figure(4.4, 3.1)
+    figure.subplots_adjust(left=0.15, right=0.96, bottom=0.15, top=0.95)
+    axes = figure.add_subplot()
+    rows = {row.method: row for row in report.rows}
+    for model in report.stability:
+        _plot_curve(axes, report, model, label_row(rows[model.row.method]))
+    _format_axes(axes, report)
+    axes.set_xlabel("time (s)")
+    axes.set_ylabel("videos not yet degraded")
+    return figure
+
+
+def _draw_panels(report: Report) -> Figure:
+    panel_rows = math.ceil(len(report.stability) / PANEL_COLUMNS)
+    height = PANEL_INCHES[1] * panel_rows + 0.4
+    figure = empty_figure(PANEL_INCHES[0] * PANEL_COLUMNS, height)
+    figure.subplots_adjust(left=0.09, right=0.98, bottom=0.5 / height, top=1 - 0.3 / height, hspace=0.6, wspace=0.12)
+    rows = {row.method: row for row in report.rows}
+    for place, model in enumerate(report.stability):
+        axes = figure.add_subplot(panel_rows, PANEL_COLUMNS, place + 1)
+        _plot_curve(axes, report, model, None)
+        _format_axes(axes, report)
+        axes.set_title(label_row(rows[model.row.method]), fontsize=8, pad=4, y=1.0)
+        axes.tick_params(labelleft=place % PANEL_COLUMNS == 0, labelsize=8)
+    figure.supxlabel("time (s)", fontsize=9)
+    figure.supylabel("videos not yet degraded", fontsize=9)
+    return figure
+
+
+def _plot_curve(axes: Axes, report: Report, model: ModelStability, label: str | None) -> None:
+    steps = _extend_to_end(model)
+    color, _ = look(report, model.row.method)
+    seconds = [step.seconds for step in steps]
+    low, high = [step.low for step in steps], [step.high for step in steps]
+    axes.fill_between(seconds, low, high, step="post", color=color, alpha=0.12, linewidth=0)
+    axes.step(seconds, [step.fraction for step in steps], where="post", color=color, linewidth=1.6, label=label)
+    censored = [step for step in steps if step.censored]
+    axes.plot([step.seconds for step in censored], [step.fraction for step in censored], "|", color=color)
+
+
+def _format_axes(axes: Axes, report: Report) -> None:
+    axes.set_xlim(0, 1.02 * max(max(model.lengths) for model in report.stability))
+    axes.set_ylim(-0.04, 1.06)
+    axes.set_yticks([0, 0.5, 1], ["0%", "50%", "100%"])
+    axes.locator_params(axis="x", nbins=4)
+    axes.grid(visible=True)

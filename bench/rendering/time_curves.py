@@ -1,0 +1,114 @@
+"""Draws each metric per time window, in seconds: a line per model, or a heat map if the models are many."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import numpy as np
+
+from bench.analysis.columns import DEGRADATION, STAGNATION
+from bench.analysis.report import Report
+from bench.rendering.figures import (
+    WIDTH,
+    Lines,
+    Picture,
+    create_plot,
+    empty_figure,
+    group_lines,
+    house_style,
+    label_row,
+    literal,
+    look,
+    saved,
+    use_log_scale_if_wide,
+)
+from bench.rendering.folder import ReportFolder
+from bench.rendering.survival_chart import MAX_BANDS
+from bench.rendering.tables import head
+from metrics.api import MetricInfo
+
+if TYPE_CHECKING:
+    import pandas as pd
+    from matplotlib.figure import Figure
+
+DATA_FILE = "windows.csv"
+
+MAX_LINES = 16
+"""Models that one plot can tell apart by color."""
+
+SEVERITY_LABELS = ("none", "slight", "clear", "collapse")
+"""What the values 0 to 3 of `degradation` mean."""
+
+
+def draw_time_curves(report: Report, windows: pd.DataFrame, folder: ReportFolder) -> dict[str, Picture]:
+    """Write `window-METRIC.svg` and `.pdf` for every metric that has values over time, in the order of the table.
+
+    Args:
+        report: Gives the models and metrics.
+        windows: The result of `bench.analysis.timelines.summarize_time_windows`.
+        folder: The report's folder.
+    """
+    by_metric = group_lines(report, windows)
+    pictures = {}
+    with house_style():
+        for name, metric in report.by_name.items():
+            lines = by_metric.get(name, {})
+            if not any(line["mean"].count() > 1 for line in lines.values()):
+                continue
+            draw = _draw_lines if len(lines) <= MAX_LINES else _draw_heat_map
+            text = f"{metric.title} per time window, by model"
+            stem = f"window-{name}"
+            pictures[stem] = saved(draw(report, metric, lines), stem, text, DATA_FILE, folder)
+    return pictures
+
+
+def _draw_lines(report: Report, metric: MetricInfo, lines: Lines) -> Figure:
+    """Draw a line per model. It is dotted where only some of the model's videos have a value."""
+    figure, axes = create_plot(literal(head(metric)), literal(metric.unit), "time (s)")
+    for row in (row for row in report.rows if row.method in lines):
+        line = lines[row.method]
+        seconds = (line["start_seconds"] + line["stop_seconds"]) / 2
+        color, _ = look(report, row.method)
+        complete = line["mean"].where(line["n"] == line["n"].max())
+        axes.plot(seconds, complete, linewidth=1.6, color=color, label=label_row(row))
+        if complete.count() < line["mean"].count():
+            axes.plot(seconds, line["mean"], linewidth=1.2, linestyle=":", color=color)
+        if len(lines) <= MAX_BANDS:
+            axes.fill_between(seconds, line["low"], line["high"], color=color, alpha=0.1, linewidth=0)
+    axes.set_xlim(left=0)
+    if metric.name == DEGRADATION:
+        axes.set_ylim(-0.1, 3.1)
+        axes.set_yticks(range(len(SEVERITY_LABELS)), SEVERITY_LABELS)
+        axes.set_ylabel("")
+    elif metric.name == STAGNATION:
+        axes.set_ylim(-3, 103)
+    elif not any(line["mean"].any() for line in lines.values()):
+        axes.set_ylim(-0.05, 1)
+    else:
+        use_log_scale_if_wide(axes, lines)
+    return figure
+
+
+def _draw_heat_map(report: Report, metric: MetricInfo, lines: Lines) -> Figure:
+    """Draw a row of colored windows per model. Darker is worse."""
+    rows = [row for row in report.rows if row.method in lines]
+    first = lines[rows[0].method].iloc[0]
+    width = first["stop_seconds"] - first["start_seconds"]
+    count = round(max(line["stop_seconds"].max() for line in lines.values()) / width)
+    values = np.full((len(rows), count), np.nan)
+    for place, row in enumerate(rows):
+        line = lines[row.method]
+        values[place, (line["start_seconds"] / width).round().astype(int)] = line["mean"]
+    height = 0.9 + 0.15 * len(rows)
+    figure = empty_figure(WIDTH, height)
+    figure.subplots_adjust(left=0.45, right=0.93, top=1 - 0.4 / height, bottom=0.45 / height)
+    axes = figure.add_subplot()
+    colors = "YlOrRd" if metric.better == "lower" else "YlOrRd_r"
+    extent = (0, count * width, len(rows) - 0.5, -0.5)
+    image = axes.imshow(values, cmap=colors, extent=extent, aspect="auto", interpolation="none")
+    axes.set_yticks(range(len(rows)), [label_row(row) for row in rows], fontsize=7)
+    axes.tick_params(axis="y", length=0)
+    axes.set_title(literal(head(metric)))
+    axes.set_xlabel("time (s)")
+    figure.colorbar(image, ax=axes, pad=0.03, aspect=40).outline.set_visible(False)
+    return figure

@@ -1,0 +1,118 @@
+"""The survival chart, the filmstrips and the sorted table, as a reader has them in a browser."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from bench.rendering import write_report
+from bench.store.records import StoredScore
+from bench.store.store import Store
+from tests.browser.conftest import AXE, missing, opened
+from tests.browser.test_report_in_chromium import dead_links, ready, wait
+from tests.report.sample import FPS, NUM_FRAMES, film
+from tests.report.stable_runs import stability_run, stability_scores
+
+VIDEOS = {
+    "blurry": [stability_scores(3.0), stability_scores(6.0)],
+    "steady": [stability_scores(), stability_scores(stagnation=4.0)],
+    "garish": [stability_scores(8.0, "oversaturation")] * 2,
+}
+CUT_FRAME = 20
+BLURRY = ".filmstrips[open] .filmstrip[data-method=blurry]"
+PLAYER_TIMES = "return [...document.querySelectorAll('#grid video')].map((video) => video.currentTime)"
+
+
+@pytest.fixture(scope="module")
+def index(tmp_path_factory):
+    store = Store(tmp_path_factory.mktemp("stability") / "run")
+    info, records = stability_run(VIDEOS)
+    store.open(info)
+    cut = {"scuts": StoredScore(1.0, series={"cuts": [float(CUT_FRAME)]}, version="1")}
+    for record in records:
+        store.save(film(store, replace(record, scores=record.scores | cut) if record.method == "blurry" else record))
+    return write_report(store)
+
+
+def texts(page, selector):
+    return [element.text for element in page.find_elements("css selector", selector) if element.is_displayed()]
+
+
+def center(page, selector):
+    box = page.find_element("css selector", selector).rect
+    return box["x"] + box["width"] / 2
+
+
+@pytest.mark.parametrize("width", [1400, 820, 390])
+def test_the_first_screen_names_the_best_and_the_worst_model_and_when_it_fails(browser, index, width):
+    page = opened(browser, index, width=width)
+    assert texts(page, ".lane[data-method] .who b") == ["Steady", "Garish", "Blurry"]
+    assert texts(page, ".lane .outcome b") == ["Holds up for 12 s", "Degrades after 8.0 s", "Degrades after 3.0 s"]
+    assert page.execute_script("return document.querySelector('.lane.axis').getBoundingClientRect().bottom") < 700
+    assert page.execute_script("return document.documentElement.scrollWidth") <= width
+
+
+def test_the_players_open_on_the_last_frame_and_a_click_on_a_frame_seeks_them_all(browser, index):
+    page = opened(browser, index)
+    ready(page)
+    assert page.execute_script(PLAYER_TIMES) == pytest.approx([(NUM_FRAMES - 0.5) / FPS] * 3)
+    for selector, frame in ((".frames a:nth-child(4)", 9), (".onset", 6), (".jump", CUT_FRAME)):
+        link = page.find_element("css selector", f"{BLURRY} {selector}")
+        page.execute_script("arguments[0].scrollIntoView({block: 'center'})", link)
+        link.click()
+        assert page.execute_script(PLAYER_TIMES) == pytest.approx([(frame + 0.5) / FPS] * 3)
+
+
+@pytest.mark.parametrize("width", [1400, 390])
+def test_the_onset_is_marked_under_the_frame_at_which_it_happens(browser, index, width):
+    page = opened(browser, index, width=width)
+    onset, frame = center(page, f"{BLURRY} .onset"), center(page, f"{BLURRY} .frames a[data-frame='6']")
+    assert onset == pytest.approx(frame, abs=0.02 * width)
+
+
+def test_the_filmstrips_follow_the_prompt_selector(browser, index):
+    page = opened(browser, index)
+    assert texts(page, "#prompt option") == ["Prompt number 0", "Prompt number 1"]
+    assert texts(page, ".filmstrip .more") == ["holds up", "oversaturation after 8.0 s", "blur after 3.0 s"]
+    page.find_element("css selector", "#prompt option[value='1/0']").click()
+    assert texts(page, ".filmstrip .more")[1::2] == ["stagnates after 4.0 s", "blur after 6.0 s"]
+
+
+def test_a_typical_video_in_the_chart_leads_to_its_filmstrip(browser, index):
+    page = opened(browser, index, "#compare?p=1&s=0")
+    page.execute_script("document.querySelector('.lane[data-method=blurry] a.example').click()")
+    assert wait(page, "return document.querySelector('.filmstrips[open] .chosen')?.dataset.key") == "blurry-p0"
+
+
+def test_the_table_is_sorted_by_stable_time_and_explains_its_columns(browser, index):
+    page = opened(browser, index)
+    assert texts(page, "#table-1 tbody th") == ["Steady", "Garish", "Blurry"]
+    heads = page.find_elements("css selector", "#table-1 th[data-better]")
+    assert heads[0].get_attribute("title").startswith("Seconds until")
+    page.execute_script("arguments[0].querySelector('button').click()", heads[2])
+    assert texts(page, "#table-1 tbody th")[-1] == "Steady"
+
+
+def test_without_scripts_every_prompt_has_filmstrips_that_link_into_the_videos(browser, index):
+    browser.execute_cdp_cmd("Emulation.setScriptExecutionDisabled", {"value": True})
+    try:
+        page = opened(browser, index)
+        assert len(texts(page, ".filmstrip")) == 3
+        page.find_element("css selector", ".filmstrips:not([open]) summary").click()
+        assert len(texts(page, ".filmstrip")) == 6
+        assert page.find_element("css selector", f"{BLURRY} .onset").get_attribute("href").endswith(".mp4#t=3.00")
+    finally:
+        browser.execute_cdp_cmd("Emulation.setScriptExecutionDisabled", {"value": False})
+
+
+@pytest.mark.parametrize("dark", [False, True])
+def test_no_link_is_dead_and_axe_finds_nothing_serious(browser, index, dark):
+    if not AXE.is_file():
+        missing("axe-core")
+    page = opened(browser, index, dark=dark)
+    assert dead_links(page, index) == []
+    page.execute_script(AXE.read_text(encoding="utf-8"))
+    violations = page.execute_async_script("axe.run().then(arguments[0])")["violations"]
+    serious = [violation for violation in violations if violation["impact"] in ("serious", "critical")]
+    assert [(one["id"], node["html"][:120]) for one in serious for node in one["nodes"]] == []

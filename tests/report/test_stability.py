@@ -1,0 +1,218 @@
+"""A report says which models hold up, which fail, when and how."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+
+import pytest
+
+from bench.analysis.flags import Flag, FlagKind
+from bench.analysis.report import ReportOptions, whole_report
+from bench.analysis.timelines import summarize_time_windows
+from bench.rendering import write_report
+from bench.rendering.display import arrange_for_display, find_shared_flags
+from bench.rendering.latex import latex
+from bench.rendering.survival_chart import trace_survival
+from bench.rendering.terminal import summary_table
+from bench.store.external import ASSUMED_RATE, first_frames
+from bench.store.records import StoredScore
+from bench.store.store import Store
+from metrics.api import MetricInfo
+from metrics.decoding.sources import IRREGULAR_STEPS
+from metrics.stability.degradation import Degradation
+from tests.report.sample import NUM_FRAMES, film, read_csv
+from tests.report.stable_runs import stability_report, stability_run, stability_scores
+from tests.reports import report_of, sources_of
+
+HOLDS, STAGNATES = stability_scores(), stability_scores(stagnation=4.0)
+VIDEOS = {
+    "blurry": [stability_scores(onset) for onset in (2.0, 3.0, 4.0, 9.0)],
+    "garish": [stability_scores(7.0, "oversaturation,blur")] * 3 + [HOLDS],
+    "shaky": [stability_scores(10.0, "darkening"), HOLDS, HOLDS, HOLDS],
+    "steady": [HOLDS, HOLDS, STAGNATES, STAGNATES],
+}
+STILLNESS = MetricInfo("stillness", "Still", "% of frame pairs", "lower", "1")
+
+
+def with_stillness(videos, values, stability=True):
+    info, records = stability_run(videos)
+    records = [replace(r, scores={**r.scores, "stillness": StoredScore(values[r.method])}) for r in records]
+    return replace(info, metrics=(STILLNESS, *(info.metrics if stability else ()))), records
+
+
+def test_the_headline_gives_the_finding_first_and_its_certainty_last():
+    assert stability_report(VIDEOS).headline == (
+        "Steady holds up for all 12 s, though half of its videos hardly change.",
+        "Blurry blurs after 3 s, and Garish oversaturates after 7 s.",
+        "With 4 prompts, these differences are not statistically significant; that takes at least 8 prompts.",
+    )
+
+
+@pytest.mark.parametrize(
+    ("videos", "expected"),
+    [
+        ({"a": [HOLDS] * 3, "b": [HOLDS] * 3}, ["Both models hold up for all 12 s."]),
+        (
+            {"a": [HOLDS] * 2, "b": [STAGNATES] * 2},
+            ["Both models hold up for all 12 s, though B hardly changes in all of its videos."],
+        ),
+        (
+            {"a": [stability_scores(2.0)] * 8, "b": [stability_scores(6.0, "noise")] * 8},
+            [
+                "No model holds up; B lasts longest, 6 s on average.",
+                "A blurs after 2 s, and B turns noisy after 6 s.",
+                "With 8 prompts, the difference in stable time is statistically significant.",
+            ],
+        ),
+        ({"a": [stability_scores(3.5, "blur,color_cast")]}, ["A degrades after 3.5 s of 12 s (blur, color cast)."]),
+        ({"a": [STAGNATES]}, ["A holds up for all 12 s, though it hardly changes after 4.0 s."]),
+        ({"a": VIDEOS["blurry"]}, ["A blurs after 3 s.", "4 of its 4 videos degrade, after 2 to 9 s (blur)."]),
+    ],
+)
+def test_headlines_of_ties_of_failures_and_of_a_single_model(videos, expected):
+    assert list(stability_report(videos).headline) == expected
+
+
+def test_the_headline_of_many_models_names_the_earliest_failures_and_counts_the_rest():
+    videos = {f"m{index}": [stability_scores(9.0 - index)] * 2 for index in range(7)}
+    assert stability_report(videos).headline[1] == (
+        "M6 blurs after 3 s, M5 blurs after 4 s, M4 blurs after 5 s, and 4 more models degrade after 6 to 9 s."
+    )
+
+
+def test_models_that_cannot_be_compared_are_described_but_not_ranked():
+    info, records = stability_run({"a": [stability_scores(2.0)], "b": [stability_scores(6.0)]})
+    report = report_of(info, [replace(r, prompt=replace(r.prompt, text=r.key)) for r in records])
+    assert report.caveats[0].startswith("A and B cannot be compared")
+    assert report.headline == ("No model holds up.", "A blurs after 2 s, and B blurs after 6 s.")
+
+
+def test_a_frozen_model_is_not_said_to_hold_up():
+    info, records = stability_run({"frozen": [STAGNATES] * 2, "moving": [HOLDS] * 2})
+    flagged = {"stillness": StoredScore(100.0, {"flag": "frozen"})}
+    report = report_of(info, [replace(r, scores=r.scores | flagged) if r.method == "frozen" else r for r in records])
+    assert report.headline == ("Moving holds up for all 12 s.", "Frozen is not ranked: all 2 videos are frozen.")
+    assert [row.method for row in arrange_for_display(report).rows] == ["moving", "frozen"]
+
+
+@pytest.mark.parametrize("stability", [True, False])
+def test_no_model_is_praised_for_a_guard_metric(stability):
+    run = with_stillness({"a": [HOLDS] * 12, "b": [HOLDS] * 12}, {"a": 0.0, "b": 9.0}, stability)
+    report = report_of(*run)
+    sentences = [sentence for sentence in (*report.headline, *report.findings) if "Frozen frames" in sentence]
+    assert sentences == ["On Frozen frames, B is significantly worse than A."]
+    assert not any(row.marks for row in arrange_for_display(report).rows)
+
+
+def test_videos_without_a_frame_rate_have_no_survival_curve():
+    info, records = stability_run(VIDEOS)
+    report = report_of(info, [replace(r, flags=(ASSUMED_RATE,)) for r in records])
+    assert (report.stability, report.leads_with_stability) == ((), False)
+
+
+def test_the_terminal_is_sorted_by_stable_time_and_needs_no_legend():
+    report = report_of(*with_stillness(VIDEOS, dict.fromkeys(VIDEOS, 0.0)))
+    text = summary_table(report)
+    header, *lines = text.splitlines()
+    assert re.split(r"\s\s+", header) == ["model", "Stable time ↑", "Degradation ↓", "Stagnation ↓", "Frozen frames ↓"]
+    assert [line.split()[0] for line in lines[:4]] == ["Steady", "Shaky", "Garish", "Blurry"]
+    assert lines[3].endswith("degrades after 3.0 s (blur)")
+    assert "\n".join(report.headline) in text
+    assert not re.search(r"[*≈≠†]| med ", text)
+
+
+@pytest.mark.parametrize(
+    "options", [ReportOptions(methods="blurry,garish,shaky,steady"), ReportOptions(sort="stagnation")]
+)
+def test_an_order_chosen_by_the_user_is_kept(options):
+    report = whole_report(sources_of(*stability_run(VIDEOS)), options)
+    assert [row.method for row in arrange_for_display(report).rows] == list(VIDEOS)
+
+
+def test_a_title_chosen_by_the_user_is_kept():
+    sources = sources_of(*with_stillness(VIDEOS, dict.fromkeys(VIDEOS, 0.0)))
+    report = whole_report(sources, ReportOptions(metrics="stillness=Idle,stable_time"))
+    assert [column.title for column in arrange_for_display(report).columns] == ["Idle", "Stable time"]
+
+
+def test_the_papers_table_stays_first_for_its_own_methods():
+    info, records = stability_run({"streaming_t2v": [HOLDS] * 2, "svd": [stability_scores(2.0)] * 2})
+    paper = tuple(MetricInfo(name, name.upper(), "", "lower", "1") for name in ("mawe", "scuts", "clip"))
+    scores = [{metric.name: StoredScore(float(len(r.method))) for metric in paper} for r in records]
+    records = [replace(r, scores=r.scores | own) for r, own in zip(records, scores, strict=True)]
+    report = arrange_for_display(report_of(replace(info, metrics=(*info.metrics, *paper)), records))
+    assert [column.name for column in report.columns[:3]] == ["mawe", "scuts", "clip"]
+    assert [row.method for row in report.rows] == ["svd", "streaming_t2v"]
+    assert "MAWE" in report.headline[0]
+    assert report.findings[1] == "Svd blurs after 2 s."
+
+
+def test_time_windows_align_videos_of_different_frame_rates():
+    info, records = stability_run({"a": [HOLDS] * 2})
+    records = [
+        replace(record, fps=fps, num_frames=12 * fps, scores=stability_scores(6.0, num_frames=12 * fps, fps=fps))
+        for record, fps in zip(records, (16, 32), strict=True)
+    ]
+    windows = summarize_time_windows(report_of(info, records, {"degradation": Degradation}).results)
+    means = windows.set_index("start_seconds")["mean"]
+    assert (means[4.0], means[7.0], means[11.0]) == (0.0, 3.0, 3.0)
+    assert windows["stop_seconds"].max() == 12
+
+
+def test_a_curve_is_drawn_as_steps_on_the_shared_time_axis():
+    (model,) = stability_report({"a": [stability_scores(6.0), HOLDS]}).stability
+    paths = trace_survival(model, axis_seconds=24.0)
+    assert paths.line == "M0.00,0.0 25.00,0.0 25.00,50.0 50.00,50.0"
+    assert paths.end == 50
+
+
+def test_code_follows_the_kind_of_a_flag_or_note_and_not_its_wording():
+    report = stability_report(VIDEOS)
+    reworded = tuple(replace(note, text=f"Reworded {note.kind.name}.") for note in report.footnotes)
+    caption = next(line for line in latex(replace(report, footnotes=reworded)).splitlines() if "caption" in line)
+    assert "Reworded INTERVALS." in caption
+    assert "Reworded OTHER." not in caption
+    flag = Flag("short", "it is short.", kind=FlagKind.TRUNCATED)
+    rows = [replace(row, flags=(flag,)) for row in report.rows]
+    assert (find_shared_flags(rows), find_shared_flags([*rows, report.rows[0]])) == ([flag], [])
+
+
+@pytest.fixture(scope="module")
+def folder(tmp_path_factory):
+    store = Store(tmp_path_factory.mktemp("stability") / "run")
+    info, records = with_stillness(VIDEOS | {"twin": VIDEOS["shaky"]}, dict.fromkeys([*VIDEOS, "twin"], 0.0))
+    store.open(info)
+    for record in records:
+        store.save(film(store, replace(record, flags=(first_frames(NUM_FRAMES),))))
+    return write_report(store).parent
+
+
+def test_the_survival_chart_is_written_for_papers_and_programs(folder):
+    steps = [step for step in read_csv(folder / "survival.csv") if step["method"] == "garish"]
+    assert [(float(step["seconds"]), float(step["fraction"])) for step in steps] == [(0, 1), (7, 0.25), (12, 0.25)]
+    assert (folder / "survival.pdf").read_bytes().startswith(b"%PDF")
+    table = (folder / "stability.tex").read_text()
+    assert re.search(r"Stable time.* & Degradation.* & Stagnation", table)
+    assert table.index("\nSteady &") < table.index("\nBlurry &")
+
+
+def test_data_files_keep_their_order_and_titles(folder):
+    assert [row["method"] for row in read_csv(folder / "table1.csv")] == [*VIDEOS, "twin"]
+    assert "| Still ↓ |" in (folder / "table1.md").read_text()
+
+
+def test_the_page_states_a_note_on_all_models_once_and_shows_curves_per_window_first(folder):
+    page = (folder / "index.html").read_text()
+    visible = page.partition('<section id="details">')[0]
+    assert visible.count(first_frames(NUM_FRAMES)) == 1
+    assert re.findall(r'<section id="(\w+)"', visible) == ["survival", "compare", "table", "curves"]
+    assert (
+        page.index("window-degradation.svg") < page.index('<details id="cumulative"') < page.index("curve-degradation")
+    )
+
+
+def test_resampling_in_irregular_steps_is_flagged():
+    info, records = stability_run({"a": [HOLDS]})
+    (row,) = report_of(info, [replace(records[0], flags=(f"{IRREGULAR_STEPS} from 24 to 16 fps",))]).rows
+    assert [(flag.kind, flag.word) for flag in row.flags] == [(FlagKind.IRREGULAR_STEPS, "judder 1/1")]
