@@ -50,11 +50,15 @@ class OneProcess:
 
     `free` holds the GPUs that no process sees, as `CUDA_VISIBLE_DEVICES` names them, or None for all; it takes the
     first, and gives it back in the end.
+
+    Attributes:
+        opencv_threads: The size of OpenCV's thread pool for the next tasks, or 0 to leave it at one thread per core.
     """
 
     def __init__(self, grid: Grid, location: str, free: list[str | None]) -> None:
         self._free, self._gpus = free, free.pop(0)
         self._context = Spawning()
+        self.opencv_threads = 0
         with unsearched():  # Python starts a process of its own that looks after semaphores
             self._pool = ProcessPoolExecutor(1, self._context, _begin, (grid, location))
 
@@ -63,7 +67,7 @@ class OneProcess:
         seen = {} if self._gpus is None else {VISIBLE: self._gpus}
         try:
             with variables(**seen, **MEMORY), unsearched(), _without_main():
-                return self._pool.submit(_work, task)
+                return self._pool.submit(_work, task, self.opencv_threads)
         except BrokenProcessPool as error:
             future: Future[Any] = Future()
             future.set_exception(error)
@@ -164,7 +168,11 @@ def _get_worker() -> Worker:
     return worker
 
 
-def _work(task: Task | None) -> Outcome | None:
+def _work(task: Task | None, opencv_threads: int) -> Outcome | None:
+    if opencv_threads:
+        import cv2
+
+        cv2.setNumThreads(opencv_threads)
     worker = _get_worker()
     return None if task is None else worker.run(task)
 

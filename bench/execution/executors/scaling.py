@@ -136,7 +136,13 @@ def _open_processes(grid: Grid, store: Store, tasks: Sequence[Task], budget: Wor
         count = budget.count_workers(footprint)
         while len(started) > count:
             started.pop().end(now=True)
-        with Pool(grid, store, hire=lambda: started.pop(0) if started else start_worker(), size=lambda: count) as pool:
+
+        def next_worker() -> OneProcess:
+            worker = started.pop(0) if started else start_worker()
+            worker.opencv_threads = max(1, budget.cores // count)  # OpenCV's results do not depend on its threads.
+            return worker
+
+        with Pool(grid, store, hire=next_worker, size=lambda: count) as pool:
             yield pool
     finally:
         for unused in started:

@@ -49,9 +49,10 @@ def planned_workers(capsys, *options):
 
 
 def test_one_model_is_scored_in_workers_with_identical_scores(worthwhile):
-    metrics = "brightness,scuts,exposure,collapse"
-    parallel = score("clips", metrics=metrics)
-    serial = score("clips", "--executor", "serial", "--out", "serial", metrics=metrics)
+    metrics = "brightness,scuts,exposure,collapse,mawe"
+    flow = ["--flow", "dis", "--set", "metrics.mawe.size=128"]
+    parallel = score("clips", *flow, metrics=metrics)
+    serial = score("clips", *flow, "--executor", "serial", "--out", "serial", metrics=metrics)
     assert os.getpid() not in processes(parallel)
     assert processes(serial) == {os.getpid()}
     for video in (*parallel["videos"], *serial["videos"]):
