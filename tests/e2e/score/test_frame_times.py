@@ -132,3 +132,50 @@ def test_a_program_output_has_the_order_that_score_reads(tmp_path):
     for name, frame in zip(("t0", "t0.25", "t0.5"), MOVING, strict=False):
         Image.fromarray(frame).save(tmp_path / f"frames/{name}.png")
     np.testing.assert_array_equal(np.concatenate(generate_by_copying(tmp_path / "frames", 3)), MOVING[:3])
+
+
+PROGRAM_PROFILE = """
+name = "copies"
+[video]
+num_frames = 32
+height = 32
+width = 32
+fps = 8.0
+[run]
+executor = "serial"
+workers = 0
+threads = 1
+dtype = "float32"
+device = "cpu"
+prompts = "mini"
+num_prompts = 1
+seeds = [0]
+metrics = ["scuts"]
+[first_chunk]
+weights = "mini:text_to_video"
+[methods.lossy]
+class = "command"
+argv = ["cp", "FOLDER/lossy.mp4", "{out}"]
+[methods.lossless]
+class = "command"
+argv = ["cp", "FOLDER/lossless.mp4", "{out}"]
+"""
+
+
+def test_run_records_whether_a_program_compressed_its_output(tmp_path, blank_figures):
+    write_lossy_mp4(tmp_path / "lossy.mp4")
+    write_mp4(tmp_path / "lossless.mp4", MOVING, 8)
+    (tmp_path / "copies.toml").write_text(PROGRAM_PROFILE.replace("FOLDER", str(tmp_path)))
+    result = CliRunner().invoke(cli, ["run", "--profile", "copies.toml", "--methods", "lossy,lossless", "--out", "out"])
+    assert result.exit_code == 0, result.output
+    assert {record.method: record.lossy for record in records_of("out")} == {"lossy": True, "lossless": False}
+
+
+@pytest.mark.parametrize(("size", "warned"), [((32, 40), True), ((48, 48), False)])
+def test_size_warns_when_it_crops_a_video_and_its_reference_differently(tmp_path, size, warned):
+    write_mp4(tmp_path / "base/a.mp4", MOVING, 8)
+    write_mp4(tmp_path / "fast/a.mp4", np.stack([Image.fromarray(frame).resize(size) for frame in MOVING]), 8)
+    command = ["score", "fast", "--reference", "base", "--metrics", "psnr", "--size", "32x32", "--out", "out"]
+    result = CliRunner().invoke(cli, command)
+    assert result.exit_code == 0, result.output
+    assert ("have different aspect ratios" in result.output) is warned
