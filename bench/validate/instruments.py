@@ -28,6 +28,9 @@ from metrics.motion_drift import MotionDrift
 from metrics.repetition import Repetition, SinkCollapse
 from metrics.scuts import SceneCuts
 from metrics.seams import Seams
+from metrics.stability.degradation import Degradation
+from metrics.stability.stable_time import StableTime
+from metrics.stability.stagnation import Stagnation
 from metrics.stillness import Stillness
 from metrics.tcuts import TransNetCuts
 from metrics.vbench.consistency import BackgroundConsistency, SubjectConsistency
@@ -89,6 +92,9 @@ MEASUREMENTS = (
     Measurement("seams", "seams", "seam contrast", "lower", "", "seams", 0.1),
     Measurement("stillness", "stillness", "frozen pairs, %", "lower", "", "stillness", 2.0),
     Measurement("repeated", "stillness", "repeated share", "lower", "repeated_share", "stillness", 0.1),
+    Measurement("degradation", "degradation", "degradation (pixels)", "lower", "", "degradation", 0.25),
+    Measurement("stable_time", "stable_time", "stable time, s (pixels)", "higher", "", "stable_time", 0.5),
+    Measurement("stagnation", "stagnation", "stagnation, %", "lower", "", "stagnation", 5.0),
     Measurement("exposure", "exposure", "exposure drift", "lower", "", "exposure", 1.0),
     Measurement("flickering", "flickering", "flickering (VBench)", "higher", "", "flickering", 0.002),
     Measurement("collapse", "collapse", "sink collapse, %", "lower", "", "collapse", 5.0),
@@ -133,6 +139,9 @@ def instruments(network: bool = False) -> dict[str, Metric]:
         "scuts": SceneCuts(),
         "seams": Seams(flow="dis", size=FLOW_SIZE, clip_model=ClipScore.model, clip_weights=clip),
         "stillness": Stillness(flow="dis", size=FLOW_SIZE),
+        "degradation": Degradation(),
+        "stable_time": StableTime(),
+        "stagnation": Stagnation(),
         "exposure": Exposure(),
         "flickering": Flickering(),
         "collapse": SinkCollapse(),

@@ -18,8 +18,8 @@ from metrics.stability.severity import CLEAR, COLLAPSE
 
 COEFFICIENTS_FILE = "coefficients.json"
 
-KNOT_SEVERITIES = (0.0, 0.25, CLEAR, COLLAPSE)
-"""Severity of no change, of a typical video that holds up, of the decision threshold, and of a typical collapse."""
+KNOT_SEVERITIES = (0.0, 0.25, CLEAR, 2.75, COLLAPSE)
+"""Severity at five distances: zero, the median clean video, the threshold, the median collapse, and twice that."""
 
 
 @dataclass(frozen=True)
@@ -27,7 +27,7 @@ class Calibration:
     """Coefficients of both variants of `degradation`, and of `stagnation`.
 
     Attributes:
-        scales: The root mean square of each signal over the training videos. Signals are divided by their scale.
+        scales: The typical size of each signal at the end of the training videos. Signals are divided by it.
         pixels_knots: The pixel distances that map to `KNOT_SEVERITIES`.
         siglip_knots: The combined distances that map to `KNOT_SEVERITIES`.
         stagnant_similarity: The layout similarity above which a video shows no progress.
@@ -49,8 +49,7 @@ def load_calibration() -> Calibration:
 def compute_distance(signals: Mapping[str, Curve], scales: Mapping[str, float]) -> Curve:
     """Return the root mean square of the scaled signals.
 
-    All signals have the same weight. On sources that were left out of the fit, this ranks videos better than
-    regression weights do.
+    Equal weights ranked the videos of left-out sources better than weights that were regressed on the labels.
     """
     return np.asarray(np.sqrt(np.mean([(curve / scales[name]) ** 2 for name, curve in signals.items()], axis=0)))
 

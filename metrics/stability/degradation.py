@@ -68,7 +68,7 @@ class VideoChanges:
     def measure(cls, statistics: Arrays, embeddings: Arrays | None = None) -> VideoChanges:
         """Measure the changes in the arrays of `ImageStatistics` and, optionally, of `SiglipEmbeddings`."""
         pixels = measure_changes(statistics)
-        siglip = {} if embeddings is None else measure_siglip_changes(embeddings, statistics["frame"], pixels.reference)
+        siglip = {} if embeddings is None else measure_siglip_changes(embeddings, statistics["frame"], pixels)
         return cls(statistics["frame"].tolist(), pixels, siglip)
 
     def distance(self, variant: str, scales: Mapping[str, float]) -> Curve:

@@ -33,6 +33,7 @@ STATISTICS = (
     "contrast",
     "color_spread",
     "edges",
+    "sharpness",
     "grain",
     "color_detail",
     "black",
@@ -52,7 +53,7 @@ class ImageStatistics:
     fps: float = DEFAULT_FPS
 
     def identity(self, prompt: str) -> str:
-        return f"image statistics 1 {float(self.fps)!r}"
+        return f"image statistics 2 {float(self.fps)!r}"
 
     def load(self) -> ImageStatistics:
         return self
@@ -102,9 +103,12 @@ def measure_image(image: Image) -> tuple[dict[str, float], NDArray[np.float32]]:
     means, deviations = (column.ravel() for column in cv2.meanStdDev(lab))
 
     # The finest level of a Laplacian pyramid. Its busiest tiles hold the edges, and its calmest tiles show grain.
-    detail = cv2.absdiff(lab, cv2.pyrUp(cv2.pyrDown(lab)))
+    half = cv2.pyrDown(lab)
+    detail = cv2.absdiff(lab, cv2.pyrUp(half))
     tiles = cv2.resize(detail, (TILES_PER_SIDE, TILES_PER_SIDE), interpolation=cv2.INTER_AREA)
     tile_detail = np.sort(tiles[..., 0], axis=None)
+    quarter = cv2.pyrDown(half[..., 0])
+    coarse_detail = cv2.absdiff(quarter, cv2.pyrUp(cv2.pyrDown(quarter)))
 
     red, green, blue = cv2.split(image)
     brightest = np.maximum(np.maximum(red, green), blue)
@@ -117,6 +121,7 @@ def measure_image(image: Image) -> tuple[dict[str, float], NDArray[np.float32]]:
         "contrast": np.log(deviations[0] + 2),
         "color_spread": np.log(np.hypot(deviations[1], deviations[2]) + 3),
         "edges": np.log(tile_detail[-len(tile_detail) // 10 :].mean() + 0.15),
+        "sharpness": np.log((tile_detail.mean() + 0.15) / (coarse_detail.mean() + 0.15)),
         "grain": np.log(tile_detail[: len(tile_detail) // 4].mean() + 0.5),
         "color_detail": np.log(tiles[..., 1:].mean() + 0.3),
         "black": np.sqrt(cv2.LUT(brightest, _NEAR_BLACK).mean() + 0.01),

@@ -41,19 +41,20 @@ def weigh_kinds(change: Mapping[str, float], layout_change: float) -> dict[str, 
         change: The signals of `PixelChanges` in the worst part of the video, each divided by its scale.
         layout_change: The `layout_change` in that part.
     """
+    vivid = (change["more_chroma"] + change["more_color_spread"]) / 2
     burnt = (change["more_contrast"] + change["more_clipping"]) / 2
     faded = (change["less_chroma"] + change["less_contrast"]) / 2
-    # Darkening also weakens contrast and edges, and burnt colors also strengthen fine detail.
-    blur = change["softer_edges"] - change["darker"] / 3
+    # A loss of contrast also weakens edges, and burnt colors also shift the mean and add color detail.
+    blur = max(change["less_sharpness"], change["softer_edges"] - change["less_contrast"] / 2)
     noise = max(change["more_grain"], change["more_color_detail"] - change["more_color_spread"] / 2)
     return {
-        "oversaturation": max(change["more_chroma"], change["more_color_spread"], burnt),
-        "color_cast": change["color_shift"],
+        "oversaturation": max(vivid, change["more_color_spread"], burnt),
+        "color_cast": change["color_shift"] - change["more_color_spread"] / 3,
         "darkening": max(change["darker"], (change["darker"] + change["more_black"]) / 2),
         "washing_out": max(change["brighter"], faded - change["darker"]),
         "blur": blur,
         "noise": noise,
-        "loss_of_structure": layout_change**2 * max(change["softer_edges"], change["less_contrast"], noise),
+        "loss_of_structure": 0.8 * layout_change**2 * max(blur, noise, change["less_contrast"] - change["darker"]),
     }
 
 

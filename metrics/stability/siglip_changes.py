@@ -13,21 +13,18 @@ import numpy as np
 from numpy.typing import NDArray
 
 from metrics.features.base import Arrays
-from metrics.stability.kinds import KINDS
-from metrics.stability.pixel_changes import Curve
+from metrics.stability.pixel_changes import Curve, PixelChanges
+from metrics.stability.scene_changes import remove_scene_changes
 
 DESCRIPTIONS = MappingProxyType(
     {
-        "oversaturation": (
+        "oversaturated": (
             "an oversaturated image with burnt, neon colors",
             "an overprocessed photo with extreme contrast and saturation",
         ),
-        "color_cast": ("a photo with a strong unnatural color cast",),
-        "darkening": ("a very dark, underexposed image with crushed shadows",),
-        "washing_out": ("a washed out, faded, hazy image",),
-        "blur": ("a blurry, out of focus image", "a smeared, low quality image without detail"),
-        "noise": ("glitch art with noise and digital artifacts", "a corrupted image with stripes and color noise"),
-        "loss_of_structure": ("a melted, distorted, deformed image", "an abstract image of unrecognizable shapes"),
+        "blurry": ("a blurry, out of focus image", "a smeared, low quality image without detail"),
+        "noisy": ("glitch art with noise and digital artifacts", "a corrupted image with stripes and color noise"),
+        "melted": ("a melted, distorted, deformed image", "an abstract image of unrecognizable shapes"),
         "clean": (
             "a sharp, high quality photo",
             "a clear, detailed video frame with natural colors",
@@ -35,32 +32,53 @@ DESCRIPTIONS = MappingProxyType(
         ),
     }
 )
-"""Descriptions of each of the `KINDS`, and of clean images. They were written once and not tuned on the labels."""
+"""Descriptions of four kinds of degraded image and, last, of clean images. The wording was not tuned on the labels."""
 
 EMBEDDINGS_FILE = "description_embeddings.npy"
-"""float32 [8, 768]: for each entry of `DESCRIPTIONS`, the mean of the normalized text embeddings."""
+"""float32 [5, 768]: for each entry of `DESCRIPTIONS`, the mean of the normalized text embeddings."""
+
+ORDINARY_RESEMBLANCE = -0.01
+"""Most frames of clean videos resemble the degraded descriptions less than this, relative to the clean ones."""
+
+REFERENCE_EMBEDDINGS = 2
+"""Number of embeddings, a second apart, that represent the beginning of the video."""
 
 
 @cache
-def load_kind_directions() -> NDArray[np.float64]:
-    """Return [7, 768]: for each of the `KINDS`, the direction from the clean descriptions to its descriptions."""
+def load_directions() -> NDArray[np.float64]:
+    """Return [4, 768]: the directions from the clean descriptions to each kind of degraded description."""
     with resources.files("metrics.stability").joinpath(EMBEDDINGS_FILE).open("rb") as stream:
-        embeddings = dict(zip(DESCRIPTIONS, np.load(stream, allow_pickle=False), strict=True))
-    return np.array([embeddings[kind] - embeddings["clean"] for kind in KINDS], np.float64)
+        embeddings = np.load(stream, allow_pickle=False).astype(np.float64)
+    return np.asarray(embeddings[:-1] - embeddings[-1])
 
 
-def measure_siglip_changes(embeddings: Arrays, frames: NDArray[np.int64], reference: int) -> dict[str, Curve]:
-    """Return non-negative curves with one value for each of `frames`.
+def measure_siglip_changes(embeddings: Arrays, frames: NDArray[np.int64], pixels: PixelChanges) -> dict[str, Curve]:
+    """Return three non-negative signals, interpolated to one value for each of `frames`.
+
+    `description_change` is the movement toward the degraded descriptions within scenes. `description_excess` is the
+    part of that movement that leaves the range of clean videos, and also counts at cuts. `content_change` is the cosine
+    distance from the beginning within scenes; it responds to a subject that deforms or dissolves.
 
     Args:
         embeddings: The arrays of `SiglipEmbeddings`.
         frames: Frame indices of all samples.
-        reference: Number of the first sample that belongs to the beginning.
+        pixels: Provides the beginning of the video and its cuts.
     """
     vectors = embeddings["embedding"].astype(np.float64)
     vectors /= np.linalg.norm(vectors, axis=1, keepdims=True)
-    first = min(int(np.searchsorted(embeddings["frame"], frames[reference])), len(vectors) - 1)
+    scenes = np.cumsum(pixels.cuts)[np.searchsorted(frames, embeddings["frame"])]
+    cuts = np.diff(scenes, prepend=0) > 0
+    first = min(int(np.searchsorted(embeddings["frame"], frames[pixels.reference])), len(vectors) - 1)
     vectors[:first] = vectors[first]
-    change = (vectors - vectors[first]) @ load_kind_directions().T
-    signed = {"mean_description": change.mean(axis=1), "top_description": change.max(axis=1)}
-    return {name: np.interp(frames, embeddings["frame"], np.maximum(curve, 0)) for name, curve in signed.items()}
+    count = min(REFERENCE_EMBEDDINGS, max(1, len(vectors) // 3), np.sum(scenes[first:] == scenes[first]))
+    beginning = vectors[first : first + count].mean(axis=0)
+
+    resemblance = vectors @ load_directions().T
+    initial = load_directions() @ beginning
+    changes = [remove_scene_changes(change, cuts) for change in (resemblance - initial).T]
+    signals = {
+        "description_change": np.sqrt(np.mean(np.maximum(changes, 0) ** 2, axis=0)),
+        "description_excess": resemblance.mean(axis=1) - max(initial.mean(), ORDINARY_RESEMBLANCE),
+        "content_change": remove_scene_changes(1 - vectors @ beginning / np.linalg.norm(beginning), cuts),
+    }
+    return {name: np.interp(frames, embeddings["frame"], np.maximum(curve, 0)) for name, curve in signals.items()}

@@ -35,6 +35,9 @@ STAGNANT = 0.5
 MIN_STAGNANT_FRACTION = 0.9
 """Fraction of the samples in a stagnant segment that must be stagnant. A blink or a flash does not end the segment."""
 
+END_SAMPLES = 2 * SAMPLES_PER_SECOND
+"""A segment ends the video if it reaches into this many final samples. The last chunk often has artifacts."""
+
 UNKNOWN_RATE = "stagnation is measured over seconds, but the video has no frame rate; pass one with --fps"
 TOO_SHORT = "stagnation compares frames with each other, which needs at least two frames"
 
@@ -113,7 +116,7 @@ def find_stagnation_onset(frames: list[int], stagnant: Curve, num_frames: int) -
     moving_until_end = np.cumsum(~is_stagnant[::-1])[::-1]
     fraction = 1 - moving_until_end / np.arange(len(frames), 0, -1)
     starts = np.flatnonzero(is_stagnant & (fraction >= MIN_STAGNANT_FRACTION))
-    if len(starts) == 0:
+    if len(starts) == 0 or not is_stagnant[-END_SAMPLES:].any():
         return None
     # The segment began at some time after the previous sample.
     earliest = frames[starts[0] - 1] + 1 if starts[0] else 0

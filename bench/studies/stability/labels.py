@@ -1,0 +1,98 @@
+"""Read a label file: a UTF-8 CSV file with one row per video.
+
+Required columns:
+    path: The video file, relative to the folder of the videos.
+    source: The project or paper that published the video. Cross-validation leaves out one source at a time.
+    severity: 0 holds up, 1 slight, 2 clear, 3 collapse. The mean of several passes may lie in between.
+
+Optional columns:
+    onset_seconds: When the degradation first shows.
+    static: 1 if the image is practically the same for the last third or more, and 0 if it is not.
+
+Other columns are ignored.
+"""
+
+from __future__ import annotations
+
+import csv
+import io
+import math
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
+
+from bench.errors import ConfigError
+
+SHIPPED_LABELS = Path(__file__).with_name("labels.csv")
+
+REQUIRED_COLUMNS = ("path", "source", "severity")
+
+
+@dataclass(frozen=True)
+class Label:
+    """One row of a label file. An optional number that is missing is NaN."""
+
+    path: str
+    source: str
+    severity: float
+    onset_seconds: float = math.nan
+    static: float = math.nan
+
+
+def read_labels(file: Path) -> list[Label]:
+    """Return the rows of a label file.
+
+    Raises:
+        ConfigError: The file is unreadable or empty, lacks a column, or has an invalid row.
+    """
+    try:
+        reader = csv.reader(io.StringIO(file.read_text(encoding="utf-8-sig")), strict=True)
+        rows = [(reader.line_num, [cell.strip() for cell in row]) for row in reader if "".join(row).strip()]
+    except (OSError, UnicodeDecodeError, csv.Error) as error:
+        raise ConfigError(f"Cannot read the label file {file} as UTF-8 CSV: {error}") from error
+    if len(rows) < 2:
+        raise ConfigError(f"{file} lists no videos. It needs a header and one row per video.")
+    header = [name.lower() for name in rows[0][1]]
+    for name in (*REQUIRED_COLUMNS, "onset_seconds", "static"):
+        if header.count(name) > 1 or (name in REQUIRED_COLUMNS and name not in header):
+            raise ConfigError(f"{file} must have exactly one column {name!r}. Separate the columns with commas.")
+
+    labels: dict[str, Label] = {}
+    for line, cells in rows[1:]:
+        where = f"{file}, line {line}"
+        if len(cells) != len(header):
+            raise ConfigError(f"{where}: expected {len(header)} fields, got {len(cells)}. Quote fields with commas.")
+        label = _parse_row(dict(zip(header, cells, strict=True)), where)
+        if label.path in labels:
+            raise ConfigError(f"{where}: {label.path} is listed twice. Keep one row per video.")
+        labels[label.path] = label
+    return list(labels.values())
+
+
+def _parse_row(row: Mapping[str, str], where: str) -> Label:
+    for name in REQUIRED_COLUMNS:
+        if not row[name]:
+            raise ConfigError(f"{where}: {name} is empty. Fill it in or remove the row.")
+    path = Path(row["path"])
+    if path.is_absolute() or ".." in path.parts:
+        raise ConfigError(f"{where}: {row['path']} is outside the folder of the videos. Use a relative path.")
+    return Label(
+        row["path"],
+        row["source"],
+        _parse_number(row, "severity", 3, where),
+        _parse_number(row, "onset_seconds", math.inf, where),
+        _parse_number(row, "static", 1, where),
+    )
+
+
+def _parse_number(row: Mapping[str, str], name: str, maximum: float, where: str) -> float:
+    if not row.get(name):
+        return math.nan
+    problem = f"{where}: {name} must be a number from 0 to {maximum:g}, got {row[name]!r}."
+    try:
+        number = float(row[name])
+    except ValueError as error:
+        raise ConfigError(problem) from error
+    if not (math.isfinite(number) and 0 <= number <= maximum):
+        raise ConfigError(problem)
+    return number

@@ -1,0 +1,87 @@
+"""Find cuts to a new scene, so that they are not mistaken for degradation.
+
+A sudden failure is also a jump. A jump therefore counts as a new scene only if the frames after it look like a scene.
+"""
+
+from __future__ import annotations
+
+from types import MappingProxyType
+
+import numpy as np
+from numpy.typing import NDArray
+
+from metrics.features.base import Arrays
+
+CONTENT_VARIATION = MappingProxyType(
+    {
+        "lightness": 4.0,
+        "green_red": 2.3,
+        "blue_yellow": 2.5,
+        "chroma": 2.2,
+        "contrast": 0.09,
+        "color_spread": 0.14,
+        "edges": 0.11,
+        "color_detail": 0.17,
+    }
+)
+"""Typical change of each statistic over a video that holds up. The step at a cut is measured in these units."""
+
+ORDINARY_RANGES = MappingProxyType(
+    {"lightness": (6.0, 85.0), "chroma": (0.0, 75.0), "contrast": (2.3, np.inf), "edges": (1.25, np.inf)}
+)
+"""Ranges that contain the frames of videos that hold up. A cut to a frame outside them is a failure, not a scene."""
+
+BEGINNING_TOLERANCE = 3.0
+"""A value within this many `CONTENT_VARIATION` of the beginning is ordinary too: a video may be foggy throughout."""
+
+MIN_EDGES_OVER_GRAIN = 0.9
+"""Noise has the same amount of detail everywhere. In a scene, the log ratio of busy to calm tiles is above this."""
+
+MAX_SIMILARITY = 0.4
+"""Layouts that correlate less than this belong to different scenes."""
+
+MIN_STEP_RATIO = 2.0
+"""At a scene change, the statistics change this many times more than in the second before it and the second after."""
+
+
+def find_scene_changes(statistics: Arrays, layouts: NDArray[np.float64], reference: int) -> NDArray[np.bool_]:
+    """Return, for each of two or more samples, whether a cut to a new scene lies between it and the previous sample.
+
+    A cut is an isolated jump in both layout and statistics, between two ordinary-looking frames. Dissolves are not
+    recognized, because a video that melts within a few seconds looks the same in these statistics.
+
+    Args:
+        statistics: The arrays of `ImageStatistics`.
+        layouts: The layout vector of each sample.
+        reference: Number of the sample that represents the beginning.
+    """
+    scaled = np.array([statistics[name] / unit for name, unit in CONTENT_VARIATION.items()])
+    steps = np.sqrt(np.mean(np.diff(scaled) ** 2, axis=0))
+    padded = np.pad(steps, 2)
+    neighbors = np.max([padded[:-4], padded[1:-3], padded[3:-1], padded[4:]], axis=0)
+    similarity = np.sum(layouts[:-1] * layouts[1:], axis=1)
+    jumps = (similarity < MAX_SIMILARITY) & (steps > np.maximum(1, MIN_STEP_RATIO * neighbors))
+    ordinary = _find_ordinary_frames(statistics, reference)
+    return np.concatenate([[False], jumps & ordinary[:-1] & ordinary[1:]])
+
+
+def remove_scene_changes(change: NDArray[np.float64], cuts: NDArray[np.bool_]) -> NDArray[np.float64]:
+    """Return a change since the beginning without its steps at cuts.
+
+    The result never exceeds the original change, so a cut back to the opening image undoes the change before it.
+
+    Example:
+        >>> remove_scene_changes(np.array([0.0, 1.0, 9.0, 10.0, 0.0]), np.array([0, 0, 1, 0, 1], bool)).tolist()
+        [0.0, 1.0, 1.0, 2.0, 0.0]
+    """
+    within_scenes = change - np.cumsum(np.where(cuts, np.diff(change, prepend=0), 0))
+    return np.asarray(np.clip(within_scenes, np.minimum(change, 0), np.maximum(change, 0)))
+
+
+def _find_ordinary_frames(statistics: Arrays, reference: int) -> NDArray[np.bool_]:
+    ordinary: NDArray[np.bool_] = statistics["edges"] - statistics["grain"] >= MIN_EDGES_OVER_GRAIN
+    for name, (low, high) in ORDINARY_RANGES.items():
+        values = statistics[name]
+        like_beginning = np.abs(values - values[reference]) <= BEGINNING_TOLERANCE * CONTENT_VARIATION[name]
+        ordinary &= ((low <= values) & (values <= high)) | like_beginning
+    return ordinary
