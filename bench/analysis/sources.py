@@ -29,6 +29,7 @@ from bench.analysis.published.imports import (
     place,
 )
 from bench.analysis.selection import with_rows
+from bench.analysis.variants import with_common_variant
 from bench.config.messages import one_line
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError, StoreError
@@ -104,6 +105,11 @@ class Sources:
             if "://" in store.location or is_there(stored_file(store.video_path(there))) or self.preview(record)
         )
 
+    def in_one_variant(self) -> Sources:
+        """Return these sources with `degradation` and `stable_time` in the variant that all videos have."""
+        metrics, records, notes = with_common_variant(self.info.metrics, self.records)
+        return replace(self, info=replace(self.info, metrics=metrics), records=records, notes=(*self.notes, *notes))
+
     def changed(self, records: Iterable[Record]) -> Iterator[str]:
         """Yields a sentence for each given video that has moved or changed since it was scored."""
         for store, there in (self.places[record.key] for record in records):
@@ -130,13 +136,16 @@ class Sources:
         yield from store.frames(there)
 
 
-def gather(stores: Sequence[Store], methods: str = "", imports: Sequence[str] = ()) -> Sources:
+def gather(
+    stores: Sequence[Store], methods: str = "", imports: Sequence[str] = (), *, keep_variants: bool = False
+) -> Sources:
     """Returns what the folders hold.
 
     Args:
         stores: one folder or several, each with a run.json.
         methods: names or titles of the rows to show, as `selection.selected` reads them; empty for all.
         imports: files with results of others, `[ROW=]FILE`, beside those that the folders keep.
+        keep_variants: Do not call `Sources.in_one_variant`, because the caller selects rows first.
 
     Raises:
         ConfigError: none of the folders has a row of that name, or an import fits none.
@@ -149,10 +158,10 @@ def gather(stores: Sequence[Store], methods: str = "", imports: Sequence[str] = 
     together = _with_imports(together, stores, imports)
     info, records = with_long_dynamics(together.info, together.records)
     together = replace(together, info=info, records=records)
-    if not methods:
-        return together
-    info, records = with_rows(together.info, together.records, methods)
-    return replace(together, info=info, records=records)
+    if methods:
+        info, records = with_rows(together.info, together.records, methods)
+        together = replace(together, info=info, records=records)
+    return together if keep_variants else together.in_one_variant()
 
 
 def _with_imports(sources: Sources, stores: Sequence[Store], files: Sequence[str]) -> Sources:

@@ -23,10 +23,13 @@ if TYPE_CHECKING:
 )
 def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...]) -> None:
     """Download the released weights of methods or metrics; nothing else here touches the network."""
+    from bench.config.degradation_default import record_fetch
     from bench.config.profile import load_profile
     from bench.config.released_weights import ON_ITS_CARD, fetch_model, models_of
+    from bench.grid.variants import VARIANT_METRICS
     from generators.weights import MissingWeightsError, needed, weights_table
     from generators.weights.download import fetch_weights
+    from metrics.stability.variants import SIGLIP
 
     known = sorted({method for entry in weights_table() for method in entry.methods})
     for name in names:
@@ -36,6 +39,10 @@ def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...]) 
     models = {location: name for name in names for location in models_of(metrics.get(name, {})).values()}
     if overrides and not models:
         raise ConfigError("--set names a model of the hub that a METHOD reads: metrics.clip.model=hub:OWNER/NAME")
+    for location, name in models.items():
+        if name in VARIANT_METRICS and location != SIGLIP:
+            raise ConfigError(f"{name} reads only {SIGLIP}, not {location}. Run `python -m bench fetch {name}`.")
+    models = {location: name for location, name in models.items() if name not in VARIANT_METRICS}
     tasks = {location: partial(fetch_model, location, name, weights_dir) for location, name in models.items()}
     entries = [entry for name in names if name not in models.values() for entry in needed(name)]
     tasks |= {entry.repository: partial(fetch_weights, entry, weights_dir) for entry in entries}
@@ -49,6 +56,9 @@ def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...]) 
             failed[repository] = str(missing)
             continue
         answer(f"{repository}: {place} ({licences.get(repository, ON_ITS_CARD)})")
+    if "degradation" in names and not any(entry.repository in failed for entry in needed("degradation")):
+        marker = record_fetch(weights_dir)
+        say(f"`score` now measures degradation with SigLIP in new results folders. To undo this, delete {marker}.")
     if failed:
         hints = _ways_round([entry for entry in entries if entry.repository in failed])
         raise BenchError("\n".join([*failed.values(), *hints]))

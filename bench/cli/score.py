@@ -130,7 +130,7 @@ def score_videos(options: ScoreOptions, progress: Progress | None) -> tuple[Prep
 
     named = with_reference(with_matched_folders(options.paths), options.reference)
     videos = collect(named, options.prompts, options.manifest, options.score_prompt, options.names)
-    work = prepare_scoring(videos, options)
+    work = prepare_scoring(videos, options, use_fetched=True)
     ready = timing_of(Path(options.timing), work.grid.cells) if options.timing else {}
     compact = progress is not None and on_terminal() and len(videos) > SCREEN_VIDEOS
     say(plan_table(work.grid, videos, compact))

@@ -60,6 +60,8 @@ def placed(metric: str, settings: Settings, setting: str, weights_dir: str) -> s
     except MissingWeightsError as missing:
         if setting not in models_of(settings) or "://" in location:  # fetching a URL would fail in the same way
             raise
+        if missing.entry in needed(metric):  # the plain `fetch METRIC` downloads it
+            raise
         chosen = shlex.quote(f"metrics.{metric}.{setting}={location}")
         fetch = f"{command_for([metric], weights_dir)} --set {chosen}"
         raise MissingWeightsError(f"no {location.removeprefix(HUB)} on this machine: run `{fetch}`") from missing

@@ -27,10 +27,11 @@ from bench.config.messages import listed_words, printable, say
 from bench.config.profile import Profile, is_set_by_user, load_profile, override
 from bench.errors import ConfigError
 from bench.grid.external import displaced, plan_external
-from bench.grid.grid import Grid, part_of, plan, shard_of, with_plugin_metrics
+from bench.grid.grid import Grid, metric_settings, part_of, plan, shard_of, with_plugin_metrics
 from bench.grid.options import RunOptions, ScoreOptions
 from bench.grid.references import ReferencePairs, plan_pairs, shard_with_pairs
 from bench.grid.scoring_settings import scoring_profile, with_flow, without_absent_metrics
+from bench.grid.variants import select_variant
 from bench.store.records import Record
 from bench.store.run_info import RunInfo
 from bench.store.store import Store, open_store
@@ -82,7 +83,7 @@ def prepare_run(options: RunOptions) -> PreparedWork:
     settings = with_fidelity(settings, catalog, options.reference)
     grid = plan(
         catalog,
-        settings,
+        select_variant(settings, catalog, None, options.overrides),
         methods=options.methods,
         prompts=options.prompts,
         seeds=options.seeds,
@@ -93,6 +94,8 @@ def prepare_run(options: RunOptions) -> PreparedWork:
     catalog, reference = catalog.with_sections(settings.methods), reference_row(options.reference, grid.titles)
     grid = replace(grid, reference=reference, redo=redo, named_metrics=catalog.named_metrics(metrics))
     store = open_store(out or default_folder(grid, catalog))
+    settings = select_variant(grid.profile, catalog, store.known(), options.overrides)  # the folder is known only now
+    grid = replace(grid, profile=settings, metrics=metric_settings(catalog, settings))
     grid, earlier = with_earlier_videos(grid, catalog, store)
     changed = changed_programs(grid, catalog, store) if redo != "all" else ()
     beside = finished_beside(grid, store) if not out and redo != "all" else ()
@@ -102,8 +105,11 @@ def prepare_run(options: RunOptions) -> PreparedWork:
 
 
 @uncollected()
-def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions) -> PreparedWork:
-    """Returns the grid of external videos, which join what the folder holds."""
+def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions, *, use_fetched: bool = False) -> PreparedWork:
+    """Return the grid of external videos, which are added to the results folder.
+
+    `use_fetched` lets `fetch degradation` change the default variant (see `bench.grid.variants`).
+    """
     metrics, profile, files = options.metrics, options.profile, _resolved(options.plugins)
     shard = shard_of(options.shard)
     store, catalog = open_store(options.out), find_plugins(files)
@@ -118,6 +124,7 @@ def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions) -> Prep
     settings, left_out = with_plugin_metrics(settings, catalog, named=bool(metrics))
     settings = with_flow(catalog, settings, options.flow, options.flow_weights, options.overrides)
     settings = with_fidelity(settings, catalog, options.reference)
+    settings = select_variant(settings, catalog, run, options.overrides, use_fetched=use_fetched)
     grid, notes = plan_external(catalog, settings, videos, replace(options, plugins=files), store)
     for note in (*absent, *left_out, *notes, *displaced(store, grid)):
         say(f"note: {note}")

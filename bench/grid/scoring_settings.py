@@ -21,6 +21,7 @@ from bench.config.profile import Profile, Settings, load_profile, override, stor
 from bench.config.settings import construct, with_local_weights
 from bench.errors import BenchError, ConfigError
 from bench.grid.grid import metric_settings
+from bench.grid.variants import select_variant
 from bench.store.run_info import RunInfo
 from generators.weights import MissingWeightsError
 from metrics.api import Metric
@@ -96,6 +97,7 @@ def metrics_of(profile: str, names: Sequence[str]) -> dict[str, Metric | Weights
         if chosen.run.device.startswith("cuda") and not _has_gpu():  # these callers have no option for the device
             chosen = load_profile(profile, [*named, override("run.device", "cpu")])
         catalog = find_plugins()
+        chosen = select_variant(chosen, catalog, run=None, overrides=())
         for name, settings in metric_settings(catalog, chosen).items():
             try:
                 placed = with_local_weights(name, settings, chosen.run.weights_dir)
