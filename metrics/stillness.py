@@ -59,7 +59,8 @@ class Stillness(FlowSettings, SeriesMean, FeatureReader):
     longest frozen span, the share of frames that repeat an earlier one and the period of that (up to `LONGEST_PERIOD`),
     the motion floor, and `flag`: "frozen" (half of the pairs or more), "loop", or "".
 
-    Series (index i is the pair of frames i and i + 1): `frozen` (0 or 1), `difference` (grey levels).
+    Series (index i is the pair of frames i and i + 1): `frozen` (0 or 1), `difference` (grey levels), and
+    `correlation` (of the two thumbnails, -1 to 1), by which the list of breaks tells a flash from a cut.
 
     Attributes:
         flow: estimator of optical flow, for the motion floor only. The motion floor is omitted if this is empty or
@@ -102,7 +103,27 @@ class Stillness(FlowSettings, SeriesMean, FeatureReader):
             motion = tables[self.flow_feature()]["motion"]
             finite = motion[np.isfinite(motion)]
             parts["motion_floor"] = float(np.percentile(finite, FLOOR_PERCENTILE)) if len(finite) else None
-        return replace(score, parts=parts, series={**score.series, "difference": listed(frame["difference"])})
+        series = {
+            "difference": listed(frame["difference"]),
+            "correlation": listed(correlate(frame["thumbnail"]).round(2)),
+        }
+        return replace(score, parts=parts, series={**score.series, **series})
+
+
+def correlate(thumbnails: NDArray[np.uint8]) -> NDArray[np.float64]:
+    """Return the correlation of the gray levels of each thumbnail with the next one, or 0 if either is uniform.
+
+    Example:
+        >>> ramp = np.broadcast_to(np.arange(4, dtype=np.uint8)[:, None, None], (4, 4, 3))
+        >>> correlate(np.stack([ramp, 3 * ramp + 10, ramp[::-1], 0 * ramp])).round(2).tolist()
+        [1.0, -1.0, 0.0]
+    """
+    gray = thumbnails.sum(axis=3, dtype=np.float64)
+    gray -= gray.mean(axis=(1, 2), keepdims=True)
+    norms = np.sqrt(np.einsum("tyx,tyx->t", gray, gray))
+    covariances = np.einsum("tyx,tyx->t", gray[1:], gray[:-1])
+    correlations: NDArray[np.float64] = covariances / np.maximum(norms[1:] * norms[:-1], 1e-9)
+    return correlations
 
 
 def repetition(thumbnails: NDArray[np.uint8]) -> tuple[float, int | None]:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 from bench.analysis import flags
@@ -63,7 +64,7 @@ def open_sides(*words: str, named: Collection[str] = ()) -> Sources:
         StoreError: there is no run, or it cannot be read.
     """
     places = [row_of(word) for word in words]
-    runs = [gather([open_records(where)]) for where, _ in places]
+    runs = [gather([open_records(where)], keep_variants=True) for where, _ in places]
     rows = [_row(run, row, where) for run, (where, row) in zip(runs, places, strict=True)]
     if places[0][0] != places[-1][0]:
         rows = [rows[0] or rows[1], rows[1] or rows[0]]
@@ -101,7 +102,8 @@ def as_sides(*versions: tuple[Sources, str, str], named: Collection[str] = ()) -
         cells=tuple(cells),
         method_infos={side: external_method_info(side, called) for side, called in titles.items()},
     )
-    return Sources(info, flag_outdated(records), places, tuple(note for run in runs for note in run.notes))
+    notes = tuple(note for run in runs for note in run.notes)
+    return Sources(info, flag_outdated(records), places, notes).in_one_variant()
 
 
 def title(results: Results, side: str) -> str:
@@ -150,9 +152,14 @@ def with_derived(sides: Sources) -> Sources:
     """
     if not any(derived.PICTURE in record.scores for record in sides.records):
         return sides
+    count_breaks = partial(
+        derived.with_breaks,
+        metrics=derived.shared_break_metrics(sides.records),
+        flashes=derived.can_detect_flashes(sides.records),
+    )
     for derive, metrics, note in (
         (derived.with_noise_and_blur, (derived.NOISE, derived.BLUR), NOT_SEEN),
-        (derived.with_breaks, (derived.BREAKS,), NO_BREAKS),
+        (count_breaks, (derived.BREAKS,), NO_BREAKS),
     ):
         if any(own.name == metric.name for own in sides.info.metrics for metric in metrics):
             continue  # a plugin metric has this name

@@ -18,7 +18,7 @@ from functools import cache, partial
 import numpy as np
 import pandas as pd
 
-from bench.analysis.over_time.derived import with_breaks, with_noise_and_blur
+from bench.analysis.over_time.derived import shared_break_metrics, with_breaks, with_noise_and_blur
 from bench.analysis.sides import SIDES
 from bench.analysis.sources import Sources
 from bench.analysis.versions import CompareOptions, VersionComparison, compare_versions
@@ -82,9 +82,9 @@ def scored(task: Task) -> dict[str, StoredScore]:
     scorer = VideoScorer({}, caption(scene), FPS)
     scorer.add_all(metrics_of(PROFILE, ()))
     scorer.update(frames)
-    scores = {name: StoredScore(score.value, series=score.series) for name, score in scorer.compute().items()}
+    scores = {name: StoredScore(score.value, score.parts, score.series) for name, score in scorer.compute().items()}
     video = Record("", "", "", Prompt("", ""), 0, "ok", num_frames=FRAMES, fps=FPS, scores=scores)
-    whole = with_breaks(with_noise_and_blur(video)).scores
+    whole = with_breaks(with_noise_and_blur(video), shared_break_metrics([video])).scores
     return {name: replace(score, series={}) for name, score in whole.items()}
 
 

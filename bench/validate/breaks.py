@@ -14,9 +14,14 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 
+from bench._compat import drift_rules
+from bench._compat.drift_rules import GAUGES
 from bench.analysis.over_time import breaks as rule
-from bench.analysis.over_time.breaks import GAUGES, KINDS, Break, Kind, breaks_of
-from bench.analysis.over_time.single_video import MEASURED, SubjectAtAGlance, scored_breaks
+from bench.analysis.over_time import subject_change, trends
+from bench.analysis.over_time.breaks import KINDS, Break, Kind, breaks_of
+from bench.analysis.over_time.findings import NEIGHBORHOOD
+from bench.analysis.over_time.sampled_subject import SubjectAtAGlance
+from bench.analysis.over_time.single_video import MEASURED, scored_breaks
 from bench.errors import ConfigError
 from bench.store.bundles import open_records
 from bench.validate.doses import DOSE_FRAMES, SEAMS, STRENGTHS, dose, drawn_scene
@@ -33,7 +38,7 @@ from metrics.scoring import VideoScorer
 from metrics.stillness import Stillness
 
 SHOWN_AS: Mapping[str, tuple[Kind, ...]] = {
-    "cut": ("cut",),
+    "cut": ("cut", "flash"),
     "seam": ("seam",),
     "loop": ("loop",),
     "freeze": ("freeze",),
@@ -93,7 +98,10 @@ def _tools() -> dict[str, Metric]:
 
 
 def found_in(frames: Frames, text: str, seams: Sequence[int] = ()) -> list[Break]:
-    """Returns the breaks of a rendering [T, 64, 64, 3]; an empty text leaves out the networks, which take longest."""
+    """Return the breaks of a rendering [T, 64, 64, 3], as in a record without `degradation`.
+
+    That metric has its own validation. An empty `text` skips the networks, which take longest.
+    """
     tools = _tools()
     metrics: dict[str, Metric] = {"stillness": Stillness(flow="")} | {name: tools[name] for name in MEASURED}
     metrics |= {"seams": tools["seams"]} if seams else {}
@@ -109,11 +117,12 @@ def clip_rows(path: Path, number: int) -> Rows:
     Raises:
         ConfigError: the weights of a network are missing.
     """
-    scored, breaks = scored_breaks(path, num_frames=CLEAN_FRAMES)
+    scored, _ = scored_breaks(path, num_frames=CLEAN_FRAMES)
     if scored.lacking:
         raise ConfigError(f"{path.name}: {scored.scores[scored.lacking[0]].reason}")
+    breaks = breaks_of({name: score.series for name, score in scored.scores.items()}, scored.probe.fps)
     slack, jumps = round(scored.probe.fps / 2), JUMPS.get(path.name, ())
-    cuts = [one.frame for one in breaks if one.kind in ("cut", "seam")]
+    cuts = [one.frame for one in breaks if one.kind in ("cut", "seam", "flash")]
     seen = sum(any(abs(cut - jump) <= slack for cut in cuts) for jump in jumps)
     alarms = [one for one in breaks if not is_known(path.name, one.kind, one.frame, slack)]
     where = "other real clips" if number % 2 else "real clips"  # thresholds were chosen on the first of two
@@ -157,7 +166,8 @@ def card(faults: pd.DataFrame, alarms: pd.DataFrame, runs: pd.DataFrame) -> str:
             "at any time, strength 2": shares.at_all.iloc[1],
         }
     sums = alarms.groupby("videos", sort=False).sum()
-    often = sums[[*KINDS]].div(sums.minutes, axis=0).T.rename(lambda kind: f"{kind}: {KINDS[kind]}")
+    kinds = [kind for kind in KINDS if kind not in ("structure", "stagnation")]  # only the new metrics report these
+    often = sums[kinds].div(sums.minutes, axis=0).T.rename(lambda kind: f"{kind}: {KINDS[kind]}")
     return page(
         "breaks",
         scenes=faults.groupby(["fault", "strength"]).size().max(),
@@ -167,6 +177,10 @@ def card(faults: pd.DataFrame, alarms: pd.DataFrame, runs: pd.DataFrame) -> str:
         alarms=often.rename_axis("kind"),
         runs=runs if runs.empty else runs.groupby("run", sort=False).sum(),
         rule=rule,
+        earlier=drift_rules,
+        trends=trends,
+        subject=subject_change,
+        neighborhood=NEIGHBORHOOD,
     )
 
 

@@ -38,4 +38,4 @@ def is_known(clip: str, kind: Kind, frame: int, slack: int) -> bool:
     """Returns whether a clip breaks in this way, jumps no more than some frames away."""
     if kind in DRIFTS.get(clip, ()):
         return True
-    return kind in ("cut", "seam") and any(abs(frame - jump) <= slack for jump in JUMPS.get(clip, ()))
+    return kind in ("cut", "seam", "flash") and any(abs(frame - jump) <= slack for jump in JUMPS.get(clip, ()))

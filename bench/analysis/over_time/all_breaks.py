@@ -13,7 +13,7 @@ from dataclasses import astuple, fields, replace
 import pandas as pd
 
 from bench.analysis.flags import STILLNESS
-from bench.analysis.over_time.breaks import DETECTORS, DRIFTS, Break, breaks_of
+from bench.analysis.over_time.breaks import DETECTORS, DRIFTS, Break, find_breaks
 from bench.store.external import stated_rate
 from bench.store.records import Record
 
@@ -37,11 +37,11 @@ def all_breaks(records: Sequence[Record], shared: Callable[[Record], int]) -> pd
 
 def _own_breaks(record: Record, shared: int) -> list[Break]:
     """Returns what a method is to blame for: no jump in the first chunk counts, and drifts begin where that ends."""
-    series, fps = {name: score.series for name, score in record.scores.items()}, stated_rate(record)
+    fps = stated_rate(record)
     own = [
         one if one.frame >= shared else replace(one, frame=shared, seconds=shared / fps if fps else None)
-        for one in breaks_of(series, fps, record.seams)
-        if one.frame >= shared or one.kind in DRIFTS
+        for one in find_breaks(record.scores, fps, record.seams)
+        if one.frame >= shared or one.kind in DRIFTS or one.kind == "stagnation"
     ]
     return [*own, *_repeats(record, own)]
 

@@ -1,7 +1,8 @@
-"""Finds the moments at which a video changes for the worse, in the series that its scores keep.
+"""Find the moments at which a video gets worse, from its stored scores.
 
-Jumps (cuts, seams, loops) stand out of the differences between neighbouring frames. What drifts (colour, exposure,
-sharpness, text) follows a bent line: level up to some frame, then going on one way; where it bends, the drift begins.
+Jumps (cuts, flashes, seams, loops) stand out from the differences between neighboring frames. Drifts of the image
+(color, exposure, sharpness, noise, structure) start at the onset that the `degradation` metric reports. Drift away from
+the prompt and a change of the subject are read from the series of `clip` and `subject_consistency`.
 
 Example: a video that stands still from its twentieth frame on.
     >>> series = {"difference": [5.0] * 20 + [0.0] * 20, "frozen": [0.0] * 20 + [1.0] * 20}
@@ -14,18 +15,25 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from types import MappingProxyType
-from typing import Literal
 
 import numpy as np
-import pandas as pd
+from numpy.typing import NDArray
 
-from bench.analysis.over_time.bent_lines import ENDING, LASTING, bent_line, change_from, explained_by_a_step
+from bench._compat.drift_rules import GAUGES, find_drifts
+from bench.analysis.over_time.findings import ASSUMED_FPS, NEIGHBORHOOD, Finding, Kind, SeriesByMetric, read_series
+from bench.analysis.over_time.stability import (
+    DEGRADATION,
+    STAGNATION,
+    find_degradation,
+    find_stagnation,
+    has_degradation,
+)
+from bench.analysis.over_time.subject_change import find_subject_change
+from bench.analysis.over_time.trends import TEXT_GAUGE, find_trend
 from bench.analysis.statistics import Array
+from metrics.stability.variants import ScoreLike
 
-Kind = Literal["cut", "seam", "loop", "freeze", "colour", "exposure", "sharpness", "noise", "text", "identity"]
-
-SeriesByMetric = Mapping[str, Mapping[str, Sequence[float | None]]]
-"""Stored series of a video by metric and name."""
+__all__ = ["DETECTORS", "DRIFTS", "GAUGES", "KINDS", "USUAL", "Break", "Kind", "breaks_of", "find_breaks"]
 
 DETECTORS = ("scuts", "tcuts")
 """Names of the metrics that find cuts."""
@@ -42,6 +50,9 @@ KINDS: Mapping[Kind, str] = MappingProxyType(
         "noise": "the picture becomes noisy",
         "text": "the picture leaves its text",
         "identity": "the subject becomes another one",
+        "flash": "contrast or brightness jumps within the same scene",
+        "structure": "objects lose their shape",
+        "stagnation": "the video stops making progress",
     }
 )
 """Kinds of breaks in words."""
@@ -70,52 +81,7 @@ class Break:
     unit: str
 
 
-@dataclass(frozen=True)
-class Gauge:
-    """A series that drifts.
-
-    Attributes:
-        kind: what its drift means.
-        metric: the metric that keeps it.
-        series: its name there.
-        least: smallest change that counts in a video of `STEADY_SECONDS` or more.
-        scale: factor from its numbers to `unit`.
-        unit: of the change.
-        worse: sign of a change for the worse; 0 for both.
-        relative: whether its doublings count, not its differences.
-        mean: for a series that is summed up from frame to frame, so that small errors can grow to a drift: the mean of
-            the whole picture, which has to go the same way.
-        unless: series of the same metric that says more, and takes its place where it is stored.
-    """
-
-    kind: Kind
-    metric: str
-    series: str
-    least: float
-    scale: float
-    unit: str
-    worse: Literal[-1, 0, 1] = 0
-    relative: bool = False
-    mean: str = ""
-    unless: str = ""
-
-
-GAUGES = (
-    Gauge("exposure", "exposure", "brightness", 2.0, 100, "% of the range", mean="luma"),
-    Gauge("exposure", "exposure", "luma", 2.5, 100, "% of the range", unless="brightness"),
-    Gauge("colour", "exposure", "warmth", 3.0, 100, "% of the range", mean="mean_warmth"),
-    Gauge("colour", "exposure", "tint", 3.0, 100, "% of the range", mean="mean_tint"),
-    Gauge("colour", "exposure", "saturation", 5.0, 100, "% of the range", unless="warmth"),
-    Gauge("sharpness", "exposure", "edge_width", 0.35, 1, "doublings of edge width", worse=1, relative=True),
-    Gauge("sharpness", "exposure", "contrast", 8.0, 100, "% of the range", worse=-1),
-    Gauge("sharpness", "exposure", "contrast", 3.0, 100, "% of the range", worse=-1, unless="edge_width"),
-    Gauge("noise", "exposure", "noise", 0.75, 1, "grey levels", worse=1),
-    Gauge("text", "clip", "cosine", 10.0, 100, "CLIP points", worse=-1),
-    Gauge("identity", "subject_consistency", "first", 15.0, 100, "% cosine", worse=-1, unless="one_way"),
-)
-"""Series that show drifts; the thresholds come from `bench.validate.breaks`."""
-
-DRIFTS = frozenset(gauge.kind for gauge in GAUGES)
+DRIFTS: frozenset[Kind] = frozenset({"colour", "exposure", "sharpness", "noise", "structure", "text", "identity"})
 """Kinds of breaks that go on once they have begun."""
 
 USUAL = "× the usual difference"
@@ -143,41 +109,17 @@ SEAM_CONTRAST = 1.5
 FLOOR = 1.0
 """Grey levels added to both sides of such a ratio: below it nothing is visible."""
 
-AROUND = 8
-"""Frame pairs on either side that say what is usual."""
+FLASH_CORRELATION = 0.9
+"""The correlation between two thumbnails from which they show the same scene in the same pose."""
 
-USUAL_RATE = 10.0
-"""Frames per second of a video that states no rate."""
+FLASH_CONTRAST = 0.1
+"""The smallest relative change of contrast that makes a flash."""
+
+FLASH_LUMA = 0.04
+"""The smallest change of mean brightness that makes a flash, as a fraction of the range."""
 
 FROZEN_SECONDS = 0.4
 """Shortest standstill that counts."""
-
-EXPLAINED = 0.75
-"""Least share of the variance of a series that a bent line explains where something drifts."""
-
-SHARED = 0.6
-"""Least share of a drift that has to show in the mean of the whole picture, too (white ground cannot brighten), and in
-a series with its steps at several jumps."""
-
-MANY = 5
-"""Jumps from which on their steps stay in a series: so many would add up to a drift, or are the way it drifts."""
-
-STEADY_SECONDS = 5.0
-"""Length from which on a video shows what is lasting. One movement changes as much as a slow drift, and fills a shorter
-video: what counts there is larger in proportion."""
-
-ONE_WAY = 0.4
-"""Least share of all that changes between the frames that goes one way where the subject becomes another one: the
-motion of sound clips reaches 0.3."""
-
-WHOLE: frozenset[Kind] = frozenset({"colour", "exposure", "sharpness"})
-"""Drifts of the whole picture, which change how a network sees its subject, too."""
-
-SLOW: frozenset[Kind] = frozenset({"colour", "exposure", "noise"})
-"""Drifts that are none where a single step explains more: a dissolve, or a cut that nothing saw."""
-
-SHORTEST_DRIFT = 24
-"""Frames of a video below which nothing is called a drift: one movement fills it."""
 
 RETURNED = 0.5
 """Share of the largest distance from the first frame that a jump back to the beginning takes back at once."""
@@ -189,53 +131,111 @@ LEAST_WAY = 5.0
 """Grey levels of root mean square difference below which a video has not left its beginning."""
 
 
-def breaks_of(series: SeriesByMetric, fps: float, seams: Sequence[int] = ()) -> list[Break]:
-    """Returns the breaks that stored series show, the surest first.
+def find_breaks(scores: Mapping[str, ScoreLike], fps: float, seams: Sequence[int] = ()) -> list[Break]:
+    """Return the breaks of a video, the most certain first.
 
     Args:
-        series: by metric and name.
-        fps: frames per second; 0 where unknown.
-        seams: declared first frames of chunks.
+        scores: The scores of the video by metric. Without `degradation`, drifts are found as in `breaks_of`.
+        fps: The frame rate, or 0 if it is unknown.
+        seams: The declared first frames of chunks.
+    """
+    series = {name: score.series for name, score in scores.items()}
+    if not has_degradation(scores):
+        return breaks_of(series, fps, seams)
+    jumps = list(_jumps(series, seams))
+    found = [*jumps, *_freezes(series, fps), *find_degradation(scores[DEGRADATION])]
+    if text := find_trend(TEXT_GAUGE, series, fps, sorted(jump.frame for jump in jumps)):
+        found.append(text)
+    found += find_subject_change(series)
+    last_frozen = max((one.frame + one.size for one in found if one.kind == "freeze"), default=0)
+    is_frozen_at_end = last_frozen > len(series.get("stillness", {}).get("frozen", ()))
+    if not is_frozen_at_end:  # a final freeze is the same event as the stagnation
+        found += find_stagnation(scores.get(STAGNATION))
+    return _to_breaks(found, fps)
+
+
+def breaks_of(series: SeriesByMetric, fps: float, seams: Sequence[int] = ()) -> list[Break]:
+    """Return the breaks of a video that has no `degradation` score, the most certain first.
+
+    Drifts are found by the rules of release 0.2.0. Prefer `find_breaks`, which falls back to this function.
+
+    Args:
+        series: The stored series by metric and name.
+        fps: The frame rate, or 0 if it is unknown.
+        seams: The declared first frames of chunks.
     """
     jumps = list(_jumps(series, seams))
-    found = [*jumps, *_freezes(series, fps), *_drifts(series, fps, sorted(frame for frame, *_ in jumps))]
-    made = [
-        Break(frame, frame / fps if fps else None, kind, 1 - 0.5 / max(1.0, beyond), metric, size, unit)
-        for frame, kind, beyond, metric, size, unit in found
+    drifts = find_drifts(series, fps, sorted(jump.frame for jump in jumps))
+    return _to_breaks([*jumps, *_freezes(series, fps), *drifts], fps)
+
+
+def _to_breaks(findings: Sequence[Finding], fps: float) -> list[Break]:
+    breaks = [
+        Break(frame, frame / fps if fps else None, kind, 1 - 0.5 / max(1.0, evidence), metric, size, unit)
+        for frame, kind, evidence, metric, size, unit in findings
     ]
-    return sorted(made, key=lambda one: (-one.certainty, one.frame))
+    return sorted(breaks, key=lambda one: (-one.certainty, one.frame))
 
 
-_Found = tuple[int, Kind, float, str, float, str]
-"""Frame, kind, evidence as a multiple of its threshold, metric, size and unit."""
-
-
-def _jumps(series: SeriesByMetric, seams: Sequence[int]) -> Iterator[_Found]:
+def _jumps(series: SeriesByMetric, seams: Sequence[int]) -> Iterator[Finding]:
     """Yields every jump between two frames: back to the beginning, at a seam, or to another picture.
 
     Where nobody measured how much the picture changes, the detectors' cuts are taken as they are.
     """
     found = {int(cut): name for name in DETECTORS for cut in series.get(name, {}).get("cuts", ()) if cut is not None}
-    difference = _numbers(series, "stillness", "difference")
+    difference = read_series(series, "stillness", "difference")
     if difference is None:
-        difference = _numbers(series, "flickering", "difference")
+        difference = read_series(series, "flickering", "difference")
     if difference is None:
-        yield from ((cut, "cut", 1.0, name, 1.0, "cut") for cut, name in found.items() if cut - 1 not in found)
+        yield from (Finding(cut, "cut", 1.0, name, 1.0, "cut") for cut, name in found.items() if cut - 1 not in found)
         return
     around = _around(difference)
     ratios, largest = (difference + FLOOR) / (_medians(around) + FLOOR), np.fmax.reduce(around, axis=1)
     alone = difference >= np.maximum(ALONE * largest, largest + CODED)
-    back = _returns(_numbers(series, "collapse", "distance"))
+    is_tonal = _find_tonal_changes(series, len(difference))
+    flashes = _find_flashes(difference, around, is_tonal)
+    back = _returns(read_series(series, "collapse", "distance"))
     declared = series.get("seams", {})
     contrasts = dict(zip(declared.get("seam", ()), declared.get("contrast", ()), strict=True))
     for frame, ratio in enumerate(ratios.tolist(), start=1):
         contrast = contrasts.get(frame) or 0.0
         if frame in back and ratio >= LOOP_JUMP:
-            yield frame, "loop", back[frame] / RETURNED, "collapse", 100 * back[frame], "% of the way back"
+            yield Finding(frame, "loop", back[frame] / RETURNED, "collapse", 100 * back[frame], "% of the way back")
         elif contrast >= SEAM_CONTRAST:
-            yield frame, "seam", contrast / SEAM_CONTRAST, "seams", contrast, "× inside of chunks"
+            yield Finding(frame, "seam", contrast / SEAM_CONTRAST, "seams", contrast, "× inside of chunks")
+        elif frame - 1 in flashes and is_tonal[frame - 1]:
+            continue  # the flash fades
+        elif ratio >= JUMP and frame in flashes and frame not in seams:
+            yield Finding(frame, "flash", ratio / JUMP, "stillness", ratio, USUAL)
         elif ratio >= JUMP and (alone[frame - 1] or _is_seen(frame, found, ratios)):
-            yield frame, "seam" if frame in seams else "cut", ratio / JUMP, "stillness", ratio, USUAL
+            kind: Kind = "seam" if frame in seams else "flash" if is_tonal[frame - 1] else "cut"
+            yield Finding(frame, kind, ratio / JUMP, "stillness", ratio, USUAL)
+
+
+def _find_tonal_changes(series: SeriesByMetric, num_pairs: int) -> NDArray[np.bool_]:
+    """Return for each frame pair whether contrast or brightness changes while the layout of the image stays the same.
+
+    All are false for records that lack the series.
+    """
+    correlation = read_series(series, "stillness", "correlation")
+    luma = read_series(series, "exposure", "luma")
+    contrast = read_series(series, "exposure", "contrast")
+    if correlation is None or luma is None or contrast is None or len(luma) != num_pairs + 1:
+        return np.zeros(num_pairs, bool)
+    changes_contrast = np.abs(np.diff(contrast)) > FLASH_CONTRAST * np.minimum(contrast[1:], contrast[:-1])
+    changes_luma = np.abs(np.diff(luma)) > FLASH_LUMA
+    is_tonal: NDArray[np.bool_] = (correlation >= FLASH_CORRELATION) & (changes_contrast | changes_luma)
+    return is_tonal
+
+
+def _find_flashes(difference: Array, around: Array, is_tonal: NDArray[np.bool_]) -> set[int]:
+    """Return the frames at which a tonal change stands out from its surroundings.
+
+    The next frame pair is not part of the surroundings, because a flash that lasts one frame has a second jump there.
+    """
+    largest = np.fmax.reduce(np.delete(around, NEIGHBORHOOD + 1, axis=1), axis=1)
+    stands_out = difference >= np.maximum(ALONE * largest, largest + CODED)
+    return {int(pair) + 1 for pair in np.flatnonzero(stands_out & is_tonal)}
 
 
 def _is_seen(frame: int, cuts: Collection[int], ratios: Array) -> bool:
@@ -245,10 +245,10 @@ def _is_seen(frame: int, cuts: Collection[int], ratios: Array) -> bool:
 
 
 def _around(difference: Array) -> Array:
-    """Returns the differences of the pairs around each one, [P, 2 * AROUND + 1], NaN for itself and beyond the ends."""
-    padded = np.pad(difference, AROUND, constant_values=np.nan)
-    around = np.lib.stride_tricks.sliding_window_view(padded, 2 * AROUND + 1).copy()
-    around[:, AROUND] = np.nan
+    """Return a window of differences around each frame pair, with NaN for the pair itself and beyond the ends."""
+    padded = np.pad(difference, NEIGHBORHOOD, constant_values=np.nan)
+    around = np.lib.stride_tricks.sliding_window_view(padded, 2 * NEIGHBORHOOD + 1).copy()
+    around[:, NEIGHBORHOOD] = np.nan
     return around
 
 
@@ -270,99 +270,13 @@ def _returns(distance: Array | None) -> dict[int, float]:
     return {int(pair) + 1: float(falls[pair]) for pair in np.flatnonzero((falls >= RETURNED) & home)}
 
 
-def _freezes(series: SeriesByMetric, fps: float) -> Iterator[_Found]:
+def _freezes(series: SeriesByMetric, fps: float) -> Iterator[Finding]:
     """Yields the beginning of every standstill of a video that moved before."""
-    frozen = _numbers(series, "stillness", "frozen")
+    frozen = read_series(series, "stillness", "frozen")
     if frozen is None:
         return
-    least = max(3, round(FROZEN_SECONDS * (fps or USUAL_RATE)))
+    least = max(3, round(FROZEN_SECONDS * (fps or ASSUMED_FPS)))
     edges = np.flatnonzero(np.diff(np.concatenate([[0.0], frozen, [0.0]])))
     for start, stop in zip(edges[::2].tolist(), edges[1::2].tolist(), strict=True):
-        if start and stop - start >= least and not frozen[max(0, start - AROUND) : start].mean() > 0.5:
-            yield start + 1, "freeze", (stop - start) / least, "stillness", float(stop - start), "frames"
-
-
-def _drifts(series: SeriesByMetric, fps: float, jumps: Sequence[int]) -> Iterator[_Found]:
-    """Yields where series leave their level for good, the clearest of each kind."""
-    clearest: dict[Kind, _Found] = {}
-    for gauge in GAUGES:
-        stored = series.get(gauge.metric, {})
-        if gauge.unless not in stored and (found := _drift(gauge, series, fps, jumps)) is not None:
-            clearest[gauge.kind] = max(found, clearest.get(gauge.kind, found), key=lambda one: one[2])
-    yield from clearest.values()
-    if not WHOLE & clearest.keys():
-        yield from _other_subjects(series, jumps)
-
-
-def _other_subjects(series: SeriesByMetric, jumps: Sequence[int]) -> Iterator[_Found]:
-    """Yields where the subject begins to become another one.
-
-    A network notices that late, and the colours of the picture sooner where no moving object hides them.
-    """
-    gone = _numbers(series, "subject_consistency", "one_way")
-    if gone is None or len(gone) < SHORTEST_DRIFT or not np.isfinite(gone).all():
-        return
-    seen = np.concatenate([gone[:1], gone])  # the series begins with the second frame
-    level = _without_steps(seen, jumps)
-    bend, change, explained = bent_line(level, ENDING)
-    share = explained * float(level.var())
-    other_scene = any(abs(bend - jump) <= AROUND for jump in jumps)  # which has another subject
-    if share < ONE_WAY or other_scene or _is_taken_back(bend, change, seen, jumps):
-        return
-    colours = _numbers(series, "exposure", "palette")
-    if colours is not None:
-        bend = min(bend, bent_line(_without_steps(colours, jumps), ENDING)[0])
-    yield bend, "identity", share / ONE_WAY, "subject_consistency", 100 * share, "% of all change"
-
-
-def _drift(gauge: Gauge, series: SeriesByMetric, fps: float, jumps: Sequence[int]) -> _Found | None:
-    """Returns where the series of a gauge begins to drift, or None if it does not."""
-    values = _numbers(series, gauge.metric, gauge.series)
-    if values is None or len(values) < SHORTEST_DRIFT or not np.isfinite(values).all():
-        return None
-    seen = np.log2(values) if gauge.relative else gauge.scale * values
-    level = _level(seen, jumps)
-    bend, change, explained = bent_line(level, ENDING if gauge.kind == "sharpness" or len(jumps) >= MANY else LASTING)
-    least = gauge.least * max(1.0, STEADY_SECONDS * (fps or USUAL_RATE) / len(values))
-    if abs(change) < least or explained < EXPLAINED or change * gauge.worse < 0:
-        return None
-    if _is_taken_back(bend, change, seen, jumps):
-        return None
-    if gauge.kind == "identity" and any(abs(bend - jump) <= AROUND for jump in jumps):
-        return None  # another scene has another subject
-    if gauge.kind in SLOW and explained < explained_by_a_step(level):
-        return None
-    mean = _numbers(series, gauge.metric, gauge.mean)
-    if mean is not None and change_from(bend, _level(gauge.scale * mean, jumps)) / change < SHARED:
-        return None
-    return bend, gauge.kind, abs(change) / least, gauge.metric, change, gauge.unit
-
-
-def _is_taken_back(bend: int, change: float, seen: Array, jumps: Sequence[int]) -> bool:
-    """Returns whether a drift is one only without the steps at several jumps.
-
-    Every chunk may lose a little and the next one begin afresh: without the steps, these losses add up.
-    """
-    return len(jumps) > 1 and change_from(bend, seen) / change < SHARED
-
-
-def _level(values: Array, jumps: Sequence[int]) -> Array:
-    """Returns a series without its steps at a few jumps; among `MANY`, the running median of a twelfth of it."""
-    if len(jumps) < MANY:
-        return _without_steps(values, jumps)
-    return np.asarray(pd.Series(values).rolling(len(values) // 12 | 1, min_periods=1, center=True).median())
-
-
-def _without_steps(values: Array, jumps: Sequence[int]) -> Array:
-    """Returns a series that goes on behind every jump where it was before; one frame at it may be off."""
-    level = values.copy()
-    for frame in jumps:
-        if 0 < frame < len(level):
-            level[frame:] -= np.median(level[frame : frame + 3]) - np.median(level[max(0, frame - 3) : frame])
-    return level
-
-
-def _numbers(series: SeriesByMetric, metric: str, name: str) -> Array | None:
-    """Returns a stored series, NaN where it is undefined; None where there is none."""
-    values = series.get(metric, {}).get(name)
-    return None if not values else np.array(values, dtype=np.float64)
+        if start and stop - start >= least and not frozen[max(0, start - NEIGHBORHOOD) : start].mean() > 0.5:
+            yield Finding(start + 1, "freeze", (stop - start) / least, "stillness", float(stop - start), "frames")

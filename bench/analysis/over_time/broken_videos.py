@@ -37,6 +37,9 @@ VERBS: Mapping[str, tuple[str, str]] = MappingProxyType(
         "noise": ("becomes noisy", "become noisy"),
         "text": ("leaves its text", "leave their text"),
         "identity": ("changes its subject", "change their subject"),
+        "flash": ("has flashes", "have flashes"),
+        "structure": ("loses structure", "lose structure"),
+        "stagnation": ("stagnates", "stagnate"),
     }
 )
 """What one video does, and what several do, by kind of break."""
@@ -48,7 +51,7 @@ COMMON = 0.25
 def sentences(results: Results, rows: Sequence[TableRow]) -> tuple[str, ...]:
     """Returns what most systems do, then a sentence for each of those that break most often in other ways.
 
-    Such as "9 of 11 systems jump at seams in most videos.", and "B: 12 of 24 videos have cuts.". Systems of which
+    Such as "9 of 11 models jump at seams in most videos.", and "B: 12 of 24 videos have cuts.". Systems of which
     the same is true share their sentence: the top of the page has room for one, and would blame the first alone.
     """
     titles = {metric.name: metric.title for metric in results.info.metrics}
@@ -68,7 +71,7 @@ def sentences(results: Results, rows: Sequence[TableRow]) -> tuple[str, ...]:
         if common := sorted(common, key=lambda kind: -len(own[kind])):
             text = listed_words(_clauses({kind: own[kind] for kind in common}, videos)).format(title)
             said.setdefault((len(own[common[0]]) / videos, text), []).append(systems[method].title)
-    together = (f"{usual[kind]} of {len(systems)} systems {VERBS[kind][1].format(title)}" for kind in shared)
+    together = (f"{usual[kind]} of {len(systems)} models {VERBS[kind][1].format(title)}" for kind in shared)
     worst = sorted(said.items(), key=lambda item: -item[0][0])[:SYSTEMS_NAMED]
     single = (f"{listed_words(who)}{', each' if len(who) > 1 else ''}: {text}." for (_, text), who in worst)
     return (*(f"{clause} in most of their videos." for clause in together), *single)
@@ -95,6 +98,6 @@ def _what(kind: str, first: Sequence[float]) -> str:
     """Returns what videos do; drifts with the time after which they do in most of them."""
     verb = VERBS[kind][len(first) > 1]
     begin = float(np.median(first))
-    if kind not in DRIFTS or not math.isfinite(begin):
+    if kind not in (*DRIFTS, "stagnation") or not math.isfinite(begin):
         return verb
     return f"{verb} after {begin:.0f} s" if round(begin) else f"{verb} from the start"

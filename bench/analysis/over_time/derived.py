@@ -12,7 +12,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from statistics import fmean
 
-from bench.analysis.over_time.breaks import breaks_of
+from bench.analysis.over_time.breaks import find_breaks
+from bench.analysis.over_time.stability import DEGRADATION, STAGNATION, has_degradation
 from bench.store.external import stated_rate
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import RunInfo
@@ -101,12 +102,34 @@ def _with_share(record: Record) -> Record:
     return replace(record, scores={**record.scores, LONG.name: share})
 
 
-def with_breaks(record: Record) -> Record:
-    """Returns a video with the number of its breaks as a score; as it is where `BREAKS_FROM` have no series."""
-    series = {name: record.scores[name].series for name in BREAKS_FROM if name in record.scores}
-    if record.status != "ok" or len(series) < len(BREAKS_FROM) or not all(series.values()):
+def can_detect_flashes(records: Sequence[Record]) -> bool:
+    """Return whether every `stillness` score has the series that tells flashes from cuts."""
+    scores = [record.scores["stillness"] for record in records if "stillness" in record.scores]
+    return all("correlation" in score.series for score in scores)
+
+
+def shared_break_metrics(records: Sequence[Record]) -> tuple[str, ...]:
+    """Return the metrics from which the breaks of all finished videos can be counted by the same rules."""
+    finished = [record.scores for record in records if record.status == "ok"]
+    if not all(map(has_degradation, finished)):
+        return BREAKS_FROM
+    if not all(STAGNATION in scores and scores[STAGNATION].value is not None for scores in finished):
+        return (*BREAKS_FROM, DEGRADATION)
+    return (*BREAKS_FROM, DEGRADATION, STAGNATION)
+
+
+def with_breaks(record: Record, metrics: Sequence[str] = BREAKS_FROM, *, flashes: bool = True) -> Record:
+    """Add the number of breaks that `metrics` show as a score. Return the record unchanged if one has no series.
+
+    With `flashes=False`, jumps are found as in records that lack the series for flashes.
+    """
+    scores = {name: record.scores[name] for name in metrics if name in record.scores}
+    if record.status != "ok" or len(scores) < len(metrics) or not all(score.series for score in scores.values()):
         return record
-    found = breaks_of(series, stated_rate(record), record.seams)
+    if not flashes:
+        series = {name: values for name, values in scores["stillness"].series.items() if name != "correlation"}
+        scores["stillness"] = replace(scores["stillness"], series=series)
+    found = find_breaks(scores, stated_rate(record), record.seams)
     count = StoredScore(
         float(len(found)),
         dict(Counter[str](one.kind for one in found)),

@@ -1,0 +1,76 @@
+"""The drift rules of release 0.2.0, for records that have no `degradation` score.
+
+Their thresholds were tuned on synthetic clips and agree poorly with what viewers see in real videos. They are frozen,
+so that stored results keep their lists of breaks.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+import numpy as np
+
+from bench.analysis.over_time.bent_lines import ENDING, bent_line
+from bench.analysis.over_time.findings import Finding, Kind, SeriesByMetric, read_series
+from bench.analysis.over_time.trends import (
+    MIN_FRAMES,
+    TEXT_GAUGE,
+    Gauge,
+    find_trend,
+    is_near_jump,
+    is_reset_by_jumps,
+    remove_steps,
+)
+
+RANGE = "% of the range"
+
+GAUGES = (
+    Gauge("exposure", "exposure", "brightness", 2.0, 100, RANGE, mean="luma", gradual=True),
+    Gauge("exposure", "exposure", "luma", 2.5, 100, RANGE, unless="brightness", gradual=True),
+    Gauge("colour", "exposure", "warmth", 3.0, 100, RANGE, mean="mean_warmth", gradual=True),
+    Gauge("colour", "exposure", "tint", 3.0, 100, RANGE, mean="mean_tint", gradual=True),
+    Gauge("colour", "exposure", "saturation", 5.0, 100, RANGE, unless="warmth", gradual=True),
+    Gauge("sharpness", "exposure", "edge_width", 0.35, 1, "doublings of edge width", 1, relative=True, saturates=True),
+    Gauge("sharpness", "exposure", "contrast", 8.0, 100, RANGE, worse=-1, saturates=True),
+    Gauge("sharpness", "exposure", "contrast", 3.0, 100, RANGE, worse=-1, unless="edge_width", saturates=True),
+    Gauge("noise", "exposure", "noise", 0.75, 1, "grey levels", worse=1, gradual=True),
+    TEXT_GAUGE,
+    Gauge("identity", "subject_consistency", "first", 15.0, 100, "% cosine", -1, unless="one_way", within_scene=True),
+)
+
+WHOLE_IMAGE_KINDS: frozenset[Kind] = frozenset({"colour", "exposure", "sharpness"})
+"""Drifts of the whole image. They also change the features of the subject, so no subject change is reported."""
+
+MIN_ONE_WAY = 0.4
+"""The fraction of all change in the subject's features that must go in one direction."""
+
+
+def find_drifts(series: SeriesByMetric, fps: float, jumps: Sequence[int]) -> Iterator[Finding]:
+    """Yield the clearest drift of each kind."""
+    clearest: dict[Kind, Finding] = {}
+    for gauge in GAUGES:
+        if gauge.unless in series.get(gauge.metric, {}):
+            continue
+        found = find_trend(gauge, series, fps, jumps)
+        if found is not None:
+            clearest[gauge.kind] = max(found, clearest.get(gauge.kind, found), key=lambda finding: finding.evidence)
+    yield from clearest.values()
+    if not WHOLE_IMAGE_KINDS & clearest.keys():
+        yield from find_one_way_change(series, jumps)
+
+
+def find_one_way_change(series: SeriesByMetric, jumps: Sequence[int]) -> Iterator[Finding]:
+    """Yield where the features of the subject start to move in one direction, or the color palette if it is earlier."""
+    stored = read_series(series, "subject_consistency", "one_way")
+    if stored is None or len(stored) < MIN_FRAMES or not np.isfinite(stored).all():
+        return
+    progress = np.concatenate([stored[:1], stored])  # the series starts with the second frame
+    level = remove_steps(progress, jumps)
+    onset, change, explained = bent_line(level, ENDING)
+    fraction = explained * float(level.var())
+    if fraction < MIN_ONE_WAY or is_near_jump(onset, jumps) or is_reset_by_jumps(onset, change, progress, jumps):
+        return
+    palette = read_series(series, "exposure", "palette")
+    if palette is not None:
+        onset = min(onset, bent_line(remove_steps(palette, jumps), ENDING)[0])
+    yield Finding(onset, "identity", fraction / MIN_ONE_WAY, "subject_consistency", 100 * fraction, "% of all change")

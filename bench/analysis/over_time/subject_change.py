@@ -1,0 +1,46 @@
+"""Detect that the main subject of a video becomes another one or vanishes, from the series of `subject_consistency`.
+
+Example:
+    >>> similarity = [0.9] * 59 + [0.1] * 40
+    >>> [found.frame for found in find_subject_change({"subject_consistency": {"first": similarity}})]
+    [60]
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import numpy as np
+
+from bench.analysis.over_time.findings import Finding, SeriesByMetric, read_series
+from bench.analysis.over_time.trends import MIN_FRAMES
+from bench.analysis.statistics import Array
+
+SUBJECT = "subject_consistency"
+
+MIN_DISTANCE = 0.6
+"""The `final_distance` from which the subject counts as changed. `bench.validate.subject_change` fits it for
+DINOv2-small."""
+
+
+def final_distance(similarity: Array) -> float:
+    """Return the median cosine distance to the first frame over the last quarter of a video."""
+    return 1 - float(np.median(similarity[-max(1, len(similarity) // 4) :]))
+
+
+def find_subject_change(series: SeriesByMetric) -> Iterator[Finding]:
+    """Yield a finding if the video ends far from its first frame. A subject that leaves and returns is no change.
+
+    The change starts at the first frame from which the distance stays above half of its final value.
+    """
+    similarity = read_series(series, SUBJECT, "first")
+    if similarity is None or len(similarity) < MIN_FRAMES or not np.isfinite(similarity).all():
+        return
+    distance = final_distance(similarity)
+    if distance < MIN_DISTANCE:
+        return
+    before_end = similarity[: -(len(similarity) // 8)]  # a return in the very last frames does not move the onset
+    close = np.flatnonzero(1 - before_end < distance / 2)
+    first_far = int(close[-1]) + 1 if len(close) else 0
+    frame = first_far + 1  # the series starts with the second frame
+    yield Finding(frame, "identity", distance / MIN_DISTANCE, SUBJECT, -100 * distance, "% cosine")
