@@ -38,7 +38,9 @@ Words = str | Sequence[str]
 def _called_from_python() -> Iterator[None]:
     """Returns a context for one call: our packages are not hidden by the caller's files, and nothing is downloaded."""
     from bench.config.environment import offline, refuse_hidden_packages
+    from bench.errors import require_supported_platform
 
+    require_supported_platform()
     refuse_hidden_packages()
     with offline():
         yield

@@ -16,6 +16,7 @@ from abc import abstractmethod
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
+from importlib.util import find_spec
 from typing import TYPE_CHECKING, ClassVar
 
 import numpy as np
@@ -284,15 +285,15 @@ class Lpips(Fidelity):
     @cached_property
     def _network(self) -> torch.nn.Module:
         """LPIPS v0.1 with AlexNet; nothing is downloaded."""
+        way = f"run `python -m bench fetch lpips` where there is a network, or name the file {ALEXNET} as `weights`"
+        if find_spec("lpips") is None:
+            extra = "pip install 'longvideo-bench[fidelity]'"
+            raise WeightsError(f"LPIPS needs an extra, {extra}, and the weights {ALEXNET}: {way}")
+        released = read_tensors(released_file(ALEXNET, self.weights, way))
+
+        import lpips  # imports torch, so it comes after the check for weights
         import torch
 
-        way = f"run `python -m bench fetch lpips` where there is a network, or name the file {ALEXNET} as `weights`"
-        try:
-            import lpips
-        except ImportError as error:
-            extra = "pip install 'longvideo-bench[fidelity]'"
-            raise WeightsError(f"LPIPS needs an extra, {extra}, and the weights {ALEXNET}: {way}") from error
-        released = read_tensors(released_file(ALEXNET, self.weights, way))
         with warnings.catch_warnings(), torch.random.fork_rng(devices=()):
             warnings.simplefilter("ignore", UserWarning)  # the package uses names that torchvision renamed
             network = lpips.LPIPS(net="alex", version="0.1", pnet_rand=True, verbose=False)

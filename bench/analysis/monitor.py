@@ -62,6 +62,11 @@ class Monitor:
     device: str = "cpu"
     set: Mapping[str, object] = field(default_factory=dict)
 
+    def __post_init__(self) -> None:
+        from bench.errors import require_supported_platform
+
+        require_supported_platform()
+
     def log(
         self,
         step: int,

@@ -11,6 +11,8 @@ import numpy as np
 import pytest
 from PIL import Image
 
+import bench
+from bench.errors import ConfigError
 from tests.conftest import REPOSITORY
 
 WITHOUT_LINUX = """
@@ -106,3 +108,12 @@ def test_the_command_line_points_windows_users_to_wsl(folder):
     assert result.returncode == 2
     (line,) = result.stderr.splitlines()
     assert "WSL" in line
+
+
+def test_the_python_functions_point_windows_users_to_wsl(folder, monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setattr(sys, "platform", "win32")
+        with pytest.raises(ConfigError, match="WSL"):
+            bench.score(folder / "old", out=folder / "run")
+        with pytest.raises(ConfigError, match="WSL"):
+            bench.Monitor(folder / "run")
