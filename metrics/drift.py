@@ -200,9 +200,9 @@ def vde_even(scores: Sequence[float]) -> float:
     return float(np.mean([abs(score - scores[0]) for score in scores[1:]]) / abs(scores[0]))
 
 
-def segment_starts(num_frames: int, fps: float) -> list[int]:
-    """Returns the first frames of segments of `SEGMENT_SECONDS`; none at an unknown rate, 0."""
-    return list(range(0, num_frames, max(1, round(SEGMENT_SECONDS * fps)))) if fps else []
+def segment_starts(num_frames: int, fps: float, seconds: float = SEGMENT_SECONDS) -> list[int]:
+    """Return the first frame of each segment of `seconds`, or an empty list if the frame rate is unknown (0)."""
+    return list(range(0, num_frames, max(1, round(seconds * fps)))) if fps else []
 
 
 def _reduced(

@@ -36,9 +36,10 @@ def score_file(
     seams: Sequence[int] = (),
     num_frames: int | None = None,
     cache: FeatureCache | None = None,
+    max_damaged: int | None = None,
 ) -> ScoredFile:
     """Returns the scores of a video; arguments and errors are those of `metrics.score`, with `chosen_metrics`."""
-    reader = VideoReader(path)
+    reader = VideoReader(path, max_damaged)
     facts = reader.probe()
     scorer = VideoScorer({}, prompt, facts.fps)
     features = None

@@ -80,6 +80,9 @@ GROUPS: Mapping[str, tuple[str, ...]] = MappingProxyType(
 )
 """Metrics that are chosen together, by the name of the group."""
 
+RESERVED_METRICS = frozenset({"clip", "mawe", "scuts", "seams", "stillness"})
+"""Names reserved since 0.1.0. Later built-in names are not reserved, because a plugin may already use them."""
+
 
 def announced(group: str) -> EntryPoints:
     """Returns the entry points that the installed packages have in a group."""
@@ -89,10 +92,17 @@ def announced(group: str) -> EntryPoints:
 def metric_entry_points() -> dict[str, EntryPoint]:
     """Returns where the class of every metric is, by name: those of this package and of installed ones.
 
-    A name of `BUILT_IN` means that metric, whatever else is installed.
+    An installed metric takes precedence over a built-in one of the same name, except for `RESERVED_METRICS`.
     """
-    others = {entry.name: entry for entry in announced(GROUP)}
-    return others | {name: EntryPoint(name, target, GROUP) for name, target in BUILT_IN.items()}
+    installed = {entry.name: entry for entry in announced(GROUP)}
+    built_in = {name: EntryPoint(name, target, GROUP) for name, target in BUILT_IN.items()}
+    overrides = {
+        name: entry
+        for name, entry in installed.items()
+        # Metadata left by an editable install of an earlier release may list our own metrics.
+        if name not in RESERVED_METRICS and not entry.module.startswith("metrics.")
+    }
+    return installed | built_in | overrides
 
 
 def chosen_metrics(metrics: Sequence[str | Metric] | None, profile: str = "") -> dict[str, Metric | WeightsError]:

@@ -1,8 +1,8 @@
-"""Finds videos that release 0.1.0 (d6e5b39) made for a command of today, so that no finished video is made again.
+"""Finds the videos that an earlier release generated for the same command, so that they are not generated again.
 
-Later releases give the same keys as today's. The settings of that one differ in names and in some defaults; from these
-differences follows the key that it gave the same cell. Miniature networks have been trained again since: their videos
-are made anew.
+The settings of release 0.1.0 (d6e5b39) differ in their names and in some defaults. These differences determine the key
+that it gave to a video. The toy models have been retrained since then, so their videos are generated again. Later
+releases use the current keys, except for the methods in `corrected_settings`.
 
 Example:
     >>> settings_then("i2vgen_xl", {"text_fill": "zero", "weights": "hub:ali-vilab/i2vgen-xl"})
@@ -17,6 +17,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any
 
+from bench._compat.corrected_settings import SAME_FRAMES, explain_regenerated_videos, revert_corrections
 from bench.config.catalog import CLASS, Catalog
 from bench.config.profile import Settings
 from bench.config.settings import identity, keyed_settings
@@ -25,7 +26,6 @@ from bench.grid.grid import FIRST_CHUNK, Grid, first_chunk_class, run_name, vide
 from bench.store.cell import Cell
 from bench.store.records import UNNAMED_RELEASES
 from bench.store.store import Store
-from generators.first_chunk import FirstChunk
 
 RELEASE = UNNAMED_RELEASES[0]
 """Its name in records."""
@@ -97,49 +97,67 @@ def _flat(settings: Settings) -> Iterator[tuple[str, Any]]:
 
 
 def default_folder(grid: Grid, catalog: Catalog) -> str:
-    """Returns the folder of a command that names none: that of the release, if only this one exists."""
+    """Return the default output directory, or the one that an earlier release chose if only that one exists."""
     methods = {name: keyed_settings(catalog.methods[name].cls, own) for name, own in grid.methods.items()}
     start = keyed_settings(first_chunk_class(catalog, grid.profile), grid.first_chunk)
-    today = f"results/{run_name(grid, methods, start)}"
+    uncorrected = {name: revert_corrections(name, settings) for name, settings in methods.items()}
+    names = [run_name(grid, methods, start), run_name(grid, uncorrected, start)]
     methods_then = {name: then for name, own in methods.items() if (then := settings_then(name, own)) is not None}
     start_then = settings_then(FIRST_CHUNK, start)
-    if start_then is None or len(methods_then) < len(methods) or Store(today).exists():
-        return today
-    earlier = f"results/{run_name(grid, methods_then, start_then)}"
-    return earlier if Store(earlier).exists() else today
+    if start_then is not None and len(methods_then) == len(methods):
+        names.append(run_name(grid, methods_then, start_then))
+    folders = [f"results/{name}" for name in dict.fromkeys(names)]
+    return next((folder for folder in folders if Store(folder).exists()), folders[0])
 
 
 def with_earlier_videos(grid: Grid, catalog: Catalog, store: Store) -> tuple[Grid, tuple[str, ...]]:
-    """Returns a grid in which cells have the key of the video that the release made, and sentences about them."""
-    if grid.redo == "all" or CLASS in grid.profile.first_chunk or not store.exists():
+    """Return a grid that reuses the videos of earlier releases, and notes on which videos are kept or replaced."""
+    if grid.redo == "all" or not store.exists():
         return grid, ()
-    cells, rows, damage = list[Cell](), list[str](), list[str]()
-    kept = ("ok",) if grid.redo == "failed" else ("ok", "failed")
+    cells: list[Cell] = []
+    first_release_titles: list[str] = []
+    notes: list[str] = []
+    kept_statuses = ("ok",) if grid.redo == "failed" else ("ok", "failed")
     for cell in grid.cells:
         earlier = earlier_cell(grid, catalog, cell) if not store.has_record(cell) else None
         try:
             record = store.find(earlier) if earlier is not None else None
         except CorruptFileError as error:
             record = None
-            damage.append(str(error))
-        if earlier is not None and record is not None and record.status in kept:
-            rows.append(grid.titles[cell.method])
+            notes.append(str(error))
+        if earlier is None or record is None:
+            cells.append(cell)
+        elif cell.method in SAME_FRAMES:
+            cells.append(earlier if record.status == "ok" else cell)  # the correction may fix a failure
+        elif record.status in kept_statuses:
+            first_release_titles.append(grid.titles[cell.method])
             cells.append(earlier)
         else:
             cells.append(cell)
-    if rows:
-        damage.append(
-            f"{len(rows)} videos of release {RELEASE} are kept ({', '.join(dict.fromkeys(rows))}); its packaged "
+    if first_release_titles:
+        notes.append(
+            f"{len(first_release_titles)} videos of release {RELEASE} are kept "
+            f"({', '.join(dict.fromkeys(first_release_titles))}); its packaged "
             "weights and some defaults were others: --redo all makes these videos anew"
         )
-    return replace(grid, cells=tuple(cells)), tuple(damage)
+    grid = replace(grid, cells=tuple(cells))
+    return grid, (*notes, *explain_regenerated_videos(grid, store))
 
 
 def earlier_cell(grid: Grid, catalog: Catalog, cell: Cell) -> Cell | None:
-    """Returns a cell under the key that the release gave it; None if it could not have made this video."""
+    """Return a cell with the key that an earlier release gave it, or None if no release generated the same video."""
     plugin = catalog.methods[cell.method]
-    settings = settings_then(cell.method, identity(keyed_settings(plugin.cls, grid.methods[cell.method])))
-    start = settings_then(FIRST_CHUNK, identity(keyed_settings(FirstChunk, grid.first_chunk)))
+    chunk_section = grid.profile.first_chunk
+    current = identity(keyed_settings(plugin.cls, grid.methods[cell.method]))
+    current_start = identity(keyed_settings(first_chunk_class(catalog, grid.profile), grid.first_chunk))
+    settings: Settings | None
+    start: Settings | None
+    if cell.method in SAME_FRAMES:
+        settings = revert_corrections(cell.method, current)
+        start = {**current_start, CLASS: chunk_section[CLASS]} if CLASS in chunk_section else current_start
+    else:
+        settings = settings_then(cell.method, current)
+        start = None if CLASS in chunk_section else settings_then(FIRST_CHUNK, current_start)
     if settings is None or start is None:
         return None
     made_by = {"settings": settings, "digest": plugin.digest}

@@ -26,19 +26,21 @@ python -W error::DeprecationWarning my_script.py
 An old module path works in imports, with `python -m`, in entry points, in pickles and as the target of `mock.patch`.
 There are two limits. A star import from a module that still exists binds its deprecated names without a warning.
 Patching a renamed method on its class has no effect on the benchmark's own calls, so patch the new name.
+
+Some constructors had different orders of positional arguments in different releases. The most recent order that fits
+the values applies. Pass settings by keyword to avoid any ambiguity.
 """
 
 
 def render_page(table: NameTable) -> str:
     """Return the page as Markdown."""
     renamed = ("Deprecated", "Replacement")
-    removed = [(_code(name), reason) for name, reason in table.removed.items()]
     sections = [
         _section("Modules", renamed, _module_rows(table)),
         _section("Classes, functions and constants", renamed, _attribute_rows(table)),
         _section("Methods and attributes of classes", renamed, _member_rows(table)),
         _section("Arguments and settings", renamed, _argument_rows(table)),
-        _section("Names that could not be kept", ("Name", "Reason"), removed),
+        _section("Names that could not be kept", ("Reason", "Names"), _removed_rows(table)),
     ]
     return "\n".join([INTRODUCTION, *filter(None, sections)])
 
@@ -59,15 +61,22 @@ def _member_rows(table: NameTable) -> Iterator[tuple[str, str]]:
     for reference, renamed in table.members.items():
         owner = table.current_reference(reference)
         for old, new in renamed.items():
-            yield _code(f"{owner}.{old}"), _code(new)
+            yield _code(f"{owner}.{old}"), _code(table.replacement(new) if new in table.adapters else new)
 
 
 def _argument_rows(table: NameTable) -> Iterator[tuple[str, str]]:
     for reference, renamed in table.parameters.items():
         for old, new in renamed.items():
             yield _code(f"{table.current_reference(reference)}({old}=...)"), _code(new)
-    for reference, names in table.positional.items():
-        yield _code(f"{table.current_reference(reference)}({', '.join(names)})"), "The same arguments by keyword"
+    for reference, layouts in table.positional.items():
+        for layout in layouts:
+            names = ", ".join(entry.partition("=")[0] for entry in layout)
+            yield _code(f"{table.current_reference(reference)}({names})"), "The same arguments by keyword"
+
+
+def _removed_rows(table: NameTable) -> Iterator[tuple[str, str]]:
+    for reason, references in table.removed.items():
+        yield reason, ", ".join(map(_code, references))
 
 
 def _section(title: str, header: tuple[str, str], rows: Iterable[tuple[str, str]]) -> str:

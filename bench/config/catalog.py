@@ -27,11 +27,11 @@ from types import ModuleType
 from typing import Any, Generic, TypeVar
 
 from bench.config.messages import one_line, words
-from bench.config.profile import Settings, typed
+from bench.config.profile import Profile, Settings, load_profile, packaged_profiles, packaged_sections, typed
 from bench.errors import ConfigError, PluginError, wrap_errors
 from generators.api import NAME, MethodInfo
 from metrics.api import MetricInfo
-from metrics.named import GROUPS, announced, metric_entry_points
+from metrics.named import GROUPS, RESERVED_METRICS, announced, metric_entry_points
 
 DEFAULT_GROUPS = ("table", "floor")
 """The groups that `all` means in every profile."""
@@ -65,6 +65,28 @@ class Plugin(Generic[Info]):
     origin: str
     digest: str = ""
 
+    @property
+    def is_built_in(self) -> bool:
+        """Whether the benchmark itself registers this method or metric."""
+        return not self.digest and self.origin.startswith(OWN_PACKAGES)
+
+
+def section_for(plugin: Plugin[Any], profile: Profile) -> Settings:
+    """Return the section of a profile that configures a method or metric.
+
+    Packaged profiles configure built-in methods and metrics. A plugin that took one of their names gets only the
+    settings that the user added.
+    """
+    name = plugin.info.name
+    kind = "methods" if isinstance(plugin.info, MethodInfo) else "metrics"
+    section: Settings = getattr(profile, kind).get(name, {})
+    if not section or plugin.is_built_in or plugin.digest == section.get(CLASS):
+        return section
+    packaged = [getattr(load_profile(source), kind).get(name, {}) for source in packaged_profiles()]
+    # The section extends a packaged one only if it has all of its keys.
+    inherited = [other for other in packaged if other.keys() <= section.keys()]
+    return {key: value for key, value in section.items() if all(other.get(key) != value for other in inherited)}
+
 
 def own_settings(section: Settings) -> Settings:
     """Returns the settings of a section, without its class and its description.
@@ -80,13 +102,19 @@ def own_settings(section: Settings) -> Settings:
 
 FIRST_NAMES = frozenset(
     {
-        *("clip", "mawe", "scuts", "seams", "stillness"),
+        *RESERVED_METRICS,
         *("dynamicrafter_xl", "freenoise", "freenoise_animatediff", "i2vgen_xl", "naive", "opensora", "opensora_plan"),
         *("pan", "seine", "sparsectrl", "still", "streaming_t2v", "streaming_t2v_concat", "streaming_t2v_no_apm"),
         *("streaming_t2v_no_cam", "streaming_t2v_sparse", "svd"),
     }
 )
-"""Methods and metrics of the first release, whose names no plugin may have; one that came later found plugins there."""
+"""Names reserved since 0.1.0. A plugin takes precedence over every method, metric or group that was added later."""
+
+FIRST_GROUPS = ("ablations",)
+"""Names of method groups reserved since 0.1.0."""
+
+OWN_PACKAGES = ("baselines.", "generators.", "metrics.")
+"""Module prefixes of the built-in methods and metrics."""
 
 
 @dataclass(frozen=True)
@@ -106,12 +134,14 @@ class Catalog:
     def with_sections(self, sections: Mapping[str, Settings]) -> Catalog:
         """Returns the catalog with the methods that sections [methods.NAME] of a profile define."""
         own = {name: section for name, section in sections.items() if CLASS in section}
-        for name in own:
-            if name in self.methods:
-                taken = self.methods[name].origin
-                raise ConfigError(f"[methods.{name}]: the name is taken by {taken}; choose another")
+        for name in sorted(own.keys() & self.methods.keys()):
+            existing = self.methods[name]
+            if name in FIRST_NAMES or not (existing.is_built_in or name in packaged_sections()):
+                raise ConfigError(f"[methods.{name}]: the name is taken by {existing.origin}; choose another")
+            if not existing.is_built_in:
+                del own[name]  # a plugin takes precedence over a method of a packaged profile
         methods = {**self.methods, **{name: self._defined(name, section) for name, section in own.items()}}
-        _refuse_group_names(methods, self.metrics)
+        _refuse_group_names(methods)
         return replace(self, methods=methods)
 
     def hashes(self, files: Sequence[str]) -> dict[str, str]:
@@ -173,8 +203,9 @@ class Catalog:
     def _chosen(
         self, named: Iterable[str], known: Mapping[str, Any], kind: str, groups: Mapping[str, Sequence[str]]
     ) -> list[str]:
-        """Returns the names that words stand for, without repeats."""
-        chosen = list(dict.fromkeys(name for word in named for name in groups.get(word, (word,))))
+        """Expand group names and drop repeats. A method or metric takes precedence over a group of the same name."""
+        expanded = [(word,) if word in known else groups.get(word, (word,)) for word in named]
+        chosen = list(dict.fromkeys(name for names in expanded for name in names))
         for name in chosen:
             self._require(name, known, kind, [*groups])
         return chosen
@@ -194,7 +225,11 @@ class Catalog:
 def find_plugins(files: Sequence[str] = ()) -> Catalog:
     """Returns the installed methods and metrics and those of plugin files."""
     broken: dict[str, str] = {}
-    entries = {entry.name: entry for entry in announced("bench.methods")}
+    entries: dict[str, EntryPoint] = {}
+    for entry in announced("bench.methods"):
+        # An installed method takes precedence over a built-in one, unless the name is reserved.
+        if entry.name not in entries or entry.module.startswith(OWN_PACKAGES) == (entry.name in FIRST_NAMES):
+            entries[entry.name] = entry
     methods = _described("method", entries, MethodInfo, broken)
     metrics = _described("metric", metric_entry_points(), MetricInfo, broken)
     classes = _installed("method class", announced("bench.method_classes"), broken)
@@ -202,7 +237,7 @@ def find_plugins(files: Sequence[str] = ()) -> Catalog:
         found_methods, found_metrics = load_file(file)
         _add(methods, found_methods, file)
         _add(metrics, found_metrics, file)
-    _refuse_group_names(methods, metrics)
+    _refuse_group_names(methods)
     return Catalog(methods, metrics, broken, classes)
 
 
@@ -322,11 +357,18 @@ def _add(known: dict[str, Plugin[Info]], found: Iterable[Plugin[Info]], file: st
         known[name] = plugin
 
 
-def _refuse_group_names(methods: Mapping[str, Plugin[MethodInfo]], metrics: Mapping[str, Plugin[MetricInfo]]) -> None:
-    """Raises PluginError where a method or metric has the name of a group, unless it is the only one in it."""
-    groups = {plugin.info.group: plugin.origin for name, plugin in methods.items() if plugin.info.group != name}
-    taken = [(methods[name].origin, "method", name) for name in methods.keys() & {*groups, *RESERVED}]
-    taken += [(groups[name], "group", name) for name in groups.keys() & {*RESERVED}]
-    taken += [(metrics[name].origin, "metric", name) for name in metrics.keys() & {"all", *GROUPS}]
+def _refuse_group_names(methods: Mapping[str, Plugin[MethodInfo]]) -> None:
+    """Raise PluginError if a method has a reserved name, or the name of a group that the user defined."""
+    groups = {
+        plugin.info.group: plugin.origin
+        for name, plugin in methods.items()
+        if plugin.info.group not in (name, *DEFAULT_GROUPS) and not plugin.is_built_in
+    }
+    user_groups = set(groups)
+    if user_groups & methods.keys():
+        user_groups -= {"sections", *(section.get("group") for section in packaged_sections().values())}
+    names = {name for name, plugin in methods.items() if not plugin.is_built_in}
+    taken = [(methods[name].origin, "method", name) for name in names & {*user_groups, *FIRST_GROUPS, *RESERVED}]
+    taken += [(groups[name], "group", name) for name in groups.keys() & {*RESERVED, *FIRST_NAMES}]
     for origin, what, name in sorted(taken):
         raise PluginError(f"{origin}: a {what} {name!r} has the name of a group that is there already; choose another")

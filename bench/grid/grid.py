@@ -24,7 +24,7 @@ from typing import Any
 
 import msgspec
 
-from bench.config.catalog import CLASS, Catalog, own_settings
+from bench.config.catalog import CLASS, Catalog, own_settings, section_for
 from bench.config.messages import printable
 from bench.config.profile import Profile, Run, Settings
 from bench.config.prompt import Prompt, PromptSet
@@ -176,7 +176,9 @@ def plan(
     chosen = choose_prompts(prompts, profile, switch_every, score_prompt)
     start, start_identity = _start_settings(catalog, profile)
     by_method = {
-        name: _settings(catalog.methods[name].cls, profile.methods.get(name, {}), profile.run, f"methods.{name}")
+        name: _settings(
+            catalog.methods[name].cls, section_for(catalog.methods[name], profile), profile.run, f"methods.{name}"
+        )
         for name in names
     }
     seeds = tuple(dict.fromkeys(seeds or profile.run.seeds))
@@ -213,7 +215,9 @@ def plan(
 def metric_settings(catalog: Catalog, profile: Profile) -> dict[str, Settings]:
     """Returns the resolved settings of a profile's metrics by name, in the order of the table. Raises like `plan`."""
     return {
-        name: _settings(catalog.metrics[name].cls, profile.metrics.get(name, {}), profile.run, f"metrics.{name}")
+        name: _settings(
+            catalog.metrics[name].cls, section_for(catalog.metrics[name], profile), profile.run, f"metrics.{name}"
+        )
         for name in catalog.choose_metrics(profile.run.metrics)
     }
 

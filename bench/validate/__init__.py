@@ -10,9 +10,13 @@ Example:
 from __future__ import annotations
 
 import math
+from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
 
+import pandas as pd
+
+from bench.config.provenance import installed
 from bench.errors import StoreError
 from bench.validate.cuts import PAN_SPEEDS, cut_rows, cut_table
 from bench.validate.doses import dose_rows
@@ -20,44 +24,67 @@ from bench.validate.figures import draw_dose_figures
 from bench.validate.flow_error import flow_rows, flow_table
 from bench.validate.instruments import estimators, instruments
 from bench.validate.invariances import change_rows, change_table
-from bench.validate.measuring import measured
-from bench.validate.pages import Tables, write_pages
+from bench.validate.measuring import Rows, measured
+from bench.validate.pages import MEASURED_WITH, Tables, write_pages
+from bench.validate.results import FULL, QUICK, Counts, ValidationResults, summary
 from bench.validate.verdicts import answers
 
+__all__ = ["FULL", "QUICK", "Counts", "ValidationResults", "run_validation", "summary"]
 
-def run_validation(out: Path, *, quick: bool = False, workers: int = 0) -> None:
-    """Measures, and writes pages, figures and `numbers.json`.
+
+def run_validation(
+    out: Path,
+    counts: Counts | None = None,
+    say: Callable[[str], None] | None = None,
+    workers: int = 0,
+    *,
+    quick: bool = False,
+) -> ValidationResults:
+    """Validate the metrics and write the pages, the figures and `numbers.json`.
 
     Args:
-        out: their folder; created if missing.
-        quick: measure a tenth of the videos, which are too few to quote a number.
-        workers: processes; 0 for one per core.
+        out: The output directory. It is created if necessary.
+        counts: The sample sizes. The default is `FULL`.
+        say: Called with a message before each stage.
+        workers: The number of processes, or 0 for one per core.
+        quick: Use `QUICK` as the default of `counts`.
 
     Raises:
-        StoreError: the folder cannot be made.
+        StoreError: If the directory cannot be created.
     """
     try:
         out.mkdir(parents=True, exist_ok=True)
     except OSError as cause:
         raise StoreError(f"{out}: cannot write pages there ({cause.strerror}); choose another --out") from cause
+    counts = counts or (QUICK if quick else FULL)
 
-    def videos(count: int) -> range:
-        return range(math.ceil(count / 10) if quick else count)
+    def measure(title: str, tasks: Sequence[Callable[[], Rows]]) -> pd.DataFrame:
+        if say is not None:
+            say(f"Measuring {title}")
+        return measured(title, tasks, workers)
 
-    scenes = [partial(dose_rows, instruments(network=scene in videos(2)), scene) for scene in videos(20)]
-    clips = [partial(flow_rows, name, weights, clip) for name, weights in estimators().items() for clip in videos(60)]
-    cuts = [partial(cut_rows, "place", video) for video in videos(200)]
-    cuts += [partial(cut_rows, "any", video) for video in videos(50)]
+    scenes = [
+        partial(dose_rows, instruments(network=scene < counts.network_scenes), scene) for scene in range(counts.scenes)
+    ]
+    clips = [
+        partial(flow_rows, name, weights, clip)
+        for name, weights in estimators().items()
+        for clip in range(counts.flow_clips)
+    ]
+    cuts = [partial(cut_rows, "place", video) for video in range(counts.cut_videos)]
+    cuts += [partial(cut_rows, "any", video) for video in range(math.ceil(counts.cut_videos / 4))]
     for kind in ("pan", "whip"):
-        cuts += [partial(cut_rows, kind, video, speed) for speed in PAN_SPEEDS for video in videos(20)]
-    changes = [partial(change_rows, instruments(), video) for video in videos(8)]
+        cuts += [partial(cut_rows, kind, video, speed) for speed in PAN_SPEEDS for video in range(counts.pan_videos)]
+    changes = [partial(change_rows, instruments(), video) for video in range(counts.invariance_videos)]
 
-    doses = measured("faults", scenes, workers)
+    doses = measure("faults", scenes)
     tables = Tables(
         answers=answers(doses),
-        flow=flow_table(measured("optical flow", clips, workers)),
-        cuts=cut_table(measured("cuts and pans", cuts, workers)),
-        changes=change_table(measured("harmless changes", changes, workers)),
+        flow=flow_table(measure("optical flow", clips)),
+        cuts=cut_table(measure("cuts and pans", cuts)),
+        changes=change_table(measure("harmless changes", changes)),
     )
     draw_dose_figures(doses, tables.answers, out)
-    write_pages(tables, out, quick=quick)
+    write_pages(tables, out, quick=counts.scenes < FULL.scenes)
+    versions = {name: installed(name) or "missing" for name in MEASURED_WITH}
+    return ValidationResults(counts, (), tables.flow, tables.cuts, tables.answers, tables.changes, versions)

@@ -17,7 +17,7 @@ Example:
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Literal, Protocol
 
 import numpy as np
@@ -46,6 +46,7 @@ class LatentChunk:
         latents: [C, F, h, w], noisy; within a step the clean ones predicted from them.
         noisy: within a step what `latents` were predicted from.
         previous: clean latents of the last step.
+        is_last: whether this chunk ends the video.
     """
 
     index: int
@@ -53,6 +54,7 @@ class LatentChunk:
     latents: Tensor
     noisy: Tensor | None = None
     previous: Tensor | None = None
+    is_last: bool = field(default=False, kw_only=True)
 
 
 class Solver(Protocol):
@@ -176,7 +178,7 @@ def cut(frames: Iterable[Tensor], chunk: int, overlap: int) -> Iterator[LatentCh
             index += 1
         held.append(frame)
     if held:
-        yield LatentChunk(index, index * (chunk - overlap), torch.stack(held, dim=1))
+        yield LatentChunk(index, index * (chunk - overlap), torch.stack(held, dim=1), is_last=True)
 
 
 def spans(num_frames: int, chunk: int, overlap: int) -> list[tuple[int, int]]:

@@ -8,7 +8,7 @@ encoded once per video, conditioning frames once per window, and only new frames
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 import torch
 from diffusers import DDIMScheduler
@@ -29,11 +29,13 @@ class StreamState:
         frames: the last conditioning frames [K, 3, H, W] in -1..1.
         anchor: the anchor frame [1, 3, H, W] in -1..1.
         generator: state of the noise generator.
+        windows: the number of windows generated so far.
     """
 
     frames: Tensor
     anchor: Tensor
     generator: Tensor
+    windows: int = field(default=0, kw_only=True)
 
 
 @dataclass(frozen=True)
@@ -120,7 +122,8 @@ class StreamingStage:
         latents = self.denoise(conditioning, shape, lambda size: torch.randn(size, generator=generator))
         new = self.codec.decode(latents[0].transpose(0, 1)[-config.new_frames :]).float()
         last = torch.cat([state.frames.to(new, non_blocking=True), new])[-config.conditioning_frames :]
-        return Window((new + 1) / 2, StreamState(last, state.anchor, generator.get_state()))
+        after = StreamState(last, state.anchor, generator.get_state(), windows=state.windows + 1)
+        return Window((new + 1) / 2, after)
 
     @torch.no_grad()
     def denoise(self, conditioning: Conditioning, shape: tuple[int, ...], draw: Draw) -> Tensor:

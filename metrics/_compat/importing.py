@@ -11,6 +11,7 @@ from pathlib import Path
 from types import CodeType, ModuleType
 
 from metrics._compat.attributes import ForwardingModule
+from metrics._compat.signatures import accept_old_arguments, add_adapted_method, add_renamed_members
 from metrics._compat.table import NameTable
 from metrics._compat.warning import warn_deprecated
 
@@ -49,16 +50,23 @@ class DeprecatedNameFinder:
         table = self.table
         if module.__name__ in table.modules_with_old_names or table.is_old_module(module.__name__):
             module.__class__ = self._module_class
+        if module.__name__ in table.old_packages:
+            vars(module).setdefault("__path__", [])  # a package that became a module keeps its old submodules
         for reference in self._signature_entries.get(module.__name__, ()):
-            from metrics._compat.signatures import accept_old_arguments, add_renamed_members
+            self._adapt_signatures(module, reference)
 
-            class_name, _, name = table.current_reference(reference).partition(":")[2].rpartition(".")
-            owner = getattr(module, class_name) if class_name else module
-            if reference in table.members:
-                add_renamed_members(getattr(owner, name), table.members[reference])
-            if reference in table.parameters or reference in table.positional:
-                renamed = table.parameters.get(reference, {})
-                accept_old_arguments(owner, name, renamed, table.positional.get(reference, ()))
+    def _adapt_signatures(self, module: ModuleType, reference: str) -> None:
+        table = self.table
+        class_name, _, name = table.current_reference(reference).partition(":")[2].rpartition(".")
+        owner = getattr(module, class_name) if class_name else module
+        members = table.members.get(reference, {})
+        if renamed := {old: new for old, new in members.items() if new not in table.adapters}:
+            add_renamed_members(getattr(owner, name), renamed)
+        for old in members.keys() - renamed.keys():
+            add_adapted_method(getattr(owner, name), old, members[old], table.replacement(members[old]))
+        if reference in table.parameters or reference in table.positional:
+            parameters = table.parameters.get(reference, {})
+            accept_old_arguments(owner, name, parameters, table.positional.get(reference, ()))
 
     def _is_ours(self, module: str, path: Sequence[str] | None) -> bool:
         """Return whether a module belongs to the benchmark, rather than to a user's own package of the same name."""

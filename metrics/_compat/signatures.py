@@ -3,11 +3,37 @@
 from __future__ import annotations
 
 import inspect
+import os
+import re
 from collections.abc import Callable, Mapping, Sequence
 from functools import wraps
+from numbers import Real
+from pkgutil import resolve_name
+from types import MethodType
 from typing import Any
 
 from metrics._compat.warning import warn_deprecated
+
+Layouts = Sequence[Sequence[str]]
+"""Orders of positional arguments, newest release first. `name=PATTERN` restricts the values that an entry matches."""
+
+
+class _AdaptedMethod:
+    """Descriptor for a removed method. Its adapter receives the instance, or the class if it is called on the class."""
+
+    def __init__(self, name: str, adapter: str, replacement: str) -> None:
+        self._name = name
+        self._adapter = adapter
+        self._replacement = replacement
+
+    def __get__(self, instance: object, cls: type) -> Any:
+        warn_deprecated(self._name, self._replacement)
+        return MethodType(resolve_name(self._adapter), cls if instance is None else instance)
+
+
+def add_adapted_method(cls: type, name: str, adapter: str, replacement: str) -> None:
+    """Restore a removed method with a function, given as `module:function`."""
+    setattr(cls, name, _AdaptedMethod(f"{cls.__name__}.{name}", adapter, replacement))
 
 
 class _RenamedMember:
@@ -93,7 +119,7 @@ def rename_arguments(owner: str, arguments: Mapping[str, Any], renamed: Mapping[
     return current
 
 
-def accept_old_arguments(owner: Any, name: str, renamed: Mapping[str, str], positional: Sequence[str]) -> None:
+def accept_old_arguments(owner: Any, name: str, renamed: Mapping[str, str], positional: Layouts) -> None:
     """Make a function, method or class of `owner` accept old keyword names and an old order of positional arguments."""
     member = inspect.getattr_static(owner, name)
     if isinstance(member, type):
@@ -112,14 +138,14 @@ def _adapt_function(function: Callable[..., Any], renamed: Mapping[str, str]) ->
     return call
 
 
-def _adapt_constructor(cls: Any, renamed: Mapping[str, str], positional: Sequence[str]) -> None:
+def _adapt_constructor(cls: Any, renamed: Mapping[str, str], positional: Layouts) -> None:
     initialize = cls.__init__
     dictionaries = {new.partition(".")[0] for new in renamed.values() if "." in new}
 
     @wraps(initialize)
     def call(instance: object, /, *args: Any, **kwargs: Any) -> None:
-        if 0 < len(args) <= len(positional):
-            by_name = dict(zip(positional, args, strict=False))
+        by_name = _name_positional_arguments(initialize, positional, args)
+        if by_name:
             if repeated := by_name.keys() & kwargs.keys():
                 raise TypeError(f"{cls.__name__} got multiple values for argument {min(repeated)!r}")
             warn_deprecated(f"Passing arguments to {cls.__name__} by position", "keyword arguments")
@@ -131,4 +157,33 @@ def _adapt_constructor(cls: Any, renamed: Mapping[str, str], positional: Sequenc
         initialize(instance, *args, **current)
 
     cls.__init__ = call
-    cls.renamed = renamed  # profiles accept the old names as settings
+    if renamed:
+        cls.renamed = renamed  # profiles accept the old names as settings
+
+
+def _name_positional_arguments(initialize: Callable[..., Any], layouts: Layouts, args: Sequence[Any]) -> dict[str, Any]:
+    """Return positional arguments by name, or an empty dictionary if the current signature should bind them.
+
+    Releases differ in their order of arguments. The first layout that fits the types of the values applies.
+    """
+    if not args or not layouts:
+        return {}
+    parameters = inspect.signature(initialize).parameters
+    current_order = [name for name, one in parameters.items() if one.kind is one.POSITIONAL_OR_KEYWORD][1:]
+
+    def fits(entry: str, value: object) -> bool:
+        name, has_pattern, pattern = entry.partition("=")
+        if has_pattern:
+            return re.fullmatch(pattern, str(value)) is not None
+        default = parameters[name].default if name in parameters else None
+        if isinstance(default, bool):
+            return isinstance(value, bool)
+        if isinstance(default, str):
+            return isinstance(value, str | os.PathLike)
+        return not isinstance(default, int | float) or isinstance(value, Real)
+
+    for layout in layouts:
+        if len(args) <= len(layout) and all(map(fits, layout, args)):
+            names = [entry.partition("=")[0] for entry in layout[: len(args)]]
+            return {} if names == current_order[: len(args)] else dict(zip(names, args, strict=True))
+    return {}

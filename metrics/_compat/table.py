@@ -26,16 +26,20 @@ class NameTable:
     attributes: dict[str, str] = field(default_factory=dict)
     members: dict[str, dict[str, str]] = field(default_factory=dict)
     parameters: dict[str, dict[str, str]] = field(default_factory=dict)
-    positional: dict[str, list[str]] = field(default_factory=dict)
+    positional: dict[str, list[list[str]]] = field(default_factory=dict)
     adapters: dict[str, str] = field(default_factory=dict)
-    removed: dict[str, str] = field(default_factory=dict)
+    removed: dict[str, list[str]] = field(default_factory=dict)
 
     @classmethod
     def load(cls, file: Path = TABLE_FILE, root: Path = PACKAGE_ROOT) -> NameTable:
         """Read a table from a TOML file."""
         sections = tomllib.loads(file.read_text("utf-8"))
         modules = {old: [new] if isinstance(new, str) else new for old, new in sections.pop("modules", {}).items()}
-        return cls(root, modules, **sections)
+        positional = {
+            owner: [layouts] if isinstance(layouts[0], str) else layouts
+            for owner, layouts in sections.pop("positional", {}).items()
+        }
+        return cls(root, modules, positional=positional, **sections)
 
     def source_file(self, module: str) -> Path | None:
         """Return the source file of a module, or None if no module of that name exists in this release."""

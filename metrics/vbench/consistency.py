@@ -14,7 +14,7 @@ Example: three frames whose features turn by 60 degrees each time.
 from __future__ import annotations
 
 from abc import abstractmethod
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
 import numpy as np
@@ -155,7 +155,7 @@ def consistency(previous: NDArray[np.float64], first: NDArray[np.float64]) -> fl
     return float((np.maximum(previous, 0) + np.maximum(first, 0)).mean() / 2)
 
 
-def lag_curve(features: NDArray[np.floating]) -> dict[int, float | None]:
+def lag_curve(features: NDArray[np.floating], lags: Sequence[int] = LAGS) -> dict[int, float | None]:
     """Returns the mean cosine of frames `lag` apart, by lag; None where the video is too short or a cosine undefined.
 
     Example:
@@ -165,7 +165,7 @@ def lag_curve(features: NDArray[np.floating]) -> dict[int, float | None]:
     """
     directions = unit(features.astype(np.float64))
     curve: dict[int, float | None] = {}
-    for lag in LAGS:
+    for lag in lags:
         pairs = (directions[lag:] * directions[:-lag]).sum(axis=1)
         curve[lag] = float(pairs.mean()) if len(pairs) and np.isfinite(pairs).all() else None
     return curve

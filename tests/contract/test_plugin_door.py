@@ -190,12 +190,11 @@ def test_check_says_once_that_a_class_cannot_be_constructed(tmp_path: Path) -> N
     assert "c raised" not in "".join(found.values())
 
 
-@pytest.mark.parametrize("name", ["drift", "table1", "all"])
-def test_a_metric_called_like_several_is_refused(tmp_path: Path, name: str) -> None:
+@pytest.mark.parametrize("name", ["drift", "table1", "fidelity", "all"])
+def test_a_metric_takes_precedence_over_a_group_of_the_same_name(tmp_path: Path, name: str) -> None:
     file = tmp_path / "candidate.py"
     file.write_text(METRIC.format(update="pass", value="1.0", window="1.0").replace('name="m"', f'name="{name}"'))
-    with pytest.raises(PluginError, match=f"a metric '{name}' has the name of a group"):
-        find_plugins([str(file)])
+    assert find_plugins([str(file)]).choose_metrics([name]) == [name]
 
 
 def test_two_classes_of_one_name_are_refused(tmp_path: Path) -> None:

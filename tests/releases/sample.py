@@ -9,21 +9,16 @@ The commands are those of `COMMANDS`, so that the test can give them again.
 
 from __future__ import annotations
 
-import inspect
 import json
 import platform
-import re
 import shutil
 import subprocess
 import sys
 import zipfile
 from pathlib import Path
-from pkgutil import resolve_name
 from tempfile import TemporaryDirectory
 
 import pandas as pd
-
-from bench.cli import cli
 
 PROFILE = """\
 name = "mine"
@@ -139,8 +134,8 @@ def _fill(folder: Path) -> None:
     shutil.copyfile(folder / "run/report/table1.csv", folder / "table1.csv")
     _write_lines(folder / "tables.txt", tables_of(folder / "run/report"))
     shutil.rmtree(folder / "run/report")
-    _write_lines(folder / "names.txt", _names(Path(__file__).parents[2] / "docs/interface.md"))
-    (folder / "options.json").write_text(json.dumps(_options(), indent=0, sort_keys=True))
+    snapshot = Path(__file__).resolve().with_name("snapshot.py")
+    subprocess.run([sys.executable, snapshot, snapshot.parents[2], folder / "interface.json"], check=True)
     if "--bundle" in _bench(folder, "report", "--help"):
         _bench(folder, "report", "run", "--out", "page", "--bundle", "whole.zip")
         _without_pictures(folder / "whole.zip", folder / "bundle.zip")
@@ -148,46 +143,10 @@ def _fill(folder: Path) -> None:
         _write_judgements(folder)
 
 
-def _options() -> dict[str, list[str]]:
-    """Returns the options of every command of this release."""
-    return {name: sorted(opt for p in command.params for opt in p.opts) for name, command in cli.commands.items()}
-
-
 def tables_of(report: Path) -> dict[str, list[str]]:
     """Returns the columns of the tables of a report by file; none for those in Markdown and LaTeX."""
     readers = {".csv": pd.read_csv, ".parquet": pd.read_parquet, ".md": lambda _: (), ".tex": lambda _: ()}
     return {path.name: list(readers[path.suffix](path)) for path in sorted(report.iterdir()) if path.suffix in readers}
-
-
-def parameters_of(thing: object) -> list[str]:
-    """Returns the parameters of a function or class: `*` before keyword-only ones, `=` behind optional ones."""
-    if not inspect.isfunction(thing) and not (inspect.isclass(thing) and inspect.isfunction(thing.__init__)):
-        return []
-    return [
-        "*" * (one.kind is one.KEYWORD_ONLY) + one.name + "=" * (one.default is not one.empty)
-        for one in inspect.signature(thing).parameters.values()
-        if one.kind not in (one.VAR_POSITIONAL, one.VAR_KEYWORD)
-    ]
-
-
-def _names(interface: Path) -> dict[str, list[str]]:
-    """Returns the parameters of all that the page lists, of what its modules define, and of methods of its classes."""
-    table = interface.read_text("utf-8").split("\n## Python\n")[1].split("\n## ")[0]
-    listed = [
-        name for cell in re.findall(r"^\| (`.*?) \|", table, re.MULTILINE) for name in re.findall("`(.+?)`", cell)
-    ]
-    found = {}
-    for name in listed:  # grows on the way
-        found[name] = parameters_of(thing := resolve_name(name))
-        if inspect.ismodule(thing):
-            own = re.findall(r"^(?:def |class |(?=\w+ = ))([A-Za-z]\w*)", inspect.getsource(thing), re.MULTILINE)
-            listed += [f"{name}.{member}" for member in own]
-        elif inspect.isclass(thing):
-            methods = [
-                member for member, value in vars(thing).items() if isinstance(value, property) or callable(value)
-            ]
-            listed += [f"{name}.{member}" for member in methods if not member.startswith("_")]
-    return found
 
 
 def _write_lines(file: Path, words: dict[str, list[str]]) -> None:

@@ -33,10 +33,11 @@ def test_old_members_and_arguments_lead_to_existing_ones():
     for reference, renamed in TABLE.members.items():
         cls = resolve_name(TABLE.current_reference(reference))
         source = "".join(inspect.getsource(base) for base in cls.__mro__ if base.__module__ != "builtins")
-        assert [new for new in renamed.values() if new not in source] == [], reference
+        assert [new for new in renamed.values() if new not in source and new not in TABLE.adapters] == [], reference
     for reference in [*TABLE.parameters, *TABLE.positional]:
         renamed = TABLE.parameters.get(reference, {})
-        names = [*renamed.values(), *(name for name in TABLE.positional.get(reference, ()) if name not in renamed)]
+        positional = [entry.partition("=")[0] for layout in TABLE.positional.get(reference, ()) for entry in layout]
+        names = [*renamed.values(), *(name for name in positional if name not in renamed)]
         parameters = inspect.signature(resolve_name(TABLE.current_reference(reference))).parameters
         assert {name.partition(".")[0] for name in names} <= parameters.keys(), reference
 

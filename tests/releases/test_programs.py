@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 import argparse
-import json
 import re
 import shlex
 import subprocess
 import sys
 from dataclasses import dataclass
 from pathlib import Path
-from pkgutil import resolve_name
 from runpy import run_module
 from typing import Any, NoReturn
 
@@ -19,7 +17,6 @@ import pytest
 
 from baselines.autoregressive import autoregress
 from baselines.svd import Svd
-from bench.cli import cli
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.errors import PluginError
@@ -30,7 +27,6 @@ from generators.weights import resolve_weights
 from metrics import Score, TrackReader, score_frames
 from metrics._compat.table import NameTable
 from tests.conftest import REPOSITORY
-from tests.releases.sample import parameters_of
 from tests.releases.test_releases import HERE
 from tests.unit.test_documents import unknown_words
 
@@ -76,25 +72,9 @@ def test_a_command_answers_under_its_earlier_name(
     assert f"python -m {now}" in capsys.readouterr().out
 
 
-@pytest.mark.parametrize("file", sorted(HERE.glob("*/options.json")), ids=lambda file: file.parent.name)
-def test_every_option_of_a_release_is_there(file: Path) -> None:
-    for name, options in json.loads(file.read_text()).items():
-        assert set(options) <= {option for param in cli.commands[name].params for option in param.opts}, name
-
-
 def lines_of(name: str) -> list[str]:
     """Returns the lines of a file in the samples of all releases."""
     return sorted({line for file in HERE.glob(f"*/{name}") for line in file.read_text().splitlines()})
-
-
-@pytest.mark.parametrize("line", lines_of("names.txt"), ids=lambda line: line.split()[0])
-def test_a_name_of_the_interface_takes_the_arguments_it_took(line: str) -> None:
-    name, *then = line.split()
-    now = parameters_of(resolve_name(name))
-    by_place = [word.strip("=") for word in then if not word.startswith("*")]
-    assert [word.strip("=") for word in now[: len(by_place)]] == by_place
-    assert {word.strip("*=") for word in then} <= {word.strip("*=") for word in now}
-    assert {word.strip("*") for word in now if "=" not in word} <= {word.strip("*") for word in then}
 
 
 @pytest.mark.parametrize("line", lines_of("commands.txt"))

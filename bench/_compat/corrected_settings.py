@@ -1,0 +1,101 @@
+"""Settings of packaged methods that release 0.3.0 corrected, and what becomes of the videos generated before.
+
+A video's key depends on its method's settings, so a corrected setting changes the key. If the correction does not
+affect the frames, the finished video is kept. Otherwise it is generated again, and a note names the settings.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+from typing import Any
+
+from bench.config.messages import printable
+from bench.config.profile import Settings
+from bench.config.provenance import release
+from bench.grid.grid import Grid
+from bench.store.store import Store
+
+_SKYREELS: dict[str, tuple[Any, Any]] = {
+    "scheduler_settings.flow_shift": (5.0, 8.0),
+    "arguments.guidance_scale": (5.0, 6.0),
+}
+
+CORRECTIONS: dict[str, dict[str, tuple[Any, Any]]] = {
+    "causvid": {"argv": ("checkpoints", "autoregressive_checkpoint")},
+    "magi1": {
+        "frame_step": (1, 4),
+        "env.PAD_DURATION": (None, "1"),
+        "env.OFFLOAD_T5_CACHE": (None, "true"),
+        "env.OFFLOAD_VAE_CACHE": (None, "true"),
+        "env.PYTORCH_CUDA_ALLOC_CONF": (None, "expandable_segments:True"),
+    },
+    "skyreels_v2_df_1_3b": _SKYREELS,
+    "skyreels_v2_df_14b": _SKYREELS,
+}
+"""The old and the corrected value, by method and setting. None means unset. In a list, one element was corrected."""
+
+SAME_FRAMES = ("causvid",)
+"""Methods whose correction does not affect the frames: only the name of CausVid's checkpoint directory changed."""
+
+_MAX_VALUE_LENGTH = 40
+
+
+def revert_corrections(method: str, settings: Settings) -> dict[str, Any]:
+    """Return a method's settings as they were before the corrections. Values that the user chose stay as they are.
+
+    Example:
+        >>> revert_corrections("magi1", {"frame_step": 4, "env": {"PAD_DURATION": "1", "RANK": "0"}})
+        {'frame_step': 1, 'env': {'RANK': '0'}}
+    """
+    reverted = {name: dict(value) if isinstance(value, dict) else value for name, value in settings.items()}
+    for setting, (old, corrected) in CORRECTIONS.get(method, {}).items():
+        table_name, _, name = setting.rpartition(".")
+        table = reverted.get(table_name, {}) if table_name else reverted
+        value = table.get(name)
+        if isinstance(value, list | tuple):
+            table[name] = [old if element == corrected else element for element in value]
+        elif value == corrected and old is None:
+            del table[name]
+        elif value == corrected:
+            table[name] = old
+    return reverted
+
+
+def explain_regenerated_videos(grid: Grid, store: Store) -> Iterator[str]:
+    """Yield a note for each method whose finished videos from an earlier release no longer match its settings."""
+    run = store.known()
+    if run is None or run.release == release():
+        return
+    changes = {
+        method: described
+        for method, stored in run.settings.get("methods", {}).items()
+        if method in grid.methods and (described := list(_describe_changes(stored, grid.methods[method])))
+    }
+    missing = {(cell.method, cell.seed, cell.prompt.text) for cell in grid.cells if not store.has_record(cell)}
+    if not changes or not missing:
+        return
+    finished = {(one.method, one.seed, one.prompt.text) for one in store.outlines() if one.status == "ok"}
+    for method, count in sorted(Counter(method for method, _, _ in missing & finished).items()):
+        if method in changes:
+            yield printable(
+                f"{count} finished {'video' if count == 1 else 'videos'} of {grid.titles[method]} from an earlier "
+                f"release will be generated again because these settings changed: {'; '.join(changes[method])}. "
+                f"To keep the videos, restore the old values with --set methods.{method}.NAME=VALUE."
+            )
+
+
+def _describe_changes(old: Settings, new: Settings, prefix: str = "") -> Iterator[str]:
+    """Yield one clause per changed setting. A top-level setting that only one release has is not a change."""
+    for name in dict.fromkeys([*old, *new]):
+        before, after = old.get(name), new.get(name)
+        if isinstance(after, tuple):
+            after = list(after)
+        if before == after or not (prefix or (name in old and name in new)):
+            continue
+        if isinstance(before, dict) and isinstance(after, dict):
+            yield from _describe_changes(before, after, f"{prefix}{name}.")
+        elif max(len(repr(before)), len(repr(after))) > _MAX_VALUE_LENGTH:
+            yield f"{prefix}{name}"
+        else:
+            yield f"{prefix}{name} from {'unset' if before is None else repr(before)} to {after!r}"

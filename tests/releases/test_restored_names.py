@@ -1,0 +1,34 @@
+"""Restored names compute what they computed in release 0.2.0."""
+
+import json
+from importlib import import_module
+from pathlib import Path
+
+import pytest
+
+from baselines.seine import Seine
+from metrics.clip import ClipScore
+from metrics.mawe import Mawe
+from metrics.seams import Seams
+
+
+@pytest.mark.filterwarnings("ignore:.* is deprecated; use :DeprecationWarning")
+def test_program_of_an_earlier_release_gives_the_same_results():
+    expected = json.loads((Path(__file__).parent / "3d66d7f/restored_results.json").read_text())
+    results = import_module("tests.releases.restored_program").compute_results()
+    assert results.keys() == expected.keys()
+    for name, value in expected.items():
+        assert results[name] == pytest.approx(value, rel=1e-5, abs=1e-6), name
+
+
+def test_positional_arguments_of_the_last_release_keep_their_meaning_without_a_warning():
+    assert Mawe("paper", 2.0).coeff == 2.0
+    assert Seams("ViT-L-14").clip_model == "ViT-L-14"
+    assert ClipScore("ViT-L-14", "openai", "", "float16").dtype == "float16"
+    assert Seine(64, 96, "my_weights", 3.0).guidance_scale == 3.0
+
+
+def test_positional_arguments_of_the_first_release():
+    with pytest.warns(DeprecationWarning, match="Passing arguments to Seine by position"):
+        seine = Seine("my_weights", "my_base", 8)
+    assert (seine.weights, seine.base, seine.num_frames) == ("my_weights", "my_base", 8)
