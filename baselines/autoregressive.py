@@ -34,6 +34,8 @@ from generators.api import Frames, Request, Start
 from generators.pipelines import check_option, check_sides
 from generators.seeds import chunk_seed
 
+__all__ = ["ChunkModel", "Extend", "Make", "autoregress", "continue_video"]
+
 Extend = Callable[[Frames, int], Frames]
 """(conditioning [C, h, w, 3], seed) -> [F, h, w, 3], whose first C frames re-render the conditioning frames."""
 

@@ -13,6 +13,8 @@ from itertools import chain
 from generators.api import Frames, Request, Start, method
 from generators.first_chunk import FirstChunk
 
+__all__ = ["Naive"]
+
 
 @method(
     name="naive",

@@ -15,6 +15,8 @@ from numpy.typing import NDArray
 from generators.api import Frames, Request, Start, method
 from generators.seeds import chunk_seed
 
+__all__ = ["Pan"]
+
 
 @method(name="pan", title="Pan", paper="", licence="none", continues_start=True, group="floor")
 @dataclass

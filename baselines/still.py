@@ -12,6 +12,8 @@ import numpy as np
 
 from generators.api import Frames, Request, Start, method
 
+__all__ = ["Still"]
+
 
 @method(name="still", title="Still", paper="", licence="none", continues_start=True, group="floor")
 @dataclass

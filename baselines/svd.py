@@ -15,6 +15,8 @@ from typing import Any
 from baselines.diffusers_pipeline.method import DiffusersVideo
 from generators.api import method
 
+__all__ = ["Svd"]
+
 
 def _arguments() -> dict[str, Any]:
     return {

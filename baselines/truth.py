@@ -12,6 +12,8 @@ from generators.api import Frames, Request, Start, UnsupportedRequestError, meth
 from generators.mini.grammar import Scene, parse
 from generators.mini.world import Clip
 
+__all__ = ["Truth"]
+
 
 @method(
     name="truth",

@@ -25,6 +25,28 @@ from pathlib import Path
 from types import FrameType
 from typing import ClassVar
 
+__all__ = [
+    "LONGEST",
+    "LONGEST_TRACE",
+    "PASSING",
+    "BenchError",
+    "ConfigError",
+    "CorruptFileError",
+    "Interruption",
+    "MethodFailure",
+    "MetricFailure",
+    "PassingError",
+    "PluginError",
+    "StoreError",
+    "interruptible",
+    "raise_if_passing",
+    "require_supported_platform",
+    "sanitized",
+    "storage_errors",
+    "traceback_of",
+    "wrap_errors",
+]
+
 LONGEST = 2000
 """Characters kept of the text of a foreign error."""
 

@@ -31,6 +31,23 @@ from typing import Any, ClassVar, Protocol, TypeVar
 import numpy as np
 from numpy.typing import NDArray
 
+__all__ = [
+    "NAME",
+    "Frames",
+    "Method",
+    "MethodClassInfo",
+    "MethodInfo",
+    "Request",
+    "Start",
+    "Stretch",
+    "TextChange",
+    "TimedFrames",
+    "Times",
+    "UnsupportedRequestError",
+    "method",
+    "method_class",
+]
+
 Frames = NDArray[np.uint8]
 """RGB video frames [T, H, W, 3], uint8 in 0..255, T >= 1: the only array type that packages exchange."""
 

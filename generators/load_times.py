@@ -16,6 +16,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 
+__all__ = ["importing", "load_times", "loading_weights"]
+
 _listener: ContextVar[list[float] | None] = ContextVar("_listener", default=None)
 
 

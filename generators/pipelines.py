@@ -24,6 +24,35 @@ from generators.weights import MissingWeightsError
 if TYPE_CHECKING:
     import torch
 
+__all__ = [
+    "DTYPES",
+    "OFFLOADS",
+    "TEXT_FILLS",
+    "ImageVaeSettings",
+    "PipelineSettings",
+    "check_option",
+    "check_sides",
+    "check_steps",
+    "clip_token_ids",
+    "compile_blocks",
+    "cpu_generator",
+    "encode_penultimate",
+    "encode_text",
+    "limit_vae_memory",
+    "load_network",
+    "load_part",
+    "load_pipeline",
+    "make_movable",
+    "place",
+    "private_noise",
+    "quicken",
+    "seeded_generator",
+    "silenced",
+    "torch_dtype",
+    "use_scheduler",
+    "wake_to_encode",
+]
+
 DTYPES = ("float32", "float16", "bfloat16")
 OFFLOADS = ("none", "model", "sequential")
 TEXT_FILLS = ("zero", "tokenizer")

@@ -40,6 +40,27 @@ from typing import ClassVar, Literal, Protocol, TypeVar, runtime_checkable
 import numpy as np
 from numpy.typing import NDArray
 
+__all__ = [
+    "BESIDE",
+    "DIRECTIONS",
+    "INPUTS",
+    "Accumulator",
+    "AssumedRate",
+    "ChangingText",
+    "Frames",
+    "ManyVideos",
+    "Metric",
+    "MetricInfo",
+    "Part",
+    "Resolving",
+    "Score",
+    "Series",
+    "StyledText",
+    "mean_or_none",
+    "metric",
+    "row_means",
+]
+
 Frames = NDArray[np.uint8]
 """RGB video frames [T, H, W, 3], uint8 in 0..255, T >= 1: the only array that packages exchange."""
 

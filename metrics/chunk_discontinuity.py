@@ -24,6 +24,8 @@ from metrics.vbench.dynamic_degree import FastestFlow, VBenchFlow
 if TYPE_CHECKING:
     from metrics.flow.raft_streaming import RaftFlow
 
+__all__ = ["PAIRS_PER_CHUNK", "ChunkDiscontinuity"]
+
 PAIRS_PER_CHUNK = 12
 """Frames of a chunk where nobody says how many chunks there are: three latent frames of today's models."""
 

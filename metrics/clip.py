@@ -19,6 +19,8 @@ from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, li
 from metrics.features.clip import ClipFeatures, ClipSettings
 from metrics.per_frame import SeriesMean
 
+__all__ = ["NO_DIRECTION", "ClipScore", "Float", "unit"]
+
 Float = TypeVar("Float", bound=np.floating[Any])
 
 NO_DIRECTION = "some features have length zero, and with it no direction to compare"

@@ -23,6 +23,8 @@ from metrics.api import Frames, Part, Score, metric
 from metrics.features.base import listed
 from metrics.per_frame import Columns, Windowed
 
+__all__ = ["HUES", "ColourDrift", "hue_shares", "overlap"]
+
 HUES = 180
 """Hues that OpenCV tells apart in 8-bit pictures, two degrees each."""
 

@@ -27,6 +27,30 @@ from numpy.typing import NDArray
 from metrics.api import Metric, Series
 from metrics.helios import eight_frames_at_both_ends
 
+__all__ = [
+    "DRIFTS",
+    "ENDS_SECONDS",
+    "END_SHARE",
+    "MOST_POINTS",
+    "PREFIXES",
+    "SEGMENT_SECONDS",
+    "VDE_CHUNKS",
+    "WINDOW_SECONDS",
+    "DriftDefinition",
+    "WindowValue",
+    "first_and_last_5s",
+    "frames_of_5s",
+    "portion",
+    "segment_starts",
+    "slope_10s",
+    "theil_sen",
+    "vde",
+    "vde_even",
+    "why_undefined",
+    "window_of",
+    "window_value",
+]
+
 PREFIXES = (120, 140, 160, 180, 200, 220, 240)
 """Frames of the growing prefixes. Source: StreamingT2V (arXiv:2403.14773 v2), stability curves, and its table's 240."""
 

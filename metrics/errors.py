@@ -5,6 +5,18 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+__all__ = [
+    "FULL_INSTALLATION",
+    "INSTALL_ALL",
+    "NETWORK_PACKAGES",
+    "MetricError",
+    "SettingError",
+    "VideoError",
+    "WeightsError",
+    "left_out",
+    "networks_for",
+]
+
 NETWORK_PACKAGES = frozenset(
     {"accelerate", "diffusers", "open_clip", "safetensors", "timm", "torch", "torchvision", "transformers"}
 )

@@ -26,6 +26,8 @@ from metrics.features.frame_statistics import DETAIL, EXPOSURE, LUMA, FrameStati
 from metrics.one_way import one_way, palettes
 from metrics.per_frame import Columns, Windowed
 
+__all__ = ["COLUMNS", "COUNTED", "DIGITS", "Exposure", "changes"]
+
 COLUMNS = ("exposure", "thumbnail", "detail")
 """Frame statistics that it reads."""
 

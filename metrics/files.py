@@ -12,6 +12,8 @@ from metrics.errors import VideoError, WeightsError
 from metrics.features.cache import FeatureCache, KeptFeatures, content_hash
 from metrics.scoring import VideoScorer
 
+__all__ = ["ScoredFile", "score_file"]
+
 
 @dataclass(frozen=True)
 class ScoredFile:

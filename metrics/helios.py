@@ -12,6 +12,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from types import MappingProxyType
 
+__all__ = ["END_FRAMES", "THRESHOLDS", "eight_frames_at_both_ends", "rating"]
+
 END_FRAMES = 8
 """Frames compared at either end."""
 

@@ -28,6 +28,8 @@ from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, li
 from metrics.features.flow_statistics import FlowSettings
 from metrics.per_frame import Columns, Windowed
 
+__all__ = ["Mawe"]
+
 
 @metric(
     name="mawe",

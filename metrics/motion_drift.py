@@ -18,6 +18,8 @@ from numpy.typing import NDArray
 from metrics.api import AssumedRate, Frames, Part, Score, Series, metric
 from metrics.vbench.dynamic_degree import DynamicDegree, VBenchFlow
 
+__all__ = ["MotionDrift"]
+
 
 @metric(
     name="motion_drift",

@@ -10,6 +10,18 @@ from typing import Any
 from metrics.api import Metric, MetricInfo
 from metrics.errors import SettingError, WeightsError
 
+__all__ = [
+    "BUILT_IN",
+    "DEFAULT",
+    "GROUP",
+    "GROUPS",
+    "PROFILES",
+    "RESERVED_METRICS",
+    "announced",
+    "chosen_metrics",
+    "metric_entry_points",
+]
+
 DEFAULT = ("mawe", "scuts")
 """Metrics of `metrics.score` where none are named."""
 

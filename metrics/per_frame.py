@@ -30,6 +30,8 @@ from metrics.errors import MetricError
 from metrics.features.base import FrameBuffer, listed
 from metrics.features.rows import FrameRows
 
+__all__ = ["FRAMES_AT_ONCE", "NO_PARTS", "Columns", "Measurement", "PerFrame", "SeriesMean", "Windowed"]
+
 FRAMES_AT_ONCE = 16
 """Frames that `measure` sees together, always but at the end of a video: a network may round by how many there are."""
 

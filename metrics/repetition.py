@@ -22,6 +22,17 @@ from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, li
 from metrics.features.frame_statistics import ANCHORS, THUMBNAIL, FrameStatistics, frame_columns
 from metrics.per_frame import Columns, Windowed
 
+__all__ = [
+    "LEAST_DISTANCE",
+    "SHORTEST_LAG",
+    "Repeat",
+    "Repetition",
+    "SinkCollapse",
+    "lag_distances",
+    "largest_return",
+    "norepeat",
+]
+
 LEAST_DISTANCE = 1.0
 """Smallest distance that a fall is divided by, in grey levels: coding alone changes a frozen video by less."""
 

@@ -16,6 +16,8 @@ from metrics.decoding.ahead import read_ahead
 from metrics.errors import WeightsError, networks_for
 from metrics.features.base import Arrays, Feature, FeaturePass, FeatureReader, PreparingPass, VideoFacts
 
+__all__ = ["HELPERS", "Prepared", "VideoScorer"]
+
 Prepared = Mapping[Feature, Future[Any]]
 """Work of other threads on the frames of one chunk, by feature."""
 

@@ -28,6 +28,8 @@ if TYPE_CHECKING:
     import numpy as np
     from numpy.typing import NDArray
 
+__all__ = ["DETECTOR_PACKAGE", "EFFECTIVE_WIDTH", "LOOK_AROUND", "MIN_SCENE_LEN", "SceneCuts"]
+
 DETECTOR_PACKAGE = "scenedetect-headless"
 """The distribution of PySceneDetect without windows on the screen."""
 

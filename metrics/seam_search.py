@@ -17,6 +17,17 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+__all__ = [
+    "ENOUGH",
+    "NEIGHBOURS",
+    "SEARCHED",
+    "SHORTEST_CHUNK",
+    "STANDS_OUT",
+    "Guess",
+    "guess_boundaries",
+    "relative_jumps",
+]
+
 SHORTEST_CHUNK = 4
 """Frames in the shortest chunk searched for: no method of the benchmark makes shorter ones."""
 

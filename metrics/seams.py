@@ -33,6 +33,8 @@ from metrics.features.frame_statistics import FrameStatistics, frame_columns
 from metrics.flow import NO_FLOW
 from metrics.seam_search import guess_boundaries
 
+__all__ = ["FLOORS", "LUMA", "Seams", "Signals", "contrasts", "pair_signals"]
+
 Signals = Mapping[str, NDArray[np.float64]]
 """Named signals [P], one value >= 0 per frame pair, larger where consecutive frames differ more."""
 

@@ -17,6 +17,8 @@ from metrics.errors import SettingError
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, listed
 from metrics.features.networks import TRANSNET_PACKAGE, ShotBoundaries, transnet_version
 
+__all__ = ["TransNetCuts", "cut_boundaries"]
+
 
 @metric(
     name="tcuts",

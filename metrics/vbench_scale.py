@@ -15,6 +15,8 @@ from types import MappingProxyType
 from metrics.named import GROUPS
 from metrics.vbench.totals import DIMENSIONS
 
+__all__ = ["RANGES", "final_scale"]
+
 RANGES: Mapping[str, tuple[float, float]] = MappingProxyType(
     {
         column: DIMENSIONS["temporal_flickering" if column == "flickering" else column]

@@ -57,6 +57,8 @@ from generators.pipelines import (
 from generators.seeds import chunk_seed
 from generators.weights import resolve_weights
 
+__all__ = ["DiffusersVideo"]
+
 SEED_LIMIT = 2**31
 """Pipelines that take a seed as a number expect one below this."""
 

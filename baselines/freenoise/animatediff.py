@@ -25,6 +25,8 @@ from generators.seeds import chunk_seed
 if TYPE_CHECKING:
     import torch
 
+__all__ = ["FreeNoiseAnimateDiff"]
+
 
 @method(
     name="freenoise_animatediff",

@@ -26,6 +26,8 @@ if TYPE_CHECKING:
 
     from baselines.networks.ddim import DdimSchedule, Prediction
 
+__all__ = ["FreeNoise"]
+
 SCHEDULES = ("uniform", "trailing")
 """VideoCrafter2's steps (the network predicts noise), or steps from zero signal on (it predicts velocity)."""
 

@@ -27,6 +27,8 @@ from generators.weights import resolve_weights
 if TYPE_CHECKING:
     from baselines.networks.text_embeddings import TextEmbedding
 
+__all__ = ["OpenSora"]
+
 STRETCH = 17
 """Frames the autoencoder encodes together. Source: opensora/models/vae/vae.py, micro_frame_size."""
 

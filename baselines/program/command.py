@@ -40,6 +40,8 @@ from generators.pipelines import check_option
 from generators.video_files import write_clip, write_pictures
 from generators.weights import MissingWeightsError
 
+__all__ = ["Command"]
+
 PLACEHOLDERS = (
     "prompt", "prompt_file", "start_video", "start_image", "start_dir", "num_frames", "new_frames", "latents",
     "rollouts", "seed", "height", "width", "fps", "out", "out_dir", "work",

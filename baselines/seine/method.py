@@ -25,6 +25,8 @@ from generators.weights import resolve_weights
 if TYPE_CHECKING:
     import torch
 
+__all__ = ["Seine"]
+
 STEPS = {"ddpm": 250, "ddim": 50}
 """Solver steps of each sampler: ddpm as released, ddim the fast setting."""
 

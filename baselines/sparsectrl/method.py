@@ -21,6 +21,8 @@ from generators.load_times import loading_weights
 from generators.pipelines import cpu_generator, load_network, place, private_noise, silenced
 from generators.weights import resolve_weights
 
+__all__ = ["SparseCtrl"]
+
 
 @method(
     name="sparsectrl",

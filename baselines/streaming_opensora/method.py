@@ -24,6 +24,8 @@ if TYPE_CHECKING:
 
     from generators.streaming_t2v.encoders import ImageEncoder
 
+__all__ = ["StreamingOpenSora"]
+
 
 @method(
     name="streaming_opensora",

@@ -53,6 +53,8 @@ from metrics.api import BESIDE, MetricInfo
 from metrics.fidelity import IDENTICAL
 from metrics.vbench_scale import RANGES, final_scale
 
+__all__ = ["Scores"]
+
 SEAMS = "seams"
 """Name of the metric whose series `seam` (first frame after a boundary) and `contrast` make the reading "seam"."""
 

@@ -367,8 +367,8 @@ def _refuse_group_names(methods: Mapping[str, Plugin[MethodInfo]]) -> None:
     user_groups = set(groups)
     if user_groups & methods.keys():
         user_groups -= {"sections", *(section.get("group") for section in packaged_sections().values())}
-    names = {name for name, plugin in methods.items() if not plugin.is_built_in}
+    names = {name for name, plugin in methods.items() if name in FIRST_NAMES or not plugin.is_built_in}
     taken = [(methods[name].origin, "method", name) for name in names & {*user_groups, *FIRST_GROUPS, *RESERVED}]
-    taken += [(groups[name], "group", name) for name in groups.keys() & {*RESERVED, *FIRST_NAMES}]
+    taken += [(groups[name], "group", name) for name in groups.keys() & {*RESERVED}]
     for origin, what, name in sorted(taken):
         raise PluginError(f"{origin}: a {what} {name!r} has the name of a group that is there already; choose another")

@@ -19,6 +19,19 @@ from generators.streaming_t2v.cam import FeatureExtractor, FrameEncoder, start_a
 from generators.streaming_t2v.network import Conditioning, NetworkConfig, StreamingNetwork, encoder_half, named
 from generators.streaming_t2v.unet import Encoded, VideoUNetConfig, video_unet
 
+__all__ = [
+    "Concatenation",
+    "IndependentNoise",
+    "NumberedFrames",
+    "SparseEncoder",
+    "SparseEncoding",
+    "WithoutCam",
+    "frame_positions",
+    "network_class",
+    "number_frames",
+    "pad_with_mask",
+]
+
 
 def network_class(config: NetworkConfig) -> type[StreamingNetwork]:
     """The class of the networks with a configuration: StreamingT2V's own or that of an ablation."""

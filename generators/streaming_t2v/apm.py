@@ -19,6 +19,8 @@ from torch.nn.functional import silu
 
 from generators.streaming_t2v.unet import attend, text_attentions
 
+__all__ = ["AnchorTokens", "AnchoredCrossAttention", "add_projection_blocks"]
+
 
 class AnchorTokens(nn.Module):
     """MLP from CLIP image embeddings to tokens in the text's space.

@@ -24,6 +24,19 @@ import numpy as np
 import torch
 from torch import Tensor
 
+__all__ = [
+    "Blending",
+    "ChunkedDenoising",
+    "LatentChunk",
+    "SharedNoise",
+    "Solver",
+    "Thresholds",
+    "cut",
+    "random_thresholds",
+    "randomized_blending",
+    "spans",
+]
+
 Blending = Literal["paper", "released", "shared_noise", "independent"]
 """How overlapping chunks are brought together.
 

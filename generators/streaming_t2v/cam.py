@@ -23,6 +23,15 @@ from torch import Tensor, nn
 
 from generators.streaming_t2v.unet import Encoded, EncoderHalf, VideoUNetConfig, encode, share_text_between_frames
 
+__all__ = [
+    "LOGIT_AT_START",
+    "FeatureExtractor",
+    "FeatureInjector",
+    "FrameEncoder",
+    "TemporalAttention",
+    "start_at_zero",
+]
+
 LOGIT_AT_START = 16.0
 """Attention logit, when training starts, of a feature of unit variance with itself."""
 

@@ -13,6 +13,8 @@ from transformers import CLIPTextModel, CLIPTokenizer, CLIPVisionModelWithProjec
 
 from generators.pipelines import encode_text
 
+__all__ = ["CLIP_MEAN", "CLIP_STD", "ImageEncoder", "LatentCodec", "TextEncoder", "clip_pixels"]
+
 CLIP_MEAN = (0.48145466, 0.4578275, 0.40821073)
 CLIP_STD = (0.26862954, 0.26130258, 0.27577711)
 

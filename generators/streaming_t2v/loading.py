@@ -30,6 +30,25 @@ from generators.streaming_t2v.unet import VideoUNetConfig
 from generators.weights import MissingWeightsError, resolve_weights
 from generators.weights.converted import opened
 
+__all__ = [
+    "FIXED_SIZES",
+    "find_component",
+    "load_base",
+    "load_codec",
+    "load_image_encoder",
+    "load_refiner_parts",
+    "load_refiner_unet",
+    "load_scheduler",
+    "load_streaming_network",
+    "load_text_encoder",
+    "new_network",
+    "read_config",
+    "read_network",
+    "refiner_folder",
+    "streaming_config",
+    "streaming_folder",
+]
+
 _CONFIG_FILES = {"tokenizer": "tokenizer_config.json", "scheduler": "scheduler_config.json"}
 
 FIXED_SIZES = {"transformer_in_heads": 8, "transformer_in_norm_groups": None, "temporal_conv_norm_groups": None}

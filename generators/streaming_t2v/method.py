@@ -22,6 +22,19 @@ if TYPE_CHECKING:
     from generators.streaming_t2v.refiner import Refiner
     from generators.streaming_t2v.streaming import StreamingStage, StreamState, Window
 
+__all__ = [
+    "BLENDINGS",
+    "LICENCE",
+    "StreamingT2V",
+    "StreamingT2VConcat",
+    "StreamingT2VNoApm",
+    "StreamingT2VNoCam",
+    "StreamingT2VRefined",
+    "StreamingT2VSparse",
+    "ablation",
+    "of_the_paper",
+]
+
 BLENDINGS = ("released", "paper", "shared_noise", "independent")
 """How chunks of the refiner are brought together; see `generators.streaming_t2v.blending`."""
 

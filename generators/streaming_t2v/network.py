@@ -26,6 +26,8 @@ from generators.streaming_t2v.cam import FeatureExtractor, FeatureInjector, Fram
 from generators.streaming_t2v.storage import StoredNetwork
 from generators.streaming_t2v.unet import Encoded, VideoUNetConfig, decode, encode, video_unet
 
+__all__ = ["DECODER_HALF", "Conditioning", "NetworkConfig", "ShortTerm", "StreamingNetwork", "encoder_half", "named"]
+
 ShortTerm = Literal["cam", "none", "concat", "sparse"]
 """How the last frames reach the network: through CAM, or as in one of the `ablations`."""
 

@@ -28,6 +28,16 @@ from generators.streaming_t2v.encoders import LatentCodec, TextEncoder
 from generators.streaming_t2v.sdedit import GuidedVelocity, SDEdit, refiner_sigmas
 from generators.streaming_t2v.unet import decode, encode, share_text_between_frames
 
+__all__ = [
+    "BLACK",
+    "CroppedUpsample",
+    "Placement",
+    "Refiner",
+    "Texts",
+    "check_latent_size",
+    "pad_rows_when_downsampling",
+]
+
 BLACK = -1.0
 
 Texts = Sequence[tuple[int, str]]

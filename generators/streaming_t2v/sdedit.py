@@ -24,6 +24,17 @@ from torch import Tensor
 
 from generators.streaming_t2v.blending import LatentChunk
 
+__all__ = [
+    "RELEASED_START",
+    "GuidedVelocity",
+    "Noise",
+    "SDEdit",
+    "guided_prediction",
+    "refiner_sigmas",
+    "solver_sigmas",
+    "timestep_of",
+]
+
 RELEASED_START = 599
 """Noise level, a timestep of 1000, from which the released pipeline starts: `total_noise_levels` - 1."""
 

@@ -17,6 +17,8 @@ from torch import Tensor
 from generators.streaming_t2v.encoders import ImageEncoder, LatentCodec, TextEncoder
 from generators.streaming_t2v.network import Conditioning, StreamingNetwork
 
+__all__ = ["Draw", "StreamState", "StreamingStage", "Window"]
+
 Draw = Callable[[tuple[int, ...]], Tensor]
 """Unit noise of a shape; calls come in a fixed order."""
 

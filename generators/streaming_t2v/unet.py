@@ -22,6 +22,19 @@ from diffusers.models.unets.unet_3d_blocks import CrossAttnDownBlock3D, CrossAtt
 from torch import Tensor, nn
 from torch.nn.functional import scaled_dot_product_attention
 
+__all__ = [
+    "Encoded",
+    "EncoderHalf",
+    "TextCrossAttention",
+    "VideoUNetConfig",
+    "attend",
+    "decode",
+    "encode",
+    "share_text_between_frames",
+    "text_attentions",
+    "video_unet",
+]
+
 
 @dataclass(frozen=True)
 class VideoUNetConfig:

@@ -44,6 +44,23 @@ from metrics.features.rows import DeviceRows
 if TYPE_CHECKING:
     from torch import Tensor
 
+__all__ = [
+    "Arrays",
+    "Feature",
+    "FeaturePass",
+    "FeatureReader",
+    "FrameBuffer",
+    "FramePass",
+    "Loaded",
+    "LoadedFeature",
+    "PreparingPass",
+    "TrackReader",
+    "TrackSource",
+    "VideoFacts",
+    "batches",
+    "listed",
+]
+
 Arrays = Mapping[str, NDArray[Any]]
 """Named arrays that a pass returns for a video, small enough to cache on disk."""
 

@@ -28,6 +28,16 @@ from metrics.decoding.sources import stored_file
 from metrics.errors import VideoError
 from metrics.features.base import Arrays, Feature, FeatureReader
 
+__all__ = [
+    "DEFAULT_LIMIT",
+    "FeatureCache",
+    "KeptFeatures",
+    "content_hash",
+    "content_name",
+    "default_folder",
+    "file_hashes",
+]
+
 DEFAULT_LIMIT = 2 * 1024**3
 """Bytes a cache may take. A 240-frame video takes about half a megabyte, nearly all of it CLIP features."""
 

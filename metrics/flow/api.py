@@ -12,6 +12,8 @@ from typing import TYPE_CHECKING, Protocol
 if TYPE_CHECKING:
     from torch import Tensor
 
+__all__ = ["FlowEstimator", "FlowPairs", "FlowStream"]
+
 
 @dataclass(frozen=True)
 class FlowPairs:

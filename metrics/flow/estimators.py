@@ -23,6 +23,19 @@ if TYPE_CHECKING:
 
     from metrics.flow.raft_streaming import RaftFlow
 
+__all__ = [
+    "ESTIMATORS",
+    "RAFT_UPDATES",
+    "VBENCH_UPDATES",
+    "WITHOUT_PTLFLOW",
+    "PairFlow",
+    "PairwiseFlow",
+    "load_estimator",
+    "load_vbench_raft",
+    "precision_identity",
+    "weights_identity",
+]
+
 ESTIMATORS = ("raft_large", "raft_small", "mini", "dis", "ptlflow:NAME")
 """The values of a metric's `flow` setting."""
 

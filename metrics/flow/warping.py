@@ -22,6 +22,8 @@ from dataclasses import dataclass
 import torch
 from torch import Tensor
 
+__all__ = ["PairNumbers", "forward_warp", "pair_numbers"]
+
 
 def forward_warp(image: Tensor, flow: Tensor) -> tuple[Tensor, Tensor]:
     """Returns the image moved along its flow, uint8 [N, C, H, W], and which cells are known, bool [N, H, W].

@@ -15,6 +15,8 @@ from metrics.features.base import VideoFacts
 from metrics.stability.degradation import Assessment, SeverityReader
 from metrics.stability.severity import find_onset
 
+__all__ = ["StableTime"]
+
 UNKNOWN_RATE = "stable time is measured in seconds, but the video has no frame rate; pass one with --fps"
 
 

@@ -28,6 +28,8 @@ from metrics.features.networks import DinoFeatures
 from metrics.one_way import one_way
 from metrics.per_frame import Columns, Windowed
 
+__all__ = ["DIGITS", "LAGS", "BackgroundConsistency", "SubjectConsistency", "consistency", "lag_curve", "similarities"]
+
 LAGS = (1, 2, 4, 8, 16, 32, 64, 128)
 """Distances in frames at which the lag curve is read."""
 

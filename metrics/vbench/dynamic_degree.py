@@ -29,6 +29,21 @@ if TYPE_CHECKING:
     from metrics.flow.api import FlowPairs
     from metrics.flow.raft_streaming import RaftFlow
 
+__all__ = [
+    "SAMPLED_FPS",
+    "DynamicDegree",
+    "FastestFlow",
+    "StaticPairs",
+    "StaticPairsPass",
+    "VBenchFlow",
+    "decision",
+    "is_static",
+    "sampling_step",
+    "stands_still",
+    "threshold",
+    "top_means",
+]
+
 SAMPLED_FPS = 8
 """Rate to which frames are thinned out. Source: VBench 45e79ec, `vbench/dynamic_degree.py`."""
 

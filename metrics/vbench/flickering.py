@@ -19,6 +19,8 @@ from metrics.features.frame_statistics import FrameStatistics, frame_columns
 from metrics.per_frame import SeriesMean
 from metrics.vbench.dynamic_degree import StaticPairs, stands_still
 
+__all__ = ["Flickering"]
+
 
 @metric(
     name="flickering",

@@ -25,6 +25,8 @@ from metrics.features.clip import ClipFeatures, ClipSettings
 from metrics.features.networks import MusiqScores
 from metrics.per_frame import SeriesMean
 
+__all__ = ["AestheticQuality", "ImagingQuality"]
+
 
 @metric(
     name="imaging_quality",

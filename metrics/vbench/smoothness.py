@@ -19,6 +19,8 @@ from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts
 from metrics.features.networks import InterpolationErrors
 from metrics.per_frame import SeriesMean
 
+__all__ = ["MotionSmoothness"]
+
 
 @metric(
     name="motion_smoothness",

@@ -18,6 +18,8 @@ from metrics.features.clip import ClipSettings
 from metrics.features.networks import ViClipFeatures
 from metrics.per_frame import SeriesMean
 
+__all__ = ["AppearanceStyle", "OverallConsistency"]
+
 
 @metric(
     name="overall_consistency",

@@ -15,6 +15,8 @@ from types import MappingProxyType
 
 from metrics.totals import Formula
 
+__all__ = ["DIMENSIONS", "LONG", "QUALITY", "SEMANTIC", "weighted"]
+
 DIMENSIONS: Mapping[str, tuple[float, float]] = MappingProxyType(
     {
         "subject_consistency": (0.1462, 1.0),

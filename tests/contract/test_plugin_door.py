@@ -125,7 +125,7 @@ def test_check_finds_what_is_wrong_with_a_method(tmp_path: Path, body: str, chec
 
 
 @pytest.mark.parametrize(
-    "name", ["../../evil", "Bad-Name", "", "a" * 65, "é", "all", "table", "first_chunk", "a/b", "a\\n"]
+    "name", ["../../evil", "Bad-Name", "", "a" * 65, "é", "all", "ablations", "first_chunk", "a/b", "a\\n"]
 )
 def test_names_that_are_paths_or_words_are_refused(tmp_path: Path, name: str) -> None:
     file = tmp_path / "candidate.py"

@@ -27,13 +27,15 @@ def earlier_run(tmp_path, monkeypatch):
     grid = plan(find_plugins(), profile, methods=",".join(CORRECTIONS), prompts="1")
     catalog = find_plugins().with_sections(profile.methods)
     folder = Path("results", RELEASED["name"])
-    for cell in grid.cells:
-        record = empty_record(grid, replace(cell, key=RELEASED["keys"][cell.method]), "ok", "")
+    cells = tuple(replace(cell, key=RELEASED["keys"][cell.method]) for cell in grid.cells)
+    for cell in cells:
+        record = empty_record(grid, cell, "ok", "")
+        record = replace(record, num_frames=2, height=8, width=8, fps=8.0, video_bytes=1, video_sha256="0" * 64)
         (folder / "cells" / cell.method).mkdir(parents=True)
-        (folder / "cells" / cell.method / f"{record.key}.mkv").touch()
+        (folder / "cells" / cell.method / f"{record.key}.mkv").write_bytes(b"0")
         write_record(folder / "cells" / cell.method / f"{record.key}.json", record)
     settings = {method: revert_corrections(method, own) for method, own in grid.methods.items()}
-    info = run_info(replace(grid, methods=settings), catalog, RELEASED["name"])
+    info = run_info(replace(grid, methods=settings, cells=cells), catalog, RELEASED["name"])
     write_info(folder / "run.json", replace(info, release="0.2.0"))
     return grid, catalog
 

@@ -14,7 +14,12 @@ from bench.cli import cli
 from bench.config.profile import load_profile
 from metrics._compat.table import NameTable
 from tests.conftest import REPOSITORY
-from tests.releases.snapshot import describe_flags, describe_parameters, describe_settings, setting_classes
+from tests.releases.snapshot import (
+    describe_flags,
+    describe_parameters,
+    describe_settings,
+    setting_classes,
+)
 
 HERE = Path(__file__).parent
 TABLE = NameTable.load()

@@ -4,6 +4,7 @@ import json
 from importlib import import_module
 from pathlib import Path
 
+import numpy as np
 import pytest
 
 from baselines.seine import Seine
@@ -18,7 +19,8 @@ def test_program_of_an_earlier_release_gives_the_same_results():
     results = import_module("tests.releases.restored_program").compute_results()
     assert results.keys() == expected.keys()
     for name, value in expected.items():
-        assert results[name] == pytest.approx(value, rel=1e-5, abs=1e-6), name
+        is_numeric = np.issubdtype(np.asarray(value).dtype, np.number)
+        assert results[name] == (pytest.approx(value, rel=1e-5, abs=1e-6) if is_numeric else value), name
 
 
 def test_positional_arguments_of_the_last_release_keep_their_meaning_without_a_warning():
