@@ -38,10 +38,10 @@ _RUN = re.compile(r"\d+(?:\.\d+)?|[^\W\d_]+")
 _SEED = re.compile(r"seed[-_ =/]?(\d+)", re.IGNORECASE)
 _LETTERS = re.compile(r"[^\W_]+")
 
-_DAY = r"20\d\d([-_.]?)(?:0[1-9]|1[0-2])\1(?:0[1-9]|[12]\d|3[01])"
+DATE = r"20\d\d([-_.]?)(?:0[1-9]|1[0-2])\1(?:0[1-9]|[12]\d|3[01])"
 _CLOCK = r"(?:[01]\d|2[0-3])[-_.:h]?[0-5]\d[-_.:m]?[0-5]\d"
 _TIME = re.compile(
-    rf"(?<!\d){_DAY}(?:[-_. t]*{_CLOCK})?(?!\d)|(?<![\d.])(?:[01]\d|2[0-3])([-_.:])[0-5]\d\2[0-5]\d(?!\d)"
+    rf"(?<!\d){DATE}(?:[-_. t]*{_CLOCK})?(?!\d)|(?<![\d.])(?:[01]\d|2[0-3])([-_.:])[0-5]\d\2[0-5]\d(?!\d)"
 )
 """A date with the time behind it, or a time alone: their numbers count no prompts."""
 

@@ -264,6 +264,9 @@ def test_batches_with_a_partial_last_batch_count_the_prompts(first_batch: int, f
     "template",
     [
         "20250301_10{}722",
+        "20250301_10{}7",
+        "2025-03-01_10-{}7-22.791931",
+        "output_173000000{}.37",
         "2025-03-01_10-{}7-22",
         "wan_20250301-10{}722",
         "20250301_10{0}722_{0}31",
@@ -272,3 +275,7 @@ def test_batches_with_a_partial_last_batch_count_the_prompts(first_batch: int, f
 )
 def test_dates_with_times_give_the_order(template: str) -> None:
     assert paired([template.format(minute) for minute in (0, 2, 5)], TEXTS[:3]).texts == tuple(TEXTS[:3])
+
+
+def test_a_counter_that_continues_from_an_earlier_run_gives_the_order() -> None:
+    assert paired(["video17", "video18", "video19"], TEXTS[:3]).texts == tuple(TEXTS[:3])

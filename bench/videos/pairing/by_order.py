@@ -2,21 +2,27 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 
 from bench.config.messages import printable
 from bench.errors import ConfigError
-from bench.videos.names import runs_of
+from bench.videos.names import DATE, runs_of
 from bench.videos.pairing.ambiguity import question
 from bench.videos.pairing.by_list import id_columns
 from bench.videos.pairing.numbers import LARGEST_SAMPLE, NumberField, follows_shared_number, number_fields
 from bench.videos.pairing.types import IN_ORDER, Listing, Pairing, Videos
 from metrics.natural_order import natural_order
 
+_TIMESTAMP = re.compile(
+    rf"(?<!\d)(?:{DATE}[-_. T]*[0-2]\d[-_.:h]?[0-5]\d(?:[-_.:m]?[0-5]\d)?|1\d{{9}})(?:\.\d+)?(?!\d)"
+)
+"""A date with a time, or a Unix time. Seconds and their fraction are optional."""
+
 
 def by_order(videos: Videos, listing: Listing) -> Iterator[Pairing]:
     """Yield the prompts in order, if there is one video per prompt and the names differ in a counter or a time."""
-    names = [runs_of(name) for name in videos.names]
+    names = [runs_of(_TIMESTAMP.sub(_as_one_number, name)) for name in videos.names]
     if len(names) != len(listing.texts) or len(set(names)) < len(names):
         return
     template = max(map(_template, names), key=len)
@@ -56,6 +62,10 @@ def in_list_order(videos: Videos, listing: Listing, requested: bool = False) -> 
     return Pairing(tuple(prompt_of[name] for name in videos.names), (), IN_ORDER, by_position=True)
 
 
+def _as_one_number(timestamp: re.Match[str]) -> str:
+    return re.sub(r"\D", "", timestamp.group())
+
+
 def _template(runs: Sequence[str]) -> list[str]:
     """Return a name with placeholders for its numbers and single letters."""
     return ["#" if run.isdecimal() else run if len(run) > 1 else "letter" for run in runs]
@@ -64,15 +74,16 @@ def _template(runs: Sequence[str]) -> list[str]:
 def _define_order(varying: Sequence[NumberField]) -> bool:
     """Return whether the numbers in which names differ give the order of generation.
 
-    A leading timestamp does, whatever follows it. A counter must be the only such number, and must not be part of a
-    word: `wan2` and `wan5` are two models.
+    A leading timestamp does, whatever follows it. A counter must be the only such number. If letters touch it,
+    it must clearly count: `video17` to `video19` do, but `wan2` and `wan3` are two models.
     """
     if not varying:
         return True  # The names differ in a letter.
     first = varying[0]
     if _is_timestamp(first) and first.num_distinct == len(first.values):
         return True
-    return len(varying) == 1 and first.may_count_prompts and first.standalone
+    clearly_counts = min(first.values) >= 10 and first.num_distinct > 2 and not first.has_gaps
+    return len(varying) == 1 and first.may_count_prompts and (first.standalone or clearly_counts)
 
 
 def _is_timestamp(field: NumberField) -> bool:

@@ -120,3 +120,12 @@ def test_lpips_threads_fit_into_the_memory_budget():
     measured_per_thread = 850e6  # at 832 x 480
     threads = reference_phase.thread_count(832 * 480, with_lpips=True, cores=128)
     assert 1 <= threads <= reference_phase.MEMORY_BUDGET / measured_per_thread
+
+
+def test_on_a_ray_cluster_the_workers_compare_and_the_head_loads_no_metric(monkeypatch):
+    pytest.importorskip("ray")
+    write_rows("ab")
+    bench.score(["fast", "base"], metrics="flickering", out="out")
+    monkeypatch.setattr(Psnr, "beside", lambda *_: pytest.fail("the head node loaded a metric"))
+    table = fast_scores("fast", reference="base", executor="ray", set={"run.workers": 1})
+    assert table[table.metric == "psnr"].value.tolist() == [RIGHT_PARTNER] * 2
