@@ -64,7 +64,7 @@ def compare(
     if new is None:
         if reference:
             raise ConfigError(f"--reference compares the videos of two versions: name the new one behind {old}")
-        click.echo(version_tables.power_text(old, power_of(open_sides(old), options)))
+        answer(version_tables.power_text(old, power_of(open_sides(old), options)))
         return
     gate = fail_if_worse or reference or bool(margins)
     files = (

@@ -10,8 +10,10 @@ Example:
 from __future__ import annotations
 
 import re
+from typing import TYPE_CHECKING
 
-import pandas as pd
+if TYPE_CHECKING:
+    import pandas as pd
 
 FORMULA = ("=", "+", "-", "@", "\t", "\n")
 """Beginnings of cells that spreadsheets take for a formula, some of them after a tab or a return."""

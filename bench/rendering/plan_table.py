@@ -16,6 +16,7 @@ from textwrap import shorten
 from bench.config.messages import printable, some_of
 from bench.grid.grid import Grid
 from bench.grid.references import ReferencePairs
+from bench.rendering.csv_text import printed
 from bench.rendering.text_table import text_table
 from bench.store.cell import Cell
 from bench.videos.manifest import VideoEntry
@@ -55,7 +56,7 @@ def plan_table(grid: Grid, videos: Sequence[VideoEntry], compact: bool = False) 
                     str(len(cells)),
                     _count({cell.prompt.text for cell in cells} - {""}, [listed for _, listed in of_row]),
                     _abbreviate(_path(cells[0])) if compact else near(_path(cells[0])),
-                    shorten(cells[0].prompt.text, PROMPT_WIDTH, placeholder="…") or "-",
+                    shorten(printed(cells[0].prompt.text), PROMPT_WIDTH, placeholder="…") or "-",
                     "; ".join(by for by, _ in of_row if by) or "-",
                 )
             )
@@ -98,8 +99,9 @@ def pairs_table(grid: Grid, pairs: ReferencePairs | None = None) -> str:
     for cell in (*grid.cells[:ENDS], *grid.cells[-ENDS:]) if long else grid.cells:
         prompt = cell.prompt
         text = " ".join([prompt.text or "-", *(f"[{change.at}] {change.text}" for change in prompt.changes)])
+        scored_by = printed(prompt.score_prompt)
         partner = _label(partners[cell.key]) if cell.key in partners else ""
-        lines.append((_label(cell), text, grid.titles[cell.method], str(cell.seed), prompt.score_prompt, partner))
+        lines.append((_label(cell), printed(text), grid.titles[cell.method], str(cell.seed), scored_by, partner))
     used = [column for column in zip(*lines, strict=True) if any(column[1:])]
     table = text_table(list(zip(*used, strict=True)))
     if not long:

@@ -21,6 +21,7 @@ from bench.analysis.statistics import NO_SUMMARY, is_defined
 from bench.analysis.summary import summaries, summarised
 from bench.config.messages import listed_words
 from bench.config.provenance import release
+from bench.rendering.csv_text import printed
 from bench.rendering.plan_table import ENDS, PROMPT_WIDTH, near
 from bench.rendering.tables import is_identical
 from bench.rendering.text_table import text_table
@@ -52,7 +53,7 @@ def format_video_table(records: Sequence[Record], metrics: Sequence[MetricInfo])
     videos = [
         (
             near(record.source),
-            shorten(record.prompt.text, PROMPT_WIDTH, placeholder="…") or "-",
+            shorten(printed(record.prompt.text), PROMPT_WIDTH, placeholder="…") or "-",
             record.title,
             str(record.num_frames or "-"),
             *(_shown(_value(record, metric.name), metric.unit) for metric in metrics),

@@ -149,3 +149,15 @@ def test_the_column_is_named_if_the_seeds_collide(capsys):
 def test_columns_that_describe_the_prompt_give_no_warning(capsys):
     collect([], "", manifest("category", lambda index, model: f"kind {index}"))
     assert "warning" not in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("options", [["--dry-run"], []])
+def test_terminal_escape_codes_in_a_prompt_are_dropped_from_tables(capsys, options):
+    write_video("videos/a.mp4")
+    prompt = "\x1b]0;title\x07a \x1b[1;31mred\x1b[0m kite"
+    Path("m.jsonl").write_text(json.dumps({"path": "videos/a.mp4", "prompt": prompt}))
+    assert call("score", "m.jsonl", "--metrics", "flickering", *options) == 0
+    output = capsys.readouterr()
+    for text in (output.out, output.err):
+        assert "a red kite" in text
+        assert "31m" not in text

@@ -1,8 +1,11 @@
 """`--reference` finds the right partner of every video, and the comparison can be interrupted and sharded."""
 
 import signal
+import subprocess
+import sys
 import threading
 import time
+from importlib.util import find_spec
 from pathlib import Path
 
 import numpy as np
@@ -122,10 +125,16 @@ def test_lpips_threads_fit_into_the_memory_budget():
     assert 1 <= threads <= reference_phase.MEMORY_BUDGET / measured_per_thread
 
 
-def test_on_a_ray_cluster_the_workers_compare_and_the_head_loads_no_metric(monkeypatch):
-    pytest.importorskip("ray")
+RAY_HEAD = """
+import bench
+from metrics.fidelity import Psnr
+Psnr.beside = None  # Only the workers can load the metric.
+bench.score("fast", reference="base", metrics="psnr", out="out", executor="ray", set={"run.workers": 1})
+"""
+
+
+@pytest.mark.skipif(find_spec("ray") is None, reason="the extra `ray` is not installed")
+def test_on_a_ray_cluster_the_workers_compare_and_the_head_loads_no_metric():
     write_rows("ab")
-    bench.score(["fast", "base"], metrics="flickering", out="out")
-    monkeypatch.setattr(Psnr, "beside", lambda *_: pytest.fail("the head node loaded a metric"))
-    table = fast_scores("fast", reference="base", executor="ray", set={"run.workers": 1})
-    assert table[table.metric == "psnr"].value.tolist() == [RIGHT_PARTNER] * 2
+    subprocess.run([sys.executable, "-c", RAY_HEAD], check=True)
+    assert bench.load("out").query("method == 'fast'").value.tolist() == [RIGHT_PARTNER] * 2
