@@ -97,7 +97,7 @@ def _videos(found: Found, prompts: Sequence[ListedPrompt] = ()) -> list[VideoEnt
         if others := [entry for entry in entries_of(Path(word)) if entry not in used]:
             say(f"note: {printable(word)}: left out, no videos: {_names_of(others)}")
     videos = [VideoEntry(path, folder=row) for path, row in zip(paths, row_folders(word, paths), strict=True)]
-    return videos if found.metadata and not prompts else [with_metadata(video) for video in videos]
+    return videos if found.metadata and not prompts else with_metadata(videos)
 
 
 def _label(prompts: str | Sequence[str]) -> str:
@@ -147,7 +147,7 @@ def _checked_manifest(videos: Sequence[VideoEntry], manifest: str) -> list[Video
         ConfigError: the files contradict the manifest's prompts.
     """
     # A manifest leaves nothing to names, so the seeds in them are not used.
-    videos = [_with_embedded_prompt(replace(with_metadata(video), seed_hint=None)) for video in videos]
+    videos = [_with_embedded_prompt(replace(video, seed_hint=None)) for video in with_metadata(videos)]
     check_embedded_prompts(videos, inferred=False)
     if warning := merged_models_warning(videos, manifest):
         say(f"warning: {warning}")

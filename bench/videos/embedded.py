@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import math
 import re
+from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
 from bench.config.messages import printable, say, some_of
 from bench.errors import ConfigError
-from bench.videos.comfyui import read_generation
+from bench.videos.comfyui import Generation, read_generation
 from bench.videos.manifest import VideoEntry
 from bench.videos.names import folded, seed_in
 from bench.videos.pairing.ambiguity import quoted
@@ -21,13 +23,31 @@ from metrics.decoding.sources import absolute
 
 BY_METADATA = "the prompts stored in the files"
 
+SAMPLED_VIDEOS = 16
+"""Videos per row that are searched for metadata before all are, so that planning a large run stays fast."""
 
-def with_metadata(video: VideoEntry) -> VideoEntry:
-    """Return a video with the prompt that its file stores, and the seed that its name or its file mentions."""
-    generation = read_generation(Path(video.path))
-    named_seed = seed_in(_name(video))
-    seed = stated_seed(named_seed) if named_seed else generation.seed
-    return replace(video, embedded_prompt=generation.prompt, seed_hint=seed)
+
+def with_metadata(videos: Sequence[VideoEntry]) -> list[VideoEntry]:
+    """Return videos with the prompts that their files store, and the seeds that their names or files mention."""
+    rows: dict[tuple[Path, str], list[str]] = defaultdict(list)
+    for video in videos:
+        rows[video.row_folder, video.method].append(video.path)
+    generations = {path: generation for paths in rows.values() for path, generation in _read_row(paths).items()}
+    found = []
+    for video in videos:
+        generation = generations.get(video.path, Generation())
+        named_seed = seed_in(_name(video))
+        seed = stated_seed(named_seed) if named_seed else generation.seed
+        found.append(replace(video, embedded_prompt=generation.prompt, seed_hint=seed))
+    return found
+
+
+def _read_row(paths: Sequence[str]) -> dict[str, Generation]:
+    """Return the metadata of a row's videos by path; nothing if a sample of them has none."""
+    sample = paths[:: math.ceil(len(paths) / SAMPLED_VIDEOS)]
+    if all(read_generation(Path(path)) == Generation() for path in sample):
+        return {}
+    return {path: read_generation(Path(path)) for path in paths}
 
 
 def with_pattern_seed(video: VideoEntry, pattern: str) -> VideoEntry:

@@ -1,12 +1,14 @@
 """Which logged videos count for a training step."""
 
+import subprocess
+import sys
 import time
 from dataclasses import replace
 
 import pytest
 
 from bench.analysis.monitoring.step_log import NewVideo, StepLog
-from bench.analysis.monitoring.writer import Writer, register_writer
+from bench.analysis.monitoring.writer import Writer, is_running, register_writer
 from bench.errors import ConfigError
 
 
@@ -83,3 +85,16 @@ def test_the_rank_comes_from_the_environment(tmp_path, monkeypatch):
     monkeypatch.setenv("RANK", "first")
     with pytest.raises(ConfigError, match="RANK must be an integer"):
         register_writer(tmp_path)
+
+
+def test_a_writer_counts_as_running_until_it_is_killed(tmp_path):
+    script = (
+        "import pathlib, sys; from bench.analysis.monitoring.writer import register_writer\n"
+        "print(register_writer(pathlib.Path(sys.argv[1])).id, flush=True); input()"
+    )
+    command = [sys.executable, "-c", script, tmp_path]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
+        writer_id = process.stdout.readline().strip()
+        assert is_running(tmp_path, writer_id)
+        process.kill()
+    assert not is_running(tmp_path, writer_id)
