@@ -1,11 +1,8 @@
 """`--reference` finds the right partner of every video, and the comparison can be interrupted and sharded."""
 
 import signal
-import subprocess
-import sys
 import threading
 import time
-from importlib.util import find_spec
 from pathlib import Path
 
 import numpy as np
@@ -13,6 +10,8 @@ import pytest
 
 import bench
 from bench.execution import reference_phase
+from bench.execution.executors.pool import Pool
+from bench.execution.executors.processes import OneProcess
 from bench.store.ffv1 import VideoWriter
 from metrics.fidelity import Psnr
 from tests.tiny_grid import call
@@ -125,16 +124,13 @@ def test_lpips_threads_fit_into_the_memory_budget():
     assert 1 <= threads <= reference_phase.MEMORY_BUDGET / measured_per_thread
 
 
-RAY_HEAD = """
-import bench
-from metrics.fidelity import Psnr
-Psnr.beside = None  # Only the workers can load the metric.
-bench.score("fast", reference="base", metrics="psnr", out="out", executor="ray", set={"run.workers": 1})
-"""
+def test_on_a_cluster_the_workers_compare_and_the_head_loads_no_metric(monkeypatch):
+    """A worker process of this machine stands in for the Ray actors."""
 
+    def open_cluster(grid, store, tasks):
+        return Pool(grid, store, hire=lambda: OneProcess(grid, store.location, [None]), size=lambda: 1)
 
-@pytest.mark.skipif(find_spec("ray") is None, reason="the extra `ray` is not installed")
-def test_on_a_ray_cluster_the_workers_compare_and_the_head_loads_no_metric():
     write_rows("ab")
-    subprocess.run([sys.executable, "-c", RAY_HEAD], check=True)
-    assert bench.load("out").query("method == 'fast'").value.tolist() == [RIGHT_PARTNER] * 2
+    monkeypatch.setattr("bench.execution.executors.ray.actors", open_cluster)
+    monkeypatch.setattr(Psnr, "beside", lambda *_: pytest.fail("the head node loaded a metric"))
+    assert fast_scores("fast", reference="base", executor="ray").value.tolist() == [RIGHT_PARTNER] * 2
