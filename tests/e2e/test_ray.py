@@ -20,7 +20,7 @@ import pytest
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.config.provenance import installed
-from bench.errors import ConfigError, StoreError
+from bench.errors import BenchError, ConfigError, StoreError
 from bench.execution.executors.ray import check_node, connect, fits
 from bench.execution.run import execute
 from bench.execution.summary import RunSummary
@@ -201,6 +201,41 @@ def test_a_cell_that_kills_its_worker_three_times_says_so(here: Path, cluster: A
     clause = f"died on node {socket.gethostname()}"
     assert failed.reason == f"its worker was lost 3 times: {clause}"
     assert failed.lost == (clause,) * 3
+
+
+def test_a_worker_that_cannot_start_reports_the_cause(here, cluster, monkeypatch):
+    monkeypatch.setattr("bench.execution.executors.pool.STARTS", 1)
+    Path("plugin.py").write_text(f"{PLUGIN}\nif os.getpid() != {os.getpid()}:\n    import only_on_the_driver\n")
+    with pytest.raises(BenchError, match=r"could not start: .*plugin.py.*No module named 'only_on_the_driver'"):
+        ran("out", f"run.address={cluster.address}", "run.workers=1")
+
+
+def test_an_autoscaling_cluster_is_asked_for_a_node(here, cluster, monkeypatch, capsys):
+    import ray
+
+    def autoscale_and_wait(*arguments, **options):
+        """Add a GPU node for the pending request, as an autoscaler would."""
+        (request,) = ray.util.placement_group_table().values()
+        assert request["bundles"] == {0: {"CPU": 1, "GPU": 1}}
+        nodes.append(cluster.add_node(num_cpus=1, num_gpus=1))
+        return wait(*arguments, **options)
+
+    wait = ray.wait
+    with monkeypatch.context() as patch:
+        patch.setenv("RAY_NODE_TYPE_NAME", "cpu-group")  # An autoscaler starts its nodes with this variable.
+        nodes = [cluster.add_node(num_cpus=0)]
+    options = [f"run.address={cluster.address}", "run.workers=1"]
+    try:
+        with monkeypatch.context() as patch:
+            patch.setattr(ray, "wait", autoscale_and_wait)
+            assert ran("out", *options, "run.gpus_per_worker=1").ok == 2
+        assert "no node has 1 CPUs, 1 GPUs yet" in capsys.readouterr().err
+        monkeypatch.setattr("bench.execution.executors.ray.SCALE_UP_SECONDS", 0.1)
+        with pytest.raises(ConfigError, match="no node of the cluster has that"):
+            ran("never", *options, "run.gpus_per_worker=3")
+    finally:
+        for node in nodes:
+            cluster.remove_node(node)
 
 
 def test_a_worker_that_is_asked_to_end_puts_nothing_down_as_the_methods_fault(here: Path, cluster: Any) -> None:

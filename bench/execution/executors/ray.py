@@ -12,6 +12,7 @@ Example:
 
 from __future__ import annotations
 
+import json
 import logging
 import os
 import secrets
@@ -21,10 +22,12 @@ from collections.abc import Iterator, Mapping
 from concurrent.futures import Future
 from contextlib import contextmanager, redirect_stdout
 from dataclasses import replace
+from itertools import takewhile
 from pathlib import Path
 from typing import Any
 
 from bench.config.cores import usable_cores
+from bench.config.messages import one_line, say
 from bench.config.profile import Run
 from bench.config.provenance import installed
 from bench.errors import ConfigError, StoreError
@@ -40,6 +43,12 @@ PATIENCE = 2.0
 ANSWER_SECONDS = 5.0
 """How long an address may take to answer."""
 
+SCALE_UP_SECONDS = 1200.0
+"""How long to wait for an autoscaler to add the first suitable node. Cloud machines with GPUs take minutes to start."""
+
+AUTOSCALER_STATUS = b"__autoscaling_status"
+"""The key under which version 1 of Ray's autoscaler publishes its status in the cluster's key-value store."""
+
 GIGABYTE = 1e9
 
 
@@ -50,6 +59,8 @@ def actors(grid: Grid, store: Store, tasks: int) -> Iterator[Pool]:
     sent = replace(grid, cells=())
     # Ray prints a paragraph about every lost worker to standard output; what matters of it is in the pool's notes.
     with Path(os.devnull).open("w") as nowhere, redirect_stdout(nowhere), connect(run.address, run.workers, need):
+        if not room(need) and run.address != "local" and _has_autoscaler():
+            _wait_for_node(need)
         refuse(need)
         with Pool(
             grid,
@@ -125,6 +136,8 @@ def _ending(error: Exception, node: str) -> str:
     """Returns how an actor was lost, in a clause."""
     import ray.exceptions as known
 
+    if not node:  # The actor has not answered yet.
+        return f"could not start: {_extract_cause(error)}"
     if isinstance(error, known.OutOfMemoryError):
         return f"killed on node {node} by Ray's memory monitor, because memory ran out: try fewer --workers"
     if isinstance(error, known.ActorUnavailableError):
@@ -132,6 +145,13 @@ def _ending(error: Exception, node: str) -> str:
     if isinstance(error, known.RayActorError):
         return f"died on node {node}" + (", which was preempted" if error.preempted else "")
     return f"lost on node {node} ({type(error).__name__})"
+
+
+def _extract_cause(error: Exception) -> str:
+    """Return the end of Ray's error message, which follows the indented traceback or details of the actor."""
+    lines = str(error).strip().splitlines()
+    last_lines = list(takewhile(lambda line: not line.startswith((" ", "\t")), reversed(lines)))
+    return one_line(" ".join(last_lines[::-1] or lines[-1:])) or type(error).__name__
 
 
 # -- the cluster -------------------------------------------------------------------------------------------------------
@@ -159,13 +179,48 @@ def refuse(need: Mapping[str, float]) -> None:
     if room(need):
         return
     most = {name: max(node["Resources"].get(name, 0.0) for node in _nodes()) for name in ("CPU", "GPU")}
-    gpus = f", {need['GPU']:g} GPUs" if "GPU" in need else ""
-    memory = f", {need['memory'] / GIGABYTE:g} GB of memory" if "memory" in need else ""
     raise ConfigError(
-        f"a worker needs {need['CPU']:g} CPUs{gpus}{memory}, and no node of the cluster has that: the most on one node "
+        f"a worker needs {_describe_resources(need)}, and no node of the cluster has that: the most on one node "
         f"are {most['CPU']:g} CPUs and {most['GPU']:g} GPUs. Give a smaller --gpus-per-worker or --cpus-per-worker, or "
         "--set run.device=cpu"
     )
+
+
+def _describe_resources(need: Mapping[str, float]) -> str:
+    gpus = f", {need['GPU']:g} GPUs" if "GPU" in need else ""
+    memory = f", {need['memory'] / GIGABYTE:g} GB of memory" if "memory" in need else ""
+    return f"{need['CPU']:g} CPUs{gpus}{memory}"
+
+
+def _has_autoscaler() -> bool:
+    """Return whether an autoscaler manages the nodes.
+
+    A managed node has a type from the cluster's configuration. Version 2 of the autoscaler puts it in a label.
+    Version 1 lists it in its status, where a node that was started by hand has the type "node_ID".
+    """
+    import ray
+    from ray.experimental.internal_kv import _internal_kv_get
+
+    if any(node["Labels"].get("ray.io/node-group") for node in _nodes()):
+        return True
+    status = json.loads(_internal_kv_get(AUTOSCALER_STATUS) or "{}")
+    types = set(status.get("autoscaler_report", {}).get("active_nodes", {}))
+    return bool(types - {f"node_{node['NodeID']}" for node in ray.nodes()})
+
+
+def _wait_for_node(need: Mapping[str, float]) -> None:
+    """Request the resources of one worker, so that the autoscaler adds a node, and wait for a limited time."""
+    import ray
+
+    say(
+        f"note: no node has {_describe_resources(need)} yet. Waiting up to {SCALE_UP_SECONDS / 60:g} minutes for the "
+        "cluster to add one; press Ctrl-C if it does not autoscale."
+    )
+    request = ray.util.placement_group([dict(need)])
+    try:
+        ray.wait([request.ready()], timeout=SCALE_UP_SECONDS)
+    finally:
+        ray.util.remove_placement_group(request)
 
 
 def check_node(store: Store, created: str, version: str | None) -> str:
