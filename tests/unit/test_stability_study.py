@@ -42,6 +42,13 @@ def test_an_invalid_label_file_is_rejected(tmp_path, text, message):
         read_labels(tmp_path / "labels.csv")
 
 
+def test_a_label_file_from_a_spreadsheet_is_read(tmp_path):
+    (tmp_path / "labels.csv").write_bytes(
+        b"\xef\xbb\xbfPath;Source;Severity;Onset seconds;Static\r\na.mp4;x;2;1.5;0\r\n"
+    )
+    assert read_labels(tmp_path / "labels.csv") == [Label("a.mp4", "x", 2, 1.5, 0)]
+
+
 def make_measured(source, severity, size):
     """Return a video in which every signal grows linearly to `size`. Clean videos are static, and the others move."""
     ramp = np.linspace(0, size, 20)

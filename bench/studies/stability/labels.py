@@ -46,16 +46,18 @@ def read_labels(file: Path) -> list[Label]:
         ConfigError: The file is unreadable or empty, lacks a column, or has an invalid row.
     """
     try:
-        reader = csv.reader(io.StringIO(file.read_text(encoding="utf-8-sig")), strict=True)
+        text = file.read_text(encoding="utf-8-sig")
+        delimiter = max(",;\t", key=text.lstrip().partition("\n")[0].count)
+        reader = csv.reader(io.StringIO(text), delimiter=delimiter, strict=True)
         rows = [(reader.line_num, [cell.strip() for cell in row]) for row in reader if "".join(row).strip()]
     except (OSError, UnicodeDecodeError, csv.Error) as error:
         raise ConfigError(f"Cannot read the label file {file} as UTF-8 CSV: {error}") from error
     if len(rows) < 2:
         raise ConfigError(f"{file} lists no videos. It needs a header and one row per video.")
-    header = [name.lower() for name in rows[0][1]]
+    header = ["_".join(name.lower().replace("-", " ").split()) for name in rows[0][1]]
     for name in (*REQUIRED_COLUMNS, "onset_seconds", "static"):
         if header.count(name) > 1 or (name in REQUIRED_COLUMNS and name not in header):
-            raise ConfigError(f"{file} must have exactly one column {name!r}. Separate the columns with commas.")
+            raise ConfigError(f"{file} must have exactly one column {name!r}, named in its first line.")
 
     labels: dict[str, Label] = {}
     for line, cells in rows[1:]:
