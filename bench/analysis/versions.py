@@ -63,6 +63,9 @@ __all__ = [
 SEEN = {PICTURE: 0.4, NOISE.name: 0.25, BLUR.name: 0.1}
 """Smallest loss that counts, in the metric's unit: nobody sees less, and coding a video again may cost as much."""
 
+SEEN_IF_BUILT_IN = {"degradation": 0.2, "stagnation": 5.0, "stable_time": 0.5}
+"""Like `SEEN`, but not for plugins of these names. Smaller losses are below what these metrics can resolve."""
+
 NO_GAIN = frozenset({NOISE.name, BLUR.name})
 """Faults of which less is no gain by itself: compression takes noise out, too."""
 
@@ -411,7 +414,8 @@ def _verdict(metric: MetricInfo, test: PairedTest, still: bool) -> Verdict:
         return "no difference shown"
     loss = test.difference if metric.better == "lower" else -test.difference
     if loss > 0:
-        return "worse" if loss >= SEEN.get(metric.name, 0.0) else "not worse"
+        thresholds = SEEN_IF_BUILT_IN if is_added(metric) else SEEN
+        return "worse" if loss >= thresholds.get(metric.name, 0.0) else "not worse"
     return "not worse" if still or metric.name in NO_GAIN else "better"
 
 

@@ -174,6 +174,7 @@ def _print_results(records: Sequence[Record], metrics: Sequence[MetricInfo], sto
 
 def _conclude(grid: Grid, store: Store, summary: RunSummary, json_path: Path | None) -> NoReturn:
     """Prints the scores, writes them as JSON where asked, and ends the process."""
+    from bench.analysis.stability import describe_detector
     from bench.rendering import scores_table
 
     for line in summary.remarks():
@@ -185,6 +186,8 @@ def _conclude(grid: Grid, store: Store, summary: RunSummary, json_path: Path | N
         say(hint)
     for warning in scores_table.damage(records):
         say(f"warning: {warning}")
+    if detector := describe_detector(records):
+        say(detector)
     _print_results(records, metrics, store, summary)
     earlier = Path(store.location, "scores.json")  # release 0.1.0 (d6e5b39) wrote one: it must not keep old numbers
     for path in filter(None, (json_path, earlier if earlier.is_file() else None)):  # last: a full disk takes no table

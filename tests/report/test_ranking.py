@@ -684,7 +684,7 @@ def test_what_most_systems_do_is_said_once() -> None:
     data = data_of({name: [0.0] * 4 for name in "abc"})
     jump = StoredScore(0.0, {}, {"difference": [1.0] * 20 + [60.0] + [1.0] * 18}, "1")
     found = report_of(data.info, [replace(r, scores={**r.scores, "stillness": jump}) for r in data.results.records])
-    assert [*sentences(found.results, found.rows)] == ["3 of 3 systems have cuts in most of their videos."]
+    assert [*sentences(found.results, found.rows)] == ["3 of 3 models have cuts in most of their videos."]
 
 
 def test_a_table_of_some_rows_counts_their_prompts_only() -> None:

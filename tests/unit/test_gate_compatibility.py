@@ -53,6 +53,13 @@ def test_a_loss_still_fails_a_gate_that_leaves_out_added_metrics(tmp_path):
     assert failure.startswith("worse by")
 
 
+@pytest.mark.parametrize(("loss", "verdict"), [(0.05, "not worse"), (0.5, "worse")])
+def test_only_a_visible_loss_of_degradation_fails_the_gate(tmp_path, loss, verdict):
+    old = write_run(tmp_path / "old" / "run", ["degradation"])
+    new = write_run(tmp_path / "new" / "run", ["degradation"], shift={"degradation": loss})
+    assert compare(old, new).rows[0].verdict == verdict
+
+
 def test_an_undecidable_gate_stays_undecidable_and_shows_every_metric(tmp_path):
     old, new = (write_run(tmp_path / name, (*SIX, *ADDED), prompts=4) for name in ("old", "new"))
     comparison = compare(old, new)
