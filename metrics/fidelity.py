@@ -32,6 +32,25 @@ from metrics.weights import read_tensors, released_file
 if TYPE_CHECKING:
     import torch
 
+__all__ = [
+    "ALEXNET",
+    "CAPPED",
+    "IDENTICAL",
+    "NO_REFERENCE",
+    "PEAK",
+    "PIXELS_AT_ONCE",
+    "SMALLEST_SIDE",
+    "STABLE",
+    "STRIP",
+    "Comparison",
+    "Fidelity",
+    "Lpips",
+    "Psnr",
+    "Reference",
+    "Ssim",
+    "decibels",
+]
+
 PEAK = 255.0
 """The largest value of a pixel."""
 

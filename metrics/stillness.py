@@ -25,6 +25,17 @@ from metrics.features.flow_statistics import FlowSettings
 from metrics.features.frame_statistics import FrameStatistics, frame_columns
 from metrics.per_frame import SeriesMean
 
+__all__ = [
+    "FLOOR_PERCENTILE",
+    "FROZEN_DIFFERENCE",
+    "LONGEST_PERIOD",
+    "REPEAT_DIFFERENCE",
+    "REPEAT_SHARE",
+    "Stillness",
+    "correlate",
+    "repetition",
+]
+
 FROZEN_DIFFERENCE = 0.25
 """Mean absolute difference, in grey levels, up to which a pair of frames counts as the same picture coded twice."""
 
