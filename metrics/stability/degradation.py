@@ -36,6 +36,8 @@ from metrics.stability.siglip import Encoder, SiglipEmbeddings, SiglipPass
 from metrics.stability.siglip_changes import measure_siglip_changes
 from metrics.stability.variants import PIXELS, SIGLIP, attach_pixels_result, variant_of
 
+__all__ = ["Degradation"]
+
 SEVERITY_DECIMALS = 3
 
 TOO_SHORT = "degradation compares a video with its beginning, which needs at least two frames"

@@ -26,6 +26,8 @@ from metrics.stability.layout import layout_vectors
 from metrics.stability.pixel_changes import Curve
 from metrics.stability.sampling import SAMPLES_PER_SECOND, running_median, window_values
 
+__all__ = ["Stagnation"]
+
 HORIZON_SECONDS = 5
 """Each sample is compared with the samples up to this long before it and after it."""
 
