@@ -120,14 +120,14 @@ def test_the_subject_changes_only_if_the_video_ends_far_from_its_start(similarit
 
 
 class FrameNumbers:
-    """A stand-in for a network, whose series is the number that each frame encodes in its pixels."""
+    """A stand-in for a network, whose series is each frame's pixel value plus one."""
 
     def begin(self, prompt, fps):
         self.seen = []
         return self
 
     def update(self, frames):
-        self.seen += [float(frame[0, 0, 0]) for frame in frames]
+        self.seen += [1.0 + frame[0, 0, 0] for frame in frames]
 
     def compute(self):
         return Score(0.0, series={"first": self.seen[1:]})
@@ -142,8 +142,7 @@ def test_the_subject_network_sees_few_frames_however_the_video_is_chunked(num_fr
         accumulator = SubjectAtAGlance(network).begin("", 10.0)
         for start in range(0, num_frames, chunk):
             accumulator.update(frames[start : start + chunk])
-        series = accumulator.compute().series["first"]
-        assert series == [max(frame, network.seen[1]) for frame in range(1, num_frames)]
+        assert accumulator.compute().series["first"] == list(range(2, num_frames + 1))
         seen.append(network.seen)
     assert seen[0] == seen[1]
     assert len(seen[0]) <= MAX_SAMPLES + 1

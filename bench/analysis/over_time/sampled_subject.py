@@ -70,6 +70,9 @@ class _SampledAccumulator:
             self._accumulator.update(np.stack(list(samples.values())))
         score = self._accumulator.compute()
         series = {name: interpolate_series(values, list(samples)) for name, values in score.series.items()}
+        if len(samples) > 1:  # the similarity to the first frame starts at 1
+            similarity = np.array([1.0, *score.series["first"]], dtype=np.float64)
+            series["first"] = listed(np.interp(np.arange(1, self._num_frames), list(samples), similarity))
         return replace(score, series=series)
 
 

@@ -22,6 +22,9 @@ MIN_DISTANCE = 0.6
 """The `final_distance` from which the subject counts as changed. `bench.validate.subject_change` fits it for
 DINOv2-small."""
 
+ONSET_FRACTION = 0.75
+"""The fraction of the final distance that marks the onset. Ordinary motion often reaches half of it."""
+
 
 def final_distance(similarity: Array) -> float:
     """Return the median cosine distance to the first frame over the last quarter of a video."""
@@ -31,7 +34,7 @@ def final_distance(similarity: Array) -> float:
 def find_subject_change(series: SeriesByMetric) -> Iterator[Finding]:
     """Yield a finding if the video ends far from its first frame. A subject that leaves and returns is no change.
 
-    The change starts at the first frame from which the distance stays above half of its final value.
+    The change starts at the first frame from which the distance stays above `ONSET_FRACTION` of its final value.
     """
     similarity = read_series(series, SUBJECT, "first")
     if similarity is None or len(similarity) < MIN_FRAMES or not np.isfinite(similarity).all():
@@ -40,7 +43,7 @@ def find_subject_change(series: SeriesByMetric) -> Iterator[Finding]:
     if distance < MIN_DISTANCE:
         return
     before_end = similarity[: -(len(similarity) // 8)]  # a return in the very last frames does not move the onset
-    close = np.flatnonzero(1 - before_end < distance / 2)
+    close = np.flatnonzero(1 - before_end < ONSET_FRACTION * distance)
     first_far = int(close[-1]) + 1 if len(close) else 0
     frame = first_far + 1  # the series starts with the second frame
     yield Finding(frame, "identity", distance / MIN_DISTANCE, SUBJECT, -100 * distance, "% cosine")
