@@ -29,17 +29,17 @@ from typing import ClassVar
 
 import numpy as np
 
-from baselines.padding import PADS, blackened, letterbox, unletterbox
+from baselines.padding import PAD_MODES, letterbox, unletterbox, zero_padding
 from generators.api import Frames, Request, Start
 from generators.pipelines import check_option, check_sides
 from generators.seeds import chunk_seed
 
-__all__ = ["ChunkModel", "Extend", "Make", "autoregress", "continue_video"]
+__all__ = ["ChunkExtender", "ChunkGenerator", "ChunkModel", "autoregress", "continue_video"]
 
-Extend = Callable[[Frames, int], Frames]
+ChunkExtender = Callable[[Frames, int], Frames]
 """(conditioning [C, h, w, 3], seed) -> [F, h, w, 3], whose first C frames re-render the conditioning frames."""
 
-Make = Callable[[str, Frames, int, int], Frames | Iterable[Frames]]
+ChunkGenerator = Callable[[str, Frames, int, int], Frames | Iterable[Frames]]
 """(text, the latest frames [n, h, w, 3], seed, frames wanted) -> new frames, at least one, or parts of them."""
 
 
@@ -53,7 +53,7 @@ class ChunkModel(ABC):
         num_frames: F, frames made per network call, given ones included; each call adds F - C new ones.
         height: native height in pixels; 0 for that of the request.
         width: likewise.
-        pad: one of `baselines.padding.PADS`.
+        pad: one of `baselines.padding.PAD_MODES`.
         unpad: crop the padding off new frames before scaling them back; False squashes the padded frame.
     """
 
@@ -72,7 +72,7 @@ class ChunkModel(ABC):
         """C, given frames that a call starts from."""
 
     @abstractmethod
-    def begin(self, prompt: str) -> Extend:
+    def begin(self, prompt: str) -> ChunkExtender:
         """Returns the function that generates chunks for a prompt; the prompt is encoded here, once."""
 
     def generate(self, request: Request, start: Start) -> Iterator[Frames]:
@@ -104,7 +104,7 @@ def autoregress(model: ChunkModel, request: Request, start: Start) -> Iterator[F
 
 
 def continue_video(
-    make: Make,
+    make: ChunkGenerator,
     request: Request,
     given: Frames,
     size: tuple[int, int],
@@ -123,7 +123,7 @@ def continue_video(
         size: native height and width, at which `make` works.
         keep: how many of the latest frames `make` is shown at most.
     """
-    check_option("pad", pad, PADS)
+    check_option("pad", pad, PAD_MODES)
     position, chunk, height, width = len(given), 0, request.height, request.width
     history = letterbox(given[-keep:], *size) if keep else np.empty((0, *size, 3), dtype=np.uint8)
     for stretch in request.stretches(position):
@@ -138,7 +138,7 @@ def continue_video(
                 position += len(new)
                 history = np.concatenate([history, new])[-keep:] if keep else history
                 if pad == "every_chunk":
-                    history = blackened(history, height, width)
+                    history = zero_padding(history, height, width)
                 yield unletterbox(new, height, width, crop=unpad)
             if position == before:
                 raise ValueError(f"call {chunk} of the network made no new frame: ask it for more frames")

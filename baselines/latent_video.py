@@ -61,27 +61,29 @@ class LatentVideoModel(PipelineSettings, ABC):
         place(parts, self)
         return parts
 
-    def network(self, network_class: Any, folder: Path, variant: str = "") -> Any:
+    def load_component(self, network_class: Any, folder: Path, variant: str = "") -> Any:
         """Returns a network of a folder; `variant` is a file variant, such as "fp16"."""
         return load_network(network_class, folder, replace(self, variant=variant)).eval()
 
-    def converted(self, checkpoint: str, write: Callable[[Path, Path], None]) -> Path:
+    def convert_checkpoint(self, checkpoint: str, write: Callable[[Path, Path], None]) -> Path:
         """Returns the folder with `unet/`, written from the released file of this name if that is what there is."""
         from generators.weights.converted import opened
 
         return opened(resolve_weights(self.weights, self.weights_dir), "unet", (checkpoint,), write, self.weights_dir)
 
-    def text(self, prompt: str) -> Tensor:
+    def encode_prompt(self, prompt: str) -> Tensor:
         """Returns the tokens [2, L, D] of prompt and negative prompt; another seed or a retry encodes nothing again."""
-        if prompt not in self._texts:
-            self._texts[prompt] = self.encode([prompt, self.negative_prompt])
-        return self._texts[prompt]
+        if prompt not in self._prompt_cache:
+            self._prompt_cache[prompt] = self.encode([prompt, self.negative_prompt])
+        return self._prompt_cache[prompt]
 
     @cached_property
-    def _texts(self) -> dict[str, Tensor]:
+    def _prompt_cache(self) -> dict[str, Tensor]:
         return {}
 
-    def guided(self, clip: Tensor, timestep: int, text: Tensor, *conditions: Tensor, rescale: float = 0.0) -> Tensor:
+    def predict_guided(
+        self, clip: Tensor, timestep: int, text: Tensor, *conditions: Tensor, rescale: float = 0.0
+    ) -> Tensor:
         """Returns the guided prediction [1, 4, F, h, w], both branches from one network call.
 
         Args:
@@ -109,7 +111,7 @@ class LatentVideoModel(PipelineSettings, ABC):
 
         return LatentCodec(self.parts.vae, self.decode_chunk_size, self.device)
 
-    def latents(self, pixels: Tensor, generator: torch.Generator) -> Tensor:
+    def encode_frames(self, pixels: Tensor, generator: torch.Generator) -> Tensor:
         """Returns latents [1, 4, T, h, w], drawn from the posterior of each frame [T, 3, H, W], float32."""
         drawn = self.codec.encode(pixels, self.codec.noise(pixels, generator))
         return drawn.transpose(0, 1)[None]
@@ -148,8 +150,10 @@ class VideoCrafterModel(LatentVideoModel):
         encoder = load_text_encoder([resolve_weights(self.encoders, self.weights_dir)], self)
         return encoder(texts, self.text_fill, penultimate=True)
 
-    def autoencoder(self, weights: Path) -> Any:
+    def load_vae(self, weights: Path) -> Any:
         """Returns the autoencoder; `weights` is the folder of the other networks."""
         from diffusers import AutoencoderKL
 
-        return self.network(AutoencoderKL, resolve_weights(self.vae, self.weights_dir) if self.vae else weights / "vae")
+        return self.load_component(
+            AutoencoderKL, resolve_weights(self.vae, self.weights_dir) if self.vae else weights / "vae"
+        )

@@ -15,7 +15,7 @@ import numpy as np
 from generators.api import Frames
 from generators.frames import resize
 
-PADS = ("once", "every_chunk")
+PAD_MODES = ("once", "every_chunk")
 """When the padding is set to black: on the initial frames only, or on the conditioning frames of every chunk."""
 
 
@@ -49,7 +49,7 @@ def unletterbox(frames: Frames, height: int, width: int, *, crop: bool = True) -
     return resize(frames, height, width)
 
 
-def blackened(frames: Frames, height: int, width: int) -> Frames:
+def zero_padding(frames: Frames, height: int, width: int) -> Frames:
     """Returns native frames with everything outside the box of a height x width frame made black."""
     top, left, inner_height, inner_width = content_box(height, width, *frames.shape[1:3])
     canvas = np.zeros_like(frames)

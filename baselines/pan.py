@@ -41,22 +41,22 @@ class Pan:
         for first in range(before, request.num_frames, self.chunk):
             last = min(first + self.chunk, request.num_frames)
             yield np.stack(
-                [window(plane, (t - before + 1) * down, (t - before + 1) * right) for t in range(first, last)]
+                [shift_image(plane, (t - before + 1) * down, (t - before + 1) * right) for t in range(first, last)]
             )
 
 
-def mirrored(index: NDArray[np.int64], size: int) -> NDArray[np.int64]:
+def reflect_indices(index: NDArray[np.int64], size: int) -> NDArray[np.int64]:
     """Returns indices 0 .. size - 1 of a line that is continued by its mirror image on both sides without end."""
     folded = np.mod(index, 2 * size)
     return np.where(folded < size, folded, 2 * size - 1 - folded)
 
 
-def window(plane: NDArray[np.float32], down: float, right: float) -> NDArray[np.uint8]:
+def shift_image(plane: NDArray[np.float32], down: float, right: float) -> NDArray[np.uint8]:
     """Returns the view [H, W, 3] of the mirrored plane shifted by a sub-pixel distance, bilinear, uint8."""
     rows, cols = math.floor(down), math.floor(right)
     y, x = np.arange(plane.shape[0]) + rows, np.arange(plane.shape[1]) + cols
     height, width = plane.shape[:2]
-    upper, lower = plane[mirrored(y, height)], plane[mirrored(y + 1, height)]
+    upper, lower = plane[reflect_indices(y, height)], plane[reflect_indices(y + 1, height)]
     lines = upper + np.float32(down - rows) * (lower - upper)
-    near, far = lines[:, mirrored(x, width)], lines[:, mirrored(x + 1, width)]
+    near, far = lines[:, reflect_indices(x, width)], lines[:, reflect_indices(x + 1, width)]
     return np.rint(near + np.float32(right - cols) * (far - near)).astype(np.uint8)

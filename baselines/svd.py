@@ -18,7 +18,7 @@ from generators.api import method
 __all__ = ["Svd"]
 
 
-def _arguments() -> dict[str, Any]:
+def _default_arguments() -> dict[str, Any]:
     return {
         "num_inference_steps": 30,  # 25 for the smaller SVD
         "min_guidance_scale": 1.5,  # on the first frame of a chunk, rising linearly to the last
@@ -52,4 +52,4 @@ class Svd(DiffusersVideo):
     height: int = 576
     width: int = 1024
     fps: float = 7.0
-    arguments: dict[str, Any] = field(default_factory=_arguments)
+    arguments: dict[str, Any] = field(default_factory=_default_arguments)

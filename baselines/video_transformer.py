@@ -63,13 +63,13 @@ class VideoTransformer(ChunkModel):
         """Returns the embedding of each text; the encoder is loaded only if one is not known."""
         from baselines.networks.text_embeddings import encode_texts
 
-        if missing := [text for text in dict.fromkeys(texts) if text not in self._known_texts]:
+        if missing := [text for text in dict.fromkeys(texts) if text not in self._embedding_cache]:
             length = self.text_tokens  # known from the system's own weights, which are missed first
             folder = resolve_weights(self.text_encoder, self.weights_dir)
             encoded = encode_texts(folder, missing, length, self.text_dtype, self.device)
-            self._known_texts.update(zip(missing, encoded, strict=True))
-        return [self._known_texts[text] for text in texts]
+            self._embedding_cache.update(zip(missing, encoded, strict=True))
+        return [self._embedding_cache[text] for text in texts]
 
     @cached_property
-    def _known_texts(self) -> dict[str, TextEmbedding]:
+    def _embedding_cache(self) -> dict[str, TextEmbedding]:
         return {}

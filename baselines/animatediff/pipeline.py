@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 LINEAR_BETAS = {"beta_schedule": "linear", "beta_start": 0.00085, "beta_end": 0.012}
 """The schedule AnimateDiff was trained with; Stable Diffusion 1.5's folder says "scaled_linear"."""
 
-LAST_STEPS = {"steps_offset": 1, "clip_sample": False, "set_alpha_to_one": True}
+DDIM_SETTINGS = {"steps_offset": 1, "clip_sample": False, "set_alpha_to_one": True}
 """Settings of DDIM that AnimateDiff adds; other solvers have some of them, or none.
 
 The last step leaves no noise: AnimateDiff builds DDIM's schedule anew, and does not take over Stable Diffusion's choice
@@ -74,7 +74,7 @@ def load_animatediff(pipeline_class: Any, settings: AnimateDiffSettings, extra: 
         pipeline_class, resolve_weights(settings.weights, settings.weights_dir), settings, networks
     )
     if settings.linear_betas:
-        use_scheduler(pipeline, settings.scheduler, LINEAR_BETAS, LAST_STEPS)
+        use_scheduler(pipeline, settings.scheduler, LINEAR_BETAS, DDIM_SETTINGS)
     else:
         use_scheduler(pipeline, settings.scheduler)
     limit_vae_memory(pipeline.vae, settings)

@@ -40,7 +40,7 @@ class AnimateDiffTask(DenoisingTask):
         for name, tensor in adapter.named_parameters():
             if ".proj_out." in name:
                 nn.init.zeros_(tensor)
-        network: nn.Module = moving(adapter)
+        network: nn.Module = build_motion_unet(adapter)
         return network
 
     def predict(self, network: Any, noisy: Tensor, times: Tensor, context: Tensor, clip: Batch) -> Tensor:
@@ -54,7 +54,7 @@ class AnimateDiffTask(DenoisingTask):
         super().export(adapter, weights)
 
 
-def moving(adapter: MotionAdapter) -> UNetMotionModel:
+def build_motion_unet(adapter: MotionAdapter) -> UNetMotionModel:
     """Returns the frozen text-to-image network with the adapter's motion modules, which are trainable."""
     image = UNet2DConditionModel.from_pretrained(WEIGHTS / "text_to_image" / "unet", torch_dtype=torch.float32)
     network = UNetMotionModel.from_unet2d(image, adapter)

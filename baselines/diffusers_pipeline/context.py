@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from baselines.diffusers_pipeline.checks import neighbours
+from baselines.diffusers_pipeline.checks import nearest_valid_counts
 from generators.api import Frames
 
 if TYPE_CHECKING:
@@ -23,11 +23,11 @@ CONDITION_CLASSES = {
 }
 """Pipelines that take conditions, and the module that holds the class of one."""
 
-GREY = 128
+MASKED_GRAY = 128
 """Level of the frames that WanVACEPipeline is to fill. Source: diffusers' documentation of the pipeline."""
 
 
-def context_of(history: Frames, most: int, step: int, least: int) -> Frames:
+def select_context(history: Frames, most: int, step: int, least: int) -> Frames:
     """Returns the conditioning frames: the newest ones, in a number that the pipeline uses completely.
 
     Args:
@@ -36,12 +36,12 @@ def context_of(history: Frames, most: int, step: int, least: int) -> Frames:
         step: a length of k * step + 1.
         least: so many at least; the first of them is repeated in front where there are fewer.
     """
-    newest = history[-neighbours(min(most, len(history)), step)[0] :]
+    newest = history[-nearest_valid_counts(min(most, len(history)), step)[0] :]
     lacking = max(0, least - len(newest))
     return np.concatenate([newest[:1].repeat(lacking, axis=0), newest]) if lacking else newest
 
 
-def given_arguments(
+def conditioning_arguments(
     pipeline: str, takes: str, form: str, name: str, context: Frames, num_frames: int
 ) -> dict[str, Any]:
     """Returns the pipeline arguments that hold the conditioning frames.
@@ -54,29 +54,29 @@ def given_arguments(
     if takes == "nothing":
         return {}
     if takes == "image":
-        return {name or "image": pictures(context[-1:])[0]}
+        return {name or "image": to_pil_images(context[-1:])[0]}
     if takes == "conditions":
-        return {name or "conditions": [_condition(pipeline, pictures(context))]}
+        return {name or "conditions": [_build_ltx_condition(pipeline, to_pil_images(context))]}
     if takes == "masked_video":
-        return _masked(name or "video", context, num_frames)
-    return {name or "video": floats(context) if form == "tensor" else pictures(context)}
+        return _masked_video_arguments(name or "video", context, num_frames)
+    return {name or "video": to_float_tensor(context) if form == "tensor" else to_pil_images(context)}
 
 
-def pictures(frames: Frames) -> list[Image]:
+def to_pil_images(frames: Frames) -> list[Image]:
     """Returns frames as PIL images."""
     from PIL import Image
 
     return [Image.fromarray(frame) for frame in frames]
 
 
-def floats(frames: Frames) -> torch.Tensor:
+def to_float_tensor(frames: Frames) -> torch.Tensor:
     """Returns frames as float32 [1, T, 3, H, W] in 0..1."""
     import torch
 
     return torch.from_numpy(np.ascontiguousarray(frames)).permute(0, 3, 1, 2)[None].float() / 255
 
 
-def _condition(pipeline: str, frames: list[Image]) -> object:
+def _build_ltx_condition(pipeline: str, frames: list[Image]) -> object:
     """Returns the condition that a clip's first frames are these."""
     from importlib import import_module
 
@@ -86,12 +86,12 @@ def _condition(pipeline: str, frames: list[Image]) -> object:
     return module.LTXVideoCondition(video=frames, frame_index=0)
 
 
-def _masked(name: str, context: Frames, num_frames: int) -> dict[str, Any]:
+def _masked_video_arguments(name: str, context: Frames, num_frames: int) -> dict[str, Any]:
     """Returns a clip whose rest is grey, and a mask that is black where it is to be kept and white where it is not."""
     from PIL import Image
 
     height, width = context.shape[1:3]
     missing = num_frames - len(context)
-    grey = Image.new("RGB", (width, height), (GREY, GREY, GREY))
+    grey = Image.new("RGB", (width, height), (MASKED_GRAY, MASKED_GRAY, MASKED_GRAY))
     keep, fill = Image.new("L", (width, height), 0), Image.new("L", (width, height), 255)
-    return {name: pictures(context) + [grey] * missing, "mask": [keep] * len(context) + [fill] * missing}
+    return {name: to_pil_images(context) + [grey] * missing, "mask": [keep] * len(context) + [fill] * missing}

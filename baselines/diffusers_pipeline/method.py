@@ -9,7 +9,7 @@
     arguments = { num_inference_steps = 40, guidance_scale = 3.5 }
 
 Each call is conditioned on the newest frames, and the new frames of its answer are kept, until the video is complete.
-Pipelines silently change frame counts, sizes and contexts that do not fit (`baselines.diffusers_pipeline.facts`); here
+Pipelines silently change frame counts, sizes and contexts that do not fit (`baselines.diffusers_pipeline.pipeline_specs`); here
 that is an error before any weights load, and the message names values that fit.
 """
 
@@ -24,17 +24,17 @@ import numpy as np
 
 from baselines.autoregressive import continue_video
 from baselines.diffusers_pipeline.checks import (
-    check_answer,
     check_arguments,
     check_context,
     check_frame_count,
+    check_output,
     check_size,
     check_tokenizers,
-    known_facts,
-    neighbours,
+    nearest_valid_counts,
+    resolve_spec,
 )
-from baselines.diffusers_pipeline.context import context_of, given_arguments
-from baselines.diffusers_pipeline.facts import KNOWN, Drop, PipelineFacts
+from baselines.diffusers_pipeline.context import conditioning_arguments, select_context
+from baselines.diffusers_pipeline.pipeline_specs import PIPELINE_SPECS, Drop, PipelineSpec
 from baselines.padding import unletterbox
 from generators.api import Frames, Request, Start, method_class
 from generators.frames import resize, to_frames
@@ -65,7 +65,7 @@ SEED_LIMIT = 2**31
 
 def continues_start(section: Mapping[str, Any]) -> bool:
     """Returns whether the method of a section continues the shared first chunk."""
-    facts = KNOWN.get(str(section.get("pipeline", "")))
+    facts = PIPELINE_SPECS.get(str(section.get("pipeline", "")))
     return (section.get("takes") or (facts.takes if facts else "")) != "nothing"
 
 
@@ -74,7 +74,7 @@ def continues_start(section: Mapping[str, Any]) -> bool:
 class DiffusersVideo(ImageVaeSettings):
     """A pipeline of diffusers that continues a video, clip by clip, or makes one from text.
 
-    What is not set is taken from `baselines.diffusers_pipeline.facts.KNOWN`, for the pipelines that are in it.
+    What is not set is taken from `baselines.diffusers_pipeline.pipeline_specs.PIPELINE_SPECS`, for the pipelines that are in it.
 
     Attributes:
         pipeline: name of the pipeline's class in diffusers. Always the one to run: folders name siblings of it.
@@ -102,7 +102,7 @@ class DiffusersVideo(ImageVaeSettings):
         fps: frames per second told to the pipeline; 0 for the request's.
         prompt_suffix: appended to every text.
         negative_prompt: what is not wanted; empty for the pipeline's own.
-        pad: one of `baselines.padding.PADS`.
+        pad: one of `baselines.padding.PAD_MODES`.
         unpad: crop the padding off new frames before scaling them back; False squashes the padded frame.
         compile: compile the networks' blocks: fused attention where the pipeline's own builds its whole matrix.
         start_frames: frames of a first chunk, where the section is [first_chunk].
@@ -152,11 +152,11 @@ class DiffusersVideo(ImageVaeSettings):
             )
 
     @cached_property
-    def facts(self) -> PipelineFacts:
+    def facts(self) -> PipelineSpec:
         """Known properties of the pipeline, overridden by the settings."""
-        names = {known.name for known in fields(PipelineFacts)} - {"drop", "names"}
+        names = {known.name for known in fields(PipelineSpec)} - {"drop", "names"}
         changes = {name: value for name, value in vars(self).items() if name in names and value}
-        return known_facts(self.pipeline, changes, self.drop, self.names)
+        return resolve_spec(self.pipeline, changes, self.drop, self.names)
 
     @property
     def needs_start(self) -> bool:
@@ -165,55 +165,55 @@ class DiffusersVideo(ImageVaeSettings):
     def generate(self, request: Request, start: Start) -> Iterator[Frames]:
         """Yields the new frames, one item per call of the pipeline."""
         if self.facts.takes == "nothing":  # clips are independent: a change of text would add a cut
-            return self._continued(replace(request, changes=()), start.frames[:0])
-        return self._continued(request, start.frames)
+            return self._continue_video(replace(request, changes=()), start.frames[:0])
+        return self._continue_video(request, start.frames)
 
     def draw(self, request: Request) -> Start:
         """Returns a first chunk of `start_frames` frames, for a pipeline that takes nothing but text."""
         if self.facts.takes != "nothing":
             raise ValueError(f'{self.pipeline} continues frames and cannot draw the first ones: set takes = "nothing"')
-        size = self._size(request)
+        size = self._native_size(request)
         empty = np.empty((0, *size, 3), dtype=np.uint8)
         seed = chunk_seed(request.seed, request.prompt, 0)
-        frames = self._make(request, request.prompt, empty, seed, self.start_frames)[: self.start_frames]
+        frames = self._generate_chunk(request, request.prompt, empty, seed, self.start_frames)[: self.start_frames]
         if len(frames) < self.start_frames:
             raise ValueError(f"{self.pipeline} made {len(frames)} frames of {self.start_frames}: raise num_frames")
         scale = min(size[0] / request.height, size[1] / request.width)
         base = unletterbox(frames, round(request.height * scale), round(request.width * scale), crop=self.unpad)
         return Start(unletterbox(frames, request.height, request.width, crop=self.unpad), base)
 
-    def _continued(self, request: Request, given: Frames) -> Iterator[Frames]:
-        make, size = partial(self._make, request), self._size(request)
+    def _continue_video(self, request: Request, given: Frames) -> Iterator[Frames]:
+        make, size = partial(self._generate_chunk, request), self._native_size(request)
         keep = self.facts.context_frames if len(given) else 0
         return continue_video(make, request, given, size, keep=keep, pad=self.pad, unpad=self.unpad)
 
-    def _size(self, request: Request) -> tuple[int, int]:
+    def _native_size(self, request: Request) -> tuple[int, int]:
         size = self.height or request.height, self.width or request.width
         check_size(self.pipeline, *size, self.facts)
         return size
 
-    def _make(self, request: Request, text: str, history: Frames, seed: int, wanted: int) -> Frames:
+    def _generate_chunk(self, request: Request, text: str, history: Frames, seed: int, wanted: int) -> Frames:
         """Returns the new frames of one call [n, h, w, 3], at least one."""
         import torch
 
         facts, (height, width) = self.facts, history.shape[1:3]
         context = history
         if facts.takes != "nothing":
-            context = context_of(history, facts.context_frames, facts.context_step, facts.min_context)
+            context = select_context(history, facts.context_frames, facts.context_step, facts.min_context)
         repeated = len(context) if facts.drop in ("context", "twice") else int(facts.drop)
         missing = max(wanted + repeated, facts.least_frames)
-        asked = self.num_frames or neighbours(missing, facts.frame_step)[1]
-        sent = self._arguments(request, text, context, seed, asked)
+        asked = self.num_frames or nearest_valid_counts(missing, facts.frame_step)[1]
+        sent = self._build_arguments(request, text, context, seed, asked)
         pipeline = self._pipeline
         with silenced(), private_noise(seed, self.device):
             answer = pipeline(**sent).frames[0]
         drop = 2 * repeated if facts.drop == "twice" else repeated
         sized = (height, width) if "height" in sent else answer.shape[1:3]
-        check_answer(self.pipeline, answer, sized, drop)
+        check_output(self.pipeline, answer, sized, drop)
         video = torch.from_numpy(np.ascontiguousarray(answer[drop:])).permute(0, 3, 1, 2)
         return resize(to_frames(video), height, width)
 
-    def _arguments(self, request: Request, text: str, context: Frames, seed: int, asked: int) -> dict[str, Any]:
+    def _build_arguments(self, request: Request, text: str, context: Frames, seed: int, asked: int) -> dict[str, Any]:
         facts, valid = self.facts, self._parameters
         height, width = context.shape[1:3]
         told = {
@@ -231,7 +231,9 @@ class DiffusersVideo(ImageVaeSettings):
         for kind, value in (("fps", rate), ("context", len(context)), ("seed", seed % SEED_LIMIT)):
             if name := facts.names.get(kind):
                 sent[name] = value
-        given = given_arguments(self.pipeline, facts.takes, facts.form, facts.names.get("given", ""), context, asked)
+        given = conditioning_arguments(
+            self.pipeline, facts.takes, facts.form, facts.names.get("given", ""), context, asked
+        )
         return sent | given | self.arguments
 
     @cached_property

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from baselines.autoregressive import ChunkModel, Extend
+from baselines.autoregressive import ChunkExtender, ChunkModel
 from baselines.latent_video import VideoCrafterModel
 from generators.api import Frames, method
 from generators.frames import to_tensor
@@ -63,8 +63,8 @@ class DynamiCrafterXl(VideoCrafterModel, ChunkModel):
     fps: int = 10
     terminal_scale: float = 0.3
 
-    def begin(self, prompt: str) -> Extend:
-        return partial(self._extend, self.text(prompt))
+    def begin(self, prompt: str) -> ChunkExtender:
+        return partial(self._extend, self.encode_prompt(prompt))
 
     def _extend(self, text: torch.Tensor, conditioning: Frames, seed: int) -> Frames:
         import torch
@@ -73,14 +73,14 @@ class DynamiCrafterXl(VideoCrafterModel, ChunkModel):
 
         generator = cpu_generator(seed)
         pixels = to_tensor(conditioning).to(self.device)
-        still = self.latents(pixels, generator).expand(-1, -1, self.num_frames, -1, -1)
+        still = self.encode_frames(pixels, generator).expand(-1, -1, self.num_frames, -1, -1)
         image = self._image_tokens(pixels)
         fps = torch.full((2,), self.fps, device=still.device)
         noise = torch.randn(still.shape, generator=generator).to(self.device)
 
         def predict(latents: torch.Tensor, timestep: int) -> torch.Tensor:
             clip = torch.cat([latents, still], dim=1)
-            return self.guided(clip, timestep, text, image, fps, rescale=self.guidance_rescale)
+            return self.predict_guided(clip, timestep, text, image, fps, rescale=self.guidance_rescale)
 
         schedule = trailing_schedule(self.num_inference_steps, self.terminal_scale)
         return self.decode(ddim_sample(predict, noise, schedule, "v_prediction", self.eta, generator))
@@ -103,11 +103,11 @@ class DynamiCrafterXl(VideoCrafterModel, ChunkModel):
         from baselines.dynamicrafter_xl.resampler import Resampler
         from baselines.networks.checkpoints import write_dynamicrafter
 
-        folder = self.converted("model.ckpt", write_dynamicrafter)
+        folder = self.convert_checkpoint("model.ckpt", write_dynamicrafter)
         towers = resolve_weights(self.image_tower or self.encoders, self.weights_dir)
         return {
-            "unet": self.network(DynamiCrafterUNet, folder / "unet"),
-            "vae": self.autoencoder(folder),
-            "image_encoder": self.network(CLIPVisionModel, towers / "image_encoder", self.variant),
-            "image_projection": self.network(Resampler, folder / "image_projection"),
+            "unet": self.load_component(DynamiCrafterUNet, folder / "unet"),
+            "vae": self.load_vae(folder),
+            "image_encoder": self.load_component(CLIPVisionModel, towers / "image_encoder", self.variant),
+            "image_projection": self.load_component(Resampler, folder / "image_projection"),
         }

@@ -100,7 +100,7 @@ class ImageCrossAttention(nn.Module):
             encoder_hidden_states: [B*F, text_tokens + F * frame_tokens, D], the same for all frames of a clip.
         """
         text, image = encoder_hidden_states.tensor_split([self.text_tokens], dim=1)
-        image = self._tokens_of_each_frame(image)
+        image = self._select_frame_tokens(image)
         query = _split_heads(attn.to_q(hidden_states), attn.heads)
         attended = nn.functional.scaled_dot_product_attention(
             query, _split_heads(attn.to_k(text), attn.heads), _split_heads(attn.to_v(text), attn.heads)
@@ -110,7 +110,7 @@ class ImageCrossAttention(nn.Module):
         merged: Tensor = attn.to_out[0](attended.transpose(1, 2).flatten(2))
         return merged
 
-    def _tokens_of_each_frame(self, image: Tensor) -> Tensor:
+    def _select_frame_tokens(self, image: Tensor) -> Tensor:
         """Row b * F + t keeps the tokens of frame t: [B*F, F * frame_tokens, D] -> [B*F, frame_tokens, D]."""
         per_frame = torch.unflatten(image, 1, (-1, self.frame_tokens))
         rows = torch.arange(len(image), device=image.device)

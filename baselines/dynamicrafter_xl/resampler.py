@@ -19,7 +19,7 @@ from transformers import CLIPVisionModel
 from generators.checkpoints import renamed
 from generators.streaming_t2v.encoders import clip_pixels
 
-RENAMED: dict[str, str | tuple[str, ...]] = {
+KEY_MAPPING: dict[str, str | tuple[str, ...]] = {
     r"(layers\.\d+)\.0\.norm1": r"projection.\1.ln0",
     r"(layers\.\d+)\.0\.norm2": r"projection.\1.ln1",
     r"(layers\.\d+)\.0\.to_q": r"projection.\1.attn.to_q",
@@ -92,4 +92,4 @@ class Resampler(ModelMixin, ConfigMixin):  # type: ignore[misc]
 
 def convert_resampler_keys(state_dict: Mapping[str, Tensor]) -> dict[str, Tensor]:
     """The tensors of a released image projection under the names of `Resampler`; none is left out."""
-    return renamed(state_dict, RENAMED, "DynamiCrafter's image projection")
+    return renamed(state_dict, KEY_MAPPING, "DynamiCrafter's image projection")

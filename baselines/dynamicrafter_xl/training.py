@@ -15,7 +15,7 @@ from transformers import CLIPVisionModel
 
 from baselines.dynamicrafter_xl.network import DynamiCrafterUNet, ImageCrossAttention
 from baselines.dynamicrafter_xl.resampler import Resampler, encode_image
-from baselines.freenoise.training import CONFIG, TRAINING_FPS, start_video_network, trailing_alphas
+from baselines.freenoise.training import CONFIG, TRAINING_FPS, init_video_unet, trailing_alphas
 from generators.mini.denoising import WEIGHTS, Batch, DenoisingTask, draw_from_looks
 from generators.mini.latents import SHARED, frozen
 from generators.mini.tokenizer import LENGTH as TEXT_TOKENS
@@ -26,7 +26,7 @@ from generators.training import StepRandom, save_halved
 FRAME_TOKENS = 4
 """Image tokens that each frame sees: a quarter of the released 16, for fewer patches."""
 
-RESAMPLER = {
+RESAMPLER_CONFIG = {
     "width": 48,
     "depth": 1,
     "head_channels": 16,
@@ -37,7 +37,7 @@ RESAMPLER = {
     "context_width": 96,
 }
 
-IMAGE_LEFT_OUT = 0.05
+CONDITION_DROPOUT = 0.05
 """Share of clips without text, without image and without both. Source: DynamiCrafter's configs (`uncond_prob`)."""
 
 
@@ -62,17 +62,17 @@ class DynamiCrafterXlTask(DenoisingTask):
     def build(self) -> nn.Module:
         """Returns the network and its resampler; before training it draws what the image model draws."""
         unet = DynamiCrafterUNet(**CONFIG, text_tokens=TEXT_TOKENS, frame_tokens=FRAME_TOKENS, default_fps=TRAINING_FPS)
-        start_video_network(unet)
+        init_video_unet(unet)
         for module in unet.modules():
             if isinstance(module, ImageCrossAttention):
                 nn.init.zeros_(module.to_v_ip.weight)
-        return nn.ModuleDict({"unet": unet, "image_projection": Resampler(**RESAMPLER)})
+        return nn.ModuleDict({"unet": unet, "image_projection": Resampler(**RESAMPLER_CONFIG)})
 
     def draw(self, random: StepRandom) -> Batch:
         clips, captions, _, _ = draw_from_looks(self.library, random, self.recipe.batch, self.num_frames)
         chance = random.scenes.random(len(clips))
-        told = [text if c >= 2 * IMAGE_LEFT_OUT else "" for text, c in zip(captions, chance, strict=True)]
-        grey = torch.as_tensor((chance >= IMAGE_LEFT_OUT) & (chance < 3 * IMAGE_LEFT_OUT))
+        told = [text if c >= 2 * CONDITION_DROPOUT else "" for text, c in zip(captions, chance, strict=True)]
+        grey = torch.as_tensor((chance >= CONDITION_DROPOUT) & (chance < 3 * CONDITION_DROPOUT))
         first = self.codec.decode(clips[:, 0]).masked_fill(grey[:, None, None, None], 0.0)
         return Batch(clips.transpose(1, 2), told, encode_image(self.tower, first))
 

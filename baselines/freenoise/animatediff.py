@@ -14,7 +14,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 from baselines.animatediff.pipeline import AnimateDiffSettings, load_animatediff
-from baselines.freenoise.method import FreeNoiseSettings, covering
+from baselines.freenoise.method import FreeNoiseSettings, round_up_to_windows
 from baselines.padding import unletterbox
 from generators.api import Frames, Request, Start, method
 from generators.frames import to_frames
@@ -52,14 +52,14 @@ class FreeNoiseAnimateDiff(FreeNoiseSettings, AnimateDiffSettings):
 
     def generate(self, request: Request, start: Start) -> Iterator[Frames]:
         with importing():
-            from baselines.freenoise.windows import long_noise
+            from baselines.freenoise.windows import extend_noise
 
         height, width = self.height or request.height, self.width or request.width
         generator = cpu_generator(chunk_seed(request.seed, request.prompt, 1))
-        total = covering(request.num_frames, self.context_length, self.context_stride)
+        total = round_up_to_windows(request.num_frames, self.context_length, self.context_stride)
         with silenced():
-            noise = long_noise(
-                self._first_window(start, height, width, generator), total, self.context_stride, generator
+            noise = extend_noise(
+                self._first_window_noise(start, height, width, generator), total, self.context_stride, generator
             )
             videos = self._pipeline(
                 request.prompt,
@@ -76,11 +76,11 @@ class FreeNoiseAnimateDiff(FreeNoiseSettings, AnimateDiffSettings):
             ).frames
         yield unletterbox(to_frames(videos[0])[: request.num_frames], request.height, request.width, crop=self.unpad)
 
-    def _first_window(self, start: Start, height: int, width: int, generator: torch.Generator) -> torch.Tensor:
+    def _first_window_noise(self, start: Start, height: int, width: int, generator: torch.Generator) -> torch.Tensor:
         """Returns the noise [1, 4, context_length, h, w] that is repeated, at unit variance."""
         import torch
 
-        from baselines.freenoise.windows import encode_start
+        from baselines.freenoise.windows import encode_first_chunk
 
         pipeline = self._pipeline
         factor, channels = pipeline.vae_scale_factor, pipeline.unet.config.in_channels
@@ -88,7 +88,7 @@ class FreeNoiseAnimateDiff(FreeNoiseSettings, AnimateDiffSettings):
         noise = torch.randn(shape, generator=generator).to(self.device, pipeline.unet.dtype)
         if self.shared_start == "none":
             return noise
-        latents = encode_start(pipeline.vae, start, self.context_length, height, width, self.device).to(noise)
+        latents = encode_first_chunk(pipeline.vae, start, self.context_length, height, width, self.device).to(noise)
         pipeline.scheduler.set_timesteps(self.num_inference_steps)
         noised: torch.Tensor = pipeline.scheduler.add_noise(latents, noise, pipeline.scheduler.timesteps[:1])
         return noised / float(pipeline.scheduler.init_noise_sigma)

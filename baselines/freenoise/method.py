@@ -61,7 +61,7 @@ class FreeNoiseSettings(PipelineSettings):
         return self.shared_start != "none"
 
 
-def covering(num_frames: int, window: int, stride: int) -> int:
+def round_up_to_windows(num_frames: int, window: int, stride: int) -> int:
     """Returns the fewest frames, num_frames or more, that windows of this length and stride cover exactly."""
     return window + -(-max(num_frames - window, 0) // stride) * stride
 
@@ -111,32 +111,32 @@ class FreeNoise(FreeNoiseSettings, VideoCrafterModel):
 
     def generate(self, request: Request, start: Start) -> Iterator[Frames]:
         with importing():
-            from baselines.freenoise.windows import long_noise
+            from baselines.freenoise.windows import extend_noise
 
         height, width = self.height or request.height, self.width or request.width
         check_sides((height, width), self.size_multiple)
         generator = cpu_generator(chunk_seed(request.seed, request.prompt, 1))
-        total = covering(request.num_frames, self.context_length, self.context_stride)
-        text = self.text(request.prompt)
-        first = self._first_window(start, height, width, generator)
-        latents = self._denoise(long_noise(first, total, self.context_stride, generator), text, generator)
+        total = round_up_to_windows(request.num_frames, self.context_length, self.context_stride)
+        text = self.encode_prompt(request.prompt)
+        first = self._first_window_noise(start, height, width, generator)
+        latents = self._denoise(extend_noise(first, total, self.context_stride, generator), text, generator)
         yield unletterbox(
             self.decode(latents[:, :, : request.num_frames]), request.height, request.width, crop=self.unpad
         )
 
-    def _first_window(self, start: Start, height: int, width: int, generator: torch.Generator) -> torch.Tensor:
+    def _first_window_noise(self, start: Start, height: int, width: int, generator: torch.Generator) -> torch.Tensor:
         """Returns the noise [1, 4, context_length, h, w] that is repeated."""
         import torch
 
-        from baselines.freenoise.windows import encode_start
+        from baselines.freenoise.windows import encode_first_chunk
 
         vae, factor = self.parts.vae, self.codec.factor
         shape = (1, vae.config.latent_channels, self.context_length, height // factor, width // factor)
         noise = torch.randn(shape, generator=generator).to(self.device)
         if self.shared_start == "none":
             return noise
-        latents = encode_start(vae, start, self.context_length, height, width, self.device).to(noise)
-        signal = self._steps[0].signal[0]
+        latents = encode_first_chunk(vae, start, self.context_length, height, width, self.device).to(noise)
+        signal = self._ddim_setup[0].signal[0]
         noised: torch.Tensor = signal**0.5 * self.terminal_scale * latents + (1 - signal) ** 0.5 * noise
         return noised
 
@@ -154,11 +154,11 @@ class FreeNoise(FreeNoiseSettings, VideoCrafterModel):
             positive, negative = self.parts.unet(both, torch.full_like(rates, timestep), text, rates).float().chunk(2)
             return guide(positive, negative, self.guidance_scale)
 
-        schedule, prediction = self._steps
+        schedule, prediction = self._ddim_setup
         return ddim_sample(predict, noise, schedule, prediction, 0.0, generator)
 
     @cached_property
-    def _steps(self) -> tuple[DdimSchedule, Prediction]:
+    def _ddim_setup(self) -> tuple[DdimSchedule, Prediction]:
         from baselines.networks.ddim import trailing_schedule, uniform_schedule
 
         if self.schedule == "uniform":
@@ -166,11 +166,11 @@ class FreeNoise(FreeNoiseSettings, VideoCrafterModel):
         return trailing_schedule(self.num_inference_steps, self.terminal_scale), "v_prediction"
 
     def load(self) -> dict[str, Any]:
-        from baselines.freenoise.windows import attend_in_windows
+        from baselines.freenoise.windows import enable_windowed_attention
         from baselines.networks.checkpoints import write_videocrafter
         from baselines.networks.videocrafter import VideoCrafterUNet
 
-        folder = self.converted("model.ckpt", write_videocrafter)
-        unet = self.network(VideoCrafterUNet, folder / "unet")
-        attend_in_windows(unet, self.context_length, self.context_stride)
-        return {"unet": unet, "vae": self.autoencoder(folder)}
+        folder = self.convert_checkpoint("model.ckpt", write_videocrafter)
+        unet = self.load_component(VideoCrafterUNet, folder / "unet")
+        enable_windowed_attention(unet, self.context_length, self.context_stride)
+        return {"unet": unet, "vae": self.load_vae(folder)}

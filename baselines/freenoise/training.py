@@ -48,7 +48,7 @@ class FreeNoiseTask(DenoisingTask):
     def build(self) -> nn.Module:
         """Returns the network; before training it draws sixteen frames that do not know of each other."""
         network: nn.Module = VideoCrafterUNet(**CONFIG)
-        start_video_network(network)
+        init_video_unet(network)
         return network
 
     def predict(self, network: Any, noisy: Tensor, times: Tensor, context: Tensor, clip: Batch) -> Tensor:
@@ -61,7 +61,7 @@ def trailing_alphas() -> Tensor:
     return torch.tensor(trailing_schedule(TRAIN_STEPS, TERMINAL_SCALE).signal[::-1])
 
 
-def start_video_network(network: nn.Module) -> None:
+def init_video_unet(network: nn.Module) -> None:
     """Starts VideoCrafter2's or DynamiCrafter's network from the image model; temporal and fps parts start silent."""
     start_from_image_model(
         network, rename=lambda name: f"unet.{name}".replace("time_embedding.", "time_embedding.time.")

@@ -51,14 +51,14 @@ def reschedule_noise(noise: Tensor, indices: Tensor, window: int) -> Tensor:
     return rescheduled
 
 
-def long_noise(first: Tensor, num_frames: int, stride: int, generator: torch.Generator) -> Tensor:
+def extend_noise(first: Tensor, num_frames: int, stride: int, generator: torch.Generator) -> Tensor:
     """Returns noise [1, C, num_frames, h, w] whose every frame is one of the frames of `first` [1, C, window, h, w]."""
     window = first.shape[2]
     noise = torch.cat([first, first.new_zeros(*first.shape[:2], num_frames - window, *first.shape[3:])], dim=2)
     return reschedule_noise(noise, shuffled_indices(num_frames, window, stride, generator), window)
 
 
-def encode_start(vae: Any, start: Start, window: int, height: int, width: int, device: str) -> Tensor:
+def encode_first_chunk(vae: Any, start: Start, window: int, height: int, width: int, device: str) -> Tensor:
     """Returns scaled latents [1, C, window, height / 8, width / 8] of the first frames of the shared first chunk."""
     if len(start.frames) < window:
         raise ValueError(
@@ -106,7 +106,7 @@ class WindowedAttention:
         return merged
 
 
-def attend_in_windows(network: nn.Module, window: int = WINDOW, stride: int = STRIDE) -> None:
+def enable_windowed_attention(network: nn.Module, window: int = WINDOW, stride: int = STRIDE) -> None:
     """Gives every temporal attention of the network windows; the network has to be built from diffusers' 3D blocks."""
     for module in network.modules():
         if isinstance(module, TransformerTemporalModel):

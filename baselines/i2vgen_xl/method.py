@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any
 
-from baselines.autoregressive import ChunkModel, Extend
+from baselines.autoregressive import ChunkExtender, ChunkModel
 from generators.api import Frames, method
 from generators.frames import to_frames
 from generators.load_times import loading_weights
@@ -87,7 +87,7 @@ class I2vgenXl(ChunkModel, ImageVaeSettings):
         super().__post_init__()
         check_option("text_fill", self.text_fill, TEXT_FILLS)
 
-    def begin(self, prompt: str) -> Extend:
+    def begin(self, prompt: str) -> ChunkExtender:
         pipeline = self._pipeline
         with silenced():
             texts = [prompt, self.negative_prompt]
@@ -125,7 +125,7 @@ class I2vgenXl(ChunkModel, ImageVaeSettings):
         from baselines.i2vgen_xl.network import double_image_latents
 
         pipeline = load_pipeline(
-            I2VGenXLPipeline, resolve_weights(self.weights, self.weights_dir), self, self._networks_elsewhere()
+            I2VGenXLPipeline, resolve_weights(self.weights, self.weights_dir), self, self._load_external_components()
         )
         use_scheduler(pipeline, self.scheduler)
         limit_vae_memory(pipeline.vae, self)
@@ -134,7 +134,7 @@ class I2vgenXl(ChunkModel, ImageVaeSettings):
         place(pipeline, self)
         return pipeline
 
-    def _networks_elsewhere(self) -> dict[str, object]:
+    def _load_external_components(self) -> dict[str, object]:
         """Returns the parts of the pipeline that do not lie among its weights, by their names in it."""
         from diffusers import I2VGenXLPipeline
 

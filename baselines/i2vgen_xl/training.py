@@ -69,7 +69,7 @@ class I2vgenXlTask(DenoisingTask):
             noisy,
             times,
             fps=torch.full((len(noisy),), TRAINING_FPS),
-            image_latents=with_positions(clip.clean[:, :, :1], self.num_frames),
+            image_latents=append_frame_positions(clip.clean[:, :, :1], self.num_frames),
             image_embeddings=clip.shown,
             encoder_hidden_states=context,
         ).sample
@@ -82,7 +82,7 @@ class I2vgenXlTask(DenoisingTask):
         write_index(folder, "I2VGenXLPipeline", scheduler="DDIMScheduler", unet="I2VGenXLUNet")
 
 
-def with_positions(first: Tensor, num_frames: int) -> Tensor:
+def append_frame_positions(first: Tensor, num_frames: int) -> Tensor:
     """Returns image latents [B, 4, num_frames, h, w]: the first frame's [B, 4, 1, h, w], then planes k / (frames - 1).
 
     Source: diffusers' `I2VGenXLPipeline.prepare_image_latents`.

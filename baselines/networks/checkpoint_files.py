@@ -14,10 +14,10 @@ from torch import Tensor, nn
 from generators.checkpoints import load_exactly
 from generators.weights import MissingWeightsError
 
-N = TypeVar("N", bound=nn.Module)
+ModuleT = TypeVar("N", bound=nn.Module)
 
 
-def read_released_config(folder: Path) -> dict[str, Any]:
+def read_config(folder: Path) -> dict[str, Any]:
     """Returns the `config.json` in a folder."""
     file = folder / "config.json"
     if not file.is_file():
@@ -31,21 +31,21 @@ def read_released_config(folder: Path) -> dict[str, Any]:
     return values
 
 
-def load_released(
-    build: Callable[[Mapping[str, Any]], N],
+def load_pretrained(
+    build: Callable[[Mapping[str, Any]], ModuleT],
     folder: Path,
     tensors: Mapping[str, Tensor],
     device: str,
     dtype: torch.dtype,
-) -> N:
+) -> ModuleT:
     """Returns the network that `build` makes of a folder's `config.json`, with exactly these tensors, ready to run."""
     with torch.device("meta"):
-        network = build(read_released_config(folder))
+        network = build(read_config(folder))
     load_exactly(network, tensors, str(folder))
     return network.to(device, dtype).eval().requires_grad_(False)
 
 
-class ReleasedSizes:
+class JsonConfig:
     """Sizes of a network by the names of its released `config.json`; a dataclass is made of it."""
 
     @classmethod

@@ -27,7 +27,7 @@ from generators.checkpoints import (
 from generators.streaming_t2v.checkpoint import AUTOENCODER
 from generators.weights import MissingWeightsError
 
-LVDM_PARTS: dict[str, str | tuple[str, ...]] = {
+LVDM_COMPONENTS: dict[str, str | tuple[str, ...]] = {
     r"model\.diffusion_model": "unet",
     "first_stage_model": "vae",
     "image_proj_model": "image_projection",
@@ -55,7 +55,7 @@ def write_dynamicrafter(checkpoint: Path, folder: Path) -> None:
 
 def write_seine(checkpoint: Path, folder: Path) -> None:
     """Writes `unet/` from `seine.pt`. Source: SEINE sample_scripts/with_mask_sample.py (entry `ema`)."""
-    tensors = convert_seine_keys(_released(checkpoint, "ema"))
+    tensors = convert_seine_keys(_read_official_checkpoint(checkpoint, "ema"))
     with torch.device("meta"):
         unet = SeineUNet()
     write_networks({"unet": unet}, {"unet": tensors}, checkpoint, folder)
@@ -63,7 +63,9 @@ def write_seine(checkpoint: Path, folder: Path) -> None:
 
 def read_lvdm(checkpoint: Path) -> dict[str, Tensors]:
     """The tensors of each network of an lvdm checkpoint, Lightning's or DeepSpeed's, under our names."""
-    parts = by_network(renamed(_released(checkpoint, "state_dict", "module"), LVDM_PARTS, "an lvdm checkpoint"))
+    parts = by_network(
+        renamed(_read_official_checkpoint(checkpoint, "state_dict", "module"), LVDM_COMPONENTS, "an lvdm checkpoint")
+    )
     return {
         "unet": convert_videocrafter_keys(parts["unet"]),
         "image_projection": convert_resampler_keys(parts["image_projection"]),
@@ -71,7 +73,7 @@ def read_lvdm(checkpoint: Path) -> dict[str, Tensors]:
     }
 
 
-def _released(checkpoint: Path, *entries: str) -> Tensors:
+def _read_official_checkpoint(checkpoint: Path, *entries: str) -> Tensors:
     try:
         return read_tensors(checkpoint, *entries)
     except CheckpointError as error:

@@ -16,7 +16,7 @@ from diffusers.schedulers.scheduling_ddim import rescale_zero_terminal_snr
 from torch import Tensor
 
 Prediction = Literal["epsilon", "v_prediction"]
-Predict = Callable[[Tensor, int], Tensor]
+Denoiser = Callable[[Tensor, int], Tensor]
 """(latents, timestep) -> prediction of the same shape, with guidance applied."""
 
 TRAIN_STEPS = 1000
@@ -54,7 +54,7 @@ def trailing_schedule(num_inference_steps: int, terminal_scale: float) -> DdimSc
     timesteps = [round(TRAIN_STEPS - k * stride) - 1 for k in range(num_inference_steps)]
     signal = torch.cumprod(1 - rescale_zero_terminal_snr(_scaled_linear_betas()), dim=0)
     scales = latent_scales(terminal_scale)
-    return _schedule(timesteps, signal, signal[0], scales, scales[timesteps[-1]])
+    return _build_schedule(timesteps, signal, signal[0], scales, scales[timesteps[-1]])
 
 
 def uniform_schedule(num_inference_steps: int, terminal_scale: float) -> DdimSchedule:
@@ -71,7 +71,7 @@ def uniform_schedule(num_inference_steps: int, terminal_scale: float) -> DdimSch
     timesteps = [k + 1 for k in reversed(range(0, TRAIN_STEPS, TRAIN_STEPS // num_inference_steps))]
     signal = torch.cumprod(1 - _scaled_linear_betas(), dim=0)
     scales = latent_scales(terminal_scale)
-    return _schedule(timesteps, signal, signal[0], scales, scales[0])
+    return _build_schedule(timesteps, signal, signal[0], scales, scales[0])
 
 
 def respaced_schedule(num_inference_steps: int) -> DdimSchedule:
@@ -81,7 +81,7 @@ def respaced_schedule(num_inference_steps: int) -> DdimSchedule:
     """
     signal = torch.cumprod(1 - linear_betas(), dim=0)
     ones = torch.ones(TRAIN_STEPS, dtype=torch.float64)
-    return _schedule(respaced_timesteps(num_inference_steps), signal, ones[0], ones, ones[0])
+    return _build_schedule(respaced_timesteps(num_inference_steps), signal, ones[0], ones, ones[0])
 
 
 def respaced_timesteps(num_inference_steps: int) -> list[int]:
@@ -108,7 +108,7 @@ def latent_scales(terminal_scale: float) -> Tensor:
 
 
 def ddim_sample(
-    predict: Predict,
+    predict: Denoiser,
     latents: Tensor,
     schedule: DdimSchedule,
     prediction: Prediction,
@@ -171,7 +171,7 @@ def ddpm_scheduler(num_inference_steps: int, prediction: Prediction = "epsilon")
 
 
 def ddpm_sample(
-    predict: Predict,
+    predict: Denoiser,
     latents: Tensor,
     num_inference_steps: int,
     generator: torch.Generator,
@@ -204,7 +204,7 @@ def _scaled_linear_betas() -> Tensor:
     return torch.linspace(0.00085**0.5, 0.012**0.5, TRAIN_STEPS, dtype=torch.float64) ** 2
 
 
-def _schedule(
+def _build_schedule(
     timesteps: Sequence[int], signal: Tensor, last_signal: Tensor, scales: Tensor, last_scale: Tensor
 ) -> DdimSchedule:
     at = torch.tensor(timesteps)

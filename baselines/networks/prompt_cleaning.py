@@ -12,8 +12,8 @@ import warnings
 from bs4 import MarkupResemblesLocatorWarning
 from diffusers import PixArtAlphaPipeline
 
-CHINESE = re.compile(r"[\u4e00-\u9fff]")
-TANGUT = range(0x17000, 0x18800)
+CHINESE_CHARACTER = re.compile(r"[\u4e00-\u9fff]")
+PLACEHOLDER_CODE_POINTS = range(0x17000, 0x18800)
 """Letters that the cleaning leaves alone, and no prompt has."""
 
 
@@ -22,7 +22,11 @@ def clean_prompt(prompt: str, *, keep_chinese: bool = False) -> str:
 
     Open-Sora-Plan keeps Chinese, which its text encoder knows; Open-Sora removes it, as diffusers does.
     """
-    kept = dict(zip(dict.fromkeys(CHINESE.findall(prompt)), map(chr, TANGUT), strict=False)) if keep_chinese else {}
+    kept = (
+        dict(zip(dict.fromkeys(CHINESE_CHARACTER.findall(prompt)), map(chr, PLACEHOLDER_CODE_POINTS), strict=False))
+        if keep_chinese
+        else {}
+    )
     text = prompt.translate(str.maketrans(kept))
     with warnings.catch_warnings():
         warnings.simplefilter("ignore", MarkupResemblesLocatorWarning)  # a prompt may look like a file's name

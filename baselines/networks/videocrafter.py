@@ -84,10 +84,10 @@ class VideoCrafterUNet(ModelMixin, ConfigMixin):  # type: ignore[misc]
 
 def convert_videocrafter_keys(state_dict: Mapping[str, Tensor]) -> dict[str, Tensor]:
     """All tensors of a released network under the names of `VideoCrafterUNet` or `DynamiCrafterUNet`."""
-    return {_rename(key): tensor for key, tensor in convert_lvdm_keys(state_dict).items()}
+    return {_rename_key(key): tensor for key, tensor in convert_lvdm_keys(state_dict).items()}
 
 
-def _rename(key: str) -> str:
+def _rename_key(key: str) -> str:
     key = key.replace("time_embedding.", "time_embedding.time.").replace("fps_embedding.", "time_embedding.fps.")
     for image_projection in ("to_k_ip", "to_v_ip"):
         key = key.replace(f"attn2.{image_projection}.", f"attn2.processor.{image_projection}.")

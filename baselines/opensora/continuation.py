@@ -13,11 +13,11 @@ import numpy as np
 import torch
 from torch import Tensor
 
-from baselines.networks.checkpoint_files import load_released, read_released_config
+from baselines.networks.checkpoint_files import load_pretrained, read_config
 from baselines.networks.text_embeddings import TextEmbedding
-from baselines.opensora.rectified_flow import Velocity, guided_velocity, sample, transformed_timesteps
-from baselines.opensora.stdit3 import STDiT3, STDiT3Config, without_repeats
-from baselines.opensora.vae import STRETCH_FRAMES, STRETCH_LATENTS, OpenSoraVAE, latent_frames
+from baselines.opensora.rectified_flow import Velocity, guided_velocity, sample, sampling_timesteps
+from baselines.opensora.stdit3 import STDiT3, STDiT3Config, drop_duplicate_freqs
+from baselines.opensora.vae import SEGMENT_FRAMES, SEGMENT_LATENTS, OpenSoraVAE, latent_frames
 from generators.api import Frames
 from generators.checkpoints import read_tensors
 from generators.frames import to_frames
@@ -28,8 +28,8 @@ if TYPE_CHECKING:
 
 def load_stdit3(folder: Path, device: str, dtype: torch.dtype) -> STDiT3:
     """Returns the transformer stored in a folder (config.json and safetensors), ready to run."""
-    tensors = without_repeats(read_tensors(folder))
-    return load_released(lambda sizes: STDiT3(STDiT3Config.from_json(sizes)), folder, tensors, device, dtype)
+    tensors = drop_duplicate_freqs(read_tensors(folder))
+    return load_pretrained(lambda sizes: STDiT3(STDiT3Config.from_json(sizes)), folder, tensors, device, dtype)
 
 
 def load_opensora_vae(folder: Path, device: str, dtype: torch.dtype, frame_vae: Path | None = None) -> OpenSoraVAE:
@@ -40,10 +40,10 @@ def load_opensora_vae(folder: Path, device: str, dtype: torch.dtype, frame_vae: 
         frame_vae: folder of the image autoencoder, its sizes and weights as diffusers stores them, if `folder` lacks
             that half.
     """
-    config = read_released_config(folder)
+    config = read_config(folder)
     state = read_tensors(folder)
     if frame_vae is not None:
-        config |= {"vae_2d": read_released_config(frame_vae)}
+        config |= {"vae_2d": read_config(frame_vae)}
         state |= {f"spatial_vae.module.{name}": value for name, value in read_tensors(frame_vae).items()}
     vae = OpenSoraVAE.from_json(config)
     vae.load_released(state)
@@ -71,20 +71,20 @@ def continue_frames(
         generator: all noise of the chunk, on the CPU: posteriors, start, then every step.
     """
     weight = network.x_embedder.proj.weight
-    given = vae.encode(as_video(conditioning).to(weight), generator).float()
+    given = vae.encode(to_video_tensor(conditioning).to(weight), generator).float()
     height, width = conditioning.shape[1:3]
-    y, keep = beside_empty_text(network, text)
+    y, keep = with_null_prompt(network, text)
     rates = torch.full((2,), fps, device=weight.device)
 
     def predict(latents: Tensor, t: Tensor, live: Tensor | None) -> Tensor:
         out: Tensor = network(latents, t, y, keep, rates, height, width, x_mask=live)
         return out
 
-    made = draw_frames(predict, vae, given, settings, (height, width), generator)
+    made = sample_frames(predict, vae, given, settings, (height, width), generator)
     return np.concatenate([conditioning[: settings.num_frames - len(made)], made])
 
 
-def beside_empty_text(network: STDiT3, text: TextEmbedding) -> tuple[Tensor, Tensor]:
+def with_null_prompt(network: STDiT3, text: TextEmbedding) -> tuple[Tensor, Tensor]:
     """Returns the prompt's tokens and those of the empty text, [2, 1, L, C], and the prompt's mask for both, [2, L].
 
     Source: stdit3.py, encode_text, which repeats the mask over the batch.
@@ -94,7 +94,7 @@ def beside_empty_text(network: STDiT3, text: TextEmbedding) -> tuple[Tensor, Ten
     return torch.cat([text.tokens.to(weight), empty])[:, None], text.mask.to(weight.device).repeat(2, 1)
 
 
-def draw_frames(
+def sample_frames(
     predict: Velocity,
     vae: OpenSoraVAE,
     given: Tensor,
@@ -121,16 +121,16 @@ def draw_frames(
     z[:, :, :known] = given
     mask = torch.ones(1, shape[2], device=device)
     mask[:, :known] = 0.0
-    steps = transformed_timesteps(
+    steps = sampling_timesteps(
         settings.num_inference_steps, height=size[0], width=size[1], num_frames=settings.num_frames
     )
     latents = sample(guided_velocity(predict, settings.guidance_scale), z, mask, steps, draw_noise)
-    whole = known // STRETCH_LATENTS
-    fresh = latents[:, :, whole * STRETCH_LATENTS :].to(vae.scale.dtype)
-    video = vae.decode(fresh, settings.num_frames - whole * STRETCH_FRAMES)
+    whole = known // SEGMENT_LATENTS
+    fresh = latents[:, :, whole * SEGMENT_LATENTS :].to(vae.scale.dtype)
+    video = vae.decode(fresh, settings.num_frames - whole * SEGMENT_FRAMES)
     return to_frames(video[0].transpose(0, 1).float() / 2 + 0.5)
 
 
-def as_video(frames: Frames) -> Tensor:
+def to_video_tensor(frames: Frames) -> Tensor:
     """Returns frames [T, H, W, 3] as a video [1, 3, T, H, W] in -1..1, float32."""
     return torch.from_numpy(frames.copy()).permute(3, 0, 1, 2)[None].float() / 127.5 - 1.0

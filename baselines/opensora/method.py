@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 import numpy as np
 
-from baselines.autoregressive import Extend
+from baselines.autoregressive import ChunkExtender
 from baselines.video_transformer import VideoTransformer
 from generators.api import Frames, Request, Start, method
 from generators.load_times import importing
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 __all__ = ["OpenSora"]
 
-STRETCH = 17
+SEGMENT_FRAMES = 17
 """Frames the autoencoder encodes together. Source: opensora/models/vae/vae.py, micro_frame_size."""
 
 
@@ -66,7 +66,7 @@ class OpenSora(VideoTransformer):
     frame_vae: str = ""
     text_encoder: str = "hub:DeepFloyd/t5-v1_1-xxl"
     num_frames: int = 51
-    conditioning_frames: int = STRETCH
+    conditioning_frames: int = SEGMENT_FRAMES
     num_inference_steps: int = 30
     guidance_scale: float = 7.0
     fps: float = 24.0
@@ -75,31 +75,33 @@ class OpenSora(VideoTransformer):
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        if self.conditioning_frames not in (1, STRETCH):
-            raise ValueError(f"conditioning_frames = {self.conditioning_frames} must be 1 or {STRETCH}")
-        if self.num_frames % STRETCH or self.num_frames <= self.conditioning_frames:
-            raise ValueError(f"num_frames = {self.num_frames} must be a multiple of {STRETCH}, at least {2 * STRETCH}")
+        if self.conditioning_frames not in (1, SEGMENT_FRAMES):
+            raise ValueError(f"conditioning_frames = {self.conditioning_frames} must be 1 or {SEGMENT_FRAMES}")
+        if self.num_frames % SEGMENT_FRAMES or self.num_frames <= self.conditioning_frames:
+            raise ValueError(
+                f"num_frames = {self.num_frames} must be a multiple of {SEGMENT_FRAMES}, at least {2 * SEGMENT_FRAMES}"
+            )
 
     def generate(self, request: Request, start: Start) -> Iterator[Frames]:
-        longer, given = self._with_whole_stretch(request, start)
+        longer, given = self._pad_to_full_segment(request, start)
         return super().generate(longer, Start(given, start.base))
 
-    def _with_whole_stretch(self, request: Request, start: Start) -> tuple[Request, Frames]:
+    def _pad_to_full_segment(self, request: Request, start: Start) -> tuple[Request, Frames]:
         """Returns request and first chunk with the first frame repeated until there are enough to continue."""
         repeats = max(0, self.conditioning_frames - len(start.frames))
         frames = np.concatenate([start.frames[:1]] * repeats + [start.frames])
         later = tuple(replace(change, at=change.at + repeats) for change in request.changes)
         return replace(request, num_frames=request.num_frames + repeats, changes=later), frames
 
-    def _read(self, prompt: str) -> TextEmbedding:
+    def _encode_prompt(self, prompt: str) -> TextEmbedding:
         with importing():
             from baselines.networks.prompt_cleaning import clean_prompt
 
         (text,) = self.embed(clean_prompt(prompt + self.prompt_suffix))
         return text
 
-    def begin(self, prompt: str) -> Extend:
-        return partial(self._extend, self._read(prompt))
+    def begin(self, prompt: str) -> ChunkExtender:
+        return partial(self._extend, self._encode_prompt(prompt))
 
     def _extend(self, text: TextEmbedding, conditioning: Frames, seed: int) -> Frames:
         from baselines.opensora.continuation import continue_frames
@@ -109,11 +111,11 @@ class OpenSora(VideoTransformer):
     @property
     def text_tokens(self) -> int:
         """As many as the empty text of the transformer has."""
-        from baselines.networks.checkpoint_files import read_released_config
+        from baselines.networks.checkpoint_files import read_config
         from baselines.opensora.stdit3 import STDiT3Config
 
         folder = resolve_weights(self.weights, self.weights_dir)
-        return STDiT3Config.from_json(read_released_config(folder)).model_max_length
+        return STDiT3Config.from_json(read_config(folder)).model_max_length
 
     def load(self) -> tuple[Any, Any]:
         from baselines.opensora.continuation import load_opensora_vae

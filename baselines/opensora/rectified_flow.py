@@ -15,7 +15,7 @@ from collections.abc import Callable
 import torch
 from torch import Tensor
 
-from baselines.opensora.vae import STRETCH_FRAMES, STRETCH_LATENTS
+from baselines.opensora.vae import SEGMENT_FRAMES, SEGMENT_LATENTS
 
 NUM_TIMESTEPS = 1000
 """Time step of pure noise. Source: rf/__init__.py, num_timesteps."""
@@ -31,15 +31,15 @@ def transform_timesteps(timesteps: Tensor, height: float, width: float, num_fram
     the second root being 1 for a single frame. Source: rectified_flow.py, timestep_transform. Rounding may carry the
     first step a hair above 1000, where no frame would count as live; the minimum prevents that and nothing else.
     """
-    if 1 < num_frames < STRETCH_FRAMES:
-        raise ValueError(f"Open-Sora makes 1 frame or at least {STRETCH_FRAMES}, not {num_frames}: ask for more")
-    latent_frames = 1 if num_frames == 1 else num_frames // STRETCH_FRAMES * STRETCH_LATENTS
+    if 1 < num_frames < SEGMENT_FRAMES:
+        raise ValueError(f"Open-Sora makes 1 frame or at least {SEGMENT_FRAMES}, not {num_frames}: ask for more")
+    latent_frames = 1 if num_frames == 1 else num_frames // SEGMENT_FRAMES * SEGMENT_LATENTS
     ratio = math.sqrt(height * width / 512**2) * math.sqrt(latent_frames)
     share = timesteps / NUM_TIMESTEPS
     return (ratio * share / (1 + (ratio - 1) * share) * NUM_TIMESTEPS).clamp(max=NUM_TIMESTEPS)
 
 
-def transformed_timesteps(num_inference_steps: int, *, height: float, width: float, num_frames: int) -> Tensor:
+def sampling_timesteps(num_inference_steps: int, *, height: float, width: float, num_frames: int) -> Tensor:
     """Returns the time steps of one sampling run, [num_inference_steps], falling from 1000.
 
     Source: rf/__init__.py, RFLOW.sample with use_timestep_transform and without use_discrete_timesteps.
@@ -88,13 +88,13 @@ def sample(
             live = mask * NUM_TIMESTEPS >= t[:, None]
             share = (t / NUM_TIMESTEPS)[:, None, None, None, None]
             fresh = (1 - share) * z + share * draw_noise(z)
-            z = torch.where(_per_frame(live & ~noised), fresh, z)
+            z = torch.where(_broadcast_frame_mask(live & ~noised), fresh, z)
             noised = live
         moved = z + velocity(z, t, live) * ((t - t_next) / NUM_TIMESTEPS)[:, None, None, None, None]
-        z = moved if live is None else torch.where(_per_frame(live), moved, z)
+        z = moved if live is None else torch.where(_broadcast_frame_mask(live), moved, z)
     return z
 
 
-def _per_frame(flags: Tensor) -> Tensor:
+def _broadcast_frame_mask(flags: Tensor) -> Tensor:
     """Returns [B, T] as [B, 1, T, 1, 1]."""
     return flags[:, None, :, None, None]

@@ -18,7 +18,7 @@ import torch.nn.functional as F
 from diffusers.models.embeddings import get_timestep_embedding
 from torch import Tensor, nn
 
-from baselines.networks.checkpoint_files import ReleasedSizes
+from baselines.networks.checkpoint_files import JsonConfig
 
 
 def grid_positions(
@@ -123,7 +123,7 @@ _FREQUENCY_WIDTH = 256
 
 
 @dataclass(frozen=True)
-class STDiT3Config(ReleasedSizes):
+class STDiT3Config(JsonConfig):
     """Sizes of the network; the defaults are the released STDiT3-XL/2.
 
     Attributes:
@@ -300,7 +300,7 @@ class STDiT3(nn.Module):
         time = self.frame_times(timestep, fps, x_mask)
         modulation = self.modulation(time)
         text = self.y_embedder(y.to(tokens.dtype))
-        keep = kept_tokens(mask)
+        keep = to_boolean_mask(mask)
         for spatial, temporal in zip(self.spatial_blocks, self.temporal_blocks, strict=True):
             tokens = spatial(tokens, text, keep, modulation, (frames, places), None)
             tokens = temporal(tokens, text, keep, modulation, (frames, places), self.rope)
@@ -350,12 +350,12 @@ class STDiT3(nn.Module):
         return cells.permute(0, 7, 1, 4, 2, 5, 3, 6).flatten(6, 7).flatten(4, 5).flatten(2, 3)
 
 
-def kept_tokens(mask: Tensor) -> Tensor:
+def to_boolean_mask(mask: Tensor) -> Tensor:
     """Returns which text tokens are no padding, bool [B, L], from a mask [B, ..., L] of ones and zeros."""
     return mask.reshape(mask.shape[0], -1) != 0
 
 
-def without_repeats(state: Mapping[str, Tensor]) -> dict[str, Tensor]:
+def drop_duplicate_freqs(state: Mapping[str, Tensor]) -> dict[str, Tensor]:
     """Returns released tensors without the copies of `rope.freqs` that some writers put under each temporal block."""
     repeats = {name for name in state if name.startswith("temporal_blocks.") and name.endswith(".freqs")}
     for name in sorted(repeats):

@@ -16,22 +16,29 @@ import torch
 from torch import Tensor, nn
 
 from baselines.networks.checkpoint_files import write_checkpoint
-from baselines.networks.miniature_t5 import T5_TOKENS, WIDTH, TransformerTask, encode_captions
+from baselines.networks.toy_t5 import T5_TOKENS, T5_WIDTH, TransformerTask, encode_captions
 from baselines.opensora.continuation import load_opensora_vae
 from baselines.opensora.rectified_flow import transform_timesteps
 from baselines.opensora.stdit3 import STDiT3, STDiT3Config
-from baselines.opensora.vae import STRETCH_FRAMES, STRETCH_LATENTS, OpenSoraVAE, TemporalVAE, TemporalVAEConfig, drawn
+from baselines.opensora.vae import (
+    SEGMENT_FRAMES,
+    SEGMENT_LATENTS,
+    OpenSoraVAE,
+    TemporalVAE,
+    TemporalVAEConfig,
+    sample_posterior,
+)
 from generators.mini.denoising import CACHE, WEIGHTS, draw_clips
 from generators.mini.latents import SHARED, load_library
 from generators.training import Recipe, StepRandom, Task
 
-VAE = {"filters": 32, "num_res_blocks": 1, "channel_multipliers": [1, 1, 1, 1], "num_groups": 8}
+VAE_CONFIG = {"filters": 32, "num_res_blocks": 1, "channel_multipliers": [1, 1, 1, 1], "num_groups": 8}
 
 CONFIG = {
     "depth": 3,
     "hidden_size": 96,
     "num_heads": 4,
-    "caption_channels": WIDTH,
+    "caption_channels": T5_WIDTH,
     "model_max_length": T5_TOKENS,
     "input_sq_size": 64,  # positions have scale 1 at the size of the miniature world
 }
@@ -39,14 +46,14 @@ CONFIG = {
 NUM_FRAMES, SIZE, FPS = 51, 64, 10.0
 """A chunk: frames (as the released two seconds), rows and columns, frames per second."""
 
-GIVEN_SHARES = ((STRETCH_LATENTS, 0.7), (1, 0.1), (0, 0.2))
+CONDITIONING_PROBABILITIES = ((SEGMENT_LATENTS, 0.7), (1, 0.1), (0, 0.2))
 """Latents given at the start of a chunk, and how often: the adapter's 17 frames, one image, nothing.
 
 Open-Sora draws among more masks (first, last, random frames ...); those no benchmark asks for are left out.
 """
 
 
-DIVERGENCE = 1e-4
+KL_WEIGHT = 1e-4
 """Weight of the divergence from the unit normal, which keeps latents smooth."""
 
 
@@ -55,28 +62,28 @@ class OpenSoraVaeTask(Task):
 
     name = "opensora_vae"
     recipe = Recipe(steps=1150, batch=32, learning_rate=2e-3, ema_decay=0.995, mixed_precision="bf16")
-    single_every = 8
+    still_interval = 8
     """Every eighth step sees single frames, which the transformer learns looks from."""
 
     def __init__(self) -> None:
         self.library = load_library(CACHE, WEIGHTS)
 
     def build(self) -> nn.Module:
-        return TemporalVAE(TemporalVAEConfig.from_json(VAE))
+        return TemporalVAE(TemporalVAEConfig.from_json(VAE_CONFIG))
 
     def loss(self, network: Any, random: StepRandom) -> tuple[Tensor, dict[str, float | Tensor]]:
-        frames = 1 if random.step % self.single_every == 0 else STRETCH_FRAMES
+        frames = 1 if random.step % self.still_interval == 0 else SEGMENT_FRAMES
         clips, _ = draw_clips(self.library, random, self.recipe.batch, frames)
-        return reconstruction(network, clips.transpose(1, 2), random, frames)
+        return reconstruction_loss(network, clips.transpose(1, 2), random, frames)
 
     @torch.no_grad()
     def export(self, network: Any, weights: Path) -> None:
         """Writes `opensora/vae`: the temporal half, and what makes latents unit normal in each channel."""
-        video = self.library.clips[:256, :STRETCH_FRAMES].float().transpose(1, 2)
+        video = self.library.clips[:256, :SEGMENT_FRAMES].float().transpose(1, 2)
         mean = torch.cat([network.encode(part)[0] for part in torch.split(video, 16)])
         spread, centre = torch.std_mean(mean, dim=(0, 2, 3, 4))
         config = {
-            "vae_temporal": VAE,
+            "vae_temporal": VAE_CONFIG,
             "shift": [round(value, 4) for value in centre.tolist()],
             "scale": [round(value, 4) for value in spread.tolist()],
         }
@@ -84,7 +91,7 @@ class OpenSoraVaeTask(Task):
         write_checkpoint(weights / "opensora" / "vae", config, state)
 
 
-def reconstruction(
+def reconstruction_loss(
     network: Any, video: Tensor, random: StepRandom, *length: int
 ) -> tuple[Tensor, dict[str, float | Tensor]]:
     """Returns the loss of an autoencoder on a batch, L1 + 2 MSE and a little divergence, and figures for the log.
@@ -93,11 +100,11 @@ def reconstruction(
         length: what its decoder wants to know beside the latents.
     """
     mean, log_variance = (moment.float() for moment in network.encode(video))
-    error = network.decode(drawn(mean, log_variance, random.noise), *length).float() - video
+    error = network.decode(sample_posterior(mean, log_variance, random.noise), *length).float() - video
     divergence = 0.5 * (mean.square() + log_variance.exp() - 1 - log_variance).mean()
     mse = error.square().mean()
     figures = {"frames": video.shape[2], "mse": mse.detach(), "divergence": divergence.detach()}
-    return error.abs().mean() + 2 * mse + DIVERGENCE * divergence, figures
+    return error.abs().mean() + 2 * mse + KL_WEIGHT * divergence, figures
 
 
 class OpenSoraTask(TransformerTask):
@@ -109,7 +116,7 @@ class OpenSoraTask(TransformerTask):
     still_steps = 2000
 
     def __init__(self) -> None:
-        library, vae = load_library(CACHE, WEIGHTS), miniature_vae(WEIGHTS)
+        library, vae = load_library(CACHE, WEIGHTS), load_toy_vae(WEIGHTS)
         images = {"stills": library.stills[:, :, None], "chunks": library.clips[:, :NUM_FRAMES].transpose(1, 2)}
         self.latents = {
             kind: torch.cat([vae.compress(part.float()) for part in torch.split(frames, 500)])
@@ -119,7 +126,7 @@ class OpenSoraTask(TransformerTask):
 
     def build(self) -> nn.Module:
         network = STDiT3(STDiT3Config.from_json(CONFIG))
-        return self.beside_text(network, network.final_layer.linear)
+        return self.with_text_encoder(network, network.final_layer.linear)
 
     def loss(self, network: Any, random: StepRandom) -> tuple[Tensor, dict[str, float | Tensor]]:
         """Returns the mean squared error of the velocity."""
@@ -127,7 +134,7 @@ class OpenSoraTask(TransformerTask):
         count, frames = len(clean), clean.shape[2]
         live = torch.ones(count, frames, dtype=torch.bool)
         if frames > 1:
-            kinds, odds = zip(*GIVEN_SHARES, strict=True)
+            kinds, odds = zip(*CONDITIONING_PROBABILITIES, strict=True)
             given = torch.as_tensor(random.scenes.choice(kinds, size=count, p=odds))
             live = torch.arange(frames) >= given[:, None]
         tokens, keep = encode_captions(network["text"], self.tokenizer, captions)
@@ -163,7 +170,7 @@ def flow_loss(
     return error.sum() / (moving.sum() * clean[0, :, 0].numel())
 
 
-def miniature_vae(weights: Path) -> OpenSoraVAE:
+def load_toy_vae(weights: Path) -> OpenSoraVAE:
     """Returns both halves of the miniature's autoencoder, frozen, on the default device."""
     device = str(torch.get_default_device())
     return load_opensora_vae(weights / "opensora" / "vae", device, torch.float32, frame_vae=weights / SHARED)

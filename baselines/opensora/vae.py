@@ -19,14 +19,14 @@ import torch.nn.functional as F
 from diffusers import AutoencoderKL
 from torch import Tensor, nn
 
-from baselines.networks.checkpoint_files import ReleasedSizes
+from baselines.networks.checkpoint_files import JsonConfig
 
-STRETCH_FRAMES = 17
+SEGMENT_FRAMES = 17
 """Frames encoded together. Source: vae.py, micro_frame_size."""
-STRETCH_LATENTS = 5
+SEGMENT_LATENTS = 5
 """Latent frames of one stretch. Source: vae.py, micro_z_frame_size."""
 _TIME_FACTOR = 4
-_FRAMES_AT_ONCE = 4
+_FRAME_BATCH_SIZE = 4
 """Frames the image autoencoder sees together. Source: configs/opensora-v1-2/inference/sample.py, micro_batch_size."""
 _LATENT_SHIFT = (-0.10, 0.34, 0.27, 0.98)
 _LATENT_SCALE = (3.85, 2.32, 2.33, 3.06)
@@ -34,7 +34,7 @@ _LATENT_SCALE = (3.85, 2.32, 2.33, 3.06)
 
 
 @dataclass(frozen=True)
-class TemporalVAEConfig(ReleasedSizes):
+class TemporalVAEConfig(JsonConfig):
     """Sizes of the temporal autoencoder; the defaults are the released ones.
 
     Attributes:
@@ -121,7 +121,7 @@ class TemporalEncoder(nn.Module):
         return out
 
 
-class DoubleTime(nn.Module):
+class TemporalUpsample(nn.Module):
     """A convolution to twice the channels, every pair of which becomes two frames."""
 
     def __init__(self, channels: int) -> None:
@@ -146,7 +146,7 @@ class TemporalDecoder(nn.Module):
         inputs = [*widths[1:], widths[-1]]
         self.block_res_blocks = nn.ModuleList(_res_blocks(a, b, config) for a, b in zip(inputs, widths, strict=True))
         self.conv_blocks = nn.ModuleList(
-            DoubleTime(width) if double else nn.Identity()
+            TemporalUpsample(width) if double else nn.Identity()
             for width, double in zip(widths[1:], config.temporal_downsample, strict=True)
         )
         self.norm1 = nn.GroupNorm(config.num_groups, widths[0])
@@ -186,7 +186,7 @@ class TemporalVAE(nn.Module):
         return decoded[:, :, -num_frames % _TIME_FACTOR :]
 
 
-IMAGE_SIZES: Mapping[str, Any] = {
+IMAGE_VAE_DEFAULTS: Mapping[str, Any] = {
     "block_out_channels": (128, 256, 512, 512),
     "layers_per_block": 2,
     "norm_num_groups": 32,
@@ -205,7 +205,7 @@ class FrameVAE(nn.Module):
 
     def __init__(self, sizes: Mapping[str, Any]) -> None:
         super().__init__()
-        known = {name: sizes.get(name, value) for name, value in IMAGE_SIZES.items()}
+        known = {name: sizes.get(name, value) for name, value in IMAGE_VAE_DEFAULTS.items()}
         levels = len(known["block_out_channels"])
         self.module: Any = AutoencoderKL(
             down_block_types=("DownEncoderBlock2D",) * levels, up_block_types=("UpDecoderBlock2D",) * levels, **known
@@ -214,20 +214,20 @@ class FrameVAE(nn.Module):
     def encode(self, video: Tensor, generator: torch.Generator | None) -> Tensor:
         """Returns image latents [B, 4, T, H / 8, W / 8] of a video [B, 3, T, H, W] in -1..1; drawn, or the mean."""
         parts = []
-        for part in torch.split(video.transpose(1, 2).flatten(0, 1), _FRAMES_AT_ONCE):
+        for part in torch.split(video.transpose(1, 2).flatten(0, 1), _FRAME_BATCH_SIZE):
             posterior = self.module.encode(part).latent_dist
-            parts.append(drawn(posterior.mean, posterior.logvar, generator))
+            parts.append(sample_posterior(posterior.mean, posterior.logvar, generator))
         latents = torch.cat(parts) * self.module.config.scaling_factor
         return torch.unflatten(latents, 0, (video.shape[0], -1)).transpose(1, 2)
 
     def decode(self, latents: Tensor) -> Tensor:
         """Returns the video [B, 3, T, H, W] in about -1..1 of image latents [B, 4, T, h, w]."""
         frames = latents.transpose(1, 2).flatten(0, 1) / self.module.config.scaling_factor
-        parts = [self.module.decode(part).sample for part in torch.split(frames, _FRAMES_AT_ONCE)]
+        parts = [self.module.decode(part).sample for part in torch.split(frames, _FRAME_BATCH_SIZE)]
         return torch.unflatten(torch.cat(parts), 0, (latents.shape[0], -1)).transpose(1, 2)
 
 
-def drawn(mean: Tensor, log_variance: Tensor, generator: torch.Generator | None) -> Tensor:
+def sample_posterior(mean: Tensor, log_variance: Tensor, generator: torch.Generator | None) -> Tensor:
     """Returns a draw from N(mean, exp(log_variance)) with noise from the generator, or the mean without one."""
     if generator is None:
         return mean
@@ -248,7 +248,7 @@ class OpenSoraVAE(nn.Module):
         shift: Sequence[float] = _LATENT_SHIFT,
         scale: Sequence[float] = _LATENT_SCALE,
     ) -> None:
-        """Builds both halves; `frame` is as `IMAGE_SIZES`, `shift` and `scale` are mean and deviation of a channel."""
+        """Builds both halves; `frame` is as `IMAGE_VAE_DEFAULTS`, `shift` and `scale` are mean and deviation of a channel."""
         super().__init__()
         self.spatial_vae = FrameVAE(frame)
         self.temporal_vae = TemporalVAE(temporal)
@@ -283,16 +283,16 @@ class OpenSoraVAE(nn.Module):
 
     def compress(self, images: Tensor, generator: torch.Generator | None = None) -> Tensor:
         """Returns normalised latents of image latents [B, 4, T, h, w]: the temporal half of `encode`."""
-        stretches = torch.split(images, STRETCH_FRAMES, dim=2)
-        parts = [drawn(*self.temporal_vae.encode(stretch), generator) for stretch in stretches]
+        stretches = torch.split(images, SEGMENT_FRAMES, dim=2)
+        parts = [sample_posterior(*self.temporal_vae.encode(stretch), generator) for stretch in stretches]
         return (torch.cat(parts, dim=2) - self.shift) / self.scale
 
     def decode(self, latents: Tensor, num_frames: int) -> Tensor:
         """Returns the video [B, 3, num_frames, H, W] in about -1..1; `num_frames` as it was encoded."""
         parts = []
-        for index, stretch in enumerate(torch.split(latents * self.scale + self.shift, STRETCH_LATENTS, dim=2)):
-            missing = num_frames - index * STRETCH_FRAMES
-            parts.append(self.temporal_vae.decode(stretch, min(STRETCH_FRAMES, missing)))
+        for index, stretch in enumerate(torch.split(latents * self.scale + self.shift, SEGMENT_LATENTS, dim=2)):
+            missing = num_frames - index * SEGMENT_FRAMES
+            parts.append(self.temporal_vae.decode(stretch, min(SEGMENT_FRAMES, missing)))
         return self.spatial_vae.decode(torch.cat(parts, dim=2))
 
 
@@ -303,5 +303,5 @@ def latent_frames(num_frames: int) -> int:
         >>> latent_frames(51), latent_frames(17), latent_frames(16), latent_frames(1)
         (15, 5, 4, 1)
     """
-    stretches, rest = divmod(num_frames, STRETCH_FRAMES)
-    return stretches * STRETCH_LATENTS + -(-rest // _TIME_FACTOR)
+    stretches, rest = divmod(num_frames, SEGMENT_FRAMES)
+    return stretches * SEGMENT_LATENTS + -(-rest // _TIME_FACTOR)

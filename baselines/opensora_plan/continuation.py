@@ -13,11 +13,11 @@ import torch
 from diffusers import PNDMScheduler
 from torch import Tensor
 
-from baselines.networks.checkpoint_files import load_released
+from baselines.networks.checkpoint_files import load_pretrained
 from baselines.networks.text_embeddings import TextEmbedding
-from baselines.opensora.continuation import as_video
-from baselines.opensora.vae import drawn
-from baselines.opensora_plan.transformer import InpaintTransformer, fold_mask, given_frames_mask
+from baselines.opensora.continuation import to_video_tensor
+from baselines.opensora.vae import sample_posterior
+from baselines.opensora_plan.transformer import InpaintTransformer, fold_mask, inpainting_mask
 from baselines.opensora_plan.vae import CausalVAE, CausalVAEConfig, Tiling
 from generators.api import Frames
 from generators.checkpoints import read_tensors
@@ -29,13 +29,13 @@ if TYPE_CHECKING:
 
 def load_inpaint_transformer(folder: Path, device: str, dtype: torch.dtype) -> InpaintTransformer:
     """Returns the transformer stored in a folder (config.json and safetensors), ready to run."""
-    return load_released(InpaintTransformer.from_json, folder, read_tensors(folder), device, dtype)
+    return load_pretrained(InpaintTransformer.from_json, folder, read_tensors(folder), device, dtype)
 
 
 def load_causal_vae(folder: Path, device: str, dtype: torch.dtype) -> CausalVAE:
     """Returns the autoencoder stored in a folder (config.json and a checkpoint), ready to run."""
     tensors = read_tensors(folder, "ema_state_dict", "state_dict", "gen_model")  # modeling_causalvae.py, init_from_ckpt
-    return load_released(lambda sizes: CausalVAE(CausalVAEConfig.from_json(sizes)), folder, tensors, device, dtype)
+    return load_pretrained(lambda sizes: CausalVAE(CausalVAEConfig.from_json(sizes)), folder, tensors, device, dtype)
 
 
 @torch.no_grad()
@@ -56,12 +56,12 @@ def continue_frame(
         generator: all noise of the chunk, on the CPU: posterior, then start.
     """
     weight = network.proj_out.weight
-    video = as_video(first)
+    video = to_video_tensor(first)
     masked = torch.zeros(1, 3, settings.num_frames, *video.shape[3:])
     masked[:, :, :1] = video
     posterior = vae.encode(masked.to(weight), tiling)
-    masked_latents = drawn(*posterior, generator).float() * vae.config.scaling_factor
-    mask = fold_mask(given_frames_mask(settings.num_frames, (0,), *masked_latents.shape[3:])).to(masked_latents)
+    masked_latents = sample_posterior(*posterior, generator).float() * vae.config.scaling_factor
+    mask = fold_mask(inpainting_mask(settings.num_frames, (0,), *masked_latents.shape[3:])).to(masked_latents)
     start = torch.randn(masked_latents.shape, generator=generator).to(masked_latents)
     tokens = torch.cat([text.tokens for text in texts]).to(weight)
     keep = torch.cat([text.mask for text in texts]).to(weight.device)

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from baselines.autoregressive import Extend
+from baselines.autoregressive import ChunkExtender
 from baselines.video_transformer import VideoTransformer
 from generators.api import Frames, method
 from generators.load_times import importing
@@ -83,7 +83,7 @@ class OpenSoraPlan(VideoTransformer):
         if "{}" not in self.prompt_template:
             raise ValueError(f'prompt_template = "{self.prompt_template}" lacks "{{}}", where the prompt goes')
 
-    def begin(self, prompt: str) -> Extend:
+    def begin(self, prompt: str) -> ChunkExtender:
         with importing():
             from baselines.networks.prompt_cleaning import clean_prompt
 

@@ -21,14 +21,14 @@ from diffusers.loaders.single_file_utils import convert_ldm_vae_checkpoint
 from torch import Tensor, nn
 
 from baselines.networks.checkpoint_files import write_checkpoint
-from baselines.networks.miniature_t5 import WIDTH, TransformerTask, encode_captions
-from baselines.opensora.training import reconstruction
+from baselines.networks.toy_t5 import T5_WIDTH, TransformerTask, encode_captions
+from baselines.opensora.training import reconstruction_loss
 from baselines.opensora_plan.continuation import load_causal_vae
 from baselines.opensora_plan.transformer import (
     FRAMES_PER_LATENT,
     InpaintTransformer,
     fold_mask,
-    given_frames_mask,
+    inpainting_mask,
 )
 from baselines.opensora_plan.vae import CausalConv3d, CausalVAE, CausalVAEConfig
 from generators.frames import to_tensor
@@ -41,7 +41,7 @@ from generators.training import Recipe, StepRandom, Task
 
 # Widths and blocks are those of the shared autoencoder, so that its weights can start it. Blocks of a level work frame
 # by frame: what moves is put in place where time is folded and unfolded, and in the middle, where 3D costs little.
-VAE = {
+VAE_CONFIG = {
     "hidden_size": 32,
     "hidden_size_mult": [1, 1, 2, 2],
     "z_channels": 16,  # both are as narrow as the narrower of the two
@@ -57,22 +57,22 @@ CONFIG = {
     "num_attention_heads": 4,
     "attention_head_dim": 24,
     "cross_attention_dim": 96,
-    "caption_channels": WIDTH,
-    "in_channels": VAE["embed_dim"],
+    "caption_channels": T5_WIDTH,
+    "in_channels": VAE_CONFIG["embed_dim"],
 }
 
-NUM_FRAMES, SIDE = 49, 8
+NUM_FRAMES, LATENT_SIZE = 49, 8
 """Frames of a chunk, and rows and columns of its latents."""
 
-CLIPS = 4000
+NUM_TRAINING_CLIPS = 4000
 """Chunks that are learned from."""
 
-HEAVIEST = 100.0
+MAX_LOSS_WEIGHT = 100.0
 """Most that an error counts. Over the squared signal, an error of the noise weighs what that of v does (Salimans and
 Ho, arXiv:2202.00512, appendix D): unweighted, hardly any of the loss is where noise is strong and layout is decided."""
 
 
-QUIET = -4.0
+INITIAL_LOG_VARIANCE = -4.0
 """Log variance at the start of latent channels that the shared autoencoder lacks."""
 
 
@@ -94,15 +94,15 @@ class OpenSoraPlanVaeTask(Task):
     def build(self) -> nn.Module:
         """Returns the network at initialisation: an autoencoder of single frames."""
         image = AutoencoderKL.from_pretrained(WEIGHTS / SHARED, torch_dtype=torch.float32)
-        network = CausalVAE(CausalVAEConfig.from_json(VAE))
-        start_from_images(network, image.state_dict(), image.config.scaling_factor)
+        network = CausalVAE(CausalVAEConfig.from_json(VAE_CONFIG))
+        init_from_image_vae(network, image.state_dict(), image.config.scaling_factor)
         return network
 
     def loss(self, network: Any, random: StepRandom) -> tuple[Tensor, dict[str, float | Tensor]]:
         frames, count = self.lengths[random.scenes.choice(len(self.lengths), p=self.shares)]
-        return reconstruction(network, self._draw(random.scenes, count, frames), random)
+        return reconstruction_loss(network, self._sample_clips(random.scenes, count, frames), random)
 
-    def _draw(self, rng: np.random.Generator, count: int, frames: int) -> Tensor:
+    def _sample_clips(self, rng: np.random.Generator, count: int, frames: int) -> Tensor:
         """Returns `count` random clips [count, 3, frames, 64, 64] in -1..1; single frames are of many more scenes."""
         if frames == 1:
             rows = rng.integers(len(self.rendered.stills), size=count)
@@ -115,13 +115,13 @@ class OpenSoraPlanVaeTask(Task):
     def export(self, network: Any, weights: Path) -> None:
         """Writes `opensora_plan/vae` with the scaling factor that gives latents unit variance."""
         rng = StepRandom.of("opensora_plan_vae-scale", 0).scenes
-        latents = torch.cat([network.encode(self._draw(rng, 1, 25))[0] for _ in range(self.measured)])
-        config = VAE | {"scaling_factor": round(1 / latents.std().item(), 5)}
+        latents = torch.cat([network.encode(self._sample_clips(rng, 1, 25))[0] for _ in range(self.measured)])
+        config = VAE_CONFIG | {"scaling_factor": round(1 / latents.std().item(), 5)}
         write_checkpoint(weights / "opensora_plan" / "vae", config, network.state_dict())
 
 
 @torch.no_grad()
-def start_from_images(network: CausalVAE, image: Mapping[str, Tensor], factor: float) -> None:
+def init_from_image_vae(network: CausalVAE, image: Mapping[str, Tensor], factor: float) -> None:
     """Copies an autoencoder of images of the same widths, which may have fewer latent channels, into a causal one.
 
     The image's kernels become the last in time of the causal ones and the others zero, so each latent frame shows the
@@ -146,7 +146,7 @@ def start_from_images(network: CausalVAE, image: Mapping[str, Tensor], factor: f
     known, wide = image["post_quant_conv.weight"].shape[0], network.config.embed_dim
     moments = torch.tensor([*range(known), *range(wide, wide + known)])  # means, then log variances
     flat["encoder.conv_out.weight"].mul_(3.0)  # about unit variance, too
-    flat["encoder.conv_out.bias"][wide:] = QUIET
+    flat["encoder.conv_out.bias"][wide:] = INITIAL_LOG_VARIANCE
     flat["decoder.conv_in.weight"].mul_(0.1)
     for side in ("quant_conv", "post_quant_conv"):
         nn.init.dirac_(flat[f"{side}.weight"])
@@ -170,7 +170,7 @@ class OpenSoraPlanTask(TransformerTask):
     config = CONFIG
     recipe = Recipe(steps=5500, batch=8, learning_rate=2e-3, ema_decay=0.995)
     still_steps = 1300
-    given_share = 0.8
+    conditioning_probability = 0.8
     """How often the first frame of a chunk is given; else the text alone says what to draw."""
 
     def __init__(self) -> None:
@@ -179,13 +179,13 @@ class OpenSoraPlanTask(TransformerTask):
 
     def build(self) -> nn.Module:
         network = InpaintTransformer.from_json(CONFIG)
-        return self.beside_text(network, network.proj_out)
+        return self.with_text_encoder(network, network.proj_out)
 
     def loss(self, network: Any, random: StepRandom) -> tuple[Tensor, dict[str, float | Tensor]]:
         """Returns the weighted squared error of the noise."""
         rows, clean, captions = self.draw(random)
         if clean.shape[2] > 1:
-            masked, mask = self._given(rows, random)
+            masked, mask = self._sample_condition(rows, random)
         else:
             masked = self.latents["grey_still"].float().expand_as(clean)
             mask = torch.ones_like(clean[:, :FRAMES_PER_LATENT])
@@ -195,13 +195,15 @@ class OpenSoraPlanTask(TransformerTask):
         signal, spread = levels(self.alphas, times, clean.ndim)
         seen = torch.cat([signal * clean + spread * noise, masked, mask], dim=1)
         error = network["transformer"](seen, times, tokens, keep) - noise
-        weight = (1 / signal.square()).clamp(max=HEAVIEST)
+        weight = (1 / signal.square()).clamp(max=MAX_LOSS_WEIGHT)
         return (weight * error.square()).mean(), {"latent_frames": clean.shape[2]}
 
-    def _given(self, rows: Numbers, random: StepRandom) -> tuple[Tensor, Tensor]:
+    def _sample_condition(self, rows: Numbers, random: StepRandom) -> tuple[Tensor, Tensor]:
         """Returns masked-video latents and folded masks [B, 4, T', 8, 8] of chunks: first frame given, or nothing."""
-        told = torch.as_tensor(random.scenes.random(len(rows)) < self.given_share)[:, None, None, None, None]
-        first = fold_mask(given_frames_mask(NUM_FRAMES, (0,), SIDE, SIDE))
+        told = torch.as_tensor(random.scenes.random(len(rows)) < self.conditioning_probability)[
+            :, None, None, None, None
+        ]
+        first = fold_mask(inpainting_mask(NUM_FRAMES, (0,), LATENT_SIZE, LATENT_SIZE))
         first_only = self.latents["masked"][torch.as_tensor(rows)].float()
         masked = torch.where(told, first_only, self.latents["grey_chunk"].float())
         return masked, torch.where(told, first, torch.ones_like(first))
@@ -215,11 +217,11 @@ def load_latents(cache: Path, weights: Path) -> tuple[dict[str, Tensor], dict[st
     """
     folder = weights / "opensora_plan" / "vae"
     captions = {"stills": load_captions(cache, "still", STILLS), "chunks": load_captions(cache, "clip", CLIPS_RENDERED)}
-    return kept(cache, "opensora_plan_latents", (folder,), partial(_make_latents, folder, cache)), captions
+    return kept(cache, "opensora_plan_latents", (folder,), partial(_encode_dataset, folder, cache)), captions
 
 
 @torch.no_grad()
-def _make_latents(folder: Path, cache: Path) -> dict[str, Tensor]:
+def _encode_dataset(folder: Path, cache: Path) -> dict[str, Tensor]:
     vae = load_causal_vae(folder, str(torch.get_default_device()), torch.float32)
     rendered = load_rendered(cache)
 
@@ -227,7 +229,7 @@ def _make_latents(folder: Path, cache: Path) -> dict[str, Tensor]:
         return vae.encode(video)[0].mul(vae.config.scaling_factor).half()
 
     chunks, masked = [], []
-    for frames in torch.split(rendered.clips[:CLIPS, :NUM_FRAMES], 10):
+    for frames in torch.split(rendered.clips[:NUM_TRAINING_CLIPS, :NUM_FRAMES], 10):
         video = to_tensor(frames).transpose(1, 2).contiguous()
         grey = torch.zeros_like(video)
         chunks.append(encoded(video))

@@ -41,8 +41,8 @@ class InpaintTransformer(AllegroTransformer3DModel):  # type: ignore[misc]
         channels = sizes.get("in_channels", 4)
         super().__init__(**dict.fromkeys(POSITION_SCALES, 1.0) | {"out_channels": channels} | sizes)
         width = self.config.num_attention_heads * self.config.attention_head_dim
-        self.pos_embed_masked_video = self._given_embedding(channels, width)
-        self.pos_embed_mask = self._given_embedding(FRAMES_PER_LATENT, width)
+        self.pos_embed_masked_video = self._build_condition_embedding(channels, width)
+        self.pos_embed_mask = self._build_condition_embedding(FRAMES_PER_LATENT, width)
 
     @classmethod
     def from_json(cls, values: Mapping[str, Any]) -> Self:
@@ -50,7 +50,7 @@ class InpaintTransformer(AllegroTransformer3DModel):  # type: ignore[misc]
         known = inspect.signature(AllegroTransformer3DModel.__init__).parameters
         return cls(**{name: value for name, value in values.items() if name in known})
 
-    def _given_embedding(self, channels: int, width: int) -> nn.Sequential:
+    def _build_condition_embedding(self, channels: int, width: int) -> nn.Sequential:
         """Returns a patch embedding and a projection that starts at zero: at first, nothing is known to be given."""
         patches = PatchEmbed(
             patch_size=self.config.patch_size,
@@ -131,7 +131,7 @@ def fold_mask(mask: Tensor) -> Tensor:
     return planes.view(batch, FRAMES_PER_LATENT, -1, height, width)
 
 
-def given_frames_mask(num_frames: int, given: Sequence[int], height: int, width: int) -> Tensor:
+def inpainting_mask(num_frames: int, given: Sequence[int], height: int, width: int) -> Tensor:
     """Returns the mask of a video whose frames `given` are known, [1, 1, num_frames, height, width]: 1 is to make."""
     mask = torch.ones(1, 1, num_frames, height, width)
     mask[:, :, list(given)] = 0.0

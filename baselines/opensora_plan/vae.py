@@ -24,7 +24,7 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
-from baselines.networks.checkpoint_files import ReleasedSizes
+from baselines.networks.checkpoint_files import JsonConfig
 
 
 @dataclass(frozen=True)
@@ -47,7 +47,7 @@ class Tiling:
         return replace(self, frames=(self.frames - 1) // 4 + 1, side=self.side // 8)
 
 
-def in_tiles(network: Callable[[Tensor], Tensor], x: Tensor, tiling: Tiling | None, stretch: float) -> Tensor:
+def apply_tiled(network: Callable[[Tensor], Tensor], x: Tensor, tiling: Tiling | None, stretch: float) -> Tensor:
     """Returns network(x), put together from tiles where x exceeds one in any direction.
 
     Args:
@@ -59,12 +59,12 @@ def in_tiles(network: Callable[[Tensor], Tensor], x: Tensor, tiling: Tiling | No
         return network(x)
     parts = []
     for first in range(0, max(1, x.shape[2] - 1), tiling.frames - 1):
-        part = _in_squares(network, x[:, :, first : first + tiling.frames], tiling, stretch)
+        part = _apply_spatially_tiled(network, x[:, :, first : first + tiling.frames], tiling, stretch)
         parts.append(part[:, :, 1:] if first else part)
     return torch.cat(parts, dim=2)
 
 
-def _in_squares(network: Callable[[Tensor], Tensor], x: Tensor, tiling: Tiling, stretch: float) -> Tensor:
+def _apply_spatially_tiled(network: Callable[[Tensor], Tensor], x: Tensor, tiling: Tiling, stretch: float) -> Tensor:
     """Returns network(x) put together from squares that are blended where they overlap."""
     side, step = tiling.side, int(tiling.side * (1 - tiling.overlap))
     common = int(side * stretch * tiling.overlap)
@@ -75,16 +75,16 @@ def _in_squares(network: Callable[[Tensor], Tensor], x: Tensor, tiling: Tiling, 
         for left in range(0, x.shape[4], step):
             tile = network(x[..., top : top + side, left : left + side])
             if rows:
-                tile = _blended(rows[-1][len(row)], tile, common, dim=3)
+                tile = _blend_tiles(rows[-1][len(row)], tile, common, dim=3)
             if row:
-                tile = _blended(row[-1], tile, common, dim=4)
+                tile = _blend_tiles(row[-1], tile, common, dim=4)
             row.append(tile)
         rows.append(row)
     bands = [torch.cat([tile[..., :kept, :kept] for tile in row], dim=4) for row in rows]
     return torch.cat(bands, dim=3)
 
 
-def _blended(before: Tensor, tile: Tensor, common: int, dim: int) -> Tensor:
+def _blend_tiles(before: Tensor, tile: Tensor, common: int, dim: int) -> Tensor:
     """Returns the tile, its first `common` rows (dim 3) or columns (dim 4) faded in over the end of the one before."""
     common = min(common, before.shape[dim], tile.shape[dim])
     shape = [1] * tile.ndim
@@ -95,7 +95,7 @@ def _blended(before: Tensor, tile: Tensor, common: int, dim: int) -> Tensor:
     return torch.cat([end * (1 - weight) + start * weight, rest], dim=dim)
 
 
-def per_frame(layer: Callable[[Tensor], Tensor], x: Tensor) -> Tensor:
+def apply_per_frame(layer: Callable[[Tensor], Tensor], x: Tensor) -> Tensor:
     """Returns a 2D layer applied to every frame of [B, C, T, h, w]."""
     return torch.unflatten(layer(x.transpose(1, 2).flatten(0, 1)), 0, (x.shape[0], x.shape[2])).transpose(1, 2)
 
@@ -104,7 +104,7 @@ class FrameConv2d(nn.Conv2d):
     """A 2D convolution of every frame."""
 
     def forward(self, x: Tensor) -> Tensor:
-        return per_frame(super().forward, x)
+        return apply_per_frame(super().forward, x)
 
 
 class CausalConv3d(nn.Module):
@@ -155,7 +155,7 @@ class ResnetBlock2D(ResnetBlock3D):
         return nn.Conv2d(in_channels, out_channels, kernel, padding=kernel // 2)
 
     def forward(self, x: Tensor) -> Tensor:
-        return per_frame(super().forward, x)
+        return apply_per_frame(super().forward, x)
 
 
 class AttnBlock3DFix(nn.Module):
@@ -268,7 +268,7 @@ def layer(name: str) -> Callable[..., nn.Module]:
 
 
 @dataclass(frozen=True)
-class CausalVAEConfig(ReleasedSizes):
+class CausalVAEConfig(JsonConfig):
     """Layout of the autoencoder, in the names of its `config.json`; the defaults are those of D4_4x8x8 as in v1.2.
 
     Attributes:
@@ -324,7 +324,7 @@ class CausalVAEConfig(ReleasedSizes):
         return nn.Sequential(OrderedDict(block_1=block_1, attn_1=attn_1, block_2=block_2))
 
 
-def encoder(config: CausalVAEConfig) -> nn.Sequential:
+def build_encoder(config: CausalVAEConfig) -> nn.Sequential:
     """Returns the network from [B, 3, 4 k + 1, H, W] to [B, 2 z, k + 1, H / 8, W / 8]."""
     levels = []
     for level, (before, width) in enumerate(pairwise([config.hidden_size, *config.widths])):
@@ -344,7 +344,7 @@ def encoder(config: CausalVAEConfig) -> nn.Sequential:
     )
 
 
-def decoder(config: CausalVAEConfig) -> nn.Sequential:
+def build_decoder(config: CausalVAEConfig) -> nn.Sequential:
     """Returns the network from [B, z, k + 1, H / 8, W / 8] to [B, 3, 4 k + 1, H, W]."""
     levels = OrderedDict[str, nn.Module]()
     inputs = [*config.widths[1:], config.widths[-1]]
@@ -371,10 +371,10 @@ class CausalVAE(nn.Module):
     def __init__(self, config: CausalVAEConfig) -> None:
         super().__init__()
         self.config = config
-        self.encoder = encoder(config)
+        self.encoder = build_encoder(config)
         self.quant_conv = CausalConv3d(2 * config.z_channels, 2 * config.embed_dim, (1, 1, 1))
         self.post_quant_conv = CausalConv3d(config.embed_dim, config.z_channels, (1, 1, 1))
-        self.decoder = decoder(config)
+        self.decoder = build_decoder(config)
 
     def encode(self, video: Tensor, tiling: Tiling | None = None) -> tuple[Tensor, Tensor]:
         """Returns mean and log variance of the latents, both [B, C, k + 1, H / 8, W / 8].
@@ -383,11 +383,11 @@ class CausalVAE(nn.Module):
             video: [B, 3, 4 k + 1, H, W] in -1..1, H and W multiples of 8.
             tiling: works tile by tile where the video exceeds one, which changes the result a little; None never does.
         """
-        moments = in_tiles(lambda tile: self.quant_conv(self.encoder(tile)), video, tiling, 1 / 8)
+        moments = apply_tiled(lambda tile: self.quant_conv(self.encoder(tile)), video, tiling, 1 / 8)
         mean, log_variance = moments.chunk(2, dim=1)
         return mean, log_variance.clamp(-30.0, 20.0)
 
     def decode(self, latents: Tensor, tiling: Tiling | None = None) -> Tensor:
         """Returns the video, [B, 3, 4 k + 1, H, W] in about -1..1, of latents [B, C, k + 1, H / 8, W / 8]."""
         tile = tiling and tiling.latent
-        return in_tiles(lambda part: self.decoder(self.post_quant_conv(part)), latents, tile, 8.0)
+        return apply_tiled(lambda part: self.decoder(self.post_quant_conv(part)), latents, tile, 8.0)

@@ -32,8 +32,8 @@ import numpy as np
 
 from baselines.autoregressive import continue_video
 from baselines.program.output import ProgramOutput
-from baselines.program.running import Running, environment, last_lines, without_values
-from baselines.program.served import Served, ServedProgram, UnreadError
+from baselines.program.process_group import ProcessGroup, build_environment, read_log_tail, redact_errors
+from baselines.program.served import ProgramTiming, ServedProgram, UnreadRequestError
 from generators.api import Frames, Request, Start, TimedFrames, Times, method_class
 from generators.frames import resize
 from generators.pipelines import check_option
@@ -48,23 +48,23 @@ PLACEHOLDERS = (
 )  # fmt: skip
 """Names of the placeholders besides file:NAME; json:NAME inserts a value as a JSON string, which is also valid YAML."""
 
-NUMBERS = frozenset({"num_frames", "new_frames", "latents", "rollouts", "seed", "height", "width", "fps"})
+NUMERIC_PLACEHOLDERS = frozenset({"num_frames", "new_frames", "latents", "rollouts", "seed", "height", "width", "fps"})
 """Those whose values are numbers."""
 
-_BRACES = re.compile(r"\{([a-z_]+(?::[^{}\s]+)?)\}")
+_PLACEHOLDER_PATTERN = re.compile(r"\{([a-z_]+(?::[^{}\s]+)?)\}")
 
 PART_FRAMES = 16
 """Frames in memory at once."""
 
-COMMAND_TAKES = ("nothing", "image", "video")
+CONDITIONING_TYPES = ("nothing", "image", "video")
 PLACEHOLDER_UNITS = ("frames", "latents")
 LATENT_FRAMES = 4
 """Frames in a latent after the first. Source: Wan's autoencoder, which the programs that count latents share."""
 
-PartFacts = tuple[Times | None, bool]
+PartInfo = tuple[Times | None, bool]
 """The times of some frames, and whether the program compressed them with loss."""
 
-FOR_ALL_VIDEOS = ("work",)
+STARTUP_PLACEHOLDERS = ("work",)
 """Placeholders that have a value when a program is started that stays loaded."""
 
 
@@ -106,7 +106,7 @@ class Command:
             to keep the last lines of a failure.
         serve: it is started once and reads one request after another from its standard input.
         follows_prompts: it reads the later texts of a request, too, and makes the whole video in one call.
-        pad: one of `baselines.padding.PADS`.
+        pad: one of `baselines.padding.PAD_MODES`.
         unpad: crop the padding off new frames before scaling them back.
     """
 
@@ -137,7 +137,7 @@ class Command:
     def __post_init__(self) -> None:
         if not self.argv:
             raise ValueError('argv is missing: give the program and its arguments, such as argv = ["program", "{out}"]')
-        check_option("takes", self.takes, COMMAND_TAKES)
+        check_option("takes", self.takes, CONDITIONING_TYPES)
         check_option("unit", self.unit, PLACEHOLDER_UNITS)
         if not (self.drop in (None, "context") or (type(self.drop) is int and self.drop >= 0)):
             raise ValueError(f'drop = {self.drop!r} is no number of frames and not "context"')
@@ -148,7 +148,7 @@ class Command:
                 "follows_prompts = true is for a program with serve = true that makes all frames in one call"
             )
         started = [*self.argv, *self.env.values(), *self.files.values()]
-        check_placeholders(started, self.files, FOR_ALL_VIDEOS if self.serve else PLACEHOLDERS)
+        check_placeholders(started, self.files, STARTUP_PLACEHOLDERS if self.serve else PLACEHOLDERS)
         check_placeholders([self.result], self.files)
         if self.takes == "nothing" and (shown := re.search(r"\{(json:)?start_\w+\}", " ".join(started))):
             raise ValueError(f'{shown[0]} needs takes = "image", or "video" for a program that reads several frames')
@@ -164,13 +164,13 @@ class Command:
         continues = self.takes != "nothing"
         given = start.frames if continues else start.frames[:0]
         keep = (1 if self.takes == "image" else self.context_frames or len(given)) if continues else 0
-        heard: list[PartFacts] = []  # of the latest part: `continue_video` passes on frames alone
+        heard: list[PartInfo] = []  # of the latest part: `continue_video` passes on frames alone
 
         # Without conditioning frames, every change of the text would start a new video: only the first text is used.
         by_call = continues and not self.follows_prompts
         size = self.height or request.height, self.width or request.width
         parts = continue_video(
-            partial(self._call, request, heard), request if by_call else replace(request, changes=()), given, size,
+            partial(self._generate_parts, request, heard), request if by_call else replace(request, changes=()), given, size,
             keep=keep, pad=self.pad, unpad=self.unpad,
         )  # fmt: skip
         return (TimedFrames(part, *heard.pop()) for part in parts)
@@ -181,25 +181,25 @@ class Command:
             return 1 if self.takes == "image" else context
         return context if self.drop == "context" else int(self.drop)
 
-    def _call(
-        self, request: Request, heard: list[PartFacts], text: str, context: Frames, seed: int, wanted: int
+    def _generate_parts(
+        self, request: Request, heard: list[PartInfo], text: str, context: Frames, seed: int, wanted: int
     ) -> Iterator[Frames]:
         """Yields the new frames of one call in parts, at native size, and puts the times of each into `heard`."""
         drop = self.repeated(len(context))
         with tempfile.TemporaryDirectory(prefix="bench_command_") as folder:
             work = Path(folder)
             texts = request.stretches(request.num_frames - wanted) if self.follows_prompts else []
-            values = self._values(work, texts[0].text if texts else text, request, context, seed, wanted + drop)
+            values = self._write_inputs(work, texts[0].text if texts else text, request, context, seed, wanted + drop)
             changes = [{"at": later.first - texts[0].first + drop, "text": later.text} for later in texts[1:]]
-            with without_values(self.env):
+            with redact_errors(self.env):
                 served = (
-                    self._ask({**self._as_json(values), "changes": changes}, seed)
+                    self._request_video({**self._as_json(values), "changes": changes}, seed)
                     if self.serve
-                    else self._run(values, work, seed)
+                    else self._run_once(values, work, seed)
                 )
-            output = ProgramOutput(newest(work, filled(self.result, values)))
-            answer = Answer(output.frames(), served)
-            for frames, times in answer.new(drop, wanted):
+            output = ProgramOutput(find_newest_match(work, fill_placeholders(self.result, values)))
+            answer = ChunkReader(output.frames(), served)
+            for frames, times in answer.new_frames(drop, wanted):
                 heard.append((times, output.lossy))
                 yield resize(frames, *context.shape[1:3])
         if answer.length - drop < (1 if self.num_frames else wanted):
@@ -210,7 +210,7 @@ class Command:
                 "num_frames or frame_step to what it does"
             )
 
-    def _values(
+    def _write_inputs(
         self, work: Path, text: str, request: Request, context: Frames, seed: int, wanted: int
     ) -> dict[str, str]:
         """Returns the values of the placeholders, and writes the files they refer to."""
@@ -246,73 +246,73 @@ class Command:
             **{f"file:{name}": str(work / name) for name in self.files},
         }
 
-    def _run(self, values: Mapping[str, str], work: Path, seed: int) -> Served:
+    def _run_once(self, values: Mapping[str, str], work: Path, seed: int) -> ProgramTiming:
         """Runs the program to its end; raises ValueError if it fails or takes too long."""
-        log, began = self._log(f"{seed:016x}", work), time.perf_counter()
+        log, began = self._log_path(f"{seed:016x}", work), time.perf_counter()
         with log.open("wb") as stream:
-            code = run_to_end(*self._prepared(values, work), stream, self.timeout)
+            code = run_program(*self._prepare_launch(values, work), stream, self.timeout)
         if code != 0:
             what = (
                 f"took more than {self.timeout:g} s and was ended" if code is None else f"ended with exit code {code}"
             )
-            raise ValueError(f"{self.argv[0]} {what}; it said last: {last_lines(log)}")
-        return Served([(time.perf_counter() - began, 0)], None, cold=True)
+            raise ValueError(f"{self.argv[0]} {what}; it said last: {read_log_tail(log)}")
+        return ProgramTiming([(time.perf_counter() - began, 0)], None, cold=True)
 
-    def _ask(self, request: Mapping[str, Any], seed: int) -> Served:
+    def _request_video(self, request: Mapping[str, Any], seed: int) -> ProgramTiming:
         """Has the program that stays loaded make a video, and starts it where it does not run."""
-        if self._program is not None and self._program.waits():
-            with contextlib.suppress(UnreadError):
+        if self._program is not None and self._program.prepare_for_request():
+            with contextlib.suppress(UnreadRequestError):
                 return self._program.make(request)
         folder = tempfile.TemporaryDirectory(prefix="bench_served_")
         work = Path(folder.name)
         values = {"work": folder.name, **{f"file:{name}": str(work / name) for name in self.files}}
-        log = self._log(f"served_{seed:016x}", work)
-        self._program = ServedProgram(*self._prepared(values, work), log, self.timeout, folder)
+        log = self._log_path(f"served_{seed:016x}", work)
+        self._program = ServedProgram(*self._prepare_launch(values, work), log, self.timeout, folder)
         return self._program.make(request)
 
     def _as_json(self, values: Mapping[str, str]) -> dict[str, Any]:
         """Returns the values of placeholders as a request has them: numbers as such, and only files that are there."""
         names = [name for name in PLACEHOLDERS if self.takes != "nothing" or not name.startswith("start_")]
-        return {name: json.loads(values[name]) if name in NUMBERS else values[name] for name in names}
+        return {name: json.loads(values[name]) if name in NUMERIC_PLACEHOLDERS else values[name] for name in names}
 
-    def _prepared(self, values: Mapping[str, str], work: Path) -> tuple[list[str], str, dict[str, str]]:
+    def _prepare_launch(self, values: Mapping[str, str], work: Path) -> tuple[list[str], str, dict[str, str]]:
         """Writes the program's files and returns its arguments, folder and environment."""
         for name, template in self.files.items():
-            (work / name).write_text(filled(template, values), encoding="utf-8")
+            (work / name).write_text(fill_placeholders(template, values), encoding="utf-8")
         cwd = str(Path(self.cwd).expanduser()) if self.cwd else str(work)
-        env = environment({name: filled(value, values) for name, value in self.env.items()})
-        return [filled(word, values) for word in self.argv], cwd, env
+        env = build_environment({name: fill_placeholders(value, values) for name, value in self.env.items()})
+        return [fill_placeholders(word, values) for word in self.argv], cwd, env
 
-    def _log(self, name: str, work: Path) -> Path:
+    def _log_path(self, name: str, work: Path) -> Path:
         """Returns the file that takes what the program prints."""
         folder = Path(self.logs) if self.logs else work
         folder.mkdir(parents=True, exist_ok=True)
         return folder / f"{name}.log"
 
 
-def run_to_end(argv: Sequence[str], cwd: str, env: Mapping[str, str], log: IO[bytes], timeout: float) -> int | None:
+def run_program(argv: Sequence[str], cwd: str, env: Mapping[str, str], log: IO[bytes], timeout: float) -> int | None:
     """Returns the exit code of a program, or None at a timeout; ends all processes that it started."""
-    program = Running(argv, cwd, env, stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT)
+    program = ProcessGroup(argv, cwd, env, stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT)
     try:
         return program.process.wait(timeout)
     except subprocess.TimeoutExpired:
         return None
     finally:
-        program.end()
+        program.terminate()
 
 
-class Answer:
+class ChunkReader:
     """The frames of a program's answer.
 
     Attributes:
         length: frames that were read so far.
     """
 
-    def __init__(self, frames: Iterator[Frames], served: Served) -> None:
+    def __init__(self, frames: Iterator[Frames], served: ProgramTiming) -> None:
         self._frames, self._served = frames, served
         self.length = 0
 
-    def new(self, drop: int, wanted: int) -> Iterator[tuple[Frames, Times | None]]:
+    def new_frames(self, drop: int, wanted: int) -> Iterator[tuple[Frames, Times | None]]:
         """Yields the new frames in parts [t, H, W, 3], each with the times of its chunk.
 
         These are None for a part that goes on with the chunk of the one before. The answer is read to its end.
@@ -320,7 +320,7 @@ class Answer:
         before, loading = 0.0, self._served.loading_seconds
         for seconds, count in self._served.chunks:
             times: Times | None = Times(seconds - before, loading, self._served.cold)
-            for part in self._parts(count):
+            for part in self._read_parts(count):
                 begin = self.length - len(part)
                 new = part[max(0, drop - begin) : max(0, drop + wanted - begin)]
                 if new:
@@ -331,7 +331,7 @@ class Answer:
         if announced != self.length:
             raise ValueError(f"the program announced {announced} frames, and its result has {self.length}")
 
-    def _parts(self, count: int) -> Iterator[list[Frames]]:
+    def _read_parts(self, count: int) -> Iterator[list[Frames]]:
         """Yields the next `count` frames, or all for 0, a few at a time."""
         chunk = islice(self._frames, count or None)
         while part := list(islice(chunk, PART_FRAMES)):
@@ -339,7 +339,7 @@ class Answer:
             yield part
 
 
-def newest(work: Path, pattern: str) -> Path:
+def find_newest_match(work: Path, pattern: str) -> Path:
     """Returns the file or folder that matches a pattern and was written last."""
     relative = Path(pattern).relative_to(work) if Path(pattern).is_absolute() else Path(pattern)
     found = sorted(work.glob(str(relative)), key=lambda path: (path.stat().st_mtime_ns, path.name))
@@ -349,7 +349,7 @@ def newest(work: Path, pattern: str) -> Path:
     return found[-1]
 
 
-def filled(template: str, values: Mapping[str, str]) -> str:
+def fill_placeholders(template: str, values: Mapping[str, str]) -> str:
     """Returns a template with every placeholder replaced; other braces stay as they are."""
 
     def value(found: re.Match[str]) -> str:
@@ -358,7 +358,7 @@ def filled(template: str, values: Mapping[str, str]) -> str:
             return json.dumps(values[name[5:]], ensure_ascii=False)
         return values.get(name, found[0])
 
-    return _BRACES.sub(value, template)
+    return _PLACEHOLDER_PATTERN.sub(value, template)
 
 
 def check_placeholders(templates: Iterable[str], files: Iterable[str], names: Sequence[str] = PLACEHOLDERS) -> None:
@@ -374,7 +374,7 @@ def check_placeholders(templates: Iterable[str], files: Iterable[str], names: Se
         if not re.fullmatch(r"[A-Za-z0-9_.-]+", name) or name.startswith("."):
             raise ValueError(f"files.{name}: give a plain file name")
     for template in templates:
-        for name in _BRACES.findall(template):
+        for name in _PLACEHOLDER_PATTERN.findall(template):
             if name.removeprefix("json:") in PLACEHOLDERS and name not in valid:
                 raise ValueError(
                     f"{{{name}}} differs from video to video: with serve = true, the program reads it in its requests"

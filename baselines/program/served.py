@@ -26,23 +26,23 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, Any
 
-from baselines.program.running import Running, last_lines
+from baselines.program.process_group import ProcessGroup, read_log_tail
 
-ANSWERS = frozenset({"ready", "frames", "done", "error"})
+MESSAGE_KEYS = frozenset({"ready", "frames", "done", "error"})
 """Keys that make a line of JSON an answer."""
 
-GLANCE = 0.2
+POLL_SECONDS = 0.2
 """Seconds of silence after which a program is looked after: what it started can hold its output open when it ends."""
 
-LONGEST_ANSWER = 16384
+MAX_MESSAGE_BYTES = 16384
 """Bytes of a line that may be an answer, counted from its end."""
 
-LONGEST_LINE = 1_000_000
+MAX_LINE_BYTES = 1_000_000
 """Bytes after which the end of a line is no longer waited for."""
 
 
 @dataclass(frozen=True)
-class Served:
+class ProgramTiming:
     """The times of one video, as its program stated them.
 
     Attributes:
@@ -57,7 +57,7 @@ class Served:
     cold: bool
 
 
-class UnreadError(Exception):
+class UnreadRequestError(Exception):
     """The program had ended before it read a request, after an earlier video."""
 
 
@@ -82,27 +82,27 @@ class ServedProgram:
         timeout: float,
         folder: tempfile.TemporaryDirectory[str],
     ) -> None:
-        self._name, self._log, self._timeout = argv[0], log, timeout
+        self._name, self._log_path, self._timeout = argv[0], log, timeout
         self._began, self._loaded, self._heard = time.perf_counter(), False, queue.SimpleQueue[dict[str, Any]]()
         log.write_bytes(b"")
         with log.open("ab") as errors:  # both of us append
-            self._running = Running(argv, cwd, env, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors)
+            self._running = ProcessGroup(argv, cwd, env, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors)
         process = self._running.process
         assert process.stdin is not None
         self._input = process.stdin.fileno()
         self._listener = threading.Thread(
-            target=_listen, args=(process.stdout, log.open("ab", buffering=0), self._heard), daemon=True
+            target=_read_messages, args=(process.stdout, log.open("ab", buffering=0), self._heard), daemon=True
         )
         self._listener.start()
-        weakref.finalize(self, _leave, self._running, folder)
+        weakref.finalize(self, _shut_down, self._running, folder)
 
-    def waits(self) -> bool:
+    def prepare_for_request(self) -> bool:
         """Returns whether the program is still there; what it has answered since its last video is forgotten."""
         while not self._heard.empty():
             self._heard.get()
-        return self._running.runs() and self._listener.is_alive()
+        return self._running.is_running() and self._listener.is_alive()
 
-    def make(self, request: Mapping[str, Any]) -> Served:
+    def make(self, request: Mapping[str, Any]) -> ProgramTiming:
         """Sends the request of a video and returns what the program said of it, once the video is done.
 
         Raises:
@@ -110,63 +110,63 @@ class ServedProgram:
             UnreadError: it has to be started anew for this video.
         """
         loaded = self._loaded
-        since = self._log.stat().st_size if loaded else 0
+        since = self._log_path.stat().st_size if loaded else 0
         try:
-            return self._answers(json.dumps(request).encode() + b"\n")
+            return self._exchange(json.dumps(request).encode() + b"\n")
         except (EOFError, BrokenPipeError) as end:
-            unread = isinstance(end, BrokenPipeError) or self._unread()
+            unread = isinstance(end, BrokenPipeError) or self._has_unread_input()
             code = self._running.finish()
-            self._listener.join(GLANCE)
+            self._listener.join(POLL_SECONDS)
             if unread and loaded:
-                raise UnreadError from None
+                raise UnreadRequestError from None
             problem = f"ended with exit code {code} before " + ("it read a request" if unread else "the video was done")
         except TimeoutError:
-            self._running.end()
+            self._running.terminate()
             awaited = '{"done": true}' if self._loaded else '{"ready": true} or {"done": true}'
             problem = f"took more than {self._timeout:g} s to say {awaited}, and was ended"
         except NoVideoError as error:
             problem = f"made no video ({error})"
         except BaseException:  # Ctrl-C, say: it would go on with this video
-            self._running.end()
+            self._running.terminate()
             raise
-        raise ValueError(f"{self._name} {problem}; it said last: {last_lines(self._log, since)}")
+        raise ValueError(f"{self._name} {problem}; it said last: {read_log_tail(self._log_path, since)}")
 
-    def _answers(self, request: bytes) -> Served:
+    def _exchange(self, request: bytes) -> ProgramTiming:
         """Sends a request and listens until the video is done."""
         began, loading, chunks = time.perf_counter(), None, list[tuple[float, int]]()
         os.write(self._input, request)
         until = began + self._timeout
         while True:
-            said, now = self._next(until), time.perf_counter()
+            said, now = self._next_message(until), time.perf_counter()
             if not said:
                 raise EOFError
             if "ready" in said and not self._loaded:
                 self._loaded, loading, began, until = True, now - self._began, now, now + self._timeout
             if "frames" in said:
-                chunks.append((now - began, self._number(said["frames"])))
+                chunks.append((now - began, self._validate_frame_count(said["frames"])))
             if "error" in said or "done" in said:
                 cold, self._loaded = not self._loaded, True
                 if "error" in said:
                     raise NoVideoError(said["error"])
-                return Served(chunks or [(now - began, 0)], loading, cold)
+                return ProgramTiming(chunks or [(now - began, 0)], loading, cold)
 
-    def _number(self, frames: object) -> int:
+    def _validate_frame_count(self, frames: object) -> int:
         if type(frames) is int and frames > 0:
             return frames
         raise ValueError(f'{self._name} said "frames": {frames!r}: say how many more frames are ready')
 
-    def _next(self, until: float) -> dict[str, Any]:
+    def _next_message(self, until: float) -> dict[str, Any]:
         """Returns the program's next answer; an empty one if it has ended, or closed its standard output."""
         while time.perf_counter() < until:
-            if ended := not self._running.runs():
-                self._running.end()  # and what it started, so that its output ends
+            if ended := not self._running.is_running():
+                self._running.terminate()  # and what it started, so that its output ends
             with contextlib.suppress(queue.Empty):
-                return self._heard.get(timeout=GLANCE)
+                return self._heard.get(timeout=POLL_SECONDS)
             if ended:
                 return {}
         raise TimeoutError
 
-    def _unread(self) -> bool:
+    def _has_unread_input(self) -> bool:
         """Returns whether the program left some of its standard input unread."""
         import fcntl  # POSIX only, and this module is imported by every command that lists methods
         import termios
@@ -175,32 +175,32 @@ class ServedProgram:
         return bool(count)
 
 
-def _listen(output: IO[bytes], log: IO[bytes], heard: queue.SimpleQueue[dict[str, Any]]) -> None:
+def _read_messages(output: IO[bytes], log: IO[bytes], heard: queue.SimpleQueue[dict[str, Any]]) -> None:
     """Passes on the answers among a program's lines, and an empty one at their end; other lines go to the log."""
     with output, log:
-        while line := output.readline(LONGEST_LINE):
-            if said := answer_in(line):
+        while line := output.readline(MAX_LINE_BYTES):
+            if said := parse_message(line):
                 heard.put(said)
             else:
                 log.write(line)
     heard.put({})
 
 
-def _leave(program: Running, folder: tempfile.TemporaryDirectory[str]) -> None:
+def _shut_down(program: ProcessGroup, folder: tempfile.TemporaryDirectory[str]) -> None:
     program.finish()
     folder.cleanup()
 
 
-def answer_in(line: bytes) -> dict[str, Any]:
+def parse_message(line: bytes) -> dict[str, Any]:
     """Returns the answer that a line ends with; empty if it holds none.
 
     In front of it there may be something that the program printed without a line break.
     """
-    text = line[-LONGEST_ANSWER:].decode("utf-8", "replace")
+    text = line[-MAX_MESSAGE_BYTES:].decode("utf-8", "replace")
     for brace in re.finditer("{", text):
         try:
             found = json.loads(text[brace.start() :])
         except ValueError:
             continue
-        return found if isinstance(found, dict) and found.keys() & ANSWERS else {}
+        return found if isinstance(found, dict) and found.keys() & MESSAGE_KEYS else {}
     return {}

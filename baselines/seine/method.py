@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from baselines.autoregressive import ChunkModel, Extend
+from baselines.autoregressive import ChunkExtender, ChunkModel
 from baselines.latent_video import LatentVideoModel
 from generators.api import Frames, method
 from generators.frames import to_tensor
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 __all__ = ["Seine"]
 
-STEPS = {"ddpm": 250, "ddim": 50}
+DEFAULT_STEPS = {"ddpm": 250, "ddim": 50}
 """Solver steps of each sampler: ddpm as released, ddim the fast setting."""
 
 
@@ -67,15 +67,15 @@ class Seine(LatentVideoModel, ChunkModel):
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        check_option("sampler", self.sampler, tuple(STEPS))
+        check_option("sampler", self.sampler, tuple(DEFAULT_STEPS))
 
     @property
     def steps(self) -> int:
         """Solver steps."""
-        return self.num_inference_steps or STEPS[self.sampler]
+        return self.num_inference_steps or DEFAULT_STEPS[self.sampler]
 
-    def begin(self, prompt: str) -> Extend:
-        return partial(self._extend, self.text(prompt + self.prompt_suffix))
+    def begin(self, prompt: str) -> ChunkExtender:
+        return partial(self._extend, self.encode_prompt(prompt + self.prompt_suffix))
 
     def _extend(self, text: torch.Tensor, conditioning: Frames, seed: int) -> Frames:
         import torch
@@ -83,24 +83,24 @@ class Seine(LatentVideoModel, ChunkModel):
         from baselines.networks.ddim import ddim_sample, ddpm_sample, respaced_schedule
 
         generator = cpu_generator(seed)
-        mask, given = self._condition(conditioning, generator)
+        mask, given = self._build_condition(conditioning, generator)
         noise = torch.randn(given.shape, generator=generator).to(self.device)
         prediction = self.parts.unet.config.prediction_type
 
         def predict(latents: torch.Tensor, timestep: int) -> torch.Tensor:
-            return self.guided(torch.cat([latents, mask, given], dim=1), timestep, text)
+            return self.predict_guided(torch.cat([latents, mask, given], dim=1), timestep, text)
 
         if self.sampler == "ddpm":
             return self.decode(ddpm_sample(predict, noise, self.steps, generator, prediction))
         return self.decode(ddim_sample(predict, noise, respaced_schedule(self.steps), prediction, 0.0, generator))
 
-    def _condition(self, conditioning: Frames, generator: torch.Generator) -> tuple[torch.Tensor, torch.Tensor]:
+    def _build_condition(self, conditioning: Frames, generator: torch.Generator) -> tuple[torch.Tensor, torch.Tensor]:
         """Returns the mask [1, 1, F, h, w] (0 = given) and the latents [1, 4, F, h, w] of the clip, grey in gaps."""
         import torch
 
         known = to_tensor(conditioning).to(self.device)
         missing = known.new_zeros(self.num_frames - len(known), *known.shape[1:])
-        given = self.latents(torch.cat([known, missing]), generator)
+        given = self.encode_frames(torch.cat([known, missing]), generator)
         mask = torch.ones_like(given[:, :1])
         mask[:, :, : len(known)] = 0
         return mask, given
@@ -118,6 +118,8 @@ class Seine(LatentVideoModel, ChunkModel):
         from baselines.seine.network import SeineUNet
 
         return {
-            "unet": self.network(SeineUNet, self.converted("seine.pt", write_seine) / "unet"),
-            "vae": self.network(AutoencoderKL, resolve_weights(self.base, self.weights_dir) / "vae", self.variant),
+            "unet": self.load_component(SeineUNet, self.convert_checkpoint("seine.pt", write_seine) / "unet"),
+            "vae": self.load_component(
+                AutoencoderKL, resolve_weights(self.base, self.weights_dir) / "vae", self.variant
+            ),
         }

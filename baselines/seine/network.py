@@ -66,8 +66,8 @@ class SeineUNet(ModelMixin, ConfigMixin):  # type: ignore[misc]
             norm_num_groups=norm_num_groups,
         )
         self.num_frames = num_frames
-        _normalise_over_clips(self.unet, num_frames)
-        _attend_over_time(self.unet, num_frames)
+        _use_clip_group_norms(self.unet, num_frames)
+        _add_temporal_attention(self.unet, num_frames)
 
     def forward(self, sample: Tensor, timestep: Tensor, text: Tensor) -> Tensor:
         """Returns the prediction [B, 4, F, h, w].
@@ -210,14 +210,14 @@ def convert_seine_keys(state_dict: Mapping[str, Tensor]) -> dict[str, Tensor]:
     return {f"unet.{key}": tensor for key, tensor in state_dict.items()}
 
 
-def _normalise_over_clips(unet: UNet2DConditionModel, num_frames: int) -> None:
+def _use_clip_group_norms(unet: UNet2DConditionModel, num_frames: int) -> None:
     """Replaces the norms of the residual blocks and the last one; the transformers keep theirs, per frame."""
     for name, old in list(unet.named_modules()):
         if isinstance(old, nn.GroupNorm) and not name.endswith(".norm"):  # that is the entry of a spatial transformer
             unet.set_submodule(name, ClipGroupNorm(old.num_groups, old.num_channels, old.eps, num_frames))
 
 
-def _attend_over_time(unet: UNet2DConditionModel, num_frames: int) -> None:
+def _add_temporal_attention(unet: UNet2DConditionModel, num_frames: int) -> None:
     for name, old in list(unet.named_modules()):
         if isinstance(old, BasicTransformerBlock):
             sizes = (old.dim, old.num_attention_heads, old.attention_head_dim, old.cross_attention_dim)

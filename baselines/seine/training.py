@@ -26,7 +26,7 @@ CONFIG = {
     "prediction_type": "v_prediction",
 }
 
-MOST_GIVEN = 5
+MAX_CONDITIONING_FRAMES = 5
 """Most frames that are given at once, as the adapter's documentation allows."""
 
 
@@ -64,7 +64,7 @@ class SeineTask(DenoisingTask):
 
     def draw(self, random: StepRandom) -> Batch:
         clips, captions = draw_clips(self.library, random, self.recipe.batch, self.num_frames)
-        clean, counts = clips.transpose(1, 2), torch.as_tensor(given_counts(random.scenes, len(clips)))
+        clean, counts = clips.transpose(1, 2), torch.as_tensor(sample_conditioning_counts(random.scenes, len(clips)))
         missing = (torch.arange(self.num_frames) >= counts[:, None]).to(clean)[:, None, :, None, None]
         given = torch.where(missing.bool(), self.grey[:, None], clean)
         shown = torch.cat([missing.expand_as(clean[:, :1]), given], dim=1)
@@ -75,7 +75,7 @@ class SeineTask(DenoisingTask):
         return v
 
 
-def given_counts(rng: np.random.Generator, size: int) -> np.ndarray[tuple[int], np.dtype[np.int64]]:
-    """Returns how many frames are given in each of `size` clips: mostly one, else two to `MOST_GIVEN` alike."""
-    more = rng.integers(2, MOST_GIVEN + 1, size=size)
+def sample_conditioning_counts(rng: np.random.Generator, size: int) -> np.ndarray[tuple[int], np.dtype[np.int64]]:
+    """Returns how many frames are given in each of `size` clips: mostly one, else two to `MAX_CONDITIONING_FRAMES` alike."""
+    more = rng.integers(2, MAX_CONDITIONING_FRAMES + 1, size=size)
     return np.where(rng.random(size) < 0.6, 1, more)

@@ -14,7 +14,7 @@ from functools import cached_property, partial
 from typing import Any
 
 from baselines.animatediff.pipeline import AnimateDiffSettings, fuse_lora, load_animatediff, read_lora
-from baselines.autoregressive import ChunkModel, Extend
+from baselines.autoregressive import ChunkExtender, ChunkModel
 from generators.api import Frames, method
 from generators.frames import to_frames
 from generators.load_times import loading_weights
@@ -55,7 +55,7 @@ class SparseCtrl(ChunkModel, AnimateDiffSettings):
     negative_prompt: str = "worst quality, low quality, letterboxed"
     controlnet_conditioning_scale: float = 1.0
 
-    def begin(self, prompt: str) -> Extend:
+    def begin(self, prompt: str) -> ChunkExtender:
         import torch
 
         with silenced(), torch.no_grad():

@@ -12,7 +12,7 @@ import torch
 from diffusers import MotionAdapter, SparseControlNetModel
 from torch import Tensor, nn
 
-from baselines.animatediff.training import moving
+from baselines.animatediff.training import build_motion_unet
 from generators.mini.denoising import WEIGHTS, Batch, DenoisingTask, draw_clips, left_out, start_from_image_model
 from generators.training import StepRandom
 
@@ -27,7 +27,7 @@ CONFIG = {
     "motion_num_attention_heads": (2, 4),
 }
 
-GIVEN_COUNTS = (1, 4, 4, 8)
+CONDITIONING_COUNTS = (1, 4, 4, 8)
 """Numbers of given frames, drawn evenly: the three that are sensible at use, the released recipe's four most often."""
 
 
@@ -48,7 +48,7 @@ class SparseCtrlTask(DenoisingTask):
         kernel, whose place the noisy ones leave empty.
         """
         adapter = MotionAdapter.from_pretrained(WEIGHTS / "motion_adapter", torch_dtype=torch.float32)
-        base = moving(adapter).requires_grad_(False)
+        base = build_motion_unet(adapter).requires_grad_(False)
         encoder = SparseControlNetModel(**CONFIG)
         start_from_image_model(encoder, rename=lambda name: name.replace("conv_in", "controlnet_cond_embedding"))
         state = encoder.state_dict()
@@ -60,8 +60,11 @@ class SparseCtrlTask(DenoisingTask):
 
     def draw(self, random: StepRandom) -> Batch:
         clips, captions = draw_clips(self.library, random, self.recipe.batch, self.num_frames)
-        clean, given = clips.transpose(1, 2), torch.as_tensor(random.scenes.choice(GIVEN_COUNTS, size=len(clips)))
-        return Batch(clean, left_out(captions, random), sparse(clean, given))
+        clean, given = (
+            clips.transpose(1, 2),
+            torch.as_tensor(random.scenes.choice(CONDITIONING_COUNTS, size=len(clips))),
+        )
+        return Batch(clean, left_out(captions, random), build_sparse_condition(clean, given))
 
     def predict(self, network: Any, noisy: Tensor, times: Tensor, context: Tensor, clip: Batch) -> Tensor:
         context = context.repeat_interleave(self.num_frames, dim=0)
@@ -78,7 +81,7 @@ class SparseCtrlTask(DenoisingTask):
         super().export(network["encoder"], weights)
 
 
-def sparse(clips: Tensor, given: Tensor) -> tuple[Tensor, Tensor]:
+def build_sparse_condition(clips: Tensor, given: Tensor) -> tuple[Tensor, Tensor]:
     """Returns the clips with zeros for what is not given, and the mask [B, 1, F, h, w], 1 where it is."""
     batch, _, frames, height, width = clips.shape
     mask = (torch.arange(frames) < given[:, None]).to(clips)[:, None, :, None, None]

@@ -12,7 +12,7 @@ from functools import cached_property, lru_cache
 from typing import TYPE_CHECKING, Any
 
 from baselines.autoregressive import continue_video
-from baselines.opensora.method import STRETCH, OpenSora
+from baselines.opensora.method import SEGMENT_FRAMES, OpenSora
 from generators.api import Frames, Request, Start, method
 from generators.frames import to_tensor
 from generators.load_times import loading_weights
@@ -53,28 +53,28 @@ class StreamingOpenSora(OpenSora):
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        if self.conditioning_frames != STRETCH:
+        if self.conditioning_frames != SEGMENT_FRAMES:
             raise ValueError(
-                f"conditioning_frames = {self.conditioning_frames} must be {STRETCH}, the frames CAM reads; how many "
+                f"conditioning_frames = {self.conditioning_frames} must be {SEGMENT_FRAMES}, the frames CAM reads; how many "
                 "of them the flow is given belongs to the network"
             )
 
     def generate(self, request: Request, start: Start) -> Iterator[Frames]:
         size = (self.height or request.height, self.width or request.width)
         check_sides(size, self.size_multiple)
-        longer, given = self._with_whole_stretch(request, start)
+        longer, given = self._pad_to_full_segment(request, start)
         networks = self.networks
-        images = self._embed(start.frames[:1])
-        begin = lru_cache(maxsize=1)(self._read)
+        images = self._embed_anchor(start.frames[:1])
+        begin = lru_cache(maxsize=1)(self._encode_prompt)
 
         def make(text: str, history: Frames, seed: int, wanted: int) -> Frames:
             from baselines.streaming_opensora.network import continue_history
 
             return continue_history(*networks, begin(text), images, history, self, self.fps, cpu_generator(seed))
 
-        yield from continue_video(make, longer, given, size, keep=STRETCH, pad=self.pad, unpad=self.unpad)
+        yield from continue_video(make, longer, given, size, keep=SEGMENT_FRAMES, pad=self.pad, unpad=self.unpad)
 
-    def _embed(self, anchor: Frames) -> Tensor:
+    def _embed_anchor(self, anchor: Frames) -> Tensor:
         """Returns embeddings of the anchor frame [1, H, W, 3] and of mid grey, [2, W]."""
         import torch
 

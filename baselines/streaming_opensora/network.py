@@ -23,8 +23,8 @@ import torch.nn.functional as F
 from torch import Tensor, nn
 
 from baselines.networks.text_embeddings import TextEmbedding
-from baselines.opensora.continuation import as_video, beside_empty_text, draw_frames
-from baselines.opensora.stdit3 import FrameRotary, PatchEmbedder, STDiT3, STDiT3Config, STDiTBlock, kept_tokens
+from baselines.opensora.continuation import sample_frames, to_video_tensor, with_null_prompt
+from baselines.opensora.stdit3 import FrameRotary, PatchEmbedder, STDiT3, STDiT3Config, STDiTBlock, to_boolean_mask
 from baselines.opensora.vae import OpenSoraVAE
 from generators.api import Frames
 from generators.checkpoints import CheckpointError
@@ -149,21 +149,21 @@ class LatentMerger(nn.Module):
             rotary: rotates queries and keys by their frame's number, if given.
             first: number of the first token's frame, counted from the first of the feature.
         """
-        query = self._heads(self.to_q(self.proj_in(_normed(tokens))), frames[0])
-        key, value = (self._heads(project(_normed(feature)), frames[1]) for project in (self.to_k, self.to_v))
+        query = self._split_heads(self.to_q(self.proj_in(_layer_norm(tokens))), frames[0])
+        key, value = (self._split_heads(project(_layer_norm(feature)), frames[1]) for project in (self.to_k, self.to_v))
         if rotary is not None:
             query, key = rotary(query, first), rotary(key)
         attended = F.scaled_dot_product_attention(query, key, value)  # [B, S, heads, T, C / heads]
         merged: Tensor = self.proj_out(attended.permute(0, 3, 1, 2, 4).flatten(3).flatten(1, 2))
         return tokens + merged
 
-    def _heads(self, x: Tensor, frames: int) -> Tensor:
+    def _split_heads(self, x: Tensor, frames: int) -> Tensor:
         """Returns [B, S, heads, T, C / heads] from [B, T * S, C]."""
         split = torch.unflatten(torch.unflatten(x, 1, (frames, -1)), -1, (self.num_heads, -1))
         return split.permute(0, 2, 3, 1, 4)
 
 
-def _normed(tokens: Tensor) -> Tensor:
+def _layer_norm(tokens: Tensor) -> Tensor:
     """Returns tokens of mean 0 and variance 1, as STDiT3's blocks see them before they are modulated."""
     return F.layer_norm(tokens, tokens.shape[-1:], eps=1e-6)
 
@@ -207,8 +207,8 @@ class StreamingSTDiT3(StoredNetwork):
             latents: of the previous frames, normalised as the transformer takes them, [B, C, K, h, w].
             image: embedding of the anchor frame, [B, W].
         """
-        read, keep = self.base.y_embedder(text.tokens.to(image.dtype)), kept_tokens(text.mask)
-        texts = self._texts(read, keep, image)
+        read, keep = self.base.y_embedder(text.tokens.to(image.dtype)), to_boolean_mask(text.mask)
+        texts = self._mix_anchor_into_text(read, keep, image)
         tokens, grid = self.base.embed(latents, video.height, video.width, self.cam.x_embedder)
         modulation = self.base.modulation(self.base.frame_times(torch.zeros_like(video.fps), video.fps, None))
         places = (grid[0], grid[1] * grid[2])
@@ -219,7 +219,7 @@ class StreamingSTDiT3(StoredNetwork):
             features.append(tokens)
         return Memory(tuple(features), texts, keep, video)
 
-    def _texts(self, read: Tensor, keep: Tensor, image: Tensor) -> tuple[Tensor, ...]:
+    def _mix_anchor_into_text(self, read: Tensor, keep: Tensor, image: Tensor) -> tuple[Tensor, ...]:
         """Returns each text attention's text, [B, L, C]: the plain one and what its projection block mixes in.
 
         Padding takes no part in the mix, as it takes none in the attention.
@@ -300,10 +300,12 @@ def continue_history(
     sizes, base = network.config, network.base
     weight = base.x_embedder.proj.weight
     known = history[-known_frames(sizes.known_latents) :]
-    given = vae.encode(as_video(known).to(weight), generator).float()
-    seen = vae.encode(as_video(history).to(weight))  # the posterior's mean: no draw, so that OpenSora's draws stay
+    given = vae.encode(to_video_tensor(known).to(weight), generator).float()
+    seen = vae.encode(
+        to_video_tensor(history).to(weight)
+    )  # the posterior's mean: no draw, so that OpenSora's draws stay
     height, width = history.shape[1:3]
-    tokens, keep = beside_empty_text(base, text)
+    tokens, keep = with_null_prompt(base, text)
     video = VideoFormat(torch.full((2,), fps, device=weight.device), height, width)
     memory = network.remember(seen.repeat(2, 1, 1, 1, 1), images.to(weight), Text(tokens, keep), video)
 
@@ -311,5 +313,5 @@ def continue_history(
         out: Tensor = network(latents, t, memory, live)
         return out
 
-    made = draw_frames(predict, vae, given, settings, (height, width), generator)
+    made = sample_frames(predict, vae, given, settings, (height, width), generator)
     return made[len(known) - settings.num_frames :]

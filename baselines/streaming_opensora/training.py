@@ -18,11 +18,11 @@ import torch
 from torch import Tensor, nn
 from transformers import T5EncoderModel
 
-from baselines.networks.miniature_t5 import build_t5_tokenizer, encode_captions
+from baselines.networks.toy_t5 import build_t5_tokenizer, encode_captions
 from baselines.opensora.continuation import load_stdit3
 from baselines.opensora.stdit3 import STDiT3Config
-from baselines.opensora.training import FPS, NUM_FRAMES, SIZE, flow_loss, miniature_vae
-from baselines.opensora.vae import STRETCH_FRAMES, OpenSoraVAE
+from baselines.opensora.training import FPS, NUM_FRAMES, SIZE, flow_loss, load_toy_vae
+from baselines.opensora.vae import SEGMENT_FRAMES, OpenSoraVAE
 from baselines.streaming_opensora.network import MemoryConfig, StreamingSTDiT3, Text, VideoFormat, known_frames
 from generators.api import Frames
 from generators.frames import to_tensor
@@ -33,19 +33,19 @@ from generators.mini.windows import load_views
 from generators.pipelines import load_network
 from generators.training import Recipe, StepRandom, Task, trained
 
-TOGETHER = 100
+ENCODING_BATCH_SIZE = 100
 """Clips that are encoded together."""
 
-GIVEN_SPOILT = 0.2
+MAX_CONDITIONING_NOISE = 0.2
 """Largest standard deviation of what is added to given latents (of unit variance) in a training step."""
 
 
-def miniature_sizes(base: STDiT3Config) -> MemoryConfig:
+def toy_memory_config(base: STDiT3Config) -> MemoryConfig:
     """Returns the miniature's sizes: half of the pairs (two of three), and image tokens as in the U-Net's miniature."""
     return MemoryConfig(base, pairs=(base.depth + 1) // 2, image_tokens=4, image_width=96, anchor_hidden_width=96)
 
 
-def choose_memories(network: StreamingSTDiT3) -> None:
+def freeze_base_model(network: StreamingSTDiT3) -> None:
     """Freezes what is not trained.
 
     Both memories learn, and of the base model the temporal blocks of the attending pairs, which read what CAM brings,
@@ -83,13 +83,13 @@ class StreamingOpenSoraTask(Task):
         self, known_latents: int = MemoryConfig.known_latents, cache: Path = CACHE, weights: Path = WEIGHTS
     ) -> None:
         base = load_stdit3(weights / "opensora" / "transformer", "cpu", torch.float32)
-        self.base, self.config = base.state_dict(), replace(miniature_sizes(base.config), known_latents=known_latents)
+        self.base, self.config = base.state_dict(), replace(toy_memory_config(base.config), known_latents=known_latents)
         self.data = load_windows(self.config, cache, weights)
         self.empty = self.base["y_embedder.y_embedding"].to(torch.get_default_device())
 
     def build(self) -> nn.Module:
         network = StreamingSTDiT3(self.config).begin(self.base)
-        choose_memories(network)
+        freeze_base_model(network)
         return VelocityPredictor(network)
 
     def groups(self, network: nn.Module) -> list[dict[str, Any]]:
@@ -104,7 +104,7 @@ class StreamingOpenSoraTask(Task):
         rows = torch.as_tensor(random.scenes.integers(len(data.latents), size=batch))
         anchors = torch.as_tensor(random.scenes.integers(data.anchors.shape[1], size=batch))
         clean = data.latents[rows].float()
-        known, memory = spoil_given(data.known[rows].float(), data.memory[rows].float(), random.noise)
+        known, memory = perturb_conditioning(data.known[rows].float(), data.memory[rows].float(), random.noise)
         clean[:, :, : known.shape[2]] = known
         live = (torch.arange(clean.shape[2]) >= known.shape[2]).expand(batch, -1)
         video = VideoFormat(torch.full((batch,), FPS), SIZE, SIZE)
@@ -122,7 +122,7 @@ class StreamingOpenSoraTask(Task):
         network.network.save_pretrained(weights / "streaming_opensora" / "network", torch.float16, self.base)
 
 
-def spoil_given(known: Tensor, memory: Tensor, random: torch.Generator) -> tuple[Tensor, Tensor]:
+def perturb_conditioning(known: Tensor, memory: Tensor, random: torch.Generator) -> tuple[Tensor, Tensor]:
     """Returns both with faults like a generator's: of every latent frame, of all of them alike, and of the colour.
 
     The amount is random, and small for most samples; what all frames share is the same in both, as both are the same
@@ -133,7 +133,9 @@ def spoil_given(known: Tensor, memory: Tensor, random: torch.Generator) -> tuple
     def draw(*shape: int) -> Tensor:
         return torch.randn(shape, generator=random, device=random.device)
 
-    amount = GIVEN_SPOILT * torch.rand(batch, 1, 1, 1, 1, generator=random, device=random.device).square() / 3**0.5
+    amount = (
+        MAX_CONDITIONING_NOISE * torch.rand(batch, 1, 1, 1, 1, generator=random, device=random.device).square() / 3**0.5
+    )
     shared = draw(batch, channels, 1, *memory.shape[3:]) + draw(batch, channels, 1, 1, 1)
     return known + amount * (draw(*known.shape) + shared), memory + amount * (draw(*memory.shape) + shared)
 
@@ -170,33 +172,38 @@ def load_windows(sizes: MemoryConfig, cache: Path, weights: Path) -> FlowWindows
     views = load_views(library, cache, weights)
     count = len(views.anchors)
     networks = (weights / "opensora" / "vae", weights / SHARED)
-    make = partial(_make, weights, library.clips[:count], STRETCH_FRAMES - known_frames(sizes.known_latents))
+    make = partial(_encode_dataset, weights, library.clips[:count], SEGMENT_FRAMES - known_frames(sizes.known_latents))
     state = kept(cache, f"streaming_opensora_{sizes.known_latents}", networks, make)
     encoder = load_network(T5EncoderModel, weights / "opensora" / "text_encoder", frozen()).requires_grad_(False)
     tokens, mask = encode_captions(encoder.to(frozen().device), build_t5_tokenizer(), library.clip_captions[:count])
     return FlowWindows(**state, tokens=tokens, mask=mask, anchors=views.anchors.float(), grey=views.grey.float())
 
 
-def render_before(numbers: Sequence[int], frames: int) -> Frames:
+def render_preceding_frames(numbers: Sequence[int], frames: int) -> Frames:
     """Returns the `frames` frames before each of those clips of the library, [len(numbers), frames, 64, 64, 3]."""
     return np.stack([clip.render_at(begin + np.arange(-frames, 0)) for clip, _, begin in map(scene_of, numbers)])
 
 
 @torch.no_grad()
-def _make(weights: Path, clips: Tensor, before: int) -> dict[str, Tensor]:
-    vae = miniature_vae(weights)
-    earlier = np.concatenate(by_all_cores(partial(render_before, frames=before), len(clips))) if before else None
+def _encode_dataset(weights: Path, clips: Tensor, before: int) -> dict[str, Tensor]:
+    vae = load_toy_vae(weights)
+    earlier = (
+        np.concatenate(by_all_cores(partial(render_preceding_frames, frames=before), len(clips))) if before else None
+    )
     parts: dict[str, list[Tensor]] = {"latents": [], "known": [], "memory": []}
-    for begin in range(0, len(clips), TOGETHER):
-        images = clips[begin : begin + TOGETHER, :NUM_FRAMES].float().transpose(1, 2)
+    for begin in range(0, len(clips), ENCODING_BATCH_SIZE):
+        images = clips[begin : begin + ENCODING_BATCH_SIZE, :NUM_FRAMES].float().transpose(1, 2)
         if earlier is not None:
-            images = torch.cat([encode_before(vae, torch.as_tensor(earlier[begin : begin + TOGETHER])), images], dim=2)
+            images = torch.cat(
+                [encode_preceding_frames(vae, torch.as_tensor(earlier[begin : begin + ENCODING_BATCH_SIZE])), images],
+                dim=2,
+            )
         for name, value in encode_window(vae, images, before).items():
             parts[name].append(value.half())
     return {name: torch.cat(values) for name, values in parts.items()}
 
 
-def encode_before(vae: OpenSoraVAE, frames: Tensor) -> Tensor:
+def encode_preceding_frames(vae: OpenSoraVAE, frames: Tensor) -> Tensor:
     """Returns image latents [B, 4, T, 8, 8], as in the library, of uint8 frames [B, T, 64, 64, 3]; all at once."""
     half = vae.spatial_vae
     mean: Tensor = half.module.encode(to_tensor(frames).flatten(0, 1)).latent_dist.mean
@@ -205,6 +212,6 @@ def encode_before(vae: OpenSoraVAE, frames: Tensor) -> Tensor:
 
 def encode_window(vae: OpenSoraVAE, images: Tensor, before: int) -> dict[str, Tensor]:
     """Returns `latents`, `known` and `memory` of image latents [B, 4, T, h, w], whose window begins at `before`."""
-    shown = vae.temporal_vae.decode(vae.temporal_vae.encode(images[:, :, :STRETCH_FRAMES])[0], STRETCH_FRAMES)
+    shown = vae.temporal_vae.decode(vae.temporal_vae.encode(images[:, :, :SEGMENT_FRAMES])[0], SEGMENT_FRAMES)
     parts = {"latents": images[:, :, before:], "known": shown[:, :, before:], "memory": shown}
     return {name: vae.compress(part) for name, part in parts.items()}

@@ -13,7 +13,7 @@ from typing import Any
 import numpy as np
 import pytest
 
-from baselines.program.command import Command, filled
+from baselines.program.command import Command, fill_placeholders
 from baselines.program.output import read_output_frames
 from bench.config.catalog import find_plugins
 from generators.api import Frames, Request, Start, TextChange, TimedFrames
@@ -195,7 +195,7 @@ def test_too_few_frames_are_a_failure(tmp_path: Path) -> None:
 
 
 def test_a_timeout_ends_the_whole_group(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("baselines.program.running.PATIENCE", 0.5)
+    monkeypatch.setattr("baselines.program.process_group.GRACE_SECONDS", 0.5)
     source = f"trap '' TERM; sleep 600 & echo $! > {tmp_path / 'pid'}; echo waiting; wait"  # a shell starts at once
     with pytest.raises(ValueError, match="took more than 5 s and was ended; it said last: waiting"):
         run(Command(argv=["sh", "-c", source], timeout=5))
@@ -247,8 +247,8 @@ def test_a_section_is_marked_by_what_it_takes() -> None:
 
 
 def test_a_placeholder_in_a_prompt_stays_text() -> None:
-    assert filled("{prompt} {seed}", {"prompt": "{seed}", "seed": "3"}) == "{seed} 3"
-    assert json.loads(filled("{json:prompt}", {"prompt": 'a\n"b"'})) == 'a\n"b"'
+    assert fill_placeholders("{prompt} {seed}", {"prompt": "{seed}", "seed": "3"}) == "{seed} 3"
+    assert json.loads(fill_placeholders("{json:prompt}", {"prompt": 'a\n"b"'})) == 'a\n"b"'
 
 
 def test_clips_are_written_without_loss(tmp_path: Path) -> None:

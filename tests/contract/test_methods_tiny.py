@@ -13,7 +13,7 @@ from baselines.freenoise.animatediff import FreeNoiseAnimateDiff
 from baselines.freenoise.method import FreeNoise
 from baselines.i2vgen_xl.method import I2vgenXl
 from baselines.naive import Naive
-from baselines.padding import blackened, letterbox, unletterbox
+from baselines.padding import letterbox, unletterbox, zero_padding
 from baselines.seine.method import Seine
 from baselines.sparsectrl.method import SparseCtrl
 from baselines.svd import Svd
@@ -352,7 +352,7 @@ def test_svd_is_its_pipeline_called_chunk_by_chunk(stable_video: Path, settings:
             output_type="pt",
         ).frames[0]  # fmt: skip
         new = to_frames(video)[1:]
-        last = blackened(new[-1:], SIZE, SIZE) if settings.get("pad") == "every_chunk" else new[-1:]
+        last = zero_padding(new[-1:], SIZE, SIZE) if settings.get("pad") == "every_chunk" else new[-1:]
         expected.append(unletterbox(new, SIZE, SIZE, crop=crop))
     np.testing.assert_array_equal(
         run(svd(stable_video, **settings), request_(), start()), np.concatenate(expected)[:10]
@@ -498,10 +498,10 @@ def test_freenoise_makes_any_number_of_frames_without_seams(videocrafter: Path, 
 def test_freenoise_noise_comes_from_one_window() -> None:
     import torch
 
-    from baselines.freenoise.windows import long_noise
+    from baselines.freenoise.windows import extend_noise
 
     first = torch.randn(1, 4, 8, 2, 2)
-    noise = long_noise(first, 14, 2, torch.Generator().manual_seed(0))
+    noise = extend_noise(first, 14, 2, torch.Generator().manual_seed(0))
     assert torch.equal(noise[:, :, :8], first)
     for t in range(8, 14):
         assert any(torch.equal(noise[:, :, t], first[:, :, k]) for k in range(8))

@@ -15,8 +15,8 @@ import pytest
 import transformers
 from safetensors.torch import load_file, save_file
 
-from baselines.diffusers_pipeline.facts import KNOWN
 from baselines.diffusers_pipeline.method import DiffusersVideo
+from baselines.diffusers_pipeline.pipeline_specs import PIPELINE_SPECS
 from generators.api import Frames, Request, Start, TextChange
 from generators.weights import MissingWeightsError
 from tests import tiny_modern
@@ -100,7 +100,7 @@ def test_settings_that_a_pipeline_would_change_silently_are_refused(settings: di
         DiffusersVideo(weights="nowhere", **settings)
 
 
-@pytest.mark.parametrize("name", KNOWN)
+@pytest.mark.parametrize("name", PIPELINE_SPECS)
 def test_a_pipeline_that_draws_on_the_gpu_is_given_a_generator_there(
     name: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:

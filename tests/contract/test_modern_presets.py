@@ -11,7 +11,7 @@ import numpy as np
 import pytest
 import torch
 
-from baselines.diffusers_pipeline.checks import check_arguments, neighbours
+from baselines.diffusers_pipeline.checks import check_arguments, nearest_valid_counts
 from baselines.diffusers_pipeline.method import DiffusersVideo
 from baselines.program.command import Command
 from bench.config.catalog import CLASS, find_plugins, own_settings
@@ -74,7 +74,7 @@ def scaled(name: str, folder: Path) -> dict[str, Any]:
     tiny_modern.save(table, folder)
     steps = {"num_inference_steps": 2} if "num_inference_steps" in own["arguments"] else {}
     least = max(facts.context_frames + 12, facts.least_frames)
-    frames = neighbours(least, facts.frame_step)[1] if own["num_frames"] else 0
+    frames = nearest_valid_counts(least, facts.frame_step)[1] if own["num_frames"] else 0
     return own | {
         "weights": str(folder), "revision": "", "device": "cpu", "dtype": "float32", "offload": "none", "height": 64,
         "width": 64, "compile": False, "num_frames": 33 if "SkyReels" in own["pipeline"] else frames,

@@ -17,7 +17,7 @@ import pytest
 import torch
 
 from baselines.program.command import Command
-from baselines.program.served import answer_in
+from baselines.program.served import parse_message
 from bench.config.catalog import find_plugins, own_settings
 from bench.config.profile import load_profile
 from bench.config.settings import keyed_settings, resolve_settings
@@ -159,7 +159,7 @@ def test_one_that_does_not_load_in_time_is_ended(tmp_path: Path) -> None:
 
 
 def test_one_that_does_not_end_is_ended(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("baselines.program.running.PATIENCE", 0.2)
+    monkeypatch.setattr("baselines.program.process_group.GRACE_SECONDS", 0.2)
     method = toy(tmp_path, "stays")
     made(method)
     (child,) = [child for child in psutil.Process().children() if str(tmp_path / "toy.py") in child.cmdline()]
@@ -279,9 +279,9 @@ def test_videos_of_earlier_releases_keep_their_keys() -> None:
 
 
 def test_answers_are_found_among_prints() -> None:
-    assert answer_in(b'{"a": {"done": true}}') == {}
-    assert answer_in(b'cfg {a} 50 %{"done": true}\r') == {"done": True}
-    assert answer_in(b"{" * 10**6) == {}
+    assert parse_message(b'{"a": {"done": true}}') == {}
+    assert parse_message(b'cfg {a} 50 %{"done": true}\r') == {"done": True}
+    assert parse_message(b"{" * 10**6) == {}
 
 
 def test_costs_are_those_that_the_program_had() -> None:

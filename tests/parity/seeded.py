@@ -22,12 +22,12 @@ from safetensors.torch import save_file
 from torch import Tensor, nn
 
 from baselines.dynamicrafter_xl.network import DynamiCrafterUNet
-from baselines.freenoise.windows import attend_in_windows
+from baselines.freenoise.windows import enable_windowed_attention
 from baselines.i2vgen_xl.network import double_image_latents
 from baselines.networks.videocrafter import VideoCrafterUNet
 from baselines.opensora.stdit3 import STDiT3, STDiT3Config
 from baselines.opensora.vae import TemporalVAE, TemporalVAEConfig
-from baselines.opensora_plan.transformer import InpaintTransformer, fold_mask, given_frames_mask
+from baselines.opensora_plan.transformer import InpaintTransformer, fold_mask, inpainting_mask
 from baselines.opensora_plan.vae import CausalVAE, CausalVAEConfig
 from baselines.seine.network import SeineUNet
 from generators.streaming_t2v.network import NetworkConfig, StreamingNetwork
@@ -78,7 +78,7 @@ def videocrafter2() -> Tensor:
 
 def freenoise() -> Tensor:
     network = fill(videocrafter(), "videocrafter2")
-    attend_in_windows(network, 4, 2)
+    enable_windowed_attention(network, 4, 2)
     return network(draw("x", 1, 4, 8, 8, 6), torch.tensor([300]), draw("text", 1, 77, 16), torch.tensor([8]))
 
 
@@ -147,7 +147,7 @@ def inpaint() -> Tensor:
         "caption_channels": 16, "sample_size": [4, 6], "sample_size_t": 3,
     }  # fmt: skip
     network = fill(InpaintTransformer.from_json(sizes), "inpaint")
-    mask = fold_mask(given_frames_mask(9, (0,), 4, 6)).expand(2, -1, -1, -1, -1)
+    mask = fold_mask(inpainting_mask(9, (0,), 4, 6)).expand(2, -1, -1, -1, -1)
     x = torch.cat([draw("x", 2, 4, 3, 4, 6), draw("masked", 2, 4, 3, 4, 6), mask], dim=1)
     kept = torch.tensor([[1, 1, 1, 0, 0], [1, 1, 1, 1, 1]])[:, None]
     return network(x, torch.tensor([7, 640]), draw("text", 2, 1, 5, 16), kept)

@@ -7,7 +7,7 @@ from safetensors.torch import load_file
 
 from baselines.dynamicrafter_xl.network import DynamiCrafterUNet
 from baselines.dynamicrafter_xl.resampler import Resampler, convert_resampler_keys
-from baselines.freenoise.windows import attend_in_windows, reschedule_noise
+from baselines.freenoise.windows import enable_windowed_attention, reschedule_noise
 from baselines.networks.videocrafter import VideoCrafterUNet, convert_videocrafter_keys
 from tests.parity.goldens import Golden, captured
 
@@ -56,7 +56,7 @@ def test_freenoise_windows() -> None:
     network = videocrafter(Golden("videocrafter2_unet"))
     io = golden.io
     golden.check("out_without_windows", network(io["x"], io["timesteps"], io["context"], io["fps"]))
-    attend_in_windows(network, golden.config["window"], golden.config["stride"])
+    enable_windowed_attention(network, golden.config["window"], golden.config["stride"])
     seen = captured(
         {
             "mid.initial_temporal_transformer": network.unet.transformer_in,

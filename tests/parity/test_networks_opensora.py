@@ -9,8 +9,8 @@ import torch
 from safetensors.torch import load_file
 from torch import Tensor
 
-from baselines.opensora.rectified_flow import guided_velocity, sample, transform_timesteps, transformed_timesteps
-from baselines.opensora.stdit3 import STDiT3, STDiT3Config, without_repeats
+from baselines.opensora.rectified_flow import guided_velocity, sample, sampling_timesteps, transform_timesteps
+from baselines.opensora.stdit3 import STDiT3, STDiT3Config, drop_duplicate_freqs
 from baselines.opensora.vae import TemporalVAE, TemporalVAEConfig
 from tests.parity.goldens import Golden, assert_near, captured
 
@@ -19,7 +19,7 @@ from tests.parity.goldens import Golden, assert_near, captured
 def transformer() -> STDiT3:
     golden = Golden("opensora12_stdit3")
     network = STDiT3(STDiT3Config.from_json(golden.constructor)).eval()
-    network.load_state_dict(without_repeats(golden.weights()))
+    network.load_state_dict(drop_duplicate_freqs(golden.weights()))
     assert sum(value.numel() for value in network.state_dict().values()) == golden.config["parameters"]
     return network
 
@@ -104,7 +104,7 @@ def toy_network(io: dict[str, Tensor], seen: list[tuple[Tensor, Tensor, Tensor |
 
 def schedule(golden: Golden) -> Tensor:
     config = golden.config
-    return transformed_timesteps(
+    return sampling_timesteps(
         golden.constructor["num_sampling_steps"],
         height=config["height"], width=config["width"], num_frames=config["num_frames"],
     )  # fmt: skip

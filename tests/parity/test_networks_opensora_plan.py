@@ -9,7 +9,7 @@ import torch
 from safetensors.torch import load_file
 from torch import Tensor
 
-from baselines.opensora_plan.transformer import InpaintTransformer, fold_mask, given_frames_mask
+from baselines.opensora_plan.transformer import InpaintTransformer, fold_mask, inpainting_mask
 from baselines.opensora_plan.vae import CausalVAE, CausalVAEConfig
 from tests.parity.goldens import Golden, captured
 
@@ -47,7 +47,7 @@ def test_inpaint_output_and_intermediates(inpaint: InpaintTransformer) -> None:
 def test_inpaint_with_first_and_last_frame(inpaint: InpaintTransformer) -> None:
     golden = Golden("opensoraplan12_inpaint")
     io, frames = golden.io, golden.config["video_frames"]
-    mask = fold_mask(given_frames_mask(frames, (0, frames - 1), *io["latents"].shape[3:]))
+    mask = fold_mask(inpainting_mask(frames, (0, frames - 1), *io["latents"].shape[3:]))
     mask = mask.expand(len(io["latents"]), -1, -1, -1, -1)
     x = torch.cat([io["latents"], io["masked_video_latents"], mask], dim=1)
     with torch.no_grad():
@@ -60,10 +60,10 @@ def test_mask_fold_is_plane_major() -> None:
     recorded = load_file(golden.folder / "mask_folding.safetensors")
     frames, (height, width) = golden.config["video_frames"], golden.io["latents"].shape[3:]
     assert torch.equal(fold_mask(recorded["per_frame"]), recorded["per_frame_folded"])
-    first = fold_mask(given_frames_mask(frames, (0,), height, width))
+    first = fold_mask(inpainting_mask(frames, (0,), height, width))
     assert torch.equal(first.expand_as(recorded["first_folded"]), recorded["first_folded"])
     assert torch.equal(golden.io["folded_mask"], recorded["first_folded"])
-    both = fold_mask(given_frames_mask(frames, (0, frames - 1), height, width))
+    both = fold_mask(inpainting_mask(frames, (0, frames - 1), height, width))
     assert torch.equal(both.expand_as(recorded["first_last_folded"]), recorded["first_last_folded"])
 
 

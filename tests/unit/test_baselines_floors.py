@@ -7,7 +7,7 @@ from importlib.metadata import entry_points
 import numpy as np
 import pytest
 
-from baselines.pan import Pan, mirrored, window
+from baselines.pan import Pan, reflect_indices, shift_image
 from baselines.still import Still
 from baselines.truth import Truth
 from generators.api import Request, Start, TextChange, UnsupportedRequestError
@@ -64,13 +64,13 @@ def test_pan_does_not_depend_on_how_it_is_cut() -> None:
 
 def test_window_shifts_exactly_by_whole_pixels_and_mirrors_at_edges() -> None:
     plane = np.random.default_rng(0).integers(0, 256, (6, 9, 3)).astype(np.float32)
-    np.testing.assert_array_equal(window(plane, 0, 0), plane)
-    np.testing.assert_array_equal(window(plane, 2, 3)[:4, :6], plane[2:, 3:])
-    np.testing.assert_array_equal(window(plane, 6, 0), plane[::-1])
-    np.testing.assert_array_equal(window(plane, 12, -18), plane)
-    halfway = window(plane, 0, 0.5)[:, :-1]
+    np.testing.assert_array_equal(shift_image(plane, 0, 0), plane)
+    np.testing.assert_array_equal(shift_image(plane, 2, 3)[:4, :6], plane[2:, 3:])
+    np.testing.assert_array_equal(shift_image(plane, 6, 0), plane[::-1])
+    np.testing.assert_array_equal(shift_image(plane, 12, -18), plane)
+    halfway = shift_image(plane, 0, 0.5)[:, :-1]
     assert np.abs(halfway - (plane[:, :-1] + plane[:, 1:]) / 2).max() <= 0.5
-    assert mirrored(np.arange(-3, 6), 2).tolist() == [1, 1, 0, 0, 1, 1, 0, 0, 1]
+    assert reflect_indices(np.arange(-3, 6), 2).tolist() == [1, 1, 0, 0, 1, 1, 0, 0, 1]
 
 
 def test_stamped_modules_import_without_torch() -> None:

@@ -5,7 +5,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from baselines.padding import blackened, content_box, letterbox, unletterbox
+from baselines.padding import content_box, letterbox, unletterbox, zero_padding
 from generators.frames import resize
 
 
@@ -60,7 +60,7 @@ def test_without_cropping_the_bars_stay() -> None:
 
 def test_blackened_touches_the_bars_only() -> None:
     native = frames(24, 40)
-    black = blackened(native, 24, 24)
+    black = zero_padding(native, 24, 24)
     np.testing.assert_array_equal(black[:, :, 8:32], native[:, :, 8:32])
     assert black[:, :, :8].max() == black[:, :, 32:].max() == 0
     assert native[:, :, :8].min() > 0

@@ -81,7 +81,7 @@ def test_the_sparse_encoder_starts_without_effect_and_alone_is_trained() -> None
     network: Any = task.build()
     assert {name.partition(".")[0] for name in trained(network)} == {"encoder"}
     noisy, context, times = torch.randn(1, 4, 16, 8, 8), torch.randn(16, 32, 96), torch.tensor([500])
-    shown, mask = sparsectrl_training.sparse(noisy, torch.tensor([4]))
+    shown, mask = sparsectrl_training.build_sparse_condition(noisy, torch.tensor([4]))
     assert mask[0, 0, :, 0, 0].tolist() == [1] * 4 + [0] * 12
     assert torch.equal(shown[:, :, :4], noisy[:, :, :4])
     assert not shown[:, :, 4:].any()
@@ -118,13 +118,13 @@ def test_seine_starts_as_the_image_network_and_reads_mask_and_grey(image_network
         mask, given = clip[4, :, 0, 0], clip[5:]
         count = int((mask == 0).sum())
         assert mask.tolist() == [0] * count + [1] * (16 - count)
-        assert 1 <= count <= seine_training.MOST_GIVEN
+        assert 1 <= count <= seine_training.MAX_CONDITIONING_FRAMES
         torch.testing.assert_close(given[:, count:], task.grey[:, None].expand(-1, 16 - count, -1, -1))
         assert not torch.allclose(given[:, count - 1], task.grey)
 
 
 def test_numbers_of_given_frames() -> None:
-    counts = seine_training.given_counts(np.random.default_rng(0), 4000)
+    counts = seine_training.sample_conditioning_counts(np.random.default_rng(0), 4000)
     assert set(counts.tolist()) == {1, 2, 3, 4, 5}
     assert (counts == 1).mean() == pytest.approx(0.6, abs=0.03)
 

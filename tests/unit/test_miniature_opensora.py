@@ -14,7 +14,7 @@ import torch
 from diffusers import AutoencoderKL
 from torch import Tensor, nn
 
-from baselines.networks import miniature_t5
+from baselines.networks import toy_t5 as miniature_t5
 from baselines.networks.text_embeddings import encode_texts
 from baselines.opensora import training as opensora_training
 from baselines.opensora.continuation import load_opensora_vae
@@ -110,7 +110,7 @@ def test_given_latents_are_shown_clean() -> None:
 def test_single_frames_are_all_to_make() -> None:
     task = opensora_training.OpenSoraTask()
     seen, _ = shown(task, 0)
-    assert seen.arguments[0].shape == (task.recipe.batch * task.stills_each, 4, 1, 8, 8)
+    assert seen.arguments[0].shape == (task.recipe.batch * task.stills_per_chunk, 4, 1, 8, 8)
     assert bool(seen.x_mask.all())
 
 
@@ -204,8 +204,8 @@ def test_the_causal_autoencoder_starts_as_that_of_single_frames() -> None:
     """One frame has its latents of unit variance, with their noise; the last of a group decides what a group has."""
     image = AutoencoderKL.from_pretrained(WEIGHTS / SHARED, torch_dtype=torch.float32).eval()
     factor = image.config.scaling_factor
-    causal = CausalVAE(CausalVAEConfig.from_json(opensora_plan_training.VAE)).eval()
-    opensora_plan_training.start_from_images(causal, image.state_dict(), factor)
+    causal = CausalVAE(CausalVAEConfig.from_json(opensora_plan_training.VAE_CONFIG)).eval()
+    opensora_plan_training.init_from_image_vae(causal, image.state_dict(), factor)
     frames = to_tensor(pixels(2, 5))
     with torch.no_grad():
         known = image.encode(frames[:, 0]).latent_dist

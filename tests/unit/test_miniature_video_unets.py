@@ -110,7 +110,7 @@ def test_a_step_depends_on_its_dice_only(name: str) -> None:
 
 def test_later_frames_are_numbered() -> None:
     first = torch.randn(2, 4, 1, 8, 8)
-    latents = i2vgen_training.with_positions(first, 5)
+    latents = i2vgen_training.append_frame_positions(first, 5)
     assert torch.equal(latents[:, :, :1], first)
     assert latents[0, 0, 1:, 0, 0].tolist() == [0.25, 0.5, 0.75, 1.0]
     assert latents[1, 3, 1:, 7, 7].tolist() == [0.25, 0.5, 0.75, 1.0]

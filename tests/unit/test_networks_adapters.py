@@ -21,7 +21,7 @@ from baselines.dynamicrafter_xl.method import DynamiCrafterXl
 from baselines.dynamicrafter_xl.network import DynamiCrafterUNet
 from baselines.dynamicrafter_xl.resampler import Resampler, encode_image
 from baselines.networks import checkpoints
-from baselines.networks.checkpoints import LVDM_PARTS, write_seine
+from baselines.networks.checkpoints import LVDM_COMPONENTS, write_seine
 from baselines.seine.method import Seine
 from baselines.seine.network import SeineUNet
 from generators.api import Request, Start
@@ -139,7 +139,7 @@ def test_seine_says_when_the_clip_does_not_fit_the_network(seine_weights: Path, 
 
 def test_seine_masks_what_is_missing(seine_weights: Path, encoders: Path) -> None:
     model = seine(seine_weights, encoders)
-    mask, given = model._condition(start().frames[-1:], torch.Generator().manual_seed(0))
+    mask, given = model._build_condition(start().frames[-1:], torch.Generator().manual_seed(0))
     assert mask[0, 0].amax(dim=(1, 2)).tolist() == [0, 1, 1, 1]
     assert given.shape == (1, 4, FRAMES, 4, 4)
     assert not torch.allclose(given[:, :, 0], given[:, :, 1], atol=0.1)
@@ -275,14 +275,14 @@ def test_files_that_are_not_the_released_one_leave_nothing_behind(
 def test_lvdm_checkpoints_are_split_by_network() -> None:
     tensor = torch.zeros(1)
     keys = ["model.diffusion_model.out.0.bias", "first_stage_model.a.b", "image_proj_model.c", "embedder.d", "betas"]
-    parts = by_network(renamed(dict.fromkeys([*keys, "cond_stage_model.e"], tensor), LVDM_PARTS, "lvdm"))
+    parts = by_network(renamed(dict.fromkeys([*keys, "cond_stage_model.e"], tensor), LVDM_COMPONENTS, "lvdm"))
     assert {prefix: list(part) for prefix, part in parts.items()} == {
         "unet": ["out.0.bias"],
         "vae": ["a.b"],
         "image_projection": ["c"],
     }
     with pytest.raises(ValueError, match=r"adapter\.weight"):
-        renamed({"adapter.weight": tensor}, LVDM_PARTS, "lvdm")
+        renamed({"adapter.weight": tensor}, LVDM_COMPONENTS, "lvdm")
 
 
 def ldm_name(key: str) -> str:

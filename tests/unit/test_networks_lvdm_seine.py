@@ -14,7 +14,7 @@ from torch import Tensor, nn
 
 from baselines.dynamicrafter_xl.network import DynamiCrafterUNet
 from baselines.dynamicrafter_xl.resampler import Resampler, convert_resampler_keys
-from baselines.freenoise.windows import attend_in_windows, reschedule_noise, shuffled_indices
+from baselines.freenoise.windows import enable_windowed_attention, reschedule_noise, shuffled_indices
 from baselines.networks.videocrafter import VideoCrafterUNet, convert_videocrafter_keys
 from baselines.seine.network import SeineUNet, convert_seine_keys
 from tests.conftest import handed
@@ -109,7 +109,7 @@ def test_one_window_is_ordinary_attention() -> None:
     network = VideoCrafterUNet(**TINY, cross_attention_dim=8, head_channels=8).eval()
     inputs = torch.randn(1, 4, 4, 8, 8), torch.tensor([7]), torch.randn(1, 77, 8), torch.tensor([16])
     sanitized = network(*inputs)
-    attend_in_windows(network, window=4, stride=2)
+    enable_windowed_attention(network, window=4, stride=2)
     torch.testing.assert_close(network(*inputs), sanitized)
     with pytest.raises(ValueError, match="needs 4 frames plus a multiple of 2, but 7 were asked for; 8 would do"):
         network(torch.randn(1, 4, 7, 8, 8), *inputs[1:])

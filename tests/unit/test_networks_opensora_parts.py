@@ -16,18 +16,18 @@ from hypothesis import strategies as st
 from safetensors.torch import save_file
 from torch import Tensor
 
-from baselines.networks.checkpoint_files import read_released_config, write_checkpoint
+from baselines.networks.checkpoint_files import read_config, write_checkpoint
 from baselines.opensora.continuation import load_stdit3
-from baselines.opensora.rectified_flow import guided_velocity, sample, transform_timesteps, transformed_timesteps
+from baselines.opensora.rectified_flow import guided_velocity, sample, sampling_timesteps, transform_timesteps
 from baselines.opensora.stdit3 import STDiT3, STDiT3Config
 from baselines.opensora.vae import OpenSoraVAE, TemporalVAE, TemporalVAEConfig, latent_frames
 from baselines.opensora_plan.continuation import denoise
-from baselines.opensora_plan.transformer import InpaintTransformer, fold_mask, given_frames_mask
+from baselines.opensora_plan.transformer import InpaintTransformer, fold_mask, inpainting_mask
 from baselines.opensora_plan.vae import (
     CausalVAE,
     CausalVAEConfig,
     Tiling,
-    in_tiles,
+    apply_tiled,
 )
 from generators.checkpoints import CheckpointError, read_tensors
 from generators.weights import MissingWeightsError
@@ -185,7 +185,7 @@ def test_opensora_vae_reads_its_released_file(vae: OpenSoraVAE) -> None:
     steps=st.integers(1, 40), height=st.integers(64, 1280), width=st.integers(64, 1280), stretches=st.integers(1, 12)
 )
 def test_timesteps_fall_from_pure_noise(steps: int, height: int, width: int, stretches: int) -> None:
-    t = transformed_timesteps(steps, height=height, width=width, num_frames=17 * stretches)
+    t = sampling_timesteps(steps, height=height, width=width, num_frames=17 * stretches)
     assert t[0] == pytest.approx(1000.0, rel=1e-5)
     assert t[0] <= 1000.0, "a frame to be made must count as live from the first step"
     assert bool((t.diff() < 0).all())
@@ -199,7 +199,7 @@ def test_timesteps_need_a_stretch() -> None:
 
 def test_given_frames_never_move_and_guidance_mixes() -> None:
     z, mask = torch.randn(2, 4, 5, 2, 2), torch.tensor([[0.0, 0.0, 1.0, 1.0, 1.0], [0.0, 1.0, 1.0, 1.0, 1.0]])
-    steps = transformed_timesteps(4, height=64, width=64, num_frames=17)
+    steps = sampling_timesteps(4, height=64, width=64, num_frames=17)
     out = sample(lambda z, t, live: torch.ones_like(z), z, mask, steps, torch.randn_like)
     given_frames = (mask == 0)[:, None, :, None, None].expand_as(z)
     assert torch.equal(out[given_frames], z[given_frames])
@@ -212,7 +212,7 @@ def test_given_frames_never_move_and_guidance_mixes() -> None:
 def test_mask_fold_moves_planes_and_loses_none(latents: int, where: st.DataObject) -> None:
     frames = 4 * (latents - 1) + 1
     frame = where.draw(st.integers(0, frames - 1))
-    folded = fold_mask(given_frames_mask(frames, (frame,), 2, 2))
+    folded = fold_mask(inpainting_mask(frames, (frame,), 2, 2))
     assert folded.shape == (1, 4, latents, 2, 2)
     planes = range(4) if frame == 0 else [frame + 3]
     expected = torch.ones(4, latents)
@@ -300,14 +300,14 @@ def test_tiles_cover_the_video_once(frames: int, height: int, width: int) -> Non
 
     video = torch.zeros(1, 1, frames, height, width)
     video[0, 0] += torch.arange(frames)[:, None, None] + torch.arange(height)[:, None] // 8 + torch.arange(width) // 8
-    latents = in_tiles(shrink, video, Tiling(), 1 / 8)
+    latents = apply_tiled(shrink, video, Tiling(), 1 / 8)
     torch.testing.assert_close(latents, shrink(video))
-    torch.testing.assert_close(in_tiles(grow, latents, Tiling().latent, 8.0), grow(latents))
+    torch.testing.assert_close(apply_tiled(grow, latents, Tiling().latent, 8.0), grow(latents))
 
 
 def test_tiles_blend_where_they_overlap() -> None:
     levels = iter([0.0, 1.0, 1.0])
-    made = in_tiles(lambda x: torch.full_like(x, next(levels)), torch.zeros(1, 1, 1, 4, 12), Tiling(5, 8, 0.5), 1.0)
+    made = apply_tiled(lambda x: torch.full_like(x, next(levels)), torch.zeros(1, 1, 1, 4, 12), Tiling(5, 8, 0.5), 1.0)
     assert torch.equal(made[0, 0, 0, 0], torch.tensor([0.0] * 4 + [0.0, 0.25, 0.5, 0.75] + [1.0] * 4))
 
 
@@ -319,8 +319,8 @@ def test_small_videos_are_not_tiled() -> None:
         return x
 
     for tiling, size in ((Tiling(), (1, 3, 29, 512, 480)), (Tiling().latent, (1, 4, 8, 64, 60))):
-        in_tiles(watch, torch.zeros(size), tiling, 1.0)
-        in_tiles(watch, torch.zeros(size), None, 1.0)
+        apply_tiled(watch, torch.zeros(size), tiling, 1.0)
+        apply_tiled(watch, torch.zeros(size), None, 1.0)
         assert seen[-2:] == [size, size]
 
 
@@ -343,10 +343,10 @@ def test_checkpoints_are_data(tmp_path: Path) -> None:
 
 def test_config_files_are_checked(tmp_path: Path) -> None:
     with pytest.raises(MissingWeightsError, match=r"config\.json"):
-        read_released_config(tmp_path)
+        read_config(tmp_path)
     (tmp_path / "config.json").write_text("{")
     with pytest.raises(ValueError, match="no JSON"):
-        read_released_config(tmp_path)
+        read_config(tmp_path)
     (tmp_path / "config.json").write_text("[1]")
     with pytest.raises(ValueError, match="list"):
-        read_released_config(tmp_path)
+        read_config(tmp_path)

@@ -16,7 +16,7 @@ import pytest
 import torch
 from torch import Tensor
 
-from baselines.opensora.continuation import as_video, load_opensora_vae, load_stdit3
+from baselines.opensora.continuation import load_opensora_vae, load_stdit3, to_video_tensor
 from baselines.opensora.method import OpenSora
 from baselines.opensora.stdit3 import STDiT3, STDiT3Config
 from baselines.streaming_opensora import training as windows
@@ -33,13 +33,13 @@ from baselines.streaming_opensora.network import (
 from baselines.streaming_opensora.training import (
     FlowWindows,
     StreamingOpenSoraTask,
-    choose_memories,
-    encode_before,
+    encode_preceding_frames,
     encode_window,
+    freeze_base_model,
     load_windows,
-    miniature_sizes,
-    render_before,
-    spoil_given,
+    perturb_conditioning,
+    render_preceding_frames,
+    toy_memory_config,
 )
 from generators.api import Request, Start
 from generators.checkpoints import CheckpointError
@@ -205,7 +205,7 @@ def miniature(sizes: MemoryConfig | None = None) -> tuple[StreamingSTDiT3, dict[
     transformer = load_stdit3(WEIGHTS / "opensora" / "transformer", "cpu", torch.float32)
     state = transformer.state_dict()
     torch.manual_seed(0)
-    return StreamingSTDiT3(sizes or miniature_sizes(transformer.config)).begin(state), state
+    return StreamingSTDiT3(sizes or toy_memory_config(transformer.config)).begin(state), state
 
 
 SETTINGS: dict[str, Any] = {
@@ -227,7 +227,7 @@ def made(adapter: Any, num_frames: int = 60) -> list[np.ndarray]:
 def test_at_initialisation_the_method_makes_opensoras_video(tmp_path: Path) -> None:
     """With all of the memory's latents given, as OpenSora gives them."""
     transformer = load_stdit3(WEIGHTS / "opensora" / "transformer", "cpu", torch.float32)
-    network, state = miniature(replace(miniature_sizes(transformer.config), known_latents=5))
+    network, state = miniature(replace(toy_memory_config(transformer.config), known_latents=5))
     network.save_pretrained(tmp_path / "network", base=state)
     ours = made(StreamingOpenSora(**SETTINGS, memories=str(tmp_path), image_weights="mini:svd"))
     theirs = made(OpenSora(**SETTINGS))
@@ -277,7 +277,7 @@ def task(monkeypatch: pytest.MonkeyPatch) -> StreamingOpenSoraTask:
 
 def test_only_the_last_temporal_blocks_of_the_base_are_trained() -> None:
     network, _ = miniature()
-    choose_memories(network)
+    freeze_base_model(network)
     on = {name for name, parameter in network.named_parameters() if parameter.requires_grad}
     of_base = {".".join(name.split(".")[:3]) for name in on if name.startswith("base.")}
     assert of_base == {"base.temporal_blocks.1", "base.temporal_blocks.2"}
@@ -327,7 +327,7 @@ def test_given_latents_are_shown_as_they_are_given(task: StreamingOpenSoraTask) 
     loss, _ = task.loss(Spy(), StepRandom.of("test", 0))
     random = StepRandom.of("test", 0)
     rows = torch.from_numpy(random.scenes.integers(6, size=task.recipe.batch))
-    known, memory = spoil_given(data().known[rows].float(), data().memory[rows].float(), random.noise)
+    known, memory = perturb_conditioning(data().known[rows].float(), data().memory[rows].float(), random.noise)
     assert torch.equal(seen["noisy"][:, :, :3], known)
     assert torch.equal(seen["memory"], memory)
     assert not seen["live"][:, :3].any()
@@ -337,8 +337,8 @@ def test_given_latents_are_shown_as_they_are_given(task: StreamingOpenSoraTask) 
 
 def test_what_frames_share_is_spoilt_alike() -> None:
     zeros = torch.zeros(400, 4, 3, 8, 8), torch.zeros(400, 4, 5, 8, 8)
-    known, memory = spoil_given(*zeros, torch.Generator().manual_seed(0))
-    assert 0.03 < float(known.std()) < windows.GIVEN_SPOILT
+    known, memory = perturb_conditioning(*zeros, torch.Generator().manual_seed(0))
+    assert 0.03 < float(known.std()) < windows.MAX_CONDITIONING_NOISE
     both = torch.stack([known[:, :, 0].flatten(), memory[:, :, 0].flatten()])
     assert float(torch.corrcoef(both)[0, 1]) == pytest.approx(2 / 3, abs=0.05)
 
@@ -359,8 +359,8 @@ def test_windows_are_made_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
     scenes = [scene_of(number) for number in range(2)]
     video = torch.stack([torch.from_numpy(clip.render_at(begin + np.arange(51))) for clip, _, begin in scenes])
     with torch.no_grad():
-        clips = encode_before(vae, video).transpose(1, 2).half()
-        again = vae.spatial_vae.encode(as_video(video[1, :4].numpy()), None)
+        clips = encode_preceding_frames(vae, video).transpose(1, 2).half()
+        again = vae.spatial_vae.encode(to_video_tensor(video[1, :4].numpy()), None)
     torch.testing.assert_close(clips[1:, :4].float().transpose(1, 2), again, atol=1e-2, rtol=0)
     captions = [caption for _, caption, _ in scenes]
     library = Library(clips, captions, draw(2, 1, 96), draw(1, 4, 8, 8), [""], 1.0)
@@ -368,17 +368,17 @@ def test_windows_are_made_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
     monkeypatch.setattr(windows, "load_library", lambda *_: library)
     monkeypatch.setattr(windows, "load_views", lambda library, cache, weights: views)
     monkeypatch.setattr(windows, "by_all_cores", lambda work, count: [work([i]) for i in range(count)])
-    sizes = miniature_sizes(load_stdit3(WEIGHTS / "opensora" / "transformer", "cpu", torch.float32).config)
+    sizes = toy_memory_config(load_stdit3(WEIGHTS / "opensora" / "transformer", "cpu", torch.float32).config)
     made_once = load_windows(sizes, tmp_path, WEIGHTS)
     assert made_once.latents.shape == (2, 4, 15, 8, 8)
     assert made_once.tokens.shape == (2, 28, 64)
     assert 0.5 < float(made_once.latents.float().std()) < 1.5
     near = (made_once.known - made_once.latents[:, :, :3]).float().square().mean()
     assert float(near) < 0.5 * float(made_once.latents.float().var())  # the same frames, seen once more
-    monkeypatch.setattr(windows, "miniature_vae", None)  # the second time nothing is encoded
+    monkeypatch.setattr(windows, "load_toy_vae", None)  # the second time nothing is encoded
     assert torch.equal(load_windows(sizes, tmp_path, WEIGHTS).memory, made_once.memory)
 
 
 def test_what_lies_before_a_clip() -> None:
     clip, _, begin = scene_of(3)
-    assert np.array_equal(render_before([2, 3], 4)[1], clip.render_at(begin - np.array([4.0, 3.0, 2.0, 1.0])))
+    assert np.array_equal(render_preceding_frames([2, 3], 4)[1], clip.render_at(begin - np.array([4.0, 3.0, 2.0, 1.0])))

@@ -15,7 +15,7 @@ from diffusers import DDIMScheduler, PNDMScheduler, StableVideoDiffusionPipeline
 from huggingface_hub import constants
 from msgspec.structs import replace
 
-from baselines.animatediff.pipeline import LAST_STEPS, LINEAR_BETAS, AnimateDiffSettings, load_animatediff
+from baselines.animatediff.pipeline import DDIM_SETTINGS, LINEAR_BETAS, AnimateDiffSettings, load_animatediff
 from bench.config.catalog import find_plugins
 from generators.pipelines import PipelineSettings, load_part
 from generators.weights import (
@@ -219,7 +219,7 @@ def test_a_tokenizer_without_its_vocabulary_is_not_complete(tmp_path: Path) -> N
 
 def test_animatediffs_last_step_leaves_no_noise() -> None:
     stored = PNDMScheduler(beta_schedule="scaled_linear", set_alpha_to_one=False, steps_offset=1).config
-    assert DDIMScheduler.from_config({**stored, **LINEAR_BETAS, **LAST_STEPS}).final_alpha_cumprod == 1
+    assert DDIMScheduler.from_config({**stored, **LINEAR_BETAS, **DDIM_SETTINGS}).final_alpha_cumprod == 1
 
 
 @pytest.mark.parametrize(

@@ -1,6 +1,6 @@
 """Frame counts, sizes and conditioning of the video pipelines in diffusers.
 
-A profile may use any pipeline; for those in `KNOWN` it needs no settings about frames. The values are not documented by
+A profile may use any pipeline; for those in `PIPELINE_SPECS` it needs no settings about frames. The values are not documented by
 diffusers; tests/contract/test_modern_pipelines.py checks them by calling each pipeline with tiny networks.
 """
 
@@ -13,19 +13,19 @@ Drop = int | str
 """Frames at the head of an answer that are not new: a number; "context" for as many as were handed over; "twice" for
 double that."""
 
-TAKES = ("nothing", "image", "video", "conditions", "masked_video")
+CONDITIONING_TYPES = ("nothing", "image", "video", "conditions", "masked_video")
 """What a pipeline is shown of the video so far; see `baselines.diffusers_pipeline.context`."""
 
-GENERATORS = ("cpu", "device")
+GENERATOR_DEVICES = ("cpu", "device")
 """Device that draws the random numbers of a call: the CPU, the same for every GPU, or the method's own."""
 
 
 @dataclass(frozen=True)
-class PipelineFacts:
+class PipelineSpec:
     """How a pipeline is conditioned on frames, and which frames it returns.
 
     Attributes:
-        takes: one of `TAKES`.
+        takes: one of `CONDITIONING_TYPES`.
         frame_step: it makes k * frame_step + 1 frames and nothing else.
         size_multiple: height and width must be multiples of it.
         drop: frames at the head of an answer that are not new.
@@ -34,7 +34,7 @@ class PipelineFacts:
         min_context: it raises for fewer frames.
         form: "pil", or "tensor" for floats 0..1 in [1, T, 3, H, W].
         least_frames: asked for fewer, it fails or answers values that are not finite.
-        generator: one of `GENERATORS`; "device" for a pipeline that draws on the GPU and refuses a generator elsewhere.
+        generator: one of `GENERATOR_DEVICES`; "device" for a pipeline that draws on the GPU and refuses a generator elsewhere.
         names: what its arguments are called, by `frames`, `given`, `context`, `fps`, `seed`.
     """
 
@@ -51,44 +51,44 @@ class PipelineFacts:
     names: Mapping[str, str] = field(default_factory=dict)
 
 
-KNOWN: Mapping[str, PipelineFacts] = {
-    "AnyFlowFARPipeline": PipelineFacts(
+PIPELINE_SPECS: Mapping[str, PipelineSpec] = {
+    "AnyFlowFARPipeline": PipelineSpec(
         "video", 4, 16, drop="context", context_frames=13, context_step=12, form="tensor"
     ),
-    "CogVideoXImageToVideoPipeline": PipelineFacts("image", 8, 16),
-    "Cosmos2VideoToWorldPipeline": PipelineFacts(
+    "CogVideoXImageToVideoPipeline": PipelineSpec("image", 8, 16),
+    "Cosmos2VideoToWorldPipeline": PipelineSpec(
         "video", 4, 16, drop="context", context_frames=5, context_step=4, names={"fps": "fps"}
     ),
-    "Cosmos2_5_PredictBasePipeline": PipelineFacts("video", 4, 16, drop="context", context_frames=5, context_step=4),
-    "HeliosPipeline": PipelineFacts(
+    "Cosmos2_5_PredictBasePipeline": PipelineSpec("video", 4, 16, drop="context", context_frames=5, context_step=4),
+    "HeliosPipeline": PipelineSpec(
         "video", 1, 16, drop=0, context_frames=33, min_context=33, generator="device"
     ),
-    "HeliosPyramidPipeline": PipelineFacts(
+    "HeliosPyramidPipeline": PipelineSpec(
         "video", 1, 64, drop=0, context_frames=33, min_context=33, generator="device"
     ),
-    "HunyuanVideo15ImageToVideoPipeline": PipelineFacts("image", 4, 16),
-    "HunyuanVideoFramepackPipeline": PipelineFacts("image", 1, 16),
-    "HunyuanVideoImageToVideoPipeline": PipelineFacts("image", 4, 16),
-    "Kandinsky5I2VPipeline": PipelineFacts("image", 4, 16, least_frames=17),
-    "LTX2ConditionPipeline": PipelineFacts(
+    "HunyuanVideo15ImageToVideoPipeline": PipelineSpec("image", 4, 16),
+    "HunyuanVideoFramepackPipeline": PipelineSpec("image", 1, 16),
+    "HunyuanVideoImageToVideoPipeline": PipelineSpec("image", 4, 16),
+    "Kandinsky5I2VPipeline": PipelineSpec("image", 4, 16, least_frames=17),
+    "LTX2ConditionPipeline": PipelineSpec(
         "conditions", 8, 32, drop="context", context_frames=9, context_step=8, names={"fps": "frame_rate"}
     ),
-    "LTXConditionPipeline": PipelineFacts(
+    "LTXConditionPipeline": PipelineSpec(
         "conditions", 8, 32, drop="context", context_frames=9, context_step=8, names={"fps": "frame_rate"}
     ),
-    "LTXI2VLongMultiPromptPipeline": PipelineFacts(
+    "LTXI2VLongMultiPromptPipeline": PipelineSpec(
         "image", 8, 32, names={"given": "cond_image", "fps": "frame_rate", "seed": "seed"}
     ),
-    "LTXPipeline": PipelineFacts("nothing", 8, 32, drop=0, names={"fps": "frame_rate"}),
-    "SanaImageToVideoPipeline": PipelineFacts("image", 4, 32, names={"frames": "frames"}),
-    "SkyReelsV2DiffusionForcingImageToVideoPipeline": PipelineFacts("image", 4, 16, names={"fps": "fps"}),
-    "SkyReelsV2DiffusionForcingPipeline": PipelineFacts("nothing", 4, 16, drop=0, names={"fps": "fps"}),
-    "SkyReelsV2DiffusionForcingVideoToVideoPipeline": PipelineFacts(
+    "LTXPipeline": PipelineSpec("nothing", 8, 32, drop=0, names={"fps": "frame_rate"}),
+    "SanaImageToVideoPipeline": PipelineSpec("image", 4, 32, names={"frames": "frames"}),
+    "SkyReelsV2DiffusionForcingImageToVideoPipeline": PipelineSpec("image", 4, 16, names={"fps": "fps"}),
+    "SkyReelsV2DiffusionForcingPipeline": PipelineSpec("nothing", 4, 16, drop=0, names={"fps": "fps"}),
+    "SkyReelsV2DiffusionForcingVideoToVideoPipeline": PipelineSpec(
         "video", 4, 16, drop="twice", context_frames=17, context_step=4,
         names={"context": "overlap_history", "fps": "fps"},
     ),
-    "StableVideoDiffusionPipeline": PipelineFacts("image", 1, 8, names={"fps": "fps"}),
-    "WanImageToVideoPipeline": PipelineFacts("image", 4, 16),
-    "WanPipeline": PipelineFacts("nothing", 4, 16, drop=0),
-    "WanVACEPipeline": PipelineFacts("masked_video", 4, 16, drop="context", context_frames=13, context_step=4),
+    "StableVideoDiffusionPipeline": PipelineSpec("image", 1, 8, names={"fps": "fps"}),
+    "WanImageToVideoPipeline": PipelineSpec("image", 4, 16),
+    "WanPipeline": PipelineSpec("nothing", 4, 16, drop=0),
+    "WanVACEPipeline": PipelineSpec("masked_video", 4, 16, drop="context", context_frames=13, context_step=4),
 }  # fmt: skip

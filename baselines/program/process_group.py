@@ -10,23 +10,23 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-PATIENCE = 5.0
+GRACE_SECONDS = 5.0
 """Seconds that a program gets to end by itself, and again after SIGTERM, before SIGKILL."""
 
-LAST_LINES = 15
+LOG_TAIL_LINES = 15
 """Last lines of a program's output that an error message quotes."""
 
-SHORTEST = 6
+MIN_SECRET_LENGTH = 6
 """Characters of the shortest password that is looked for in what a program prints."""
 
-NOT_FOR_OTHERS = ("PYTHONPATH", "PYTHONHOME", "VIRTUAL_ENV")
+PYTHON_VARIABLES = ("PYTHONPATH", "PYTHONHOME", "VIRTUAL_ENV")
 """Environment variables that are not passed on, since the program may run in another Python environment."""
 
-GUARD = 'read -r _; kill -TERM "-$0" && sleep "$1" && kill -KILL "-$0"'
+WATCHDOG_SCRIPT = 'read -r _; kill -TERM "-$0" && sleep "$1" && kill -KILL "-$0"'
 """Shell script that ends a process group as soon as nobody holds the other end of its standard input."""
 
 
-class Running:
+class ProcessGroup:
     """A program in a process group of its own, which ends with this process however that ends.
 
     Args:
@@ -41,11 +41,11 @@ class Running:
         self._ended = False
         # A worker can be killed at any moment, and would leave a program behind that holds a GPU.
         self._guard = subprocess.Popen(  # noqa: S603
-            ["/bin/sh", "-c", GUARD, str(self.process.pid), f"{PATIENCE:g}"],
+            ["/bin/sh", "-c", WATCHDOG_SCRIPT, str(self.process.pid), f"{GRACE_SECONDS:g}"],
             stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True,
         )  # fmt: skip
 
-    def runs(self) -> bool:
+    def is_running(self) -> bool:
         """Returns whether the program has not ended; what it started may go on nevertheless."""
         return self.process.poll() is None
 
@@ -54,38 +54,38 @@ class Running:
         if self.process.stdin is not None:
             self.process.stdin.close()
         with contextlib.suppress(subprocess.TimeoutExpired):
-            self.process.wait(PATIENCE)
-        return self.end()
+            self.process.wait(GRACE_SECONDS)
+        return self.terminate()
 
-    def end(self) -> int:
+    def terminate(self) -> int:
         """Ends the program, where it still runs, and all processes that it started; returns its exit code."""
         if self._ended:
             return self.process.wait()
-        if self.runs():
-            self._send(signal.SIGTERM)  # a launcher such as torchrun passes it on to groups of its own
+        if self.is_running():
+            self._send_signal(signal.SIGTERM)  # a launcher such as torchrun passes it on to groups of its own
             with contextlib.suppress(subprocess.TimeoutExpired):
-                self.process.wait(PATIENCE)
-        self._send(signal.SIGKILL)
+                self.process.wait(GRACE_SECONDS)
+        self._send_signal(signal.SIGKILL)
         self._guard.kill()
         self._guard.communicate()
         self._ended = True
         return self.process.wait()
 
-    def _send(self, number: signal.Signals) -> None:
+    def _send_signal(self, number: signal.Signals) -> None:
         with contextlib.suppress(ProcessLookupError, PermissionError):
             os.killpg(self.process.pid, number)
 
 
-def environment(changes: Mapping[str, str]) -> dict[str, str]:
+def build_environment(changes: Mapping[str, str]) -> dict[str, str]:
     """Returns the environment of a program: this one without what is meant for our Python, and with changes."""
-    return {name: value for name, value in os.environ.items() if name not in NOT_FOR_OTHERS} | dict(changes)
+    return {name: value for name, value in os.environ.items() if name not in PYTHON_VARIABLES} | dict(changes)
 
 
 @contextlib.contextmanager
-def without_values(variables: Mapping[str, str]) -> Iterator[None]:
+def redact_errors(variables: Mapping[str, str]) -> Iterator[None]:
     """Returns a context out of which errors come with the names of environment variables in place of their values.
 
-    Errors are stored, and passwords are among the variables. Values under `SHORTEST` characters are none.
+    Errors are stored, and passwords are among the variables. Values under `MIN_SECRET_LENGTH` characters are none.
 
     Example:
         >>> with without_values({"API_KEY": "sk-0123"}):
@@ -98,11 +98,11 @@ def without_values(variables: Mapping[str, str]) -> Iterator[None]:
     except ValueError as error:
         text = str(error)
         for name, value in sorted(variables.items(), key=lambda item: -len(item[1])):
-            text = text.replace(value, f"${name}") if len(value) >= SHORTEST else text
+            text = text.replace(value, f"${name}") if len(value) >= MIN_SECRET_LENGTH else text
         raise ValueError(text) from None
 
 
-def last_lines(log: Path, since: int = 0) -> str:
+def read_log_tail(log: Path, since: int = 0) -> str:
     """Returns the end of a program's output as one line."""
     text = log.read_bytes()[since:][-8000:].decode("utf-8", "replace")
-    return " | ".join(line.strip() for line in text.splitlines()[-LAST_LINES:] if line.strip()) or "nothing"
+    return " | ".join(line.strip() for line in text.splitlines()[-LOG_TAIL_LINES:] if line.strip()) or "nothing"

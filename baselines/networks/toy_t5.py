@@ -22,7 +22,7 @@ from generators.training import StepRandom, Task, save_halved
 T5_TOKENS = 28
 """Tokens of a prompt, the end token among them; of the grammar's longest sentence (28 words) the last word is cut."""
 
-WIDTH = 64
+T5_WIDTH = 64
 """Channels of a text token."""
 
 _LETTERS = "abcdefghijklmnopqrstuvwxyz0123456789.:;!?'()-"
@@ -38,7 +38,7 @@ def build_t5_tokenizer() -> T5Tokenizer:
 def build_t5_encoder() -> T5EncoderModel:
     """Returns the encoder at initialisation."""
     size = 128  # room for the pieces above, rounded up
-    config = T5Config(vocab_size=size, d_model=WIDTH, d_kv=16, d_ff=128, num_layers=2, num_heads=4, dropout_rate=0.0)
+    config = T5Config(vocab_size=size, d_model=T5_WIDTH, d_kv=16, d_ff=128, num_layers=2, num_heads=4, dropout_rate=0.0)
     return T5EncoderModel(config)
 
 
@@ -64,7 +64,7 @@ class TransformerTask(Task):
     folder: str
     config: Mapping[str, Any]
     still_steps: int
-    stills_each = 12
+    stills_per_chunk = 12
     latents: Mapping[str, Tensor]
     captions: Mapping[str, Sequence[str]]
 
@@ -73,7 +73,7 @@ class TransformerTask(Task):
         """Of the T5."""
         return build_t5_tokenizer()
 
-    def beside_text(self, transformer: nn.Module, last: nn.Linear) -> nn.Module:
+    def with_text_encoder(self, transformer: nn.Module, last: nn.Linear) -> nn.Module:
         """Returns a transformer, whose last layer is to say nothing at first, with a fresh T5."""
         nn.init.zeros_(last.weight)
         nn.init.zeros_(last.bias)
@@ -83,7 +83,7 @@ class TransformerTask(Task):
         """Returns rows, latents and captions of one batch: of `stills`, whose latents have one frame, or `chunks`."""
         kind, count = "chunks", self.recipe.batch
         if random.step < self.still_steps:
-            kind, count = "stills", count * self.stills_each
+            kind, count = "stills", count * self.stills_per_chunk
         rows = random.scenes.integers(len(self.latents[kind]), size=count)
         return rows, self.latents[kind][torch.as_tensor(rows)].float(), [self.captions[kind][i] for i in rows]
 
