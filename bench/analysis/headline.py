@@ -110,13 +110,14 @@ def name_kinds(kinds: Sequence[str]) -> str:
 
 def format_time_range(seconds: Sequence[float]) -> str:
     """Return the range of some onsets in whole seconds, with a decimal below 2 s."""
-    ends = (f"{round(value, 1 if value < 2 else 0):g}" for value in (min(seconds), max(seconds)))
+    ends = (f"{round(value, 1) if value < 2 else int(value + 0.5):g}" for value in (min(seconds), max(seconds)))
     return f"{' to '.join(dict.fromkeys(ends))} s"
 
 
 def format_length(lengths: Sequence[float]) -> str:
     """Return the range of some video lengths, rounded down so that it never overstates how long a video lasts."""
-    return format_time_range([int(length) if length >= 2 else int(10 * length) / 10 for length in lengths])
+    ends = (int(length) if length >= 10 else int(10 * length) / 10 for length in (min(lengths), max(lengths)))
+    return f"{' to '.join(f'{end:g}' for end in dict.fromkeys(ends))} s"
 
 
 def _name_models(models: Sequence[ModelStability]) -> str:
@@ -153,8 +154,9 @@ def _describe_stagnation(models: Sequence[ModelStability]) -> str:
     if len(stagnating) == len(models):
         return f", though {amount} of {'its' if len(models) == 1 else 'their'} videos hardly change"
     subject = _name_models(stagnating) if len(stagnating) <= 2 else f"{len(stagnating)} of them"
-    predicate = "changes in {} of its videos" if len(stagnating) == 1 else "change in {} of their videos"
-    return f", though {subject} hardly {predicate.format(amount)}"
+    verb, pronoun = ("changes", "its") if len(stagnating) == 1 else ("change", "their")
+    extent = "" if stagnant == total else f" in {amount} of {pronoun} videos"
+    return f", though {subject} hardly {verb}{extent}"
 
 
 def _describe_longest(failing: Sequence[ModelStability], total: int) -> str:
@@ -203,6 +205,8 @@ def _describe_certainty(
         pairs = tested[tested["metric"] == metric]
         if len(found := significant(pairs)):
             return _describe_significant_pairs(found, len(pairs), by_name[metric], titles)
+    if not any(model.onsets for model in models):
+        return ""  # The other sentences name no difference.
     prompts = int(tested["prompts"].max())
     opening = f"With {prompts} prompt{'s' * (prompts != 1)}"
     tests = int(tested.groupby("metric").size().max())

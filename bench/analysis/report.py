@@ -34,7 +34,7 @@ from bench.analysis.sources import Sources
 from bench.analysis.stability import ModelStability, describe_detector, summarize_stability
 from bench.config.catalog import Catalog, find_plugins, was_named
 from bench.config.garbage import uncollected
-from bench.config.messages import listed_words
+from bench.config.messages import listed_words, say
 from bench.errors import ConfigError, PluginError
 from bench.store.run_info import RunInfo
 from metrics.api import MetricInfo
@@ -232,6 +232,8 @@ def _as_notes(sentences: Sequence[str]) -> tuple[Note, ...]:
 def whole_report(sources: Sources, options: ReportOptions) -> Report:
     """Returns the table that some options ask for, with breaks, fidelity and the published rows of its protocol."""
     catalog, missing = _catalog(sources.info, options.plugins)
+    for note in missing:
+        say(f"note: {note}")
     classes = {name: plugin.cls for name, plugin in catalog.metrics.items()}
     method_infos = {name: plugin.info for name, plugin in catalog.methods.items()}
     results = everything = Results(sources, classes, method_infos)

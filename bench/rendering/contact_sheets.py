@@ -27,7 +27,7 @@ MARGIN = 14
 TEXT_WIDTH = 190
 """Width of the captions in pixels."""
 
-CAPTION_COLUMNS, CAPTION_LINES = 26, 4
+CAPTION_COLUMNS, CAPTION_LINES = 22, 4
 
 
 def draw_sheets(report: Report, previews: Previews, folder: ReportFolder) -> None:
@@ -71,6 +71,7 @@ def _draw_sheet(rows: Sequence[tuple[str, Preview]], name: str, folder: ReportFo
 
 def _draw_captions(captions: Sequence[str], height: int) -> Image:
     """Return the column of captions. Matplotlib draws it because Pillow cannot fall back to other fonts."""
+    from matplotlib.backends.backend_agg import FigureCanvasAgg
     from PIL import Image
 
     width = MARGIN + TEXT_WIDTH
@@ -79,5 +80,6 @@ def _draw_captions(captions: Sequence[str], height: int) -> Image:
         middle = 1 - (MARGIN + ROW_PITCH * place - STRIP_HEIGHT / 2) / height
         lines = "\n".join(_wrap(literal(caption)))
         figure.text(MARGIN / width, middle, lines, va="center", fontsize=9, fontweight="bold")
-    figure.canvas.draw()
-    return Image.fromarray(np.asarray(figure.canvas.buffer_rgba()))
+    canvas = FigureCanvasAgg(figure)
+    canvas.draw()
+    return Image.fromarray(np.asarray(canvas.buffer_rgba()))

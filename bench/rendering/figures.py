@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from bench.analysis.columns import STABLE_TIME
+from bench.analysis.columns import STABILITY_METRICS, STABLE_TIME
 from bench.analysis.costs import watched
 from bench.analysis.over_time.windows import LOCAL_FRAMES, LOCAL_STEP
 from bench.analysis.published.table_1 import TABLE_1
@@ -105,7 +105,8 @@ def draw_figures(report: Report, folder: ReportFolder) -> dict[str, Picture]:
         if report.steps:
             save(_training_figure(report), "training", "Scores over training steps, a panel per metric", "training.csv")
         for name, lines in _lines(report, "prefix").items():
-            if any(line["mean"].count() > 1 for line in lines.values()):
+            # The stability metrics already compare with the start of the video, so only their windows are drawn.
+            if name not in STABILITY_METRICS and any(line["mean"].count() > 1 for line in lines.values()):
                 column = report.by_name[name]
                 text = f"{column.title} on the first n frames, a line per model"
                 figure = _curve_figure(report, column, lines)

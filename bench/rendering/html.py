@@ -34,6 +34,7 @@ from bench.rendering.previews import Previews
 from bench.rendering.stability_tables import find_lower_bounds
 from bench.rendering.survival_chart import choose_ticks, trace_survival
 from bench.rendering.templates import environment
+from bench.rendering.time_curves import MAX_LINES
 from bench.rendering.viewer import as_script, viewer_data
 from bench.store.external import stated_rate
 
@@ -109,6 +110,7 @@ def page(
         begun=_in_words(report.info.created),
         amount=amount,
         kinds=KINDS,
+        max_lines=MAX_LINES,
         most=MOST_LISTED,
         named=PROMPTS_NAMED,
         not_compared=NOT_COMPARED,

@@ -49,13 +49,13 @@ def draw_time_curves(report: Report, windows: pd.DataFrame, folder: ReportFolder
         folder: The report's folder.
     """
     by_metric = group_lines(report, windows)
+    draw = _draw_lines if sum(row.ok > 0 for row in report.rows) <= MAX_LINES else _draw_heat_map
     pictures = {}
     with house_style():
         for name, metric in report.by_name.items():
             lines = by_metric.get(name, {})
             if not any(line["mean"].count() > 1 for line in lines.values()):
                 continue
-            draw = _draw_lines if len(lines) <= MAX_LINES else _draw_heat_map
             text = f"{metric.title} per time window, by model"
             stem = f"window-{name}"
             pictures[stem] = saved(draw(report, metric, lines), stem, text, DATA_FILE, folder)
@@ -90,7 +90,7 @@ def _draw_lines(report: Report, metric: MetricInfo, lines: Lines) -> Figure:
 
 
 def _draw_heat_map(report: Report, metric: MetricInfo, lines: Lines) -> Figure:
-    """Draw a row of colored windows per model. Darker is worse."""
+    """Draw a row of colored windows per model. Stronger color is worse."""
     rows = [row for row in report.rows if row.method in lines]
     first = lines[rows[0].method].iloc[0]
     width = first["stop_seconds"] - first["start_seconds"]
@@ -101,7 +101,7 @@ def _draw_heat_map(report: Report, metric: MetricInfo, lines: Lines) -> Figure:
         values[place, (line["start_seconds"] / width).round().astype(int)] = line["mean"]
     height = 0.9 + 0.15 * len(rows)
     figure = empty_figure(WIDTH, height)
-    figure.subplots_adjust(left=0.45, right=0.93, top=1 - 0.4 / height, bottom=0.45 / height)
+    figure.subplots_adjust(left=0.48, right=0.93, top=1 - 0.4 / height, bottom=0.45 / height)
     axes = figure.add_subplot()
     colors = "YlOrRd" if metric.better == "lower" else "YlOrRd_r"
     extent = (0, count * width, len(rows) - 0.5, -0.5)

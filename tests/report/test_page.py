@@ -65,6 +65,11 @@ def test_the_page_stands_open_with_its_answer_table_videos_and_curves(report: Pa
     assert len(page.open_words) < 200
 
 
+def test_curves_show_time_windows_and_the_cumulative_ones_are_a_click_away(report: Path) -> None:
+    page = (report / "index.html").read_text()
+    assert page.index("window-wobble.svg") < page.index('<details id="cumulative"') < page.index("curve-wobble.svg")
+
+
 def test_a_video_is_linked_as_what_it_is(store: Store, report: Path, tmp_path: Path) -> None:
     assert 'alpha-fox.mkv">lossless</a>' in (report / "index.html").read_text()
     assert 'alpha-fox.mkv">original</a>' in write_report(as_given(store, tmp_path)).read_text()

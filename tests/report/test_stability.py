@@ -55,7 +55,7 @@ def test_the_headline_gives_the_finding_first_and_its_certainty_last():
         ({"a": [HOLDS] * 3, "b": [HOLDS] * 3}, ["Both models hold up for all 12 s."]),
         (
             {"a": [HOLDS] * 2, "b": [STAGNATES] * 2},
-            ["Both models hold up for all 12 s, though B hardly changes in all of its videos."],
+            ["Both models hold up for all 12 s, though B hardly changes."],
         ),
         (
             {"a": [stability_scores(2.0)] * 8, "b": [stability_scores(6.0, "noise")] * 8},
@@ -207,9 +207,7 @@ def test_the_page_states_a_note_on_all_models_once_and_shows_curves_per_window_f
     visible = page.partition('<section id="details">')[0]
     assert visible.count(first_frames(NUM_FRAMES)) == 1
     assert re.findall(r'<section id="(\w+)"', visible) == ["survival", "compare", "table", "curves"]
-    assert (
-        page.index("window-degradation.svg") < page.index('<details id="cumulative"') < page.index("curve-degradation")
-    )
+    assert "window-degradation.svg" in visible
 
 
 def test_resampling_in_irregular_steps_is_flagged():
