@@ -30,7 +30,7 @@ from typing import ClassVar
 import numpy as np
 
 from baselines.padding import PAD_MODES, letterbox, unletterbox, zero_padding
-from generators.api import Frames, Request, Start
+from generators.api import Frames, InitialChunk, Request
 from generators.pipelines import check_option, check_sides
 from generators.seeds import chunk_seed
 
@@ -75,7 +75,7 @@ class ChunkModel(ABC):
     def begin(self, prompt: str) -> ChunkExtender:
         """Returns the function that generates chunks for a prompt; the prompt is encoded here, once."""
 
-    def generate(self, request: Request, start: Start) -> Iterator[Frames]:
+    def generate(self, request: Request, start: InitialChunk) -> Iterator[Frames]:
         """Yields the new frames, `num_frames` - `conditioning_frames` per network call."""
         given, size = self.conditioning_frames, (self.height or request.height, self.width or request.width)
         if not 1 <= given <= len(start.frames):
@@ -98,7 +98,7 @@ class ChunkModel(ABC):
         yield from continue_video(make, request, start.frames, size, keep=given, pad=self.pad, unpad=self.unpad)
 
 
-def autoregress(model: ChunkModel, request: Request, start: Start) -> Iterator[Frames]:
+def autoregress(model: ChunkModel, request: Request, start: InitialChunk) -> Iterator[Frames]:
     """Yields what `ChunkModel.generate` does, for any class with its attributes; `size_multiple` may be missing."""
     return ChunkModel.generate(model, request, start)
 

@@ -14,15 +14,15 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from generators.api import Frames
 from generators.frames import to_frames
-from generators.load_times import importing, loading_weights
-from generators.pipelines import TEXT_FILLS, PipelineSettings, check_option, load_network, place
+from generators.load_times import loading_weights, timed_imports
+from generators.pipelines import TEXT_FILLS, PipelineSettings, check_option, load_network, move_to_device
 from generators.weights import resolve_weights
 
 if TYPE_CHECKING:
     import torch
     from torch import Tensor
 
-    from generators.streaming_t2v.encoders import LatentCodec
+    from generators.components.encoders import LatentCodec
 
 
 @dataclass(kw_only=True)
@@ -58,7 +58,7 @@ class LatentVideoModel(PipelineSettings, ABC):
         from baselines.networks.parts import VideoParts
 
         parts = VideoParts(**self.load())
-        place(parts, self)
+        move_to_device(parts, self)
         return parts
 
     def load_component(self, network_class: Any, folder: Path, variant: str = "") -> Any:
@@ -67,9 +67,11 @@ class LatentVideoModel(PipelineSettings, ABC):
 
     def convert_checkpoint(self, checkpoint: str, write: Callable[[Path, Path], None]) -> Path:
         """Returns the folder with `unet/`, written from the released file of this name if that is what there is."""
-        from generators.weights.converted import opened
+        from generators.weights.conversion import find_or_convert
 
-        return opened(resolve_weights(self.weights, self.weights_dir), "unet", (checkpoint,), write, self.weights_dir)
+        return find_or_convert(
+            resolve_weights(self.weights, self.weights_dir), "unet", (checkpoint,), write, self.weights_dir
+        )
 
     def encode_prompt(self, prompt: str) -> Tensor:
         """Returns the tokens [2, L, D] of prompt and negative prompt; another seed or a retry encodes nothing again."""
@@ -107,7 +109,7 @@ class LatentVideoModel(PipelineSettings, ABC):
     @property
     def codec(self) -> LatentCodec:
         """The autoencoder."""
-        from generators.streaming_t2v.encoders import LatentCodec
+        from generators.components.encoders import LatentCodec
 
         return LatentCodec(self.parts.vae, self.decode_chunk_size, self.device)
 
@@ -144,7 +146,7 @@ class VideoCrafterModel(LatentVideoModel):
         check_option("text_fill", self.text_fill, TEXT_FILLS)
 
     def encode(self, texts: Sequence[str]) -> Tensor:
-        with importing():
+        with timed_imports():
             from generators.streaming_t2v.loading import load_text_encoder
 
         encoder = load_text_encoder([resolve_weights(self.encoders, self.weights_dir)], self)

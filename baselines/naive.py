@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from itertools import chain
 
-from generators.api import Frames, Request, Start, method
+from generators.api import Frames, InitialChunk, Request, method
 from generators.first_chunk import FirstChunk
 
 __all__ = ["Naive"]
@@ -36,7 +36,7 @@ class Naive(FirstChunk):
 
     batch: int = 1
 
-    def generate(self, request: Request, start: Start) -> Iterator[Frames]:
+    def generate(self, request: Request, start: InitialChunk) -> Iterator[Frames]:
         """Yields clips of `num_frames` frames, the last one cut; each is a chunk of its own."""
         drawn = 0
         for stretch in request.stretches(len(start.frames)):

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 import numpy as np
 from numpy.typing import NDArray
 
-from generators.api import Frames, Request, Start, method
+from generators.api import Frames, InitialChunk, Request, method
 from generators.seeds import chunk_seed
 
 __all__ = ["Pan"]
@@ -31,7 +31,7 @@ class Pan:
     speed: float = 0.125
     chunk: int = 16
 
-    def generate(self, request: Request, start: Start) -> Iterator[Frames]:
+    def generate(self, request: Request, start: InitialChunk) -> Iterator[Frames]:
         """Yields the pan; its direction is drawn from the seed and the prompt, its first frame moves on by one step."""
         plane = start.frames[-1].astype(np.float32)
         angle = 2 * math.pi * np.random.default_rng(chunk_seed(request.seed, request.prompt, 1)).random()

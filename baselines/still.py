@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from generators.api import Frames, Request, Start, method
+from generators.api import Frames, InitialChunk, Request, method
 
 __all__ = ["Still"]
 
@@ -26,6 +26,6 @@ class Still:
 
     chunk: int = 16
 
-    def generate(self, request: Request, start: Start) -> Iterator[Frames]:
+    def generate(self, request: Request, start: InitialChunk) -> Iterator[Frames]:
         for first in range(len(start.frames), request.num_frames, self.chunk):
             yield np.repeat(start.frames[-1:], min(self.chunk, request.num_frames - first), axis=0)

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import baselines
-from generators.mini.train import tasks_of, train_named
+from generators.mini.train import find_tasks, train_from_command_line
 
-TASKS = tasks_of(baselines, "training")
+TASKS = find_tasks(baselines, "training")
 """By name on the command line; some read the exports of others (docs/mini.md)."""
 
 if __name__ == "__main__":
-    train_named(TASKS, "python -m baselines.train", __doc__ or "")
+    train_from_command_line(TASKS, "python -m baselines.train", __doc__ or "")

@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from generators.api import Frames, Request, Start, UnsupportedRequestError, method
+from generators.api import Frames, InitialChunk, Request, UnsupportedRequestError, method
 from generators.mini.grammar import Scene, parse
-from generators.mini.world import Clip
+from generators.mini.renderer import Clip
 
 __all__ = ["Truth"]
 
@@ -35,7 +35,7 @@ class Truth:
 
     chunk: int = 8
 
-    def generate(self, request: Request, start: Start | None) -> Iterator[Frames]:
+    def generate(self, request: Request, start: InitialChunk | None) -> Iterator[Frames]:
         """Yields the whole video; the shared first chunk is not read."""
         if request.height != request.width:
             raise UnsupportedRequestError(

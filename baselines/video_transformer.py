@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from baselines.autoregressive import ChunkModel
 from generators.load_times import loading_weights
-from generators.pipelines import DTYPES, check_option, check_sides, silenced
+from generators.pipelines import DTYPES, check_option, check_sides, quiet_libraries
 from generators.weights import resolve_weights
 
 if TYPE_CHECKING:
@@ -56,7 +56,7 @@ class VideoTransformer(ChunkModel):
     @loading_weights()
     def networks(self) -> tuple[Any, Any]:
         """Transformer and autoencoder."""
-        with silenced():
+        with quiet_libraries():
             return self.load()
 
     def embed(self, *texts: str) -> list[TextEmbedding]:

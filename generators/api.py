@@ -32,17 +32,17 @@ import numpy as np
 from numpy.typing import NDArray
 
 __all__ = [
-    "NAME",
+    "NAME_PATTERN",
+    "ChunkTiming",
     "Frames",
+    "InitialChunk",
     "Method",
     "MethodClassInfo",
     "MethodInfo",
+    "PromptSegment",
     "Request",
-    "Start",
-    "Stretch",
     "TextChange",
     "TimedFrames",
-    "Times",
     "UnsupportedRequestError",
     "method",
     "method_class",
@@ -52,7 +52,7 @@ Frames = NDArray[np.uint8]
 """RGB video frames [T, H, W, 3], uint8 in 0..255, T >= 1: the only array type that packages exchange."""
 
 
-NAME = "[a-z0-9_]{1,64}"
+NAME_PATTERN = "[a-z0-9_]{1,64}"
 """Pattern of the names of methods and groups, which are also folder names and command-line arguments."""
 
 
@@ -97,19 +97,19 @@ class Request:
     fps: float
     changes: tuple[TextChange, ...] = ()
 
-    def stretches(self, first: int) -> list[Stretch]:
+    def stretches(self, first: int) -> list[PromptSegment]:
         """Returns the stretches of one text each that frames `first` .. `num_frames` - 1 fall into, in order."""
         begins = [TextChange(0, self.prompt), *self.changes]
         ends = [change.at for change in self.changes] + [self.num_frames]
         pieces = [
-            Stretch(max(first, begin.at), min(end, self.num_frames), begin.text)
+            PromptSegment(max(first, begin.at), min(end, self.num_frames), begin.text)
             for begin, end in zip(begins, ends, strict=True)
         ]
         return [piece for piece in pieces if piece.first < piece.stop]
 
 
 @dataclass(frozen=True)
-class Stretch:
+class PromptSegment:
     """Frames `first` <= i < `stop` of a video, which one text is for."""
 
     first: int
@@ -118,7 +118,7 @@ class Stretch:
 
 
 @dataclass(frozen=True)
-class Start:
+class InitialChunk:
     """The shared first chunk every method continues.
 
     Attributes:
@@ -131,7 +131,7 @@ class Start:
 
 
 @dataclass(frozen=True)
-class Times:
+class ChunkTiming:
     """What a chunk took in another program, which the clock of the harness does not see.
 
     Attributes:
@@ -152,10 +152,10 @@ class TimedFrames(np.ndarray[Any, np.dtype[np.uint8]]):
     `lossy` says whether the program saved the frames with lossy compression.
     """
 
-    times: Times | None
+    times: ChunkTiming | None
     lossy: bool
 
-    def __new__(cls, frames: Frames, times: Times | None, lossy: bool = False) -> TimedFrames:
+    def __new__(cls, frames: Frames, times: ChunkTiming | None, lossy: bool = False) -> TimedFrames:
         """Returns the frames, which are not copied."""
         made = frames.view(cls)
         made.times = times
@@ -173,7 +173,7 @@ class MethodInfo:
         title: name in tables, as its authors write it.
         paper: citation such as "arXiv:2403.14773", empty if there is none.
         licence: licence of the released weights ("none" where no weights are needed).
-        continues_start: True if the video continues `Start.frames`; False if the method makes every frame itself.
+        continues_start: True if the video continues `InitialChunk.frames`; False if the method makes every frame itself.
         group: "table" for systems and "floor" for trivial baselines, both part of `all`; "ceiling" for an upper
             bound; or another name (such as "ablations") selected explicitly.
         follows_prompts: True if the method reads `Request.changes`; False if it reads the first text only.
@@ -205,7 +205,7 @@ class Method(Protocol):
 
     info: ClassVar[MethodInfo]
 
-    def generate(self, request: Request, start: Start) -> Iterator[Frames]:
+    def generate(self, request: Request, start: InitialChunk) -> Iterator[Frames]:
         """Yields the new frames of the video in order, in chunks of any size >= 1.
 
         The total is exact: `request.num_frames - len(start.frames)` where `info.continues_start`, else
@@ -235,7 +235,7 @@ def method(
         ValueError: the name or the group is not made as it must be.
     """
     for word, said in (("name", name), ("group", group)):
-        if not re.fullmatch(NAME, said):
+        if not re.fullmatch(NAME_PATTERN, said):
             raise ValueError(f"{word} {said!r}: give 1 to 64 lower case letters, digits and underscores")
     info = MethodInfo(name, title, paper, licence, continues_start, group, follows_prompts, note, reads_start)
 

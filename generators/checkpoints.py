@@ -1,7 +1,7 @@
 """Reads released checkpoints as data, renames their tensors, and gives them to networks that they fit exactly.
 
 Nothing in a file can run. Pickles often hold more than tensors, such as a trainer's settings: objects of classes that
-torch does not know are replaced by an `Ignored`, so that one class too many does not make a file of many GB useless.
+torch does not know are replaced by an `IgnoredObject`, so that one class too many does not make a file of many GB useless.
 
 Example:
     >>> released = {"to_kv": torch.zeros(4), "betas": torch.zeros(9)}
@@ -27,7 +27,7 @@ from generators.weights import MissingWeightsError
 
 Tensors = dict[str, Tensor]
 
-PICKLES = (".ckpt", ".pt", ".pth", ".bin")
+PICKLE_EXTENSIONS = (".ckpt", ".pt", ".pth", ".bin")
 """Endings of checkpoints that are not safetensors."""
 
 
@@ -35,7 +35,7 @@ class CheckpointError(ValueError):
     """Weights do not fit the network, or a file of weights is not what it should be."""
 
 
-class Ignored:
+class IgnoredObject:
     """Stands for an object that is no tensor: whatever the file says of it is dropped."""
 
     def __new__(cls, *arguments: object) -> Self:
@@ -61,7 +61,7 @@ def read_tensors(path: Path, *entries: str) -> Tensors:
     if not path.is_file():
         if shards := sorted(path.glob("*.safetensors")):
             return {name: tensor for shard in shards for name, tensor in load_file(shard).items()}
-        files = sorted(file for file in path.glob("*") if file.suffix in PICKLES)
+        files = sorted(file for file in path.glob("*") if file.suffix in PICKLE_EXTENSIONS)
         if len(files) != 1:
             found = ", ".join(file.name for file in files) or "none"
             raise MissingWeightsError(
@@ -86,7 +86,7 @@ def _open_pickle(path: Path) -> Any:
         if not zipfile.is_zipfile(path):  # as torch wrote before 1.6
             return torch.load(path, map_location="cpu", weights_only=True)
         others = sorted(torch.serialization.get_unsafe_globals_in_checkpoint(path))
-        with torch.serialization.safe_globals([(Ignored, name) for name in others]):
+        with torch.serialization.safe_globals([(IgnoredObject, name) for name in others]):
             return torch.load(path, map_location="cpu", weights_only=True, mmap=True)
     except (RuntimeError, pickle.UnpicklingError, EOFError, ValueError, OSError) as error:
         first = next(iter(str(error).splitlines()), "") or type(error).__name__
@@ -98,7 +98,7 @@ def _open_pickle(path: Path) -> Any:
         raise CheckpointError(f"{path} is damaged or no checkpoint of torch: {first}; fetch it again") from error
 
 
-def renamed(tensors: Mapping[str, Tensor], rules: Mapping[str, str | tuple[str, ...]], whole: str) -> Tensors:
+def rename_tensors(tensors: Mapping[str, Tensor], rules: Mapping[str, str | tuple[str, ...]], whole: str) -> Tensors:
     """Returns tensors under other names; one that no rule knows is a CheckpointError.
 
     Args:
@@ -124,7 +124,7 @@ def renamed(tensors: Mapping[str, Tensor], rules: Mapping[str, str | tuple[str, 
     return result
 
 
-def by_network(tensors: Mapping[str, Tensor]) -> dict[str, Tensors]:
+def group_by_network(tensors: Mapping[str, Tensor]) -> dict[str, Tensors]:
     """Returns tensors by the first part of their names, which is removed."""
     networks: dict[str, Tensors] = defaultdict(dict)
     for key, tensor in tensors.items():
@@ -136,18 +136,18 @@ def by_network(tensors: Mapping[str, Tensor]) -> dict[str, Tensors]:
 def write_networks(networks: Mapping[str, Any], tensors: Mapping[str, Tensors], source: Path, out: Path) -> None:
     """Saves networks with their tensors, each in a folder of its name below `out`; none unless all fit."""
     for name, network in networks.items():
-        load_exactly(network, tensors[name], f"{source} ({name})")
+        load_strict(network, tensors[name], f"{source} ({name})")
     for name, network in networks.items():
         network.save_pretrained(out / name)
 
 
-def load_exactly(module: nn.Module, state: Mapping[str, Tensor], source: str) -> None:
-    """Gives a module the tensors of a state dict that must fit it name by name and shape by shape (see `check_fit`)."""
-    check_fit(module.state_dict(), state, source)
+def load_strict(module: nn.Module, state: Mapping[str, Tensor], source: str) -> None:
+    """Gives a module the tensors of a state dict that must fit it name by name and shape by shape (see `check_state_dict`)."""
+    check_state_dict(module.state_dict(), state, source)
     module.load_state_dict(dict(state), strict=True, assign=True)
 
 
-def check_fit(expected: Mapping[str, Tensor], state: Mapping[str, Tensor], source: str) -> None:
+def check_state_dict(expected: Mapping[str, Tensor], state: Mapping[str, Tensor], source: str) -> None:
     """Raises CheckpointError, naming the first ten of each kind, unless both have the same names and shapes."""
     problems = {
         "missing": [name for name in expected if name not in state],

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from generators.api import Frames, Request, Start
+from generators.api import Frames, InitialChunk, Request
 from generators.frames import resize, to_frames, to_tensor
 from generators.load_times import loading_weights
 from generators.pipelines import (
@@ -25,8 +25,8 @@ from generators.pipelines import (
     cpu_generator,
     limit_vae_memory,
     load_pipeline,
-    place,
-    silenced,
+    move_to_device,
+    quiet_libraries,
     use_scheduler,
 )
 from generators.seeds import chunk_seed
@@ -76,14 +76,14 @@ class FirstChunk(ImageVaeSettings):
         super().__post_init__()
         check_steps("num_inference_steps", self.num_inference_steps)
 
-    def draw(self, request: Request) -> Start:
+    def draw(self, request: Request) -> InitialChunk:
         """Returns the first chunk of a video.
 
         Raises:
             MissingWeightsError: the weights, or the refiner's, are not on this machine.
         """
         (base,) = next(self.clips(request, [0], batch=1))
-        return Start(frames=self.refined(base, request, chunk=0), base=base)
+        return InitialChunk(frames=self.refined(base, request, chunk=0), base=base)
 
     def clips(self, request: Request, chunks: Sequence[int], batch: int) -> Iterator[list[Frames]]:
         """Yields clips drawn from the prompt alone, `batch` of them per network call.
@@ -93,7 +93,7 @@ class FirstChunk(ImageVaeSettings):
             chunks: number of each chunk in its video, which with the seed fixes its noise.
             batch: clips per network call.
         """
-        with silenced():
+        with quiet_libraries():
             text = self._encode(request.prompt)
         for first in range(0, len(chunks), batch):
             seeds = [chunk_seed(request.seed, request.prompt, chunk) for chunk in chunks[first : first + batch]]
@@ -118,7 +118,7 @@ class FirstChunk(ImageVaeSettings):
         pipeline = load_pipeline(TextToVideoSDPipeline, resolve_weights(self.weights, self.weights_dir), self)
         use_scheduler(pipeline, self.scheduler)
         limit_vae_memory(pipeline.vae, self)
-        place(pipeline, self)
+        move_to_device(pipeline, self)
         return pipeline
 
     @cached_property
@@ -156,7 +156,7 @@ class FirstChunk(ImageVaeSettings):
 
     def _sample(self, text: tuple[torch.Tensor, torch.Tensor | None], seeds: Sequence[int]) -> list[Frames]:
         positive, negative = text
-        with silenced():
+        with quiet_libraries():
             videos = self._pipeline(
                 height=self.base_height,
                 width=self.base_width,

@@ -16,7 +16,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 
-__all__ = ["importing", "load_times", "loading_weights"]
+__all__ = ["load_times", "loading_weights", "timed_imports"]
 
 _listener: ContextVar[list[float] | None] = ContextVar("_listener", default=None)
 
@@ -38,7 +38,7 @@ def loading_weights() -> Iterator[None]:
 
 
 @contextmanager
-def importing() -> Iterator[None]:
+def timed_imports() -> Iterator[None]:
     """Counts a block of imports as loading, if it is their first time: those of networks take seconds."""
     listener, began, known = _listener.get(), time.perf_counter(), len(sys.modules)
     yield

@@ -17,8 +17,8 @@ from pathlib import Path
 from types import MethodType
 from typing import TYPE_CHECKING, Any
 
-from generators.complete import whole_networks
 from generators.load_times import loading_weights
+from generators.missing_keys import require_all_keys
 from generators.weights import MissingWeightsError
 
 if TYPE_CHECKING:
@@ -38,19 +38,19 @@ __all__ = [
     "cpu_generator",
     "encode_penultimate",
     "encode_text",
+    "forked_rng",
+    "hook_vae_encode",
     "limit_vae_memory",
     "load_network",
     "load_part",
     "load_pipeline",
-    "make_movable",
-    "place",
-    "private_noise",
+    "move_to_device",
+    "patch_safety_checker",
     "quicken",
+    "quiet_libraries",
     "seeded_generator",
-    "silenced",
     "torch_dtype",
     "use_scheduler",
-    "wake_to_encode",
 ]
 
 DTYPES = ("float32", "float16", "bfloat16")
@@ -124,14 +124,14 @@ def torch_dtype(name: str) -> torch.dtype:
 
 
 @contextmanager
-def silenced() -> Iterator[None]:
+def quiet_libraries() -> Iterator[None]:
     """Silences diffusers' and transformers' notices and bars inside the block and restores them afterwards.
 
     Errors still show. The harness draws its own progress, and the notices (deprecated pipelines, truncated prompts)
     would be repeated for every chunk.
     """
     with ExitStack() as restore:
-        for log in _loggers():
+        for log in _logging_modules():
             restore.callback(log.set_verbosity, log.get_verbosity())
             log.set_verbosity_error()
             if log.is_progress_bar_enabled():
@@ -142,7 +142,7 @@ def silenced() -> Iterator[None]:
 
 @cache
 @loading_weights()
-def _loggers() -> tuple[Any, Any]:
+def _logging_modules() -> tuple[Any, Any]:
     """Returns diffusers' and transformers' settings of notices; the first import takes seconds, as loading does."""
     from diffusers.utils import logging as diffusers_logging
     from transformers.utils import logging as transformers_logging
@@ -173,7 +173,7 @@ def load_pipeline(
             f"{folder} holds no model_index.json, so it is not a pipeline folder: fetch the whole repository, or point "
             "the method's weights setting at the folder that holds that file"
         )
-    with silenced(), whole_networks(folder):
+    with quiet_libraries(), require_all_keys(folder):
         pipeline = pipeline_class.from_pretrained(
             folder,
             dtype={**precisions, "default": torch_dtype(settings.dtype)} if precisions else torch_dtype(settings.dtype),
@@ -194,7 +194,7 @@ def load_network(network_class: Any, folder: Path, settings: PipelineSettings) -
     if not (folder / "config.json").is_file():
         raise MissingWeightsError(f"{folder} holds no config.json, so it is not a network's folder: fetch it again")
     variant = settings.variant if any(folder.glob(f"*.{settings.variant}.*")) else ""
-    with silenced(), whole_networks(folder):
+    with quiet_libraries(), require_all_keys(folder):
         return network_class.from_pretrained(
             folder,
             dtype=torch_dtype(settings.dtype),
@@ -219,7 +219,7 @@ def load_part(pipeline_class: Any, name: str, folder: Path, settings: PipelineSe
         raise ValueError(f"parts.{name}: {pipeline_class.__name__} has no such part; there are {', '.join(expected)}")
     wanted = expected[name].annotation
     if not (folder / "config.json").is_file() and isinstance(wanted, type):
-        with silenced():
+        with quiet_libraries():
             return wanted.from_pretrained(folder, local_files_only=True)  # type: ignore[attr-defined]
     return load_network(_network_class(folder, name, wanted), folder, settings)
 
@@ -244,7 +244,7 @@ def _network_class(folder: Path, name: str, expected: object) -> Any:
     return found
 
 
-def place(pipeline: Any, settings: PipelineSettings) -> None:
+def move_to_device(pipeline: Any, settings: PipelineSettings) -> None:
     """Moves a pipeline to its device, or lets diffusers move its parts there and back as they are needed."""
     if settings.offload == "model":
         pipeline.enable_model_cpu_offload(device=settings.device)
@@ -254,7 +254,7 @@ def place(pipeline: Any, settings: PipelineSettings) -> None:
         pipeline.to(settings.device)
 
 
-def wake_to_encode(vae: Any) -> None:
+def hook_vae_encode(vae: Any) -> None:
     """Makes an offloaded autoencoder move to the GPU also for a pipeline that calls its inner `_encode`.
 
     diffusers moves it there for `encode` and `decode` alone, and AnyFlow's pipelines call neither for the frames they
@@ -267,7 +267,7 @@ def wake_to_encode(vae: Any) -> None:
         vae._encode = MethodType(apply_forward_hook(encode), vae)
 
 
-def make_movable(checker: Any) -> None:
+def patch_safety_checker(checker: Any) -> None:
     """Lets diffusers move NVIDIA's safety checker, without which its pipelines do not run, between CPU and GPU.
 
     The checker of the package cosmos_guardrail (0.3) is a network to diffusers, but its `to` returns nothing and its
@@ -334,7 +334,7 @@ def use_scheduler(
             close = ", ".join(get_close_matches(entry, known)) or ", ".join(known)
             raise ValueError(f"scheduler setting {entry!r}: {solver.__name__} has none of that name; there are {close}")
     entries = {entry: value for entry, value in (where_known or {}).items() if entry in known} | dict(overrides or {})
-    with silenced():
+    with quiet_libraries():
         pipeline.scheduler = solver.from_config(pipeline.scheduler.config, **entries)
 
 
@@ -403,7 +403,7 @@ def seeded_generator(seed: int, device: str) -> torch.Generator:
 
 
 @contextmanager
-def private_noise(seed: int, device: str) -> Iterator[None]:
+def forked_rng(seed: int, device: str) -> Iterator[None]:
     """Seeds torch's global generators inside the block and restores their state afterwards.
 
     For the few places where a diffusers pipeline samples an autoencoder's posterior without taking a generator.

@@ -23,7 +23,7 @@ def chunk_seed(seed: int, prompt: str, chunk: int) -> int:
     return int.from_bytes(digest[:8], "big") >> 1
 
 
-def stated_seed(word: str) -> int | None:
+def parse_seed(word: str) -> int | None:
     """Returns the seed that a word states in digits, or None if it is no whole number from 0 to `LARGEST_SEED`."""
     if not (word.isascii() and word.isdigit() and len(word) <= len(str(LARGEST_SEED))):
         return None

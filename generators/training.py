@@ -72,7 +72,7 @@ class StepRandom:
         return cls(step, np.random.default_rng(numbers), noise)
 
 
-class Task(ABC):
+class TrainingTask(ABC):
     """One network to train. Tensors are made on torch's default device, where the network is."""
 
     name: str
@@ -95,7 +95,7 @@ class Task(ABC):
 
     def groups(self, network: nn.Module) -> list[dict[str, Any]]:
         """Returns what is trained, in groups for AdamW: matrices and kernels decay, biases and norms do not."""
-        chosen, betas = trained(network), (0.9, 0.99)
+        chosen, betas = trainable_parameters(network), (0.9, 0.99)
         return [
             {"params": [p for p in chosen if p.ndim > 1], "betas": betas},
             {"params": [p for p in chosen if p.ndim <= 1], "betas": betas, "weight_decay": 0.0},
@@ -106,12 +106,12 @@ class Task(ABC):
         return {}
 
 
-def trained(network: nn.Module) -> list[nn.Parameter]:
+def trainable_parameters(network: nn.Module) -> list[nn.Parameter]:
     """Returns the parameters that are not frozen."""
     return [parameter for parameter in network.parameters() if parameter.requires_grad]
 
 
-def train(task: Task, folder: Path, weights: Path, until: int | None = None) -> Iterator[tuple[int, float]]:
+def train(task: TrainingTask, folder: Path, weights: Path, until: int | None = None) -> Iterator[tuple[int, float]]:
     """Yields (step, loss) of each optimiser step, and exports the network after the last one.
 
     Args:
@@ -127,21 +127,21 @@ def train(task: Task, folder: Path, weights: Path, until: int | None = None) -> 
     )
     torch.manual_seed(zlib.crc32(task.name.encode()) + recipe.seed)
     network = task.build().to(device)
-    chosen = trained(network)
-    average, progress = Average(chosen, recipe.ema_decay, foreach=True), Progress()
+    chosen = trainable_parameters(network)
+    average, progress = Ema(chosen, recipe.ema_decay, foreach=True), Progress()
     accelerator.register_for_checkpointing(average, progress)
     optimiser = torch.optim.AdamW(task.groups(network), recipe.learning_rate, weight_decay=recipe.weight_decay)
     module, optimiser = accelerator.prepare(network, optimiser)
     training_mode(module)
     if accelerator.is_main_process:
-        _same_run(folder, task)
+        _check_run_settings(folder, task)
     if checkpoint := latest_checkpoint(folder):
         accelerator.load_state(str(checkpoint))
         average.to(device)
         if accelerator.is_main_process:
-            _forget_later(folder, progress.step)
+            _truncate_log(folder, progress.step)
     elif (file := folder.with_name(f"{folder.name}.ckpt")).is_file():
-        progress.step = _load_single_file(file, network, average, optimiser)
+        progress.step = _load_legacy_checkpoint(file, network, average, optimiser)
 
     def export() -> None:
         if accelerator.is_main_process:
@@ -154,21 +154,21 @@ def train(task: Task, folder: Path, weights: Path, until: int | None = None) -> 
 
     last = recipe.steps if until is None else min(until, recipe.steps)
     while progress.step < last:
-        loss, figures = _step(accelerator, module, optimiser, task, progress.step)
+        loss, figures = _optimizer_step(accelerator, module, optimiser, task, progress.step)
         average.step(chosen)
         progress.step += 1
         if progress.step % recipe.save_every == 0 or progress.step == last:
-            _save(accelerator, folder)
+            _save_checkpoint(accelerator, folder)
             if task.exports_checkpoints and progress.step < recipe.steps:
                 export()
         if accelerator.is_main_process:
-            _log(folder, {"step": progress.step, "loss": round(loss, 6), **figures})
+            _append_log(folder, {"step": progress.step, "loss": round(loss, 6), **figures})
         yield progress.step, loss
     if progress.step == recipe.steps:
         export()
 
 
-class Average(EMAModel):  # type: ignore[misc]
+class Ema(EMAModel):  # type: ignore[misc]
     """The moving average of the trained parameters."""
 
     def load_state_dict(self, state: dict[str, Any]) -> None:
@@ -208,13 +208,13 @@ def learning_rate(recipe: Recipe, step: int) -> float:
     return recipe.learning_rate * warm * fall
 
 
-def save_halved(network: Any, folder: Path) -> None:
+def save_half_precision(network: Any, folder: Path) -> None:
     """Writes a network of diffusers or transformers in half precision; it stays as it is."""
     copy.deepcopy(network).half().save_pretrained(folder)
 
 
-def _step(
-    accelerator: Accelerator, module: nn.Module, optimiser: torch.optim.Optimizer, task: Task, step: int
+def _optimizer_step(
+    accelerator: Accelerator, module: nn.Module, optimiser: torch.optim.Optimizer, task: TrainingTask, step: int
 ) -> tuple[float, dict[str, float]]:
     """Makes an optimiser step and returns the mean loss of this process and the figures of its last network call."""
     recipe, total = task.recipe, 0.0
@@ -239,12 +239,14 @@ def latest_checkpoint(folder: Path) -> Path | None:
     return next((folder / name for name in ("checkpoint", "checkpoint.old") if (folder / name).is_dir()), None)
 
 
-def _load_single_file(file: Path, network: nn.Module, average: Average, optimiser: torch.optim.Optimizer) -> int:
+def _load_legacy_checkpoint(file: Path, network: nn.Module, average: Ema, optimiser: torch.optim.Optimizer) -> int:
     """Loads the checkpoint of a miniature network as release 0.2.0 and those before wrote it, and returns its step."""
     state = torch.load(file, map_location=torch.get_default_device(), weights_only=True)
     try:
         network.load_state_dict(state["average"])
-        average.load_state_dict({"steps": state["step"], "averages": [p.detach().clone() for p in trained(network)]})
+        average.load_state_dict(
+            {"steps": state["step"], "averages": [p.detach().clone() for p in trainable_parameters(network)]}
+        )
         network.load_state_dict(state["network"])
         optimiser.load_state_dict(state["optimiser"])
     except RuntimeError as cause:
@@ -254,7 +256,7 @@ def _load_single_file(file: Path, network: nn.Module, average: Average, optimise
     return int(state["step"])
 
 
-def _save(accelerator: Accelerator, folder: Path) -> None:
+def _save_checkpoint(accelerator: Accelerator, folder: Path) -> None:
     """Writes a new checkpoint and then replaces the old one, so that a complete one exists at any moment."""
     fresh, kept, old = (folder / name for name in ("checkpoint.new", "checkpoint", "checkpoint.old"))
     if accelerator.is_main_process:
@@ -270,7 +272,7 @@ def _save(accelerator: Accelerator, folder: Path) -> None:
         shutil.rmtree(old, ignore_errors=True)
 
 
-def _same_run(folder: Path, task: Task) -> None:
+def _check_run_settings(folder: Path, task: TrainingTask) -> None:
     """Stores the settings of a new run, or checks them when it is resumed.
 
     Raises:
@@ -282,25 +284,25 @@ def _same_run(folder: Path, task: Task) -> None:
     file = folder / "run.json"
     if latest_checkpoint(folder) is not None and file.is_file():
         known = json.loads(file.read_text(encoding="utf-8"))
-        if other := _differences(known, json.loads(json.dumps(asked))):
+        if other := _differing_settings(known, json.loads(json.dumps(asked))):
             raise ValueError(
                 f"{folder} holds a run with other {', '.join(other)}: continue it as it began, or name another"
             )
     file.write_text(json.dumps(asked, indent=1) + "\n", encoding="utf-8")
 
 
-def _differences(known: Mapping[str, Any], asked: Mapping[str, Any]) -> list[str]:
+def _differing_settings(known: Mapping[str, Any], asked: Mapping[str, Any]) -> list[str]:
     """Returns the names, at any depth, of which both have a value and not the same: releases add and drop settings."""
     other = []
     for name in sorted(known.keys() & asked.keys()):
         if isinstance(known[name], dict) and isinstance(asked[name], dict):
-            other += _differences(known[name], asked[name])
+            other += _differing_settings(known[name], asked[name])
         elif known[name] != asked[name]:
             other.append(name)
     return other
 
 
-def _forget_later(folder: Path, step: int) -> None:
+def _truncate_log(folder: Path, step: int) -> None:
     """Removes the steps after the checkpoint and an incomplete last line from the log; they will be repeated."""
     log = folder / "log.jsonl"
     if log.is_file():
@@ -310,6 +312,6 @@ def _forget_later(folder: Path, step: int) -> None:
         kept.replace(log)
 
 
-def _log(folder: Path, entry: Mapping[str, float]) -> None:
+def _append_log(folder: Path, entry: Mapping[str, float]) -> None:
     with (folder / "log.jsonl").open("a", encoding="utf-8") as log:
         log.write(json.dumps(entry) + "\n")

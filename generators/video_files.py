@@ -28,7 +28,7 @@ def write_clip(path: Path, frames: Frames, fps: float) -> None:
         container.mux(stream.encode())
 
 
-def write_pictures(folder: Path, frames: Frames) -> None:
+def write_images(folder: Path, frames: Frames) -> None:
     """Writes frames as folder/00000.png and so on; makes the folder."""
     from PIL import Image
 

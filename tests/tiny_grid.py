@@ -14,7 +14,7 @@ from bench.config.profile import load_profile
 from bench.grid.grid import plan
 from bench.store.files import file_digest
 from bench.store.store import Store
-from generators.api import Start
+from generators.api import InitialChunk
 from tests.conftest import REPOSITORY
 
 PROFILE = """
@@ -106,7 +106,7 @@ def lay_starts(folder: Path, out: str = "out", overrides: Sequence[str] = ()) ->
     for cell in spec.cells:
         rng = np.random.default_rng([cell.seed, *cell.prompt.text.encode()])
         frames = rng.integers(0, 256, (8, 16, 24, 3), dtype=np.uint8)
-        Store(folder / out).save_start(cell.start_key, Start(frames, frames[:, ::2, ::2]), 8.0)
+        Store(folder / out).save_start(cell.start_key, InitialChunk(frames, frames[:, ::2, ::2]), 8.0)
 
 
 def arguments(*options: str, methods: str = "walk", out: str = "out") -> list[str]:

@@ -9,10 +9,10 @@ import pytest
 from accelerate.state import AcceleratorState
 from torch import nn
 
-from generators.training import Task, train
+from generators.training import TrainingTask, train
 
 
-def trained_by(task: Task, folder: Path, weights: Path, until: int | None = None) -> Any:
+def trained_by(task: TrainingTask, folder: Path, weights: Path, until: int | None = None) -> Any:
     """Returns the network of a task after its steps; accelerate, which keeps its settings, forgets them."""
     networks, build = [], task.build
 

@@ -12,7 +12,7 @@ import torch
 from diffusers import MotionAdapter, UNet2DConditionModel, UNetMotionModel
 from torch import Tensor, nn
 
-from generators.mini.denoising import WEIGHTS, Batch, DenoisingTask
+from generators.mini.denoising import WEIGHTS_DIR, Batch, DenoisingTask
 
 CONFIG = {
     "block_out_channels": (32, 64),
@@ -56,7 +56,7 @@ class AnimateDiffTask(DenoisingTask):
 
 def build_motion_unet(adapter: MotionAdapter) -> UNetMotionModel:
     """Returns the frozen text-to-image network with the adapter's motion modules, which are trainable."""
-    image = UNet2DConditionModel.from_pretrained(WEIGHTS / "text_to_image" / "unet", torch_dtype=torch.float32)
+    image = UNet2DConditionModel.from_pretrained(WEIGHTS_DIR / "text_to_image" / "unet", torch_dtype=torch.float32)
     network = UNetMotionModel.from_unet2d(image, adapter)
     network.freeze_unet2d_params()
     return network

@@ -36,23 +36,23 @@ from baselines.diffusers_pipeline.checks import (
 from baselines.diffusers_pipeline.context import conditioning_arguments, select_context
 from baselines.diffusers_pipeline.pipeline_specs import PIPELINE_SPECS, Drop, PipelineSpec
 from baselines.padding import unletterbox
-from generators.api import Frames, Request, Start, method_class
+from generators.api import Frames, InitialChunk, Request, method_class
 from generators.frames import resize, to_frames
 from generators.load_times import loading_weights
 from generators.pipelines import (
     ImageVaeSettings,
     PipelineSettings,
     compile_blocks,
+    forked_rng,
+    hook_vae_encode,
     limit_vae_memory,
     load_part,
     load_pipeline,
-    make_movable,
-    place,
-    private_noise,
+    move_to_device,
+    patch_safety_checker,
+    quiet_libraries,
     seeded_generator,
-    silenced,
     use_scheduler,
-    wake_to_encode,
 )
 from generators.seeds import chunk_seed
 from generators.weights import resolve_weights
@@ -162,13 +162,13 @@ class DiffusersVideo(ImageVaeSettings):
     def needs_start(self) -> bool:
         return self.facts.takes != "nothing"
 
-    def generate(self, request: Request, start: Start) -> Iterator[Frames]:
+    def generate(self, request: Request, start: InitialChunk) -> Iterator[Frames]:
         """Yields the new frames, one item per call of the pipeline."""
         if self.facts.takes == "nothing":  # clips are independent: a change of text would add a cut
             return self._continue_video(replace(request, changes=()), start.frames[:0])
         return self._continue_video(request, start.frames)
 
-    def draw(self, request: Request) -> Start:
+    def draw(self, request: Request) -> InitialChunk:
         """Returns a first chunk of `start_frames` frames, for a pipeline that takes nothing but text."""
         if self.facts.takes != "nothing":
             raise ValueError(f'{self.pipeline} continues frames and cannot draw the first ones: set takes = "nothing"')
@@ -180,7 +180,7 @@ class DiffusersVideo(ImageVaeSettings):
             raise ValueError(f"{self.pipeline} made {len(frames)} frames of {self.start_frames}: raise num_frames")
         scale = min(size[0] / request.height, size[1] / request.width)
         base = unletterbox(frames, round(request.height * scale), round(request.width * scale), crop=self.unpad)
-        return Start(unletterbox(frames, request.height, request.width, crop=self.unpad), base)
+        return InitialChunk(unletterbox(frames, request.height, request.width, crop=self.unpad), base)
 
     def _continue_video(self, request: Request, given: Frames) -> Iterator[Frames]:
         make, size = partial(self._generate_chunk, request), self._native_size(request)
@@ -205,7 +205,7 @@ class DiffusersVideo(ImageVaeSettings):
         asked = self.num_frames or nearest_valid_counts(missing, facts.frame_step)[1]
         sent = self._build_arguments(request, text, context, seed, asked)
         pipeline = self._pipeline
-        with silenced(), private_noise(seed, self.device):
+        with quiet_libraries(), forked_rng(seed, self.device):
             answer = pipeline(**sent).frames[0]
         drop = 2 * repeated if facts.drop == "twice" else repeated
         sized = (height, width) if "height" in sent else answer.shape[1:3]
@@ -259,11 +259,11 @@ class DiffusersVideo(ImageVaeSettings):
         if self.guider:
             pipeline.guider = pipeline.guider.new(**self.guider)
         limit_vae_memory(pipeline.vae, self)
-        make_movable(pipeline.components.get("safety_checker"))
-        place(pipeline, self)
+        patch_safety_checker(pipeline.components.get("safety_checker"))
+        move_to_device(pipeline, self)
         if self.compile:
             compile_blocks(pipeline)
-        wake_to_encode(pipeline.vae)
+        hook_vae_encode(pipeline.vae)
         return pipeline
 
     def _part_settings(self, name: str) -> PipelineSettings:

@@ -16,8 +16,8 @@ from diffusers.pipelines.stable_video_diffusion.pipeline_stable_video_diffusion 
 from torch import Tensor
 from transformers import CLIPVisionModel
 
-from generators.checkpoints import renamed
-from generators.streaming_t2v.encoders import clip_pixels
+from generators.checkpoints import rename_tensors
+from generators.components.encoders import clip_pixels
 
 KEY_MAPPING: dict[str, str | tuple[str, ...]] = {
     r"(layers\.\d+)\.0\.norm1": r"projection.\1.ln0",
@@ -92,4 +92,4 @@ class Resampler(ModelMixin, ConfigMixin):  # type: ignore[misc]
 
 def convert_resampler_keys(state_dict: Mapping[str, Tensor]) -> dict[str, Tensor]:
     """The tensors of a released image projection under the names of `Resampler`; none is left out."""
-    return renamed(state_dict, KEY_MAPPING, "DynamiCrafter's image projection")
+    return rename_tensors(state_dict, KEY_MAPPING, "DynamiCrafter's image projection")

@@ -16,12 +16,12 @@ from transformers import CLIPVisionModel
 from baselines.dynamicrafter_xl.network import DynamiCrafterUNet, ImageCrossAttention
 from baselines.dynamicrafter_xl.resampler import Resampler, encode_image
 from baselines.freenoise.training import CONFIG, TRAINING_FPS, init_video_unet, trailing_alphas
-from generators.mini.denoising import WEIGHTS, Batch, DenoisingTask, draw_from_looks
-from generators.mini.latents import SHARED, frozen
-from generators.mini.tokenizer import LENGTH as TEXT_TOKENS
+from generators.mini.denoising import WEIGHTS_DIR, Batch, DenoisingTask, sample_clips_with_embeddings
+from generators.mini.latent_dataset import SHARED_VAE, frozen_settings
+from generators.mini.tokenizer import PROMPT_LENGTH as TEXT_TOKENS
 from generators.pipelines import load_network
 from generators.streaming_t2v.loading import load_codec
-from generators.training import StepRandom, save_halved
+from generators.training import StepRandom, save_half_precision
 
 FRAME_TOKENS = 4
 """Image tokens that each frame sees: a quarter of the released 16, for fewer patches."""
@@ -53,8 +53,10 @@ class DynamiCrafterXlTask(DenoisingTask):
 
     def __init__(self) -> None:
         super().__init__()
-        self.codec = load_codec([(WEIGHTS / SHARED).parent], frozen(), batch=64)
-        self.tower = load_network(CLIPVisionModel, WEIGHTS / "svd" / "image_encoder", frozen()).to(frozen().device)
+        self.codec = load_codec([(WEIGHTS_DIR / SHARED_VAE).parent], frozen_settings(), batch=64)
+        self.tower = load_network(CLIPVisionModel, WEIGHTS_DIR / "svd" / "image_encoder", frozen_settings()).to(
+            frozen_settings().device
+        )
 
     def schedule(self) -> Tensor:
         return trailing_alphas()
@@ -69,7 +71,7 @@ class DynamiCrafterXlTask(DenoisingTask):
         return nn.ModuleDict({"unet": unet, "image_projection": Resampler(**RESAMPLER_CONFIG)})
 
     def draw(self, random: StepRandom) -> Batch:
-        clips, captions, _, _ = draw_from_looks(self.library, random, self.recipe.batch, self.num_frames)
+        clips, captions, _, _ = sample_clips_with_embeddings(self.library, random, self.recipe.batch, self.num_frames)
         chance = random.scenes.random(len(clips))
         told = [text if c >= 2 * CONDITION_DROPOUT else "" for text, c in zip(captions, chance, strict=True)]
         grey = torch.as_tensor((chance >= CONDITION_DROPOUT) & (chance < 3 * CONDITION_DROPOUT))
@@ -84,4 +86,4 @@ class DynamiCrafterXlTask(DenoisingTask):
 
     def export(self, network: Any, weights: Path) -> None:
         for part in ("unet", "image_projection"):
-            save_halved(network[part], weights / self.folder / part)
+            save_half_precision(network[part], weights / self.folder / part)

@@ -16,10 +16,10 @@ from typing import TYPE_CHECKING, Any
 from baselines.animatediff.pipeline import AnimateDiffSettings, load_animatediff
 from baselines.freenoise.method import FreeNoiseSettings, round_up_to_windows
 from baselines.padding import unletterbox
-from generators.api import Frames, Request, Start, method
+from generators.api import Frames, InitialChunk, Request, method
 from generators.frames import to_frames
-from generators.load_times import importing, loading_weights
-from generators.pipelines import cpu_generator, place, silenced
+from generators.load_times import loading_weights, timed_imports
+from generators.pipelines import cpu_generator, move_to_device, quiet_libraries
 from generators.seeds import chunk_seed
 
 if TYPE_CHECKING:
@@ -50,14 +50,14 @@ class FreeNoiseAnimateDiff(FreeNoiseSettings, AnimateDiffSettings):
     negative_prompt: str = "worst quality, low quality"
     decode_chunk_size: int = 16
 
-    def generate(self, request: Request, start: Start) -> Iterator[Frames]:
-        with importing():
+    def generate(self, request: Request, start: InitialChunk) -> Iterator[Frames]:
+        with timed_imports():
             from baselines.freenoise.windows import extend_noise
 
         height, width = self.height or request.height, self.width or request.width
         generator = cpu_generator(chunk_seed(request.seed, request.prompt, 1))
         total = round_up_to_windows(request.num_frames, self.context_length, self.context_stride)
-        with silenced():
+        with quiet_libraries():
             noise = extend_noise(
                 self._first_window_noise(start, height, width, generator), total, self.context_stride, generator
             )
@@ -76,7 +76,9 @@ class FreeNoiseAnimateDiff(FreeNoiseSettings, AnimateDiffSettings):
             ).frames
         yield unletterbox(to_frames(videos[0])[: request.num_frames], request.height, request.width, crop=self.unpad)
 
-    def _first_window_noise(self, start: Start, height: int, width: int, generator: torch.Generator) -> torch.Tensor:
+    def _first_window_noise(
+        self, start: InitialChunk, height: int, width: int, generator: torch.Generator
+    ) -> torch.Tensor:
         """Returns the noise [1, 4, context_length, h, w] that is repeated, at unit variance."""
         import torch
 
@@ -99,9 +101,9 @@ class FreeNoiseAnimateDiff(FreeNoiseSettings, AnimateDiffSettings):
         from diffusers import AnimateDiffPipeline
 
         pipeline = load_animatediff(AnimateDiffPipeline, self, {})
-        with silenced():
+        with quiet_libraries():
             pipeline.enable_free_noise(
                 context_length=self.context_length, context_stride=self.context_stride, weighting_scheme="pyramid"
             )
-        place(pipeline, self)
+        move_to_device(pipeline, self)
         return pipeline

@@ -16,8 +16,8 @@ from typing import TYPE_CHECKING, Any
 
 from baselines.latent_video import VideoCrafterModel
 from baselines.padding import unletterbox
-from generators.api import Frames, Request, Start, method
-from generators.load_times import importing
+from generators.api import Frames, InitialChunk, Request, method
+from generators.load_times import timed_imports
 from generators.pipelines import PipelineSettings, check_option, check_sides, check_steps, cpu_generator
 from generators.seeds import chunk_seed
 
@@ -109,8 +109,8 @@ class FreeNoise(FreeNoiseSettings, VideoCrafterModel):
                 'set shared_start = "none"'
             )
 
-    def generate(self, request: Request, start: Start) -> Iterator[Frames]:
-        with importing():
+    def generate(self, request: Request, start: InitialChunk) -> Iterator[Frames]:
+        with timed_imports():
             from baselines.freenoise.windows import extend_noise
 
         height, width = self.height or request.height, self.width or request.width
@@ -124,7 +124,9 @@ class FreeNoise(FreeNoiseSettings, VideoCrafterModel):
             self.decode(latents[:, :, : request.num_frames]), request.height, request.width, crop=self.unpad
         )
 
-    def _first_window_noise(self, start: Start, height: int, width: int, generator: torch.Generator) -> torch.Tensor:
+    def _first_window_noise(
+        self, start: InitialChunk, height: int, width: int, generator: torch.Generator
+    ) -> torch.Tensor:
         """Returns the noise [1, 4, context_length, h, w] that is repeated."""
         import torch
 

@@ -12,8 +12,8 @@ from torch import Tensor, nn
 
 from baselines.networks.ddim import TRAIN_STEPS, trailing_schedule
 from baselines.networks.videocrafter import VideoCrafterUNet
-from generators.mini.denoising import Batch, DenoisingTask, start_from_image_model
-from generators.mini.tasks.text_to_video import silence_temporal
+from generators.mini.denoising import Batch, DenoisingTask, init_from_image_model
+from generators.mini.tasks.text_to_video import zero_temporal_layers
 
 CONFIG = {
     "block_out_channels": (32, 64),
@@ -63,9 +63,9 @@ def trailing_alphas() -> Tensor:
 
 def init_video_unet(network: nn.Module) -> None:
     """Starts VideoCrafter2's or DynamiCrafter's network from the image model; temporal and fps parts start silent."""
-    start_from_image_model(
+    init_from_image_model(
         network, rename=lambda name: f"unet.{name}".replace("time_embedding.", "time_embedding.time.")
     )
-    silence_temporal(network)
+    zero_temporal_layers(network)
     for kind in ("weight", "bias"):
         nn.init.zeros_(network.get_parameter(f"unet.time_embedding.fps.linear_2.{kind}"))

@@ -14,9 +14,9 @@ from diffusers.models.transformers.transformer_temporal import TransformerTempor
 from torch import Tensor, nn
 
 from baselines.padding import letterbox
-from generators.api import Start
+from generators.api import InitialChunk
+from generators.components.encoders import LatentCodec
 from generators.frames import to_tensor
-from generators.streaming_t2v.encoders import LatentCodec
 
 WINDOW, STRIDE = 16, 4
 """Released settings. Source: FreeNoise scripts/run_text2video_freenoise_512.sh."""
@@ -58,7 +58,7 @@ def extend_noise(first: Tensor, num_frames: int, stride: int, generator: torch.G
     return reschedule_noise(noise, shuffled_indices(num_frames, window, stride, generator), window)
 
 
-def encode_first_chunk(vae: Any, start: Start, window: int, height: int, width: int, device: str) -> Tensor:
+def encode_first_chunk(vae: Any, start: InitialChunk, window: int, height: int, width: int, device: str) -> Tensor:
     """Returns scaled latents [1, C, window, height / 8, width / 8] of the first frames of the shared first chunk."""
     if len(start.frames) < window:
         raise ValueError(

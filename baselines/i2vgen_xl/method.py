@@ -23,12 +23,12 @@ from generators.pipelines import (
     check_option,
     cpu_generator,
     encode_penultimate,
+    forked_rng,
     limit_vae_memory,
     load_part,
     load_pipeline,
-    place,
-    private_noise,
-    silenced,
+    move_to_device,
+    quiet_libraries,
     use_scheduler,
 )
 from generators.weights import resolve_weights
@@ -89,7 +89,7 @@ class I2vgenXl(ChunkModel, ImageVaeSettings):
 
     def begin(self, prompt: str) -> ChunkExtender:
         pipeline = self._pipeline
-        with silenced():
+        with quiet_libraries():
             texts = [prompt, self.negative_prompt]
             text = encode_penultimate(pipeline.tokenizer, pipeline.text_encoder, texts, self.device, self.text_fill)
         return partial(self._sample, text)
@@ -99,7 +99,7 @@ class I2vgenXl(ChunkModel, ImageVaeSettings):
 
         height, width = conditioning.shape[1:3]
         # The pipeline samples the posterior of the conditioning frame without taking a generator for it.
-        with silenced(), private_noise(seed, self.device):
+        with quiet_libraries(), forked_rng(seed, self.device):
             videos = self._pipeline(
                 image=Image.fromarray(conditioning[-1]),
                 prompt_embeds=text[:1],
@@ -131,7 +131,7 @@ class I2vgenXl(ChunkModel, ImageVaeSettings):
         limit_vae_memory(pipeline.vae, self)
         if self.double_image_latents:
             double_image_latents(pipeline.unet)
-        place(pipeline, self)
+        move_to_device(pipeline, self)
         return pipeline
 
     def _load_external_components(self) -> dict[str, object]:

@@ -16,16 +16,16 @@ from torch import Tensor, nn
 
 from baselines.i2vgen_xl.network import double_image_latents
 from generators.mini.denoising import (
-    SCHEDULE,
+    NOISE_SCHEDULE,
     Batch,
     DenoisingTask,
-    draw_from_looks,
-    left_out,
-    start_from_image_model,
-    write_index,
+    drop_captions,
+    init_from_image_model,
+    sample_clips_with_embeddings,
+    write_model_index,
 )
 from generators.mini.tasks.text_to_video import CONFIG as TEXT_TO_VIDEO
-from generators.mini.tasks.text_to_video import silence_temporal
+from generators.mini.tasks.text_to_video import zero_temporal_layers
 from generators.training import StepRandom
 
 CONFIG = TEXT_TO_VIDEO | {
@@ -51,16 +51,18 @@ class I2vgenXlTask(DenoisingTask):
     def build(self) -> nn.Module:
         """Returns the network; before training it draws frames that know neither of each other nor of the first."""
         network: nn.Module = I2VGenXLUNet(**CONFIG)
-        start_from_image_model(network)
-        silence_temporal(network)
+        init_from_image_model(network)
+        zero_temporal_layers(network)
         double_image_latents(network)
         for kind in ("weight", "bias"):
             nn.init.zeros_(network.get_parameter(f"fps_embedding.2.{kind}"))
         return network
 
     def draw(self, random: StepRandom) -> Batch:
-        clips, captions, rows, columns = draw_from_looks(self.library, random, self.recipe.batch, self.num_frames)
-        told = left_out(captions, random)
+        clips, captions, rows, columns = sample_clips_with_embeddings(
+            self.library, random, self.recipe.batch, self.num_frames
+        )
+        told = drop_captions(captions, random)
         known = torch.tensor([bool(text) for text in told]).float().view(-1, 1, 1)
         return Batch(clips.transpose(1, 2), told, self.library.looks[rows, columns].float().unsqueeze(1) * known)
 
@@ -78,8 +80,8 @@ class I2vgenXlTask(DenoisingTask):
     def export(self, network: Any, weights: Path) -> None:
         super().export(network, weights)
         folder = weights / "i2vgen_xl"
-        DDIMScheduler(**SCHEDULE, clip_sample=False).save_pretrained(folder / "scheduler")
-        write_index(folder, "I2VGenXLPipeline", scheduler="DDIMScheduler", unet="I2VGenXLUNet")
+        DDIMScheduler(**NOISE_SCHEDULE, clip_sample=False).save_pretrained(folder / "scheduler")
+        write_model_index(folder, "I2VGenXLPipeline", scheduler="DDIMScheduler", unet="I2VGenXLUNet")
 
 
 def append_frame_positions(first: Tensor, num_frames: int) -> Tensor:

@@ -11,7 +11,7 @@ import torch
 from safetensors.torch import save_file
 from torch import Tensor, nn
 
-from generators.checkpoints import load_exactly
+from generators.checkpoints import load_strict
 from generators.weights import MissingWeightsError
 
 ModuleT = TypeVar("N", bound=nn.Module)
@@ -41,7 +41,7 @@ def load_pretrained(
     """Returns the network that `build` makes of a folder's `config.json`, with exactly these tensors, ready to run."""
     with torch.device("meta"):
         network = build(read_config(folder))
-    load_exactly(network, tensors, str(folder))
+    load_strict(network, tensors, str(folder))
     return network.to(device, dtype).eval().requires_grad_(False)
 
 

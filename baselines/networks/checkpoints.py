@@ -1,7 +1,7 @@
 """Converts released checkpoints of SEINE, DynamiCrafter and VideoCrafter2 for `from_pretrained`.
 
 They are single pickled files with parameter names of their own. The first use writes their networks as safetensors
-(`generators.weights.converted`); later uses open those, as they open miniature weights.
+(`generators.weights.conversion`); later uses open those, as they open miniature weights.
 """
 
 from __future__ import annotations
@@ -19,12 +19,12 @@ from baselines.seine.network import SeineUNet, convert_seine_keys
 from generators.checkpoints import (
     CheckpointError,
     Tensors,
-    by_network,
+    group_by_network,
     read_tensors,
-    renamed,
+    rename_tensors,
     write_networks,
 )
-from generators.streaming_t2v.checkpoint import AUTOENCODER
+from generators.streaming_t2v.checkpoint import AUTOENCODER_CONFIG
 from generators.weights import MissingWeightsError
 
 LVDM_COMPONENTS: dict[str, str | tuple[str, ...]] = {
@@ -41,7 +41,7 @@ def write_videocrafter(checkpoint: Path, folder: Path) -> None:
     """Writes `unet/` and `vae/` from VideoCrafter2's `model.ckpt`."""
     tensors = read_lvdm(checkpoint)
     with torch.device("meta"):
-        networks = {"unet": VideoCrafterUNet(), "vae": AutoencoderKL(**AUTOENCODER)}
+        networks = {"unet": VideoCrafterUNet(), "vae": AutoencoderKL(**AUTOENCODER_CONFIG)}
     write_networks(networks, tensors, checkpoint, folder)
 
 
@@ -49,7 +49,11 @@ def write_dynamicrafter(checkpoint: Path, folder: Path) -> None:
     """Writes `unet/`, `image_projection/` and `vae/` from DynamiCrafter's `model.ckpt`."""
     tensors = read_lvdm(checkpoint)
     with torch.device("meta"):
-        networks = {"unet": DynamiCrafterUNet(), "image_projection": Resampler(), "vae": AutoencoderKL(**AUTOENCODER)}
+        networks = {
+            "unet": DynamiCrafterUNet(),
+            "image_projection": Resampler(),
+            "vae": AutoencoderKL(**AUTOENCODER_CONFIG),
+        }
     write_networks(networks, tensors, checkpoint, folder)
 
 
@@ -63,13 +67,15 @@ def write_seine(checkpoint: Path, folder: Path) -> None:
 
 def read_lvdm(checkpoint: Path) -> dict[str, Tensors]:
     """The tensors of each network of an lvdm checkpoint, Lightning's or DeepSpeed's, under our names."""
-    parts = by_network(
-        renamed(_read_official_checkpoint(checkpoint, "state_dict", "module"), LVDM_COMPONENTS, "an lvdm checkpoint")
+    parts = group_by_network(
+        rename_tensors(
+            _read_official_checkpoint(checkpoint, "state_dict", "module"), LVDM_COMPONENTS, "an lvdm checkpoint"
+        )
     )
     return {
         "unet": convert_videocrafter_keys(parts["unet"]),
         "image_projection": convert_resampler_keys(parts["image_projection"]),
-        "vae": convert_ldm_vae_checkpoint(parts["vae"], AUTOENCODER),
+        "vae": convert_ldm_vae_checkpoint(parts["vae"], AUTOENCODER_CONFIG),
     }
 
 

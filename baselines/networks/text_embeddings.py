@@ -13,8 +13,8 @@ from typing import NamedTuple
 import torch
 from torch import Tensor
 
-from generators.complete import whole_networks
-from generators.pipelines import silenced, torch_dtype
+from generators.missing_keys import require_all_keys
+from generators.pipelines import quiet_libraries, torch_dtype
 
 
 class TextEmbedding(NamedTuple):
@@ -37,9 +37,9 @@ def encode_texts(folder: Path, texts: Sequence[str], max_tokens: int, dtype: str
     """
     from transformers import AutoModelForTextEncoding, AutoTokenizer
 
-    with silenced(), torch.no_grad():
+    with quiet_libraries(), torch.no_grad():
         tokenizer = AutoTokenizer.from_pretrained(folder, local_files_only=True)
-        with whole_networks(folder):
+        with require_all_keys(folder):
             encoder = AutoModelForTextEncoding.from_pretrained(folder, dtype=torch_dtype(dtype), local_files_only=True)
         encoder.to(device).eval()
         embeddings = []

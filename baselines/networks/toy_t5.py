@@ -15,9 +15,9 @@ from torch import Tensor, nn
 from transformers import T5Config, T5EncoderModel, T5Tokenizer
 
 from baselines.networks.checkpoint_files import write_checkpoint
-from generators.mini.denoising import Numbers
+from generators.mini.denoising import IndexArray
 from generators.mini.grammar import PHRASES
-from generators.training import StepRandom, Task, save_halved
+from generators.training import StepRandom, TrainingTask, save_half_precision
 
 T5_TOKENS = 28
 """Tokens of a prompt, the end token among them; of the grammar's longest sentence (28 words) the last word is cut."""
@@ -49,7 +49,7 @@ def encode_captions(encoder: Any, tokenizer: T5Tokenizer, captions: Sequence[str
     return encoder(tokens, attention_mask=keep).last_hidden_state, keep
 
 
-class TransformerTask(Task):
+class TransformerTask(TrainingTask):
     """A video transformer and its T5, trained together: on single frames first, then on chunks of video.
 
     Attributes:
@@ -79,7 +79,7 @@ class TransformerTask(Task):
         nn.init.zeros_(last.bias)
         return nn.ModuleDict({"transformer": transformer, "text": build_t5_encoder()})
 
-    def draw(self, random: StepRandom) -> tuple[Numbers, Tensor, list[str]]:
+    def draw(self, random: StepRandom) -> tuple[IndexArray, Tensor, list[str]]:
         """Returns rows, latents and captions of one batch: of `stills`, whose latents have one frame, or `chunks`."""
         kind, count = "chunks", self.recipe.batch
         if random.step < self.still_steps:
@@ -90,5 +90,5 @@ class TransformerTask(Task):
     def export(self, network: Any, weights: Path) -> None:
         folder = weights / self.folder
         write_checkpoint(folder / "transformer", self.config, network["transformer"].state_dict())
-        save_halved(network["text"], folder / "text_encoder")
+        save_half_precision(network["text"], folder / "text_encoder")
         self.tokenizer.save_pretrained(folder / "text_encoder")

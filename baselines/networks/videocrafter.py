@@ -14,7 +14,7 @@ from diffusers.configuration_utils import register_to_config
 from diffusers.models.embeddings import TimestepEmbedding
 from torch import Tensor, nn
 
-from generators.streaming_t2v.lvdm_keys import convert_lvdm_keys
+from generators.components.lvdm_keys import convert_lvdm_keys
 
 
 class TimeAndFpsEmbedding(nn.Module):

@@ -19,8 +19,8 @@ import numpy as np
 
 from baselines.autoregressive import ChunkExtender
 from baselines.video_transformer import VideoTransformer
-from generators.api import Frames, Request, Start, method
-from generators.load_times import importing
+from generators.api import Frames, InitialChunk, Request, method
+from generators.load_times import timed_imports
 from generators.pipelines import cpu_generator, torch_dtype
 from generators.weights import resolve_weights
 
@@ -82,11 +82,11 @@ class OpenSora(VideoTransformer):
                 f"num_frames = {self.num_frames} must be a multiple of {SEGMENT_FRAMES}, at least {2 * SEGMENT_FRAMES}"
             )
 
-    def generate(self, request: Request, start: Start) -> Iterator[Frames]:
+    def generate(self, request: Request, start: InitialChunk) -> Iterator[Frames]:
         longer, given = self._pad_to_full_segment(request, start)
-        return super().generate(longer, Start(given, start.base))
+        return super().generate(longer, InitialChunk(given, start.base))
 
-    def _pad_to_full_segment(self, request: Request, start: Start) -> tuple[Request, Frames]:
+    def _pad_to_full_segment(self, request: Request, start: InitialChunk) -> tuple[Request, Frames]:
         """Returns request and first chunk with the first frame repeated until there are enough to continue."""
         repeats = max(0, self.conditioning_frames - len(start.frames))
         frames = np.concatenate([start.frames[:1]] * repeats + [start.frames])
@@ -94,7 +94,7 @@ class OpenSora(VideoTransformer):
         return replace(request, num_frames=request.num_frames + repeats, changes=later), frames
 
     def _encode_prompt(self, prompt: str) -> TextEmbedding:
-        with importing():
+        with timed_imports():
             from baselines.networks.prompt_cleaning import clean_prompt
 
         (text,) = self.embed(clean_prompt(prompt + self.prompt_suffix))

@@ -28,9 +28,9 @@ from baselines.opensora.vae import (
     TemporalVAEConfig,
     sample_posterior,
 )
-from generators.mini.denoising import CACHE, WEIGHTS, draw_clips
-from generators.mini.latents import SHARED, load_library
-from generators.training import Recipe, StepRandom, Task
+from generators.mini.denoising import CACHE_DIR, WEIGHTS_DIR, sample_clips
+from generators.mini.latent_dataset import SHARED_VAE, load_latent_dataset
+from generators.training import Recipe, StepRandom, TrainingTask
 
 VAE_CONFIG = {"filters": 32, "num_res_blocks": 1, "channel_multipliers": [1, 1, 1, 1], "num_groups": 8}
 
@@ -57,7 +57,7 @@ KL_WEIGHT = 1e-4
 """Weight of the divergence from the unit normal, which keeps latents smooth."""
 
 
-class OpenSoraVaeTask(Task):
+class OpenSoraVaeTask(TrainingTask):
     """Reconstruction of stretches of image latents: L1 + 2 MSE, and a little divergence."""
 
     name = "opensora_vae"
@@ -66,14 +66,14 @@ class OpenSoraVaeTask(Task):
     """Every eighth step sees single frames, which the transformer learns looks from."""
 
     def __init__(self) -> None:
-        self.library = load_library(CACHE, WEIGHTS)
+        self.library = load_latent_dataset(CACHE_DIR, WEIGHTS_DIR)
 
     def build(self) -> nn.Module:
         return TemporalVAE(TemporalVAEConfig.from_json(VAE_CONFIG))
 
     def loss(self, network: Any, random: StepRandom) -> tuple[Tensor, dict[str, float | Tensor]]:
         frames = 1 if random.step % self.still_interval == 0 else SEGMENT_FRAMES
-        clips, _ = draw_clips(self.library, random, self.recipe.batch, frames)
+        clips, _ = sample_clips(self.library, random, self.recipe.batch, frames)
         return reconstruction_loss(network, clips.transpose(1, 2), random, frames)
 
     @torch.no_grad()
@@ -116,7 +116,7 @@ class OpenSoraTask(TransformerTask):
     still_steps = 2000
 
     def __init__(self) -> None:
-        library, vae = load_library(CACHE, WEIGHTS), load_toy_vae(WEIGHTS)
+        library, vae = load_latent_dataset(CACHE_DIR, WEIGHTS_DIR), load_toy_vae(WEIGHTS_DIR)
         images = {"stills": library.stills[:, :, None], "chunks": library.clips[:, :NUM_FRAMES].transpose(1, 2)}
         self.latents = {
             kind: torch.cat([vae.compress(part.float()) for part in torch.split(frames, 500)])
@@ -173,4 +173,4 @@ def flow_loss(
 def load_toy_vae(weights: Path) -> OpenSoraVAE:
     """Returns both halves of the miniature's autoencoder, frozen, on the default device."""
     device = str(torch.get_default_device())
-    return load_opensora_vae(weights / "opensora" / "vae", device, torch.float32, frame_vae=weights / SHARED)
+    return load_opensora_vae(weights / "opensora" / "vae", device, torch.float32, frame_vae=weights / SHARED_VAE)

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from baselines.autoregressive import ChunkExtender
 from baselines.video_transformer import VideoTransformer
 from generators.api import Frames, method
-from generators.load_times import importing
+from generators.load_times import timed_imports
 from generators.pipelines import cpu_generator, torch_dtype
 from generators.weights import resolve_weights
 
@@ -84,7 +84,7 @@ class OpenSoraPlan(VideoTransformer):
             raise ValueError(f'prompt_template = "{self.prompt_template}" lacks "{{}}", where the prompt goes')
 
     def begin(self, prompt: str) -> ChunkExtender:
-        with importing():
+        with timed_imports():
             from baselines.networks.prompt_cleaning import clean_prompt
 
         texts = [self.negative_prompt, self.prompt_template.replace("{}", prompt)]

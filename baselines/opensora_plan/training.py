@@ -32,12 +32,19 @@ from baselines.opensora_plan.transformer import (
 )
 from baselines.opensora_plan.vae import CausalConv3d, CausalVAE, CausalVAEConfig
 from generators.frames import to_tensor
-from generators.mini.denoising import CACHE, WEIGHTS, Numbers, consecutive_frames, left_out, levels
-from generators.mini.latents import SHARED, kept
-from generators.mini.rendered import CLIPS as CLIPS_RENDERED
-from generators.mini.rendered import STILLS, load_captions, load_rendered
+from generators.mini.denoising import (
+    CACHE_DIR,
+    WEIGHTS_DIR,
+    IndexArray,
+    consecutive_frames,
+    drop_captions,
+    noise_coefficients,
+)
+from generators.mini.latent_dataset import SHARED_VAE, load_or_compute
+from generators.mini.rendered_dataset import NUM_CLIPS as CLIPS_RENDERED
+from generators.mini.rendered_dataset import NUM_STILLS, load_captions, load_rendered_dataset
 from generators.mini.tasks.autoencoder import LIGHT_CONFIG
-from generators.training import Recipe, StepRandom, Task
+from generators.training import Recipe, StepRandom, TrainingTask
 
 # Widths and blocks are those of the shared autoencoder, so that its weights can start it. Blocks of a level work frame
 # by frame: what moves is put in place where time is folded and unfolded, and in the middle, where 3D costs little.
@@ -76,7 +83,7 @@ INITIAL_LOG_VARIANCE = -4.0
 """Log variance at the start of latent channels that the shared autoencoder lacks."""
 
 
-class OpenSoraPlanVaeTask(Task):
+class OpenSoraPlanVaeTask(TrainingTask):
     """Reconstruction of rendered clips: L1 + 2 MSE, and a little divergence."""
 
     name = "opensora_plan_vae"
@@ -89,11 +96,11 @@ class OpenSoraPlanVaeTask(Task):
     """Clips whose latents give the scaling factor."""
 
     def __init__(self) -> None:
-        self.rendered = load_rendered(CACHE)
+        self.rendered = load_rendered_dataset(CACHE_DIR)
 
     def build(self) -> nn.Module:
         """Returns the network at initialisation: an autoencoder of single frames."""
-        image = AutoencoderKL.from_pretrained(WEIGHTS / SHARED, torch_dtype=torch.float32)
+        image = AutoencoderKL.from_pretrained(WEIGHTS_DIR / SHARED_VAE, torch_dtype=torch.float32)
         network = CausalVAE(CausalVAEConfig.from_json(VAE_CONFIG))
         init_from_image_vae(network, image.state_dict(), image.config.scaling_factor)
         return network
@@ -174,7 +181,7 @@ class OpenSoraPlanTask(TransformerTask):
     """How often the first frame of a chunk is given; else the text alone says what to draw."""
 
     def __init__(self) -> None:
-        self.latents, self.captions = load_latents(CACHE, WEIGHTS)
+        self.latents, self.captions = load_latents(CACHE_DIR, WEIGHTS_DIR)
         self.alphas = PNDMScheduler().alphas_cumprod
 
     def build(self) -> nn.Module:
@@ -189,16 +196,16 @@ class OpenSoraPlanTask(TransformerTask):
         else:
             masked = self.latents["grey_still"].float().expand_as(clean)
             mask = torch.ones_like(clean[:, :FRAMES_PER_LATENT])
-        tokens, keep = encode_captions(network["text"], self.tokenizer, left_out(captions, random))
+        tokens, keep = encode_captions(network["text"], self.tokenizer, drop_captions(captions, random))
         noise = torch.randn(clean.shape, generator=random.noise)
         times = torch.randint(0, 1000, (len(clean),), generator=random.noise)
-        signal, spread = levels(self.alphas, times, clean.ndim)
+        signal, spread = noise_coefficients(self.alphas, times, clean.ndim)
         seen = torch.cat([signal * clean + spread * noise, masked, mask], dim=1)
         error = network["transformer"](seen, times, tokens, keep) - noise
         weight = (1 / signal.square()).clamp(max=MAX_LOSS_WEIGHT)
         return (weight * error.square()).mean(), {"latent_frames": clean.shape[2]}
 
-    def _sample_condition(self, rows: Numbers, random: StepRandom) -> tuple[Tensor, Tensor]:
+    def _sample_condition(self, rows: IndexArray, random: StepRandom) -> tuple[Tensor, Tensor]:
         """Returns masked-video latents and folded masks [B, 4, T', 8, 8] of chunks: first frame given, or nothing."""
         told = torch.as_tensor(random.scenes.random(len(rows)) < self.conditioning_probability)[
             :, None, None, None, None
@@ -216,14 +223,17 @@ def load_latents(cache: Path, weights: Path) -> tuple[dict[str, Tensor], dict[st
     `grey_still` and `grey_chunk` (all grey) [1, C, T', 8, 8]; the captions are `stills` and `chunks`.
     """
     folder = weights / "opensora_plan" / "vae"
-    captions = {"stills": load_captions(cache, "still", STILLS), "chunks": load_captions(cache, "clip", CLIPS_RENDERED)}
-    return kept(cache, "opensora_plan_latents", (folder,), partial(_encode_dataset, folder, cache)), captions
+    captions = {
+        "stills": load_captions(cache, "still", NUM_STILLS),
+        "chunks": load_captions(cache, "clip", CLIPS_RENDERED),
+    }
+    return load_or_compute(cache, "opensora_plan_latents", (folder,), partial(_encode_dataset, folder, cache)), captions
 
 
 @torch.no_grad()
 def _encode_dataset(folder: Path, cache: Path) -> dict[str, Tensor]:
     vae = load_causal_vae(folder, str(torch.get_default_device()), torch.float32)
-    rendered = load_rendered(cache)
+    rendered = load_rendered_dataset(cache)
 
     def encoded(video: Tensor) -> Tensor:
         return vae.encode(video)[0].mul(vae.config.scaling_factor).half()

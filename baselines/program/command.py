@@ -34,10 +34,10 @@ from baselines.autoregressive import continue_video
 from baselines.program.output import ProgramOutput
 from baselines.program.process_group import ProcessGroup, build_environment, read_log_tail, redact_errors
 from baselines.program.served import ProgramTiming, ServedProgram, UnreadRequestError
-from generators.api import Frames, Request, Start, TimedFrames, Times, method_class
+from generators.api import ChunkTiming, Frames, InitialChunk, Request, TimedFrames, method_class
 from generators.frames import resize
 from generators.pipelines import check_option
-from generators.video_files import write_clip, write_pictures
+from generators.video_files import write_clip, write_images
 from generators.weights import MissingWeightsError
 
 __all__ = ["Command"]
@@ -61,7 +61,7 @@ PLACEHOLDER_UNITS = ("frames", "latents")
 LATENT_FRAMES = 4
 """Frames in a latent after the first. Source: Wan's autoencoder, which the programs that count latents share."""
 
-PartInfo = tuple[Times | None, bool]
+PartInfo = tuple[ChunkTiming | None, bool]
 """The times of some frames, and whether the program compressed them with loss."""
 
 STARTUP_PLACEHOLDERS = ("work",)
@@ -157,7 +157,7 @@ class Command:
     def needs_start(self) -> bool:
         return self.takes != "nothing"
 
-    def generate(self, request: Request, start: Start) -> Iterator[Frames]:
+    def generate(self, request: Request, start: InitialChunk) -> Iterator[Frames]:
         """Yields the new frames in parts; a call of the program is a chunk, or what it announces as one."""
         if self.cwd and not Path(self.cwd).expanduser().is_dir():
             raise MissingWeightsError(f"no folder {self.cwd}: clone the program there, or set cwd to where it lies")
@@ -224,7 +224,7 @@ class Command:
         (work / "prompt.txt").write_text(" ".join(text.split()) + "\n", encoding="utf-8")
         if len(context):
             write_clip(work / "start.mp4", context, fps)
-            write_pictures(work / "start", context)
+            write_images(work / "start", context)
         drop = self.repeated(len(context))
         return {
             "prompt": text,
@@ -312,14 +312,14 @@ class ChunkReader:
         self._frames, self._served = frames, served
         self.length = 0
 
-    def new_frames(self, drop: int, wanted: int) -> Iterator[tuple[Frames, Times | None]]:
+    def new_frames(self, drop: int, wanted: int) -> Iterator[tuple[Frames, ChunkTiming | None]]:
         """Yields the new frames in parts [t, H, W, 3], each with the times of its chunk.
 
         These are None for a part that goes on with the chunk of the one before. The answer is read to its end.
         """
         before, loading = 0.0, self._served.loading_seconds
         for seconds, count in self._served.chunks:
-            times: Times | None = Times(seconds - before, loading, self._served.cold)
+            times: ChunkTiming | None = ChunkTiming(seconds - before, loading, self._served.cold)
             for part in self._read_parts(count):
                 begin = self.length - len(part)
                 new = part[max(0, drop - begin) : max(0, drop + wanted - begin)]

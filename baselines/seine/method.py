@@ -18,7 +18,7 @@ from baselines.autoregressive import ChunkExtender, ChunkModel
 from baselines.latent_video import LatentVideoModel
 from generators.api import Frames, method
 from generators.frames import to_tensor
-from generators.load_times import importing
+from generators.load_times import timed_imports
 from generators.pipelines import check_option, cpu_generator
 from generators.weights import resolve_weights
 
@@ -106,7 +106,7 @@ class Seine(LatentVideoModel, ChunkModel):
         return mask, given
 
     def encode(self, texts: Sequence[str]) -> torch.Tensor:
-        with importing():
+        with timed_imports():
             from generators.streaming_t2v.loading import load_text_encoder
 
         return load_text_encoder([resolve_weights(self.base, self.weights_dir)], self)(texts)

@@ -10,8 +10,15 @@ from torch import Tensor, nn
 
 from baselines.networks.ddim import linear_betas
 from baselines.seine.network import SeineUNet
-from generators.mini.denoising import WEIGHTS, Batch, DenoisingTask, draw_clips, left_out, start_from_image_model
-from generators.mini.latents import SHARED, frozen
+from generators.mini.denoising import (
+    WEIGHTS_DIR,
+    Batch,
+    DenoisingTask,
+    drop_captions,
+    init_from_image_model,
+    sample_clips,
+)
+from generators.mini.latent_dataset import SHARED_VAE, frozen_settings
 from generators.streaming_t2v.loading import load_codec
 from generators.training import StepRandom
 
@@ -46,7 +53,7 @@ class SeineTask(DenoisingTask):
 
     def __init__(self) -> None:
         super().__init__()
-        codec = load_codec([(WEIGHTS / SHARED).parent], frozen(), batch=1)
+        codec = load_codec([(WEIGHTS_DIR / SHARED_VAE).parent], frozen_settings(), batch=1)
         self.grey = codec.encode(torch.zeros(1, 3, 64, 64))[0]  # which stands for missing frames
 
     def schedule(self) -> Tensor:
@@ -55,7 +62,7 @@ class SeineTask(DenoisingTask):
     def build(self) -> nn.Module:
         """Returns the network as the text-to-image network, its temporal attentions adding nothing yet."""
         network = SeineUNet(**CONFIG)
-        start_from_image_model(network, rename=lambda name: f"unet.{name}")
+        init_from_image_model(network, rename=lambda name: f"unet.{name}")
         for name, tensor in network.named_parameters():
             if ".attn_temp.to_out." in name:
                 nn.init.zeros_(tensor)
@@ -63,12 +70,12 @@ class SeineTask(DenoisingTask):
         return result
 
     def draw(self, random: StepRandom) -> Batch:
-        clips, captions = draw_clips(self.library, random, self.recipe.batch, self.num_frames)
+        clips, captions = sample_clips(self.library, random, self.recipe.batch, self.num_frames)
         clean, counts = clips.transpose(1, 2), torch.as_tensor(sample_conditioning_counts(random.scenes, len(clips)))
         missing = (torch.arange(self.num_frames) >= counts[:, None]).to(clean)[:, None, :, None, None]
         given = torch.where(missing.bool(), self.grey[:, None], clean)
         shown = torch.cat([missing.expand_as(clean[:, :1]), given], dim=1)
-        return Batch(clean, left_out(captions, random), shown)
+        return Batch(clean, drop_captions(captions, random), shown)
 
     def predict(self, network: Any, noisy: Tensor, times: Tensor, context: Tensor, clip: Batch) -> Tensor:
         v: Tensor = network(torch.cat([noisy, clip.shown], dim=1), times, context)

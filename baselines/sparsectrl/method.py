@@ -18,7 +18,7 @@ from baselines.autoregressive import ChunkExtender, ChunkModel
 from generators.api import Frames, method
 from generators.frames import to_frames
 from generators.load_times import loading_weights
-from generators.pipelines import cpu_generator, load_network, place, private_noise, silenced
+from generators.pipelines import cpu_generator, forked_rng, load_network, move_to_device, quiet_libraries
 from generators.weights import resolve_weights
 
 __all__ = ["SparseCtrl"]
@@ -58,7 +58,7 @@ class SparseCtrl(ChunkModel, AnimateDiffSettings):
     def begin(self, prompt: str) -> ChunkExtender:
         import torch
 
-        with silenced(), torch.no_grad():
+        with quiet_libraries(), torch.no_grad():
             positive, negative = self._pipeline.encode_prompt(
                 prompt, torch.device(self.device), 1, self.guidance_scale > 1, self.negative_prompt
             )
@@ -69,7 +69,7 @@ class SparseCtrl(ChunkModel, AnimateDiffSettings):
 
         height, width = conditioning.shape[1:3]
         # The pipeline samples the posterior of the conditioning frames without taking a generator for it.
-        with silenced(), private_noise(seed, self.device):
+        with quiet_libraries(), forked_rng(seed, self.device):
             videos = self._pipeline(
                 prompt_embeds=positive,
                 negative_prompt_embeds=negative,
@@ -96,5 +96,5 @@ class SparseCtrl(ChunkModel, AnimateDiffSettings):
         if self.adapter_lora:
             tensors = read_lora(resolve_weights(self.adapter_lora, self.weights_dir))
             fuse_lora(pipeline.unet, tensors, self.adapter_lora_scale)
-        place(pipeline, self)
+        move_to_device(pipeline, self)
         return pipeline

@@ -13,7 +13,14 @@ from diffusers import MotionAdapter, SparseControlNetModel
 from torch import Tensor, nn
 
 from baselines.animatediff.training import build_motion_unet
-from generators.mini.denoising import WEIGHTS, Batch, DenoisingTask, draw_clips, left_out, start_from_image_model
+from generators.mini.denoising import (
+    WEIGHTS_DIR,
+    Batch,
+    DenoisingTask,
+    drop_captions,
+    init_from_image_model,
+    sample_clips,
+)
 from generators.training import StepRandom
 
 CONFIG = {
@@ -47,10 +54,10 @@ class SparseCtrlTask(DenoisingTask):
         Its outputs start at zero, as in every ControlNet. The given latents enter through the image network's first
         kernel, whose place the noisy ones leave empty.
         """
-        adapter = MotionAdapter.from_pretrained(WEIGHTS / "motion_adapter", torch_dtype=torch.float32)
+        adapter = MotionAdapter.from_pretrained(WEIGHTS_DIR / "motion_adapter", torch_dtype=torch.float32)
         base = build_motion_unet(adapter).requires_grad_(False)
         encoder = SparseControlNetModel(**CONFIG)
-        start_from_image_model(encoder, rename=lambda name: name.replace("conv_in", "controlnet_cond_embedding"))
+        init_from_image_model(encoder, rename=lambda name: name.replace("conv_in", "controlnet_cond_embedding"))
         state = encoder.state_dict()
         with torch.no_grad():
             for name, tensor in adapter.state_dict().items():
@@ -59,12 +66,12 @@ class SparseCtrlTask(DenoisingTask):
         return nn.ModuleDict({"base": base, "encoder": encoder})
 
     def draw(self, random: StepRandom) -> Batch:
-        clips, captions = draw_clips(self.library, random, self.recipe.batch, self.num_frames)
+        clips, captions = sample_clips(self.library, random, self.recipe.batch, self.num_frames)
         clean, given = (
             clips.transpose(1, 2),
             torch.as_tensor(random.scenes.choice(CONDITIONING_COUNTS, size=len(clips))),
         )
-        return Batch(clean, left_out(captions, random), build_sparse_condition(clean, given))
+        return Batch(clean, drop_captions(captions, random), build_sparse_condition(clean, given))
 
     def predict(self, network: Any, noisy: Tensor, times: Tensor, context: Tensor, clip: Batch) -> Tensor:
         context = context.repeat_interleave(self.num_frames, dim=0)

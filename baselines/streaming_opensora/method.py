@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 from baselines.autoregressive import continue_video
 from baselines.opensora.method import SEGMENT_FRAMES, OpenSora
-from generators.api import Frames, Request, Start, method
+from generators.api import Frames, InitialChunk, Request, method
 from generators.frames import to_tensor
 from generators.load_times import loading_weights
 from generators.pipelines import PipelineSettings, check_sides, cpu_generator, torch_dtype
@@ -22,7 +22,7 @@ from generators.weights import resolve_weights
 if TYPE_CHECKING:
     from torch import Tensor
 
-    from generators.streaming_t2v.encoders import ImageEncoder
+    from generators.components.encoders import ImageEncoder
 
 __all__ = ["StreamingOpenSora"]
 
@@ -59,7 +59,7 @@ class StreamingOpenSora(OpenSora):
                 "of them the flow is given belongs to the network"
             )
 
-    def generate(self, request: Request, start: Start) -> Iterator[Frames]:
+    def generate(self, request: Request, start: InitialChunk) -> Iterator[Frames]:
         size = (self.height or request.height, self.width or request.width)
         check_sides(size, self.size_multiple)
         longer, given = self._pad_to_full_segment(request, start)

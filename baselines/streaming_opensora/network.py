@@ -28,10 +28,10 @@ from baselines.opensora.stdit3 import FrameRotary, PatchEmbedder, STDiT3, STDiT3
 from baselines.opensora.vae import OpenSoraVAE
 from generators.api import Frames
 from generators.checkpoints import CheckpointError
+from generators.components.derived_network import DerivedNetwork, load_derived_network
 from generators.streaming_t2v.apm import AnchoredCrossAttention, AnchorTokens
-from generators.streaming_t2v.cam import LOGIT_AT_START, start_at_zero
-from generators.streaming_t2v.network import named
-from generators.streaming_t2v.storage import StoredNetwork, read_stored
+from generators.streaming_t2v.cam import INITIAL_LOGIT, zero_init
+from generators.streaming_t2v.network import add_prefix
 
 if TYPE_CHECKING:
     from baselines.video_transformer import VideoTransformer
@@ -136,8 +136,8 @@ class LatentMerger(nn.Module):
             nn.init.eye_(layer.weight)
         nn.init.zeros_(self.proj_in.bias)
         with torch.no_grad():
-            self.to_q.weight.mul_(LOGIT_AT_START / (channels / num_heads) ** 0.5)
-        start_at_zero(self.proj_out)
+            self.to_q.weight.mul_(INITIAL_LOGIT / (channels / num_heads) ** 0.5)
+        zero_init(self.proj_out)
 
     def forward(
         self, tokens: Tensor, feature: Tensor, frames: tuple[int, int], rotary: FrameRotary | None, first: int
@@ -178,7 +178,7 @@ class CopiedPairs(nn.Module):
         self.temporal_blocks = nn.ModuleList(STDiTBlock(config) for _ in range(pairs))
 
 
-class StreamingSTDiT3(StoredNetwork):
+class StreamingSTDiT3(DerivedNetwork):
     """OpenSora's transformer with short-term and long-term memory."""
 
     def __init__(self, config: MemoryConfig) -> None:
@@ -198,7 +198,7 @@ class StreamingSTDiT3(StoredNetwork):
 
     def inherited(self, base: Mapping[str, Tensor]) -> dict[str, Tensor]:
         """Returns the transformer's tensors, and for CAM those of what it copies."""
-        return named("base.", base) | named("cam.", {name: base[name] for name in self.cam.state_dict()})
+        return add_prefix("base.", base) | add_prefix("cam.", {name: base[name] for name in self.cam.state_dict()})
 
     def remember(self, latents: Tensor, image: Tensor, text: Text, video: VideoFormat) -> Memory:
         """Returns what conditions a window; call it once per window.
@@ -263,7 +263,7 @@ class StreamingSTDiT3(StoredNetwork):
             base: tensors of OpenSora's transformer, for a network that was saved without them.
         """
         remedy = "nobody has released such a network; train one with `python -m baselines.streaming_opensora.train`"
-        network = read_stored(folder, lambda file: cls(read_memory_config(file)), remedy, dtype, device, base)
+        network = load_derived_network(folder, lambda file: cls(read_memory_config(file)), remedy, dtype, device, base)
         return network.requires_grad_(False)
 
 

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from baselines.streaming_opensora.network import MemoryConfig
 from baselines.streaming_opensora.training import StreamingOpenSoraTask
-from generators.mini.train import command_line, train_as_asked
+from generators.mini.train import build_parser, train_with_options
 
 if __name__ == "__main__":
-    parser = command_line("python -m baselines.streaming_opensora.train", __doc__ or "")
+    parser = build_parser("python -m baselines.streaming_opensora.train", __doc__ or "")
     parser.add_argument(
         "--known-latents", type=int, default=MemoryConfig.known_latents, help="latents of a window that are given"
     )
     options = parser.parse_args()
-    train_as_asked(lambda: StreamingOpenSoraTask(options.known_latents, options.cache, options.weights), options)
+    train_with_options(lambda: StreamingOpenSoraTask(options.known_latents, options.cache, options.weights), options)

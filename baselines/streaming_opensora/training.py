@@ -26,12 +26,12 @@ from baselines.opensora.vae import SEGMENT_FRAMES, OpenSoraVAE
 from baselines.streaming_opensora.network import MemoryConfig, StreamingSTDiT3, Text, VideoFormat, known_frames
 from generators.api import Frames
 from generators.frames import to_tensor
-from generators.mini.denoising import CACHE, WEIGHTS
-from generators.mini.latents import SHARED, frozen, kept, load_library
-from generators.mini.rendered import by_all_cores, scene_of
-from generators.mini.windows import load_views
+from generators.mini.denoising import CACHE_DIR, WEIGHTS_DIR
+from generators.mini.latent_dataset import SHARED_VAE, frozen_settings, load_latent_dataset, load_or_compute
+from generators.mini.rendered_dataset import dataset_clip, parallel_map_ranges
+from generators.mini.window_samples import load_conditioning_cache
 from generators.pipelines import load_network
-from generators.training import Recipe, StepRandom, Task, trained
+from generators.training import Recipe, StepRandom, TrainingTask, trainable_parameters
 
 ENCODING_BATCH_SIZE = 100
 """Clips that are encoded together."""
@@ -73,14 +73,14 @@ class VelocityPredictor(nn.Module):
         return velocity
 
 
-class StreamingOpenSoraTask(Task):
+class StreamingOpenSoraTask(TrainingTask):
     """The masked rectified flow of windows that go on from given frames; one in ten has no caption and no anchor."""
 
     name = "streaming_opensora"
     recipe = Recipe(steps=3000, batch=64, learning_rate=1e-3, warmup=60, ema_decay=0.998)
 
     def __init__(
-        self, known_latents: int = MemoryConfig.known_latents, cache: Path = CACHE, weights: Path = WEIGHTS
+        self, known_latents: int = MemoryConfig.known_latents, cache: Path = CACHE_DIR, weights: Path = WEIGHTS_DIR
     ) -> None:
         base = load_stdit3(weights / "opensora" / "transformer", "cpu", torch.float32)
         self.base, self.config = base.state_dict(), replace(toy_memory_config(base.config), known_latents=known_latents)
@@ -94,7 +94,7 @@ class StreamingOpenSoraTask(Task):
 
     def groups(self, network: nn.Module) -> list[dict[str, Any]]:
         """All parameters decay, as those of StreamingT2V."""
-        return [{"params": trained(network)}]
+        return [{"params": trainable_parameters(network)}]
 
     def sizes(self) -> dict[str, Any]:
         return asdict(self.config)
@@ -126,7 +126,7 @@ def perturb_conditioning(known: Tensor, memory: Tensor, random: torch.Generator)
     """Returns both with faults like a generator's: of every latent frame, of all of them alike, and of the colour.
 
     The amount is random, and small for most samples; what all frames share is the same in both, as both are the same
-    frames. As `generators.mini.windows.spoil_latents`, for a batch.
+    frames. As `generators.mini.window_samples.perturb_latents`, for a batch.
     """
     batch, channels = memory.shape[:2]
 
@@ -168,27 +168,33 @@ def load_windows(sizes: MemoryConfig, cache: Path, weights: Path) -> FlowWindows
 
     A window is the library's clip, and what lies before it is rendered and encoded here.
     """
-    library = load_library(cache, weights)
-    views = load_views(library, cache, weights)
+    library = load_latent_dataset(cache, weights)
+    views = load_conditioning_cache(library, cache, weights)
     count = len(views.anchors)
-    networks = (weights / "opensora" / "vae", weights / SHARED)
+    networks = (weights / "opensora" / "vae", weights / SHARED_VAE)
     make = partial(_encode_dataset, weights, library.clips[:count], SEGMENT_FRAMES - known_frames(sizes.known_latents))
-    state = kept(cache, f"streaming_opensora_{sizes.known_latents}", networks, make)
-    encoder = load_network(T5EncoderModel, weights / "opensora" / "text_encoder", frozen()).requires_grad_(False)
-    tokens, mask = encode_captions(encoder.to(frozen().device), build_t5_tokenizer(), library.clip_captions[:count])
+    state = load_or_compute(cache, f"streaming_opensora_{sizes.known_latents}", networks, make)
+    encoder = load_network(T5EncoderModel, weights / "opensora" / "text_encoder", frozen_settings()).requires_grad_(
+        False
+    )
+    tokens, mask = encode_captions(
+        encoder.to(frozen_settings().device), build_t5_tokenizer(), library.clip_captions[:count]
+    )
     return FlowWindows(**state, tokens=tokens, mask=mask, anchors=views.anchors.float(), grey=views.grey.float())
 
 
 def render_preceding_frames(numbers: Sequence[int], frames: int) -> Frames:
     """Returns the `frames` frames before each of those clips of the library, [len(numbers), frames, 64, 64, 3]."""
-    return np.stack([clip.render_at(begin + np.arange(-frames, 0)) for clip, _, begin in map(scene_of, numbers)])
+    return np.stack([clip.render_at(begin + np.arange(-frames, 0)) for clip, _, begin in map(dataset_clip, numbers)])
 
 
 @torch.no_grad()
 def _encode_dataset(weights: Path, clips: Tensor, before: int) -> dict[str, Tensor]:
     vae = load_toy_vae(weights)
     earlier = (
-        np.concatenate(by_all_cores(partial(render_preceding_frames, frames=before), len(clips))) if before else None
+        np.concatenate(parallel_map_ranges(partial(render_preceding_frames, frames=before), len(clips)))
+        if before
+        else None
     )
     parts: dict[str, list[Tensor]] = {"latents": [], "known": [], "memory": []}
     for begin in range(0, len(clips), ENCODING_BATCH_SIZE):

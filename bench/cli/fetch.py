@@ -27,13 +27,13 @@ def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...]) 
     from bench.config.profile import load_profile
     from bench.config.released_weights import ON_ITS_CARD, fetch_model, models_of
     from bench.grid.variants import VARIANT_METRICS
-    from generators.weights import MissingWeightsError, needed, weights_table
+    from generators.weights import MissingWeightsError, required_weights, weights_table
     from generators.weights.download import fetch_weights
     from metrics.stability.variants import SIGLIP
 
     known = sorted({method for entry in weights_table() for method in entry.methods})
     for name in names:
-        if not needed(name):
+        if not required_weights(name):
             raise ConfigError(f"nothing to fetch for {name!r}; there are weights for {', '.join(known)}")
     metrics = load_profile("paper", overrides).metrics if overrides else {}
     models = {location: name for name in names for location in models_of(metrics.get(name, {})).values()}
@@ -44,7 +44,7 @@ def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...]) 
             raise ConfigError(f"{name} reads only {SIGLIP}, not {location}. Run `python -m bench fetch {name}`.")
     models = {location: name for location, name in models.items() if name not in VARIANT_METRICS}
     tasks = {location: partial(fetch_model, location, name, weights_dir) for location, name in models.items()}
-    entries = [entry for name in names if name not in models.values() for entry in needed(name)]
+    entries = [entry for name in names if name not in models.values() for entry in required_weights(name)]
     tasks |= {entry.repository: partial(fetch_weights, entry, weights_dir) for entry in entries}
     licences = {entry.repository: entry.licence for entry in entries}
     failed = {}
@@ -56,7 +56,7 @@ def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...]) 
             failed[repository] = str(missing)
             continue
         answer(f"{repository}: {place} ({licences.get(repository, ON_ITS_CARD)})")
-    if "degradation" in names and not any(entry.repository in failed for entry in needed("degradation")):
+    if "degradation" in names and not any(entry.repository in failed for entry in required_weights("degradation")):
         marker = record_fetch(weights_dir)
         say(f"`score` now measures degradation with SigLIP in new results folders. To undo this, delete {marker}.")
     if failed:

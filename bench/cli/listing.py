@@ -16,7 +16,7 @@ from bench.errors import BenchError
 from bench.grid.readiness import weights_to_get
 from bench.videos.prompt_lists import load_prompts, packaged
 from generators.api import MethodInfo
-from generators.weights import Weights, needed
+from generators.weights import Weights, required_weights
 from metrics.api import MetricInfo
 
 Rows = list[tuple[str, ...]]
@@ -45,7 +45,7 @@ def metrics(catalog: Catalog) -> Rows:
 def _describe_weights(plugin: Plugin[MetricInfo]) -> str:
     """Returns a text such as "0.62 GB: CLIP (optional), RAFT", or "-" for a metric without weights."""
     name = plugin.info.name
-    entries = needed(name)
+    entries = required_weights(name)
     if not entries:
         return "-"
     optional = []

@@ -13,7 +13,7 @@ from bench.errors import BenchError
 from bench.grid.grid import metric_settings, plan
 from bench.grid.readiness import Machine, disk_gb, metrics_without_weights, obstacles
 from bench.rendering.text_table import text_table
-from generators.weights import Weights, command_for, find_weights, weights_table
+from generators.weights import Weights, fetch_command, find_weights, weights_table
 from metrics.errors import INSTALL_ALL
 
 WIDTH = 100
@@ -75,7 +75,7 @@ def _released(weights_dir: str) -> Iterator[str]:
     for line, entry in zip(lines, weights_table(), strict=True):
         yield line
         yield textwrap.fill(_about(entry), WIDTH, initial_indent="    ", subsequent_indent="    ")
-    yield f"What is missing comes with `{command_for(['NAME'], weights_dir)}`.\n"
+    yield f"What is missing comes with `{fetch_command(['NAME'], weights_dir)}`.\n"
 
 
 def _about(entry: Weights) -> str:

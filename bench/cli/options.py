@@ -10,7 +10,7 @@ import click
 
 from bench.config.messages import words
 from bench.errors import ConfigError
-from generators.seeds import LARGEST_SEED, stated_seed
+from generators.seeds import LARGEST_SEED, parse_seed
 
 T = TypeVar("T")
 
@@ -146,7 +146,7 @@ def as_overrides(options: Mapping[str, Any]) -> dict[str, Any]:
 
 def stated_seeds(text: str) -> list[int]:
     """Returns the seeds of an option such as "0,1"."""
-    seeds = [stated_seed(word) for word in words(text)]
+    seeds = [parse_seed(word) for word in words(text)]
     known = [seed for seed in seeds if seed is not None]
     if len(known) < len(seeds):
         raise ConfigError(f"--seeds {text!r}: give whole numbers from 0 to {LARGEST_SEED}, separated by commas")

@@ -29,7 +29,7 @@ from typing import Any, Generic, TypeVar
 from bench.config.messages import one_line, words
 from bench.config.profile import Profile, Settings, load_profile, packaged_profiles, packaged_sections, typed
 from bench.errors import ConfigError, PluginError, wrap_errors
-from generators.api import NAME, MethodInfo
+from generators.api import NAME_PATTERN, MethodInfo
 from metrics.api import MetricInfo
 from metrics.named import GROUPS, RESERVED_METRICS, announced, metric_entry_points
 
@@ -342,7 +342,7 @@ def _checked(info: Info, where: str) -> Info:
         if isinstance(value, str) and not value.isprintable():
             raise PluginError(f"{where}: `info`.{name} is {value!r}; give a text on one line")
     for word, name in (("name", info.name), ("group", info.group if isinstance(info, MethodInfo) else "table")):
-        if not re.fullmatch(NAME, name):
+        if not re.fullmatch(NAME_PATTERN, name):
             raise PluginError(f"{where}: {word} {name!r}: give 1 to 64 lower case letters, digits and underscores")
     return info
 

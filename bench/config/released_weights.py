@@ -14,7 +14,14 @@ import msgspec
 
 from bench.config.profile import Settings
 from bench.errors import ConfigError
-from generators.weights import MissingWeightsError, Weights, command_for, in_folder, needed, resolve_weights
+from generators.weights import (
+    MissingWeightsError,
+    Weights,
+    fetch_command,
+    find_in_weights_dir,
+    required_weights,
+    resolve_weights,
+)
 from metrics.features.hub_models import HUB, needed_files, refusal
 
 CLIP_SETTINGS = ("", "clip_")
@@ -29,7 +36,7 @@ def from_folder(metric: str, settings: Settings, weights_dir: str) -> dict[str, 
         return {}
     found = {}
     for setting, entry in chosen_by_name(metric, settings):
-        place = in_folder(entry, weights_dir)
+        place = find_in_weights_dir(entry, weights_dir)
         if place is not None:
             found[setting] = str(place if place.is_file() else place / _network(entry))
     return found
@@ -43,7 +50,12 @@ def chosen_by_name(metric: str, settings: Settings) -> list[tuple[str, Weights]]
     for start in CLIP_SETTINGS:
         if settings.get(f"{start}weights") == "" and settings.get(f"{start}model"):
             names[f"{start}pretrained"] = f"{settings[f'{start}model']}/{settings.get(f'{start}pretrained')}"
-    return [(setting, entry) for setting, name in names.items() for entry in needed(metric) if entry.known_as == name]
+    return [
+        (setting, entry)
+        for setting, name in names.items()
+        for entry in required_weights(metric)
+        if entry.known_as == name
+    ]
 
 
 def models_of(settings: Settings) -> dict[str, str]:
@@ -60,10 +72,10 @@ def placed(metric: str, settings: Settings, setting: str, weights_dir: str) -> s
     except MissingWeightsError as missing:
         if setting not in models_of(settings) or "://" in location:  # fetching a URL would fail in the same way
             raise
-        if missing.entry in needed(metric):  # the plain `fetch METRIC` downloads it
+        if missing.entry in required_weights(metric):  # the plain `fetch METRIC` downloads it
             raise
         chosen = shlex.quote(f"metrics.{metric}.{setting}={location}")
-        fetch = f"{command_for([metric], weights_dir)} --set {chosen}"
+        fetch = f"{fetch_command([metric], weights_dir)} --set {chosen}"
         raise MissingWeightsError(f"no {location.removeprefix(HUB)} on this machine: run `{fetch}`") from missing
 
 

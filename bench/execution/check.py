@@ -16,7 +16,7 @@ from bench.config.settings import construct, resolve_settings, run_settings, wit
 from bench.errors import BenchError, MethodFailure, MetricFailure, PluginError, wrap_errors
 from bench.execution.contracts import NO_REASON, checked_score, new_frames
 from bench.execution.isolation import contained, plugin_step
-from generators.api import Frames, Method, MethodInfo, Request, Start
+from generators.api import Frames, InitialChunk, Method, MethodInfo, Request
 from generators.weights import MissingWeightsError
 from metrics.api import Metric, MetricInfo, Score
 
@@ -140,17 +140,17 @@ def _method_checks(plugin: Plugin[MethodInfo], profile: Profile, num_frames: int
     ]
 
 
-def sample_start(video: VideoSettings) -> Start:
+def sample_start(video: VideoSettings) -> InitialChunk:
     """Returns a first chunk of smooth moving colour at the size of a video."""
     shape = (START_FRAMES, video.height, video.width)
     time, row, column = np.ogrid[:START_FRAMES, : video.height, : video.width]
     waves = (np.sin(0.1 * column + 0.3 * time), np.sin(0.07 * row), np.sin(0.05 * (row + column)))
     frames = np.stack([np.broadcast_to(127.5 + 127.5 * wave, shape) for wave in waves], axis=-1).astype(np.uint8)
-    return Start(frames, frames.copy())
+    return InitialChunk(frames, frames.copy())
 
 
 def _generate(
-    method: Method, info: MethodInfo, profile: Profile, total: int, seed: int = 0, start: Start | None = None
+    method: Method, info: MethodInfo, profile: Profile, total: int, seed: int = 0, start: InitialChunk | None = None
 ) -> Frames:
     """Returns all new frames of one video; raises MethodFailure where the contract is broken."""
     video, shared = profile.video, START_FRAMES if info.continues_start else 0

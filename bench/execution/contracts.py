@@ -18,7 +18,7 @@ import numpy as np
 
 from bench.errors import MethodFailure, MetricFailure, sanitized
 from bench.store.records import LARGEST, Number
-from generators.api import Frames, Method, Request, Start
+from generators.api import Frames, InitialChunk, Method, Request
 from metrics.api import Score
 
 NO_REASON = "the metric gave no value and no reason"
@@ -28,7 +28,7 @@ NO_REASON = "the metric gave no value and no reason"
 # -- frames ----------------------------------------------------------------------------------------------------------
 
 
-def new_frames(method: Method, name: str, request: Request, start: Start, shared: int) -> Iterator[Frames]:
+def new_frames(method: Method, name: str, request: Request, start: InitialChunk, shared: int) -> Iterator[Frames]:
     """Yields the chunks that a method adds to so many `shared` frames; raises MethodFailure at one that is wrong."""
     chunks: object = method.generate(request, start)
     if not isinstance(chunks, Iterable):

@@ -29,7 +29,7 @@ from pathlib import Path
 
 from bench.execution.operations import Count, operations
 from bench.store.records import ChunkTime
-from generators.api import Frames, TimedFrames, Times
+from generators.api import ChunkTiming, Frames, TimedFrames
 from generators.load_times import load_times
 
 MEGABYTE = 1e6
@@ -122,7 +122,7 @@ class Meter:
         self._count: Count | None = None
         self._seconds: list[float] = []
         self._frames: list[int] = []
-        self._told: list[Times] = []  # by the program that made the chunks
+        self._told: list[ChunkTiming] = []  # by the program that made the chunks
         self.lossy: bool | None = None  # whether that program compressed any chunk with loss
         self._programs = self._step_seconds = 0.0
 

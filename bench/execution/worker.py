@@ -43,7 +43,7 @@ from bench.store.ffv1 import VideoWriter, read_sound_video
 from bench.store.files import file_digest
 from bench.store.records import Record
 from bench.store.store import Store
-from generators.api import Frames, Request, Start, UnsupportedRequestError
+from generators.api import Frames, InitialChunk, Request, UnsupportedRequestError
 from generators.weights import MissingWeightsError
 from metrics.features.cache import FeatureCache
 
@@ -150,7 +150,7 @@ class Worker:
         memory = self._methods[cell.method].memory if cell.method in self._methods else ""
         return replace(record, memory=memory, machine=self._machine)
 
-    def _write_and_score(self, cell: Cell, start: Start, record: Record) -> Record:
+    def _write_and_score(self, cell: Cell, start: InitialChunk, record: Record) -> Record:
         """Writes the video chunk by chunk and shows each chunk to the metrics; returns the finished record."""
         seed_generators(self._seed)
         video, info = self.grid.profile.video, self._catalog.methods[cell.method].info
@@ -181,7 +181,7 @@ class Worker:
             follows_prompts=info.follows_prompts,
         )
 
-    def _chunks(self, cell: Cell, start: Start, shared: Frames, meter: Meter) -> Iterator[Frames]:
+    def _chunks(self, cell: Cell, start: InitialChunk, shared: Frames, meter: Meter) -> Iterator[Frames]:
         """Yields the frames of a video: those that are `shared`, then the method's, checked and timed."""
         name, request = cell.method, self._request(cell)
         if len(shared):
@@ -243,8 +243,8 @@ class Worker:
             meter = model.meter()
             try:
                 with meter.step(), plugin_step(), wrap_errors(MethodFailure, name, passing=(MissingWeightsError,)):
-                    drawn: Start = model.instance().draw(request)
-                    start = Start(np.asarray(checked_frames(drawn.frames, request, name)), drawn.base)
+                    drawn: InitialChunk = model.instance().draw(request)
+                    start = InitialChunk(np.asarray(checked_frames(drawn.frames, request, name)), drawn.base)
             except MissingWeightsError as missing:
                 raise MissingWeightsError(f"{name}: {missing}") from None
             except MethodFailure as error:
@@ -252,11 +252,11 @@ class Worker:
         meter.add(start.frames)
         self.store.save_start(cell.start_key, start, request.fps, meter.finish(0.0), model.memory)
 
-    def _stored_start(self, cell: Cell) -> tuple[Start, str]:
+    def _stored_start(self, cell: Cell) -> tuple[InitialChunk, str]:
         """Returns the first chunk and its hash, an empty one where the method reads none; draws a damaged one again."""
         if not cell.start_key:
             none = np.empty((0, self.grid.profile.video.height, self.grid.profile.video.width, 3), np.uint8)
-            return Start(none, none), ""
+            return InitialChunk(none, none), ""
         try:
             return self.store.load_start(cell.start_key)
         except CorruptFileError as damage:

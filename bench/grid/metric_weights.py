@@ -9,7 +9,7 @@ from bench.config.messages import listed_words
 from bench.config.profile import Settings
 from bench.config.settings import construct, with_local_weights
 from bench.grid.readiness import missing_weights
-from generators.weights import MissingWeightsError, Weights, command_for, needed
+from generators.weights import MissingWeightsError, Weights, fetch_command, required_weights
 from metrics.api import MetricInfo
 from metrics.availability import HasOptionalPart, is_torch_installed
 from metrics.errors import FULL_INSTALLATION
@@ -45,7 +45,7 @@ def explain_missing_models(
     has_torch = is_torch_installed()
     incomplete = [name for name in metrics if name in skipped or name in omitted]
     downloads = {name: _find_downloads(name, metrics[name], weights_dir) for name in incomplete}
-    covered = [name for name in incomplete if downloads[name] or (needed(name) and not has_torch)]
+    covered = [name for name in incomplete if downloads[name] or (required_weights(name) and not has_torch)]
     if not covered:
         return "", []
 
@@ -53,7 +53,7 @@ def explain_missing_models(
     parts = [f"the {omitted[name]} of {name}" for name in covered if name not in skipped]
     commands = [] if has_torch else [FULL_INSTALLATION]
     if to_fetch := _choose_fetch_arguments(downloads):
-        commands.append(command_for(to_fetch, weights_dir))
+        commands.append(fetch_command(to_fetch, weights_dir))
     cause = "pretrained weights are missing" if has_torch else "the light installation has no torch"
     where = "" if has_torch else " in a clone"
     return f"skipped {listed_words(whole + parts)}: {cause}. Run `{' && '.join(commands)}`{where}.", whole

@@ -17,12 +17,12 @@ from bench.config.settings import OFFLOAD, SCHEMES, locations
 from bench.grid.grid import FIRST_CHUNK, Grid
 from generators.weights import (
     MissingWeightsError,
-    command_for,
-    companions,
-    entry_at,
+    companion_weights,
+    download_instructions,
+    fetch_command,
+    find_entry,
     find_weights,
-    how_to_get,
-    needed,
+    required_weights,
     resolve_weights,
 )
 from metrics.availability import OptionalPart
@@ -110,7 +110,7 @@ def missing_weights(
             yield from ((setting, missing) for missing in _missing_companions(location))
     for setting, entry in chosen_by_name(name, settings):
         if find_weights(entry, weights_dir) is None:
-            text = f"no {entry.repository} on this machine: {how_to_get(entry, weights_dir)}"
+            text = f"no {entry.repository} on this machine: {download_instructions(entry, weights_dir)}"
             yield f"{name}.{setting}", MissingWeightsError(text, entry)
 
 
@@ -141,11 +141,11 @@ def metrics_without_weights(metrics: Mapping[str, Settings], weights_dir: str) -
         if first.entry is None:
             yield f"no score by {name}: {first}"
         elif part is not None and list(missing) == [f"{name}.{part.setting}"]:
-            yield f"{name} is scored without its {part.name}, which needs `{command_for([name], weights_dir)}`"
+            yield f"{name} is scored without its {part.name}, which needs `{fetch_command([name], weights_dir)}`"
         else:
             skipped.append(name)
     if skipped:
-        yield f"no score by {listed_words(skipped)} without their weights: run `{command_for(skipped, weights_dir)}`"
+        yield f"no score by {listed_words(skipped)} without their weights: run `{fetch_command(skipped, weights_dir)}`"
 
 
 def _find_optional_part(metric: str) -> OptionalPart | None:
@@ -155,13 +155,13 @@ def _find_optional_part(metric: str) -> OptionalPart | None:
 
 def _missing_companions(location: str) -> Iterator[MissingWeightsError]:
     """Yields the packages that weights are used with and that are not installed, then what those read by themselves."""
-    entries = companions(location)
+    entries = companion_weights(location)
     for package in sorted({entry.read_by for entry in entries}):
         if importlib.util.find_spec(package) is None:
             yield MissingWeightsError(f"the package {package} is not installed: run `pip install {package}`")
     for entry in entries:
         if find_weights(entry) is None:
-            text = f"no {entry.repository} ({entry.system}) in the hub's cache: {how_to_get(entry)}"
+            text = f"no {entry.repository} ({entry.system}) in the hub's cache: {download_instructions(entry)}"
             yield MissingWeightsError(text, entry)
 
 
@@ -169,7 +169,7 @@ def missing_reason(missing: MissingWeightsError, method: str, weights_dir: str) 
     """Returns why a method is skipped and how to get its weights, where they are listed under another method, too."""
     if missing.entry is None or missing.entry.methods[0] == method or method not in missing.entry.methods:
         return str(missing)
-    return f"{missing}; `{command_for([method], weights_dir)}` fetches everything {method} reads"
+    return f"{missing}; `{fetch_command([method], weights_dir)}` fetches everything {method} reads"
 
 
 def lacking(name: str, grid: Grid, machine: Machine) -> Iterator[str]:
@@ -196,7 +196,12 @@ def networks_gb(settings: Settings) -> float | None:
     """
     precisions, usual = settings.get("part_dtypes", {}), settings.get("dtype", "float32")
     read = locations({"": settings}).values()
-    found = [entry for location in read for entry in (entry_at(location), *companions(location)) if entry is not None]
+    found = [
+        entry
+        for location in read
+        for entry in (find_entry(location), *companion_weights(location))
+        if entry is not None
+    ]
     parameters = {part: billions for entry in found for part, billions in entry.parameters.items()}
     sizes = [billions * BYTES[precisions.get(part, usual)] for part, billions in parameters.items()]
     if not sizes:
@@ -209,7 +214,7 @@ def _gpu_memory(name: str, settings: Settings) -> tuple[float, str]:
     networks = networks_gb(settings)
     if networks is not None:
         return networks, f"its networks take {networks:.1f} GB of GPU memory" if networks else ""
-    stated = max((entry.gpu_gb for entry in needed(name)), default=0.0)
+    stated = max((entry.gpu_gb for entry in required_weights(name)), default=0.0)
     return stated, f"it needs about {stated:g} GB of GPU memory" if stated else ""
 
 

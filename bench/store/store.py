@@ -39,7 +39,7 @@ from bench.store.folder import Folder, ObjectStorage
 from bench.store.index import INDEX_FILE, Index
 from bench.store.records import Record, read_record, with_finished_scores, write_record
 from bench.store.run_info import RunInfo, read_info, write_info
-from generators.api import Frames, Start
+from generators.api import Frames, InitialChunk
 from metrics.decoding import read_frames
 from metrics.decoding.sources import written_path
 from metrics.errors import VideoError
@@ -306,7 +306,12 @@ class Store:
         return self._files.stat(f"starts/{key}.json") is not None
 
     def save_start(
-        self, key: str, start: Start, fps: float, cost: Mapping[str, float | None] | None = None, memory: str = ""
+        self,
+        key: str,
+        start: InitialChunk,
+        fps: float,
+        cost: Mapping[str, float | None] | None = None,
+        memory: str = "",
     ) -> None:
         """Stores a first chunk: its frames, its base frames where they differ, and last a JSON with their hashes."""
         make_folders(self.path, "starts")
@@ -322,7 +327,7 @@ class Store:
         write_json(self.path / f"starts/{key}.json", {**about, **hashes})
         self._files.upload(f"starts/{key}.json")
 
-    def load_start(self, key: str) -> tuple[Start, str]:
+    def load_start(self, key: str) -> tuple[InitialChunk, str]:
         """Returns a stored first chunk and the SHA-256 of its frames; raises CorruptFileError if they differ."""
         names = [f"starts/{key}{ending}" for ending in (".json", ".mkv", ".base.mkv")]
         self._fetch_latest(*names)
@@ -334,7 +339,7 @@ class Store:
         digest = frames_digest(frames)
         if (digest, frames_digest(base)) != (about.get("sha256"), about.get("base_sha256")):
             raise CorruptFileError(f"{video}: the first chunk is not the one that was stored; it is drawn again")
-        return Start(frames, base), digest
+        return InitialChunk(frames, base), digest
 
     # -- other processes -------------------------------------------------------------------------------------------
 

@@ -1,7 +1,7 @@
 """What randomized blending does at chunk boundaries: the table and the pictures of docs/ablations.md (fig. 4).
 
 Every variant refines the same videos of the miniature world: rendered at 64 pixels and worsened as a generator would
-(`generators.mini.pairs`), so that the truth at 128 pixels is known. The refiner is that of the profile `mini`. Videos
+(`generators.mini.refiner_pairs`), so that the truth at 128 pixels is known. The refiner is that of the profile `mini`. Videos
 are kept in the folder.
 
 Example:
@@ -32,9 +32,9 @@ from bench.videos.prompt_lists import load_prompts
 from generators.api import Frames
 from generators.frames import to_frames, to_tensor
 from generators.mini.grammar import parse
-from generators.mini.pairs import LARGE, worsened
-from generators.mini.world import FPS, Clip
-from generators.streaming_t2v.blending import Blending, spans
+from generators.mini.refiner_pairs import REFINED_SIZE, degrade_frames
+from generators.mini.renderer import FPS, Clip
+from generators.streaming_t2v.blending import Blending, chunk_ranges
 from generators.streaming_t2v.method import StreamingT2VRefined
 from generators.streaming_t2v.refiner import Refiner
 from generators.training import StepRandom
@@ -52,17 +52,17 @@ LUMA = np.array([0.299, 0.587, 0.114], dtype=np.float32)
 def videos_of(prompt: Prompt, refiner: Refiner, folder: Path, num_frames: int = NUM_FRAMES) -> dict[str, Frames]:
     """Returns the rendered truth, the refiner's input enlarged bilinearly, and the variants, which a folder keeps."""
     clip, random = Clip(parse(prompt.text), seed=0), StepRandom.of("blending", int(prompt.id.rpartition("-")[2]))
-    worse = worsened(to_tensor(clip.render(0, num_frames)), replace(refiner.codec, batch=8), random)
+    worse = degrade_frames(to_tensor(clip.render(0, num_frames)), replace(refiner.codec, batch=8), random)
     small = to_tensor(to_frames(worse / 2 + 0.5))
     videos = {
-        "truth": clip.render(0, num_frames, LARGE),
-        "bilinear": to_frames(interpolate(small, size=(LARGE, LARGE), mode="bilinear") / 2 + 0.5),
+        "truth": clip.render(0, num_frames, REFINED_SIZE),
+        "bilinear": to_frames(interpolate(small, size=(REFINED_SIZE, REFINED_SIZE), mode="bilinear") / 2 + 0.5),
     }
     (folder / prompt.id).mkdir(parents=True, exist_ok=True)
     for variant in VARIANTS:
         path, part = (folder / prompt.id / f"{variant}{suffix}" for suffix in (".npy", ".part.npy"))
         if not path.exists():  # the seed gives all variants the same latents
-            pieces = replace(refiner, blending=variant).refine(small, prompt.text, LARGE, LARGE, seed=0)
+            pieces = replace(refiner, blending=variant).refine(small, prompt.text, REFINED_SIZE, REFINED_SIZE, seed=0)
             np.save(part, np.concatenate([to_frames(piece) for piece in pieces]))
             part.replace(path)
         videos[variant] = np.load(path)
@@ -130,7 +130,7 @@ def main() -> None:
     options = parser.parse_args()
     torch.set_num_threads(options.threads)
     refiner = StreamingT2VRefined(**load_profile("mini").methods["streaming_t2v_refined"])._refiner
-    joins = [stop for _, stop in spans(NUM_FRAMES, refiner.chunk, refiner.overlap)[:-1]]
+    joins = [stop for _, stop in chunk_ranges(NUM_FRAMES, refiner.chunk, refiner.overlap)[:-1]]
     prompts, rows = load_prompts("mini").prompts[: options.prompts], {}
     if options.draw:
         for prompt in prompts[:2]:

@@ -18,8 +18,8 @@ from bench.config.profile import load_profile
 from generators.api import Frames, Request
 from generators.first_chunk import FirstChunk
 from generators.mini.grammar import Scene, caption, random_scene
-from generators.mini.train import HERE
-from generators.mini.world import FPS, SIZE, Clip
+from generators.mini.renderer import FPS, SIZE, Clip
+from generators.mini.train import PACKAGE_DIR
 
 
 def draw_curve(log: Path, picture: Path) -> None:
@@ -54,7 +54,7 @@ def main() -> None:
     parser.add_argument("--out", type=Path, default=Path("docs/mini"))
     out: Path = parser.parse_args().out
     out.mkdir(parents=True, exist_ok=True)
-    for log in (HERE / "cache").glob("*/log.jsonl"):  # those of the baselines, too
+    for log in (PACKAGE_DIR / "cache").glob("*/log.jsonl"):  # those of the baselines, too
         draw_curve(log, log.parent.with_suffix(".png"))
     rng = np.random.default_rng(0)
     draw_sheet([Clip(random_scene(rng, 0.3), seed).render(0, 48) for seed in range(6)], out / "world.png")

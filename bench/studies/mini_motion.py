@@ -6,7 +6,7 @@ these rules on rendered clips beside their results on generated ones.
 
 Example:
     >>> from generators.mini.grammar import parse
-    >>> from generators.mini.world import Clip
+    >>> from generators.mini.renderer import Clip
     >>> scene = parse("a red circle bouncing up and down on grass")
     >>> named_motion(Clip(scene, 3).render(0, 16), np.zeros((15, 2, 64, 64)), scene)
     ('bouncing up and down', 'stays')
@@ -22,7 +22,7 @@ from numpy.typing import NDArray
 
 from generators.api import Frames
 from generators.mini.grammar import Scene
-from generators.mini.world import GROUND, PAINT, SIZE
+from generators.mini.renderer import BACKGROUND_COLORS, OBJECT_COLORS, SIZE
 from metrics.flow.api import FlowEstimator
 from metrics.flow.resizing import resize_frames
 
@@ -82,9 +82,9 @@ def covered(frame: Frames, colour: str, background: str, others: Sequence[str] =
     Anything else is the ground's tones and the shades of other colours.
     """
     pixels = frame.reshape(-1, 3) / 255
-    paints = np.array([PAINT[name] for name in (colour, *others)])
+    paints = np.array([OBJECT_COLORS[name] for name in (colour, *others)])
     to_thing, *to_others = (_distance(pixels, 0.35 * paint, 1.1 * paint) for paint in paints)
-    to_ground = _distance(pixels, *(np.array(tone) for tone in GROUND[background]))
+    to_ground = _distance(pixels, *(np.array(tone) for tone in BACKGROUND_COLORS[background]))
     nearest: Mask = np.all([to_thing < distance for distance in (to_ground, *to_others)], axis=0)
     return nearest.reshape(frame.shape[:2])
 

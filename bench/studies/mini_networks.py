@@ -23,7 +23,7 @@ from generators.api import Frames
 from generators.frames import to_frames, to_tensor
 from generators.mini import grammar
 from generators.mini.grammar import Scene, random_scene
-from generators.mini.world import FPS, Clip, random_clip
+from generators.mini.renderer import FPS, Clip, random_clip
 from generators.pipelines import PipelineSettings
 from generators.streaming_t2v.loading import load_codec
 from generators.weights import resolve_weights
@@ -57,12 +57,12 @@ def autoencoders(count: int = 400) -> Iterator[Figure]:
     """Yields the PSNR in dB of `count` frames that went through each of the two image autoencoders."""
     from diffusers import AutoencoderKL
 
-    from generators.mini.latents import LIGHT, SHARED
+    from generators.mini.latent_dataset import REFINER_VAE, SHARED_VAE
 
     rng = np.random.default_rng(HELD_OUT)
     clips = [random_clip(rng)[0].render(0, 8) for _ in range(count // 8)]
     frames = to_tensor(np.concatenate(clips))
-    for name, folder in (("autoencoder", SHARED), ("light autoencoder", LIGHT)):
+    for name, folder in (("autoencoder", SHARED_VAE), ("light autoencoder", REFINER_VAE)):
         vae = AutoencoderKL.from_pretrained(resolve_weights(f"mini:{folder}"), torch_dtype=torch.float32).eval()
         parts = torch.split(frames, 8)
         errors = [(vae.decode(vae.encode(x).latent_dist.mode()).sample - x).square().mean() for x in parts]

@@ -1,7 +1,7 @@
 """Names what videos of the miniature world show, by the word whose caption the CLIP scorer finds most similar.
 
 Example:
-    >>> from generators.mini.world import Clip
+    >>> from generators.mini.renderer import Clip
     >>> scene = grammar.parse("a red circle bouncing up and down on grass")
     >>> named_rightly(Clip(scene, seed=1).render(0, 10), scene, ["colour", "shape"])
     {'colour': True, 'shape': True}
@@ -25,12 +25,12 @@ from metrics.features.clip import ClipFeatures
 from metrics.features.clip_network import ClipNetwork
 
 WORDS = {
-    "colour": grammar.COLOURS,
+    "colour": grammar.COLORS,
     "shape": grammar.SHAPES,
     "texture": grammar.TEXTURES,
     "background": grammar.BACKGROUNDS,
     "motion": grammar.MOTIONS,
-    "camera": grammar.CAMERAS,
+    "camera": grammar.CAMERA_MOVES,
 }
 """All words of the grammar by attribute."""
 

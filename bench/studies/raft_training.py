@@ -14,9 +14,9 @@ from torch import Tensor, nn
 from torch.nn.functional import interpolate
 
 from generators.frames import to_tensor
-from generators.mini.train import train_named
-from generators.mini.world import random_clip
-from generators.training import Recipe, StepRandom, Task
+from generators.mini.renderer import random_clip
+from generators.mini.train import train_from_command_line
+from generators.training import Recipe, StepRandom, TrainingTask
 from metrics.flow.raft import RAFT_MINI, build_raft, save_raft
 
 PAIR_SIZE = 128
@@ -26,7 +26,7 @@ UPDATES = 4
 """Recurrent updates in training: one more than in use, and a fifth cheaper than six."""
 
 
-class RaftTask(Task):
+class RaftTask(TrainingTask):
     """Flow between two frames of a clip: L1 over all updates, later ones weighing more."""
 
     name = "raft"
@@ -91,4 +91,4 @@ def augment(frames: Tensor, noise: torch.Generator) -> Tensor:
 
 
 if __name__ == "__main__":
-    train_named({"raft": RaftTask}, "python -m bench.studies.raft_training", __doc__ or "")
+    train_from_command_line({"raft": RaftTask}, "python -m bench.studies.raft_training", __doc__ or "")

@@ -30,9 +30,9 @@ from bench.store.run_info import SCHEMA, RunInfo, external_method_info
 from bench.validate.doses import STRENGTHS
 from bench.validate.markdown import markdown_table
 from bench.validate.measuring import on_cores
-from generators.mini.faults import UNITS, Fault, FaultyClip, with_noise
+from generators.mini.faults import STRENGTH_UNITS, Fault, FaultyClip, add_noise
 from generators.mini.grammar import caption, random_scene
-from generators.mini.world import FPS
+from generators.mini.renderer import FPS
 from metrics.scoring import VideoScorer
 
 PROFILE = "gate"
@@ -48,7 +48,7 @@ DOSES = {kind: STRENGTHS[kind][1:4] for kind in ("freeze", "loop", "cut", "drift
 """Strengths by kind of fault: the second to the fourth of the five that the metric cards use, and noise in every frame.
 """
 
-DOSE_UNITS = {**UNITS, "noise": "grey levels (standard deviation)"}
+DOSE_UNITS = {**STRENGTH_UNITS, "noise": "grey levels (standard deviation)"}
 """Units of the strengths."""
 
 PROMPTS = (8, 12, 24)
@@ -78,7 +78,7 @@ def scored(task: Task) -> dict[str, StoredScore]:
     fault = Fault("freeze", 0.0) if kind in (SOUND[0], "noise") else Fault(kind, strength, at=ONSET)
     frames = FaultyClip(scene, seed, fault, FRAMES).render(0, FRAMES)
     if kind == "noise":
-        frames = with_noise(frames, np.full(FRAMES, strength), seed)
+        frames = add_noise(frames, np.full(FRAMES, strength), seed)
     scorer = VideoScorer({}, caption(scene), FPS)
     scorer.add_all(metrics_of(PROFILE, ()))
     scorer.update(frames)

@@ -30,9 +30,9 @@ from bench.validate.markdown import page
 from bench.validate.measuring import Rows, measured
 from bench.validate.real_clips import JUMPS, is_known
 from generators.api import Frames
-from generators.mini.faults import UNITS, FaultyClip, with_noise
+from generators.mini.faults import STRENGTH_UNITS, FaultyClip, add_noise
 from generators.mini.grammar import caption
-from generators.mini.world import FPS, Clip
+from generators.mini.renderer import FPS, Clip
 from metrics.api import Metric
 from metrics.scoring import VideoScorer
 from metrics.stillness import Stillness
@@ -50,7 +50,7 @@ SHOWN_AS: Mapping[str, tuple[Kind, ...]] = {
 }
 """Kinds of breaks that are right for each fault."""
 
-FAULTS, FAULT_UNITS = {**STRENGTHS, "noise": (1, 2, 4, 8, 16)}, {**UNITS, "noise": "grey levels at the end"}
+FAULTS, FAULT_UNITS = {**STRENGTHS, "noise": (1, 2, 4, 8, 16)}, {**STRENGTH_UNITS, "noise": "grey levels at the end"}
 """Strengths of each fault, and their unit."""
 
 SOON = round(FPS / 2)
@@ -67,7 +67,7 @@ def fault_rows(number: int, fault: str) -> Rows:
     for strength in FAULTS[fault]:
         if fault == "noise":
             growing = np.clip((np.arange(DOSE_FRAMES) - SEAMS[0] + 1) / (DOSE_FRAMES - SEAMS[0]), 0, 1)
-            frames, jumps = with_noise(sound, strength * growing, seed), tuple[int, ...]()
+            frames, jumps = add_noise(sound, strength * growing, seed), tuple[int, ...]()
         else:
             clip = FaultyClip(scene, seed, dose(fault, strength), DOSE_FRAMES)
             frames, jumps = clip.render(0, DOSE_FRAMES), clip.jumps

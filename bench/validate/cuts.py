@@ -14,9 +14,9 @@ import pandas as pd
 
 from bench.validate.measuring import Rows
 from generators.api import Frames
-from generators.mini.faults import elsewhere, spliced
+from generators.mini.faults import change_background, splice_clips
 from generators.mini.grammar import Scene, random_scene
-from generators.mini.world import FPS, Clip
+from generators.mini.renderer import FPS, Clip
 from metrics.scuts import LOOK_AROUND, MIN_SCENE_LEN, SceneCuts
 
 CUT_FRAMES = 96
@@ -44,7 +44,7 @@ def cut_rows(kind: str, number: int, speed: float = 1.0) -> Rows:
     true: tuple[int, ...] = ()
     if kind in ("place", "any"):
         true = random_cuts(rng, number % (MOST_CUTS + 1))
-        for frames in spliced(_scenes(rng, len(true) + 1, kind == "place"), true, CUT_FRAMES):
+        for frames in splice_clips(_scenes(rng, len(true) + 1, kind == "place"), true, CUT_FRAMES):
             accumulator.update(frames)
     else:
         accumulator.update(_pan(rng, speed, whip=kind == "whip"))
@@ -70,7 +70,7 @@ def random_cuts(rng: np.random.Generator, count: int) -> tuple[int, ...]:
 def _scenes(rng: np.random.Generator, count: int, other_place: bool) -> list[Clip]:
     scenes: list[Scene] = [random_scene(rng, two_things=0.4)]
     while len(scenes) < count:
-        scenes.append(elsewhere(scenes[-1], rng) if other_place else random_scene(rng, two_things=0.4))
+        scenes.append(change_background(scenes[-1], rng) if other_place else random_scene(rng, two_things=0.4))
     return [Clip(scene, int(rng.integers(2**31))) for scene in scenes]
 
 

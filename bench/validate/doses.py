@@ -21,7 +21,7 @@ from bench.validate.instruments import MEASUREMENTS
 from bench.validate.measuring import Rows
 from generators.mini.faults import Fault, FaultyClip
 from generators.mini.grammar import Scene, caption, random_scene
-from generators.mini.world import FPS
+from generators.mini.renderer import FPS
 from metrics.api import Metric, Score
 from metrics.scoring import VideoScorer
 
@@ -49,7 +49,7 @@ STRENGTHS: Mapping[str, tuple[float, ...]] = MappingProxyType(
         "stop": (8, 16, 32, 48, 64),
     }
 )
-"""Doses by kind of fault, in its unit (`generators.mini.faults.UNITS`). The longest seam skips half of the shortest
+"""Doses by kind of fault, in its unit (`generators.mini.faults.STRENGTH_UNITS`). The longest seam skips half of the shortest
 period of motion: a longer one would bring the object back."""
 
 STOP_FRAMES = 128

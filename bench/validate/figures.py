@@ -12,7 +12,7 @@ from matplotlib.figure import Figure
 from bench.rendering.figures import COLOURS, LOG_FROM, MARKERS, empty_figure, house_style
 from bench.validate.doses import STRENGTHS
 from bench.validate.instruments import MEASUREMENTS, READINGS
-from generators.mini.faults import UNITS
+from generators.mini.faults import STRENGTH_UNITS
 
 DRAWN = {"mawe": ("mawe", "mawe_mini"), "stillness": ("stillness",)}
 """Readings that share the axes of a metric's figure, where that is not all of them: those in the same unit."""
@@ -48,7 +48,7 @@ def _dose_figure(doses: pd.DataFrame, answers: pd.DataFrame, names: Sequence[str
         for index, name in enumerate(names):
             _plot_doses(axes, doses[(doses.reading == name) & (doses.fault == fault)], READINGS[name].title, index)
         axes.set_title(f"{fault}: {verdicts[fault]}")
-        axes.set_xlabel(UNITS[fault].replace(" that ", "\nthat ").replace(" (", "\n("), fontsize=8)
+        axes.set_xlabel(STRENGTH_UNITS[fault].replace(" that ", "\nthat ").replace(" (", "\n("), fontsize=8)
         axes.set_xticks(range(1 + len(STRENGTHS[fault])), ["0", *(f"{dose:g}" for dose in STRENGTHS[fault])])
         if place % PANELS == 0:
             axes.set_ylabel(READINGS[names[0]].title if len(names) == 1 else names[0])

@@ -15,7 +15,7 @@ import torch
 from bench.validate.instruments import FLOW_SIZE
 from bench.validate.measuring import Rows
 from generators.mini.grammar import random_scene
-from generators.mini.world import Clip
+from generators.mini.renderer import Clip
 from metrics.flow.estimators import load_estimator
 from metrics.flow.resizing import resize_frames
 from metrics.flow.warping import pair_numbers

@@ -14,7 +14,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Literal
 
-from generators.mini.world import FPS
+from generators.mini.renderer import FPS
 from generators.weights import find_weights, resolve_weights, weights_table
 from metrics.api import Metric, Score, mean_or_none
 from metrics.chunk_discontinuity import ChunkDiscontinuity

@@ -22,7 +22,7 @@ from bench.validate.measuring import Rows
 from generators.api import Frames
 from generators.mini.faults import Fault, FaultyClip
 from generators.mini.grammar import caption
-from generators.mini.world import FPS
+from generators.mini.renderer import FPS
 from metrics import read_frames
 from metrics.api import Metric
 from metrics.scoring import VideoScorer

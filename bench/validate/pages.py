@@ -20,7 +20,7 @@ from bench.validate.figures import drawn_readings
 from bench.validate.flow_error import PAIRS, WARPS
 from bench.validate.instruments import FLOW_SIZE, READINGS
 from bench.validate.markdown import page
-from generators.mini.faults import UNITS
+from generators.mini.faults import STRENGTH_UNITS
 from metrics.drift import DRIFTS
 from metrics.scuts import MIN_SCENE_LEN
 
@@ -106,7 +106,7 @@ def _index(tables: Tables, versions: dict[str, str], quick: bool) -> str:
         scenes=answers.scenes.max(),
         frames=DOSE_FRAMES,
         strengths=STRENGTHS,
-        units=UNITS,
+        units=STRENGTH_UNITS,
         signs=pd.DataFrame(signs, index=[*STRENGTHS]).T,
         unmeasured={name: card for name, card in definitions().items() if name not in measured},
         rule=verdicts,

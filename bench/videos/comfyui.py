@@ -21,7 +21,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from generators.seeds import stated_seed
+from generators.seeds import parse_seed
 
 Inputs = Mapping[str, Any]
 """The inputs of one node, by name."""
@@ -80,7 +80,7 @@ def parse_graph(graph: Mapping[str, Any]) -> Generation:
         prompts.update(_trace_prompt(inputs[name], nodes) for name in names if _is_link(inputs.get(name)))
         if inputs.get("add_noise") != "disable":  # The second stage of a two-stage sampler ignores its seed.
             values = (_constant(inputs[name], nodes) for name in ("seed", "noise_seed") if name in inputs)
-            seeds.update(stated_seed(str(value)) for value in values)
+            seeds.update(parse_seed(str(value)) for value in values)
     return Generation(prompts.pop() if len(prompts) == 1 else "", seeds.pop() if len(seeds) == 1 else None)
 
 

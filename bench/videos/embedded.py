@@ -18,7 +18,7 @@ from bench.videos.pairing.ambiguity import quoted
 from bench.videos.pairing.by_list import by_list
 from bench.videos.pairing.by_pattern import read_fields
 from bench.videos.pairing.types import Listing, Pairing, Videos
-from generators.seeds import stated_seed
+from generators.seeds import parse_seed
 from metrics.decoding.sources import absolute
 
 BY_METADATA = "the prompts stored in the files"
@@ -37,7 +37,7 @@ def with_metadata(videos: Sequence[VideoEntry]) -> list[VideoEntry]:
     for video in videos:
         generation = generations.get(video.path, Generation())
         named_seed = seed_in(_name(video))
-        seed = stated_seed(named_seed) if named_seed else generation.seed
+        seed = parse_seed(named_seed) if named_seed else generation.seed
         found.append(replace(video, embedded_prompt=generation.prompt, seed_hint=seed))
     return found
 

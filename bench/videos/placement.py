@@ -19,7 +19,7 @@ from bench.store.run_info import RunInfo
 from bench.videos.manifest import VideoEntry
 from bench.videos.unknown_columns import differing_columns
 from generators.api import TextChange
-from generators.seeds import LARGEST_SEED, stated_seed
+from generators.seeds import LARGEST_SEED, parse_seed
 from metrics.decoding.sources import absolute
 
 
@@ -149,7 +149,7 @@ def _distinct_names(paths: Sequence[str]) -> dict[str, str]:
 
 def _stated_seed(video: VideoEntry) -> int:
     word = video.seed.strip()
-    seed = stated_seed(word)
+    seed = parse_seed(word)
     if seed is None:
         raise ConfigError(
             f"{printable(video.path)}: seed {word!r} is no whole number from 0 to {LARGEST_SEED}; write one, or leave "

@@ -16,8 +16,8 @@ from generators.streaming_t2v.blending import (
     LatentChunk,
     SharedNoise,
     Thresholds,
-    cut,
     randomized_blending,
+    split_into_chunks,
 )
 
 
@@ -135,4 +135,4 @@ def lock_step(chunks: Iterable[LatentChunk], blender: Blender) -> Iterator[Tenso
 
 def check_overlap(chunk: int, overlap: int) -> None:
     """Raise ValueError unless `0 <= overlap <= chunk / 2`."""
-    list(cut((), chunk, overlap))
+    list(split_into_chunks((), chunk, overlap))

@@ -12,7 +12,7 @@ from generators.streaming_t2v import ablations
 from generators.streaming_t2v.cam import FeatureInjector, TemporalAttention
 from generators.streaming_t2v.loading import new_network, read_network
 from generators.streaming_t2v.network import NetworkConfig, StreamingNetwork
-from generators.streaming_t2v.unet import Encoded, VideoUNetConfig
+from generators.streaming_t2v.unet import EncoderOutput, VideoUNetConfig
 
 
 class TemporalMerger(TemporalAttention):
@@ -22,7 +22,7 @@ class TemporalMerger(TemporalAttention):
         super().__init__(channels, head_dim, norm_groups)
         self.positions = positions
         if positions:
-            ablations.number_frames(self.attention)
+            ablations.add_frame_positions(self.attention)
 
     def forward(self, feature: Tensor, memory: Tensor, num_frames: int, num_memory_frames: int) -> Tensor:
         return super().forward(feature, memory, num_frames, num_memory_frames)
@@ -35,9 +35,9 @@ class Injector(FeatureInjector):
         super().__init__(config, head_dim, norm_groups)
         for layer in self.modules():
             if positions and isinstance(layer, TemporalAttention):
-                ablations.number_frames(layer.attention)
+                ablations.add_frame_positions(layer.attention)
 
-    def forward(self, encoded: Encoded, memory: Encoded) -> Encoded:
+    def forward(self, encoded: EncoderOutput, memory: EncoderOutput) -> EncoderOutput:
         return super().forward(encoded, memory)
 
 
@@ -48,8 +48,8 @@ class SparseEncoder(ablations.SparseEncoder):
         return super().embed(ablations.pad_with_mask(frames.transpose(1, 2), num_frames).transpose(1, 2))
 
     def forward(  # type: ignore[override]
-        self, encoded: Encoded, latents: Tensor, timestep: Tensor, text: Tensor, embedded: Tensor
-    ) -> Encoded:
+        self, encoded: EncoderOutput, latents: Tensor, timestep: Tensor, text: Tensor, embedded: Tensor
+    ) -> EncoderOutput:
         return self.add(encoded, super().forward(torch.zeros_like(latents), timestep, text, embedded))
 
 

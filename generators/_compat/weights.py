@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from generators.weights.locations import how_to_get
+from generators.weights.locations import download_instructions
 from generators.weights.table import Weights, weights_table
 
 TABLE = weights_table()
@@ -12,7 +12,7 @@ TABLE = weights_table()
 
 def steps_through_the_gate(entry: Weights, weights_dir: str = "") -> str:
     """Return the download instructions for a gated repository."""
-    return how_to_get(entry, weights_dir, gated=True)
+    return download_instructions(entry, weights_dir, gated=True)
 
 
 def torchvision_folder(weights_dir: str) -> Path:

@@ -19,16 +19,16 @@ from diffusers import DDIMScheduler, UNet2DConditionModel
 from numpy.typing import NDArray
 from torch import Tensor, nn
 
-from generators.mini.latents import LOOK_EVERY, Library, frozen, load_library
+from generators.mini.latent_dataset import EMBEDDING_STRIDE, LatentDataset, frozen_settings, load_latent_dataset
 from generators.streaming_t2v.loading import load_text_encoder
-from generators.training import Recipe, StepRandom, Task, save_halved
+from generators.training import Recipe, StepRandom, TrainingTask, save_half_precision
 
-Numbers = NDArray[np.int64]
+IndexArray = NDArray[np.int64]
 
-HERE = Path(__file__).parent
-CACHE, WEIGHTS = HERE / "cache", HERE / "weights"
+PACKAGE_DIR = Path(__file__).parent
+CACHE_DIR, WEIGHTS_DIR = PACKAGE_DIR / "cache", PACKAGE_DIR / "weights"
 
-SCHEDULE = {
+NOISE_SCHEDULE = {
     "num_train_timesteps": 1000,
     "beta_schedule": "squaredcos_cap_v2",
     "prediction_type": "v_prediction",
@@ -52,14 +52,14 @@ class Batch:
     shown: Any = None
 
 
-class DenoisingTask(Task):
+class DenoisingTask(TrainingTask):
     """Denoising clips given the text, with v-prediction; one caption in ten is left out, for guidance.
 
     A system adds its network (`build`) and, where that is shown more than the text, `draw` and `predict`.
 
     Attributes:
         folder: where the trained network goes, below the folder of all weights.
-        penultimate: the network reads text as those on OpenCLIP-H do (`FrozenText.encode`).
+        penultimate: the network reads text as those on OpenCLIP-H do (`FrozenTextEncoder.encode`).
     """
 
     folder: str
@@ -68,12 +68,12 @@ class DenoisingTask(Task):
     penultimate = False
 
     def __init__(self) -> None:
-        self.library = load_library(CACHE, WEIGHTS)
+        self.library = load_latent_dataset(CACHE_DIR, WEIGHTS_DIR)
 
     @cached_property
-    def text(self) -> FrozenText:
+    def text(self) -> FrozenTextEncoder:
         """The encoder of captions."""
-        return FrozenText()
+        return FrozenTextEncoder()
 
     @cached_property
     def alphas(self) -> Tensor:
@@ -82,13 +82,13 @@ class DenoisingTask(Task):
 
     def schedule(self) -> Tensor:
         """Returns the cumulative alphas [steps] of the noise."""
-        alphas: Tensor = DDIMScheduler(**SCHEDULE).alphas_cumprod
+        alphas: Tensor = DDIMScheduler(**NOISE_SCHEDULE).alphas_cumprod
         return alphas
 
     def draw(self, random: StepRandom) -> Batch:
         """Returns the clips of one step."""
-        clips, captions = draw_clips(self.library, random, self.recipe.batch, self.num_frames)
-        return Batch(clips.transpose(1, 2), left_out(captions, random))
+        clips, captions = sample_clips(self.library, random, self.recipe.batch, self.num_frames)
+        return Batch(clips.transpose(1, 2), drop_captions(captions, random))
 
     def context(self, network: Any, captions: Sequence[str]) -> Tensor:
         """Returns the text as the network reads it, [B, 32, 96]."""
@@ -108,17 +108,17 @@ class DenoisingTask(Task):
         clip = self.draw(random)
         noise = torch.randn(clip.clean.shape, generator=random.noise)
         times = self.times(clip.clean, random)
-        signal, spread = levels(self.alphas, times, noise.ndim)
+        signal, spread = noise_coefficients(self.alphas, times, noise.ndim)
         noisy, velocity = signal * clip.clean + spread * noise, signal * noise - spread * clip.clean
         predicted = self.predict(network, noisy, times, self.context(network, clip.captions), clip)
         return (predicted - velocity).square().mean(), {}
 
     def export(self, network: Any, weights: Path) -> None:
         """Writes the network; text encoder and autoencoder are shared."""
-        save_halved(network, weights / self.folder)
+        save_half_precision(network, weights / self.folder)
 
 
-def write_index(folder: Path, pipeline: str, **parts: str) -> None:
+def write_model_index(folder: Path, pipeline: str, **parts: str) -> None:
     """Writes the `model_index.json` of a pipeline; parts are classes by name, of transformers where they are CLIP's."""
     index = {"_class_name": pipeline} | {
         name: ["transformers" if kind.startswith("CLIP") else "diffusers", kind] for name, kind in parts.items()
@@ -126,14 +126,14 @@ def write_index(folder: Path, pipeline: str, **parts: str) -> None:
     (folder / "model_index.json").write_text(json.dumps(index, indent=1) + "\n", encoding="utf-8")
 
 
-def draw_stills(library: Library, random: StepRandom, batch: int) -> tuple[Tensor, list[str]]:
+def sample_stills(library: LatentDataset, random: StepRandom, batch: int) -> tuple[Tensor, list[str]]:
     """Returns single frames [batch, 4, 8, 8] and their captions."""
     rows = random.scenes.integers(len(library.stills), size=batch)
     return library.stills[torch.as_tensor(rows)].float(), [library.still_captions[i] for i in rows]
 
 
-def draw_clips(
-    library: Library, random: StepRandom, batch: int, num_frames: int, odds: NDArray[np.float64] | None = None
+def sample_clips(
+    library: LatentDataset, random: StepRandom, batch: int, num_frames: int, odds: NDArray[np.float64] | None = None
 ) -> tuple[Tensor, list[str]]:
     """Returns neighbouring frames [batch, num_frames, 4, 8, 8] of random clips, and their captions.
 
@@ -146,34 +146,34 @@ def draw_clips(
     return consecutive_frames(library.clips, rows, starts, num_frames).float(), [library.clip_captions[i] for i in rows]
 
 
-def draw_from_looks(
-    library: Library, random: StepRandom, batch: int, num_frames: int
+def sample_clips_with_embeddings(
+    library: LatentDataset, random: StepRandom, batch: int, num_frames: int
 ) -> tuple[Tensor, list[str], Tensor, Tensor]:
-    """Returns clips as `draw_clips` does, starting at frames that have a stored image embedding.
+    """Returns clips as `sample_clips` does, starting at frames that have a stored image embedding.
 
     Also rows and columns [batch] of their embeddings in the library's `looks`.
     """
     rows = random.scenes.integers(len(library.clips), size=batch)
-    columns = random.scenes.integers((library.clips.shape[1] - num_frames) // LOOK_EVERY + 1, size=batch)
-    clips = consecutive_frames(library.clips, rows, LOOK_EVERY * columns, num_frames).float()
+    columns = random.scenes.integers((library.clips.shape[1] - num_frames) // EMBEDDING_STRIDE + 1, size=batch)
+    clips = consecutive_frames(library.clips, rows, EMBEDDING_STRIDE * columns, num_frames).float()
     return clips, [library.clip_captions[i] for i in rows], torch.as_tensor(rows), torch.as_tensor(columns)
 
 
-def consecutive_frames(clips: Tensor, rows: Numbers, starts: Numbers, num_frames: int) -> Tensor:
+def consecutive_frames(clips: Tensor, rows: IndexArray, starts: IndexArray, num_frames: int) -> Tensor:
     """Returns frames start to start + num_frames - 1 [B, num_frames, ...] of those clips, out of clips [N, T, ...]."""
     return clips[torch.as_tensor(rows)[:, None], torch.as_tensor(starts)[:, None] + torch.arange(num_frames)]
 
 
-def left_out(captions: Sequence[str], random: StepRandom, share: float = 0.1) -> list[str]:
+def drop_captions(captions: Sequence[str], random: StepRandom, share: float = 0.1) -> list[str]:
     """Returns the captions, a random share of them empty, for classifier-free guidance (Ho and Salimans, 2022)."""
     return [text if random.scenes.random() > share else "" for text in captions]
 
 
-class FrozenText:
+class FrozenTextEncoder:
     """The frozen miniature text encoder, with a cache of encoded captions."""
 
-    def __init__(self, weights: Path = WEIGHTS) -> None:
-        self._encoder = load_text_encoder([weights / "text_to_video"], frozen())
+    def __init__(self, weights: Path = WEIGHTS_DIR) -> None:
+        self._encoder = load_text_encoder([weights / "text_to_video"], frozen_settings())
         self._known: dict[tuple[str, bool], Tensor] = {}
 
     def encode(self, captions: Sequence[str], penultimate: bool = False) -> Tensor:
@@ -185,14 +185,14 @@ class FrozenText:
         return torch.stack([self._known[text, penultimate] for text in captions])
 
 
-def levels(alphas: Tensor, times: Tensor, dims: int) -> tuple[Tensor, Tensor]:
+def noise_coefficients(alphas: Tensor, times: Tensor, dims: int) -> tuple[Tensor, Tensor]:
     """Returns the factors (signal, spread) of clean latents and noise, [B, 1, ...] with `dims` axes."""
     alpha = alphas[times].view(-1, *[1] * (dims - 1))
     return alpha.sqrt(), (1 - alpha).sqrt()
 
 
-def start_from_image_model(
-    network: nn.Module, weights: Path = WEIGHTS, rename: Callable[[str], str] = str
+def init_from_image_model(
+    network: nn.Module, weights: Path = WEIGHTS_DIR, rename: Callable[[str], str] = str
 ) -> list[str]:
     """Initialises a network from the text-to-image model where names and shapes match; returns the names copied.
 

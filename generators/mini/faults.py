@@ -17,9 +17,9 @@ from numpy.typing import NDArray
 from generators.api import Frames
 from generators.mini import grammar
 from generators.mini.grammar import Scene
-from generators.mini.world import Clip, Float
+from generators.mini.renderer import Clip, FloatArray
 
-UNITS = {
+STRENGTH_UNITS = {
     "cut": "share of the new scene in the picture",
     "freeze": "frames",
     "loop": "share of the frames that repeat earlier ones",
@@ -35,7 +35,7 @@ UNITS = {
 }
 """Unit of the strength of every kind of fault; see `Fault`."""
 
-DRIFT = np.array([1.0, 0.0, -1.0], dtype=np.float32)
+DRIFT_DIRECTION = np.array([1.0, 0.0, -1.0], dtype=np.float32)
 """Direction of the colour drift in RGB: towards red, as in the over-exposed ends of long videos made chunk by chunk."""
 
 
@@ -44,7 +44,7 @@ class Fault:
     """One fault.
 
     Attributes:
-        kind: a key of `UNITS`:
+        kind: a key of `STRENGTH_UNITS`:
             "cut": from `at` on, a scene in another place covers the picture; 1 is a hard cut, less is translucent;
             "freeze": the picture of frame `at - 1` stands still, then motion goes on where it stopped;
             "loop": the video starts over and over; where it does follows from the strength, `at` is not read;
@@ -68,8 +68,8 @@ class Fault:
     every: int = 0
 
     def __post_init__(self) -> None:
-        if self.kind not in UNITS:
-            raise ValueError(f"no fault is called {self.kind!r}; there are {', '.join(UNITS)}")
+        if self.kind not in STRENGTH_UNITS:
+            raise ValueError(f"no fault is called {self.kind!r}; there are {', '.join(STRENGTH_UNITS)}")
         if self.strength < 0 or self.at < 1 or self.every < 0:
             raise ValueError(f"a fault needs strength >= 0, at >= 1 and every >= 0, not {self}")
         if self.kind in ("cut", "identity") and self.strength > 1:
@@ -82,7 +82,7 @@ class FaultyClip:
     """A clip with one fault in it; deterministic, any part of it can be asked for.
 
     Args:
-        seed: as for `generators.mini.world.Clip`; it also fixes the flicker and what takes the object's or the scene's
+        seed: as for `generators.mini.renderer.Clip`; it also fixes the flicker and what takes the object's or the scene's
             place.
         num_frames: length, which some faults grow towards; > fault.at.
 
@@ -97,14 +97,14 @@ class FaultyClip:
             raise ValueError(f"a fault at frame {fault.at} needs a longer clip than {num_frames} frames")
         self.num_frames, self.fault = num_frames, fault
         self._clip = Clip(scene, seed)
-        self._other = _other(scene, seed, fault.kind)
-        self.times = _times(fault, num_frames)
-        self._opacity = _opacity(fault, num_frames)
-        self._shift = _shift(fault, num_frames, seed)
-        self._sigma = _growing(fault, num_frames) if fault.kind == "blur" else np.zeros(num_frames, np.float32)
+        self._other = _overlay_clip(scene, seed, fault.kind)
+        self.times = _source_times(fault, num_frames)
+        self._opacity = _overlay_opacity(fault, num_frames)
+        self._shift = _color_shift(fault, num_frames, seed)
+        self._sigma = _linear_ramp(fault, num_frames) if fault.kind == "blur" else np.zeros(num_frames, np.float32)
         spoilt = (self._opacity > 0) | (self._shift != 0).any(axis=1) | (self._sigma > 0)
         self.affected: NDArray[np.bool_] = spoilt | (self.times != np.arange(num_frames))
-        self.jumps = _jumps(fault, self.times)
+        self.jumps = _find_jumps(fault, self.times)
 
     def render(self, start: int, stop: int) -> Frames:
         """Returns frames start <= t < stop, uint8 [stop - start, 64, 64, 3]."""
@@ -113,17 +113,17 @@ class FaultyClip:
         opacity = self._opacity[part, None, None, None]
         if self._other is not None and opacity.any():
             other = self._other.render_at(self.times[part])
-            frames = _rounded(frames + opacity * (other.astype(np.float32) - frames))
+            frames = _to_uint8(frames + opacity * (other.astype(np.float32) - frames))
         if self._shift[part].any():
-            frames = _rounded(frames + self._shift[part, None, None, :])
-        return _blurred(frames, self._sigma[part]) if self._sigma[part].any() else frames
+            frames = _to_uint8(frames + self._shift[part, None, None, :])
+        return _blur(frames, self._sigma[part]) if self._sigma[part].any() else frames
 
     def stream(self, chunk: int = 64) -> Iterator[Frames]:
         """Yields all frames in order, in chunks of at most `chunk`."""
         for start in range(0, self.num_frames, chunk):
             yield self.render(start, min(start + chunk, self.num_frames))
 
-    def flow(self, index: int, size: int = 64) -> tuple[Float, NDArray[np.bool_]]:
+    def flow(self, index: int, size: int = 64) -> tuple[FloatArray, NDArray[np.bool_]]:
         """Returns exact flow and occlusion from frame `index` to the next; see `Clip.flow`."""
         if self.fault.kind == "cut" and index + 1 in self.jumps:
             raise ValueError(f"frame {index + 1} shows another scene: there is no flow across a cut")
@@ -131,7 +131,7 @@ class FaultyClip:
         return self._clip.flow(float(self.times[index]), step, size)
 
 
-def spliced(clips: Sequence[Clip], cuts: Sequence[int], num_frames: int, chunk: int = 64) -> Iterator[Frames]:
+def splice_clips(clips: Sequence[Clip], cuts: Sequence[int], num_frames: int, chunk: int = 64) -> Iterator[Frames]:
     """Yields frames that show one clip after the other, in order, in chunks.
 
     Args:
@@ -144,36 +144,38 @@ def spliced(clips: Sequence[Clip], cuts: Sequence[int], num_frames: int, chunk: 
             yield clip.render(start, min(start + chunk, last))
 
 
-def with_noise(frames: Frames, grey_levels: NDArray[np.floating], seed: int) -> Frames:
+def add_noise(frames: Frames, grey_levels: NDArray[np.floating], seed: int) -> Frames:
     """Returns frames [T, H, W, 3] with independent normal noise of a standard deviation [T] in every pixel."""
     noise = np.random.default_rng([seed, 3]).standard_normal(frames.shape, dtype=np.float32)
-    return _rounded(frames + grey_levels.astype(np.float32)[:, None, None, None] * noise)
+    return _to_uint8(frames + grey_levels.astype(np.float32)[:, None, None, None] * noise)
 
 
-def elsewhere(scene: Scene, rng: np.random.Generator) -> Scene:
+def change_background(scene: Scene, rng: np.random.Generator) -> Scene:
     """Returns a random scene with another background."""
     while (other := grammar.random_scene(rng)).background == scene.background:
         pass
     return other
 
 
-def other_object(scene: Scene, rng: np.random.Generator) -> Scene:
+def change_first_object(scene: Scene, rng: np.random.Generator) -> Scene:
     """Returns the scene with its first object in another colour and shape that can be told from the background."""
     thing = scene.things[0]
-    taken = {t.colour for t in scene.things} | {c for c, ground in grammar.CAMOUFLAGE if ground == scene.background}
-    colour = str(rng.choice([c for c in grammar.COLOURS if c not in taken]))
+    taken = {t.colour for t in scene.things} | {
+        c for c, ground in grammar.LOW_CONTRAST_PAIRS if ground == scene.background
+    }
+    colour = str(rng.choice([c for c in grammar.COLORS if c not in taken]))
     shape = str(rng.choice([s for s in grammar.SHAPES if s != thing.shape]))
     return replace(scene, things=(replace(thing, colour=colour, shape=shape), *scene.things[1:]))
 
 
-def _other(scene: Scene, seed: int, kind: str) -> Clip | None:
+def _overlay_clip(scene: Scene, seed: int, kind: str) -> Clip | None:
     rng = np.random.default_rng([seed, 1])
     if kind == "identity":
-        return Clip(other_object(scene, rng), seed)  # the same seed: the same path, size and ground
-    return Clip(elsewhere(scene, rng), seed + 1) if kind == "cut" else None
+        return Clip(change_first_object(scene, rng), seed)  # the same seed: the same path, size and ground
+    return Clip(change_background(scene, rng), seed + 1) if kind == "cut" else None
 
 
-def _times(fault: Fault, num_frames: int) -> Float:
+def _source_times(fault: Fault, num_frames: int) -> FloatArray:
     """Returns the time of the sound clip that every frame shows, [num_frames]."""
     frame = np.arange(num_frames)
     if fault.kind == "freeze":
@@ -192,27 +194,27 @@ def _times(fault: Fault, num_frames: int) -> Float:
     return frame.astype(np.float32)
 
 
-def _growing(fault: Fault, num_frames: int) -> Float:
+def _linear_ramp(fault: Fault, num_frames: int) -> FloatArray:
     """Returns 0 before `at`, then a straight line up to the strength at the last frame, [num_frames]."""
     frame = np.arange(num_frames)
     share = np.clip((frame - fault.at + 1) / (num_frames - fault.at), 0, 1)
     return (fault.strength * share).astype(np.float32)
 
 
-def _opacity(fault: Fault, num_frames: int) -> Float:
+def _overlay_opacity(fault: Fault, num_frames: int) -> FloatArray:
     """Returns the share of the other clip in every frame, [num_frames]."""
     if fault.kind == "identity":
-        return _growing(fault, num_frames)
+        return _linear_ramp(fault, num_frames)
     shown = fault.strength if fault.kind == "cut" else 0.0
     return np.where(np.arange(num_frames) < fault.at, 0, shown).astype(np.float32)
 
 
-def _shift(fault: Fault, num_frames: int, seed: int) -> Float:
+def _color_shift(fault: Fault, num_frames: int, seed: int) -> FloatArray:
     """Returns what is added to every frame's colour in grey levels, [num_frames, 3]."""
     if fault.kind == "drift":
-        return _growing(fault, num_frames)[:, None] * DRIFT
+        return _linear_ramp(fault, num_frames)[:, None] * DRIFT_DIRECTION
     if fault.kind == "exposure":
-        return np.repeat(_growing(fault, num_frames)[:, None], 3, axis=1)
+        return np.repeat(_linear_ramp(fault, num_frames)[:, None], 3, axis=1)
     if fault.kind == "dip":
         share = (np.arange(num_frames) - fault.at) / max(1, num_frames - 2 * fault.at)
         wave = np.where((share > 0) & (share < 1), np.sin(np.pi * np.clip(share, 0, 1)), 0)
@@ -224,14 +226,14 @@ def _shift(fault: Fault, num_frames: int, seed: int) -> Float:
     return shift
 
 
-def _jumps(fault: Fault, times: Float) -> tuple[int, ...]:
+def _find_jumps(fault: Fault, times: FloatArray) -> tuple[int, ...]:
     if fault.kind == "cut":
         return (fault.at,) if fault.strength > 0 else ()
     step = np.diff(times)
     return tuple(int(i) + 1 for i in np.flatnonzero((step < 0) | (step > 1)))
 
 
-def _blurred(frames: Frames, sigma: Float) -> Frames:
+def _blur(frames: Frames, sigma: FloatArray) -> Frames:
     """Returns frames [T, H, W, 3] blurred by a Gaussian of sigma [T] pixels each; the border is reflected."""
     import cv2
 
@@ -240,6 +242,6 @@ def _blurred(frames: Frames, sigma: Float) -> Frames:
     return np.stack(blurred)
 
 
-def _rounded(image: NDArray[Any]) -> Frames:
+def _to_uint8(image: NDArray[Any]) -> Frames:
     rounded: Frames = (np.clip(image, 0, 255) + 0.5).astype(np.uint8)
     return rounded

@@ -12,11 +12,11 @@ from transformers import CLIPTokenizer
 
 from generators.mini.grammar import PHRASES
 
-LENGTH = 32
+PROMPT_LENGTH = 32
 """Tokens of a prompt for the generators: the grammar's longest sentence has 30, CLIP's 77 cost twice the time."""
 
 
-def build_tokenizer(length: int = LENGTH) -> CLIPTokenizer:
+def build_tokenizer(length: int = PROMPT_LENGTH) -> CLIPTokenizer:
     """Returns the tokenizer for `length` tokens; always the same one, since the corpus is the grammar itself."""
     letters = Tokenizer(models.BPE(end_of_word_suffix="</w>"))
     letters.pre_tokenizer = pre_tokenizers.Sequence(

@@ -13,24 +13,24 @@ from types import ModuleType
 import torch
 
 import generators.mini.tasks
-from generators.training import Task, train
+from generators.training import TrainingTask, train
 
-HERE = Path(__file__).parent
+PACKAGE_DIR = Path(__file__).parent
 
 
-def tasks_of(package: ModuleType, ending: str = "") -> dict[str, type[Task]]:
+def find_tasks(package: ModuleType, ending: str = "") -> dict[str, type[TrainingTask]]:
     """Returns the tasks by name that stand in the modules of a package whose names have this ending."""
     tasks = {}
     for module in walk_packages(package.__path__, f"{package.__name__}."):
         if module.name.endswith(ending):
             for value in vars(import_module(module.name)).values():
                 own = isinstance(value, type) and value.__module__ == module.name
-                if own and issubclass(value, Task) and "name" in vars(value):
+                if own and issubclass(value, TrainingTask) and "name" in vars(value):
                     tasks[value.name] = value
     return tasks
 
 
-def command_line(program: str, description: str) -> argparse.ArgumentParser:
+def build_parser(program: str, description: str) -> argparse.ArgumentParser:
     """Returns the options that the training of every miniature network has."""
     parser = argparse.ArgumentParser(prog=program, description=description)
     add = parser.add_argument
@@ -41,13 +41,13 @@ def command_line(program: str, description: str) -> argparse.ArgumentParser:
     add("--device", default="cpu")
     add("--threads", type=int, default=torch.get_num_threads())
     add("--until", type=int, help="stop after this many steps in all")
-    add("--cache", type=Path, default=HERE / "cache", help="checkpoints and logs")
-    add("--weights", type=Path, default=HERE / "weights", help="where finished networks go")
+    add("--cache", type=Path, default=PACKAGE_DIR / "cache", help="checkpoints and logs")
+    add("--weights", type=Path, default=PACKAGE_DIR / "weights", help="where finished networks go")
     return parser
 
 
-def train_as_asked(make_task: Callable[[], Task], options: argparse.Namespace) -> None:
-    """Trains a task with the options of `command_line`, printing the loss; it is made on their device."""
+def train_with_options(make_task: Callable[[], TrainingTask], options: argparse.Namespace) -> None:
+    """Trains a task with the options of `build_parser`, printing the loss; it is made on their device."""
     torch.set_num_threads(options.threads)
     torch.set_default_device(options.device)
     torch.set_float32_matmul_precision("high")  # TF32 on GPUs that have it
@@ -59,13 +59,13 @@ def train_as_asked(make_task: Callable[[], Task], options: argparse.Namespace) -
             print(f"step {step}: loss {loss:.4f}", flush=True)
 
 
-def train_named(known: Mapping[str, type[Task]], program: str, description: str) -> None:
+def train_from_command_line(known: Mapping[str, type[TrainingTask]], program: str, description: str) -> None:
     """Trains the task that the command line names."""
-    parser = command_line(program, description)
+    parser = build_parser(program, description)
     parser.add_argument("name", choices=known)
     options = parser.parse_args()
-    train_as_asked(known[options.name], options)
+    train_with_options(known[options.name], options)
 
 
 if __name__ == "__main__":
-    train_named(tasks_of(generators.mini.tasks), "python -m generators.mini.train", __doc__ or "")
+    train_from_command_line(find_tasks(generators.mini.tasks), "python -m generators.mini.train", __doc__ or "")

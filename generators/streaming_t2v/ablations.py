@@ -15,9 +15,9 @@ from diffusers.models.attention_processor import Attention
 from torch import Tensor, nn
 
 from generators.streaming_t2v.blending import LatentChunk, SharedNoise
-from generators.streaming_t2v.cam import FeatureExtractor, FrameEncoder, start_at_zero
-from generators.streaming_t2v.network import Conditioning, NetworkConfig, StreamingNetwork, encoder_half, named
-from generators.streaming_t2v.unet import Encoded, VideoUNetConfig, video_unet
+from generators.streaming_t2v.cam import FeatureExtractor, FrameEncoder, zero_init
+from generators.streaming_t2v.network import Conditioning, NetworkConfig, StreamingNetwork, add_prefix, encoder_half
+from generators.streaming_t2v.unet import EncoderOutput, VideoUNetConfig, video_unet
 
 __all__ = [
     "Concatenation",
@@ -26,9 +26,9 @@ __all__ = [
     "SparseEncoder",
     "SparseEncoding",
     "WithoutCam",
+    "add_frame_positions",
     "frame_positions",
     "network_class",
-    "number_frames",
     "pad_with_mask",
 ]
 
@@ -49,11 +49,13 @@ class WithoutCam(StreamingNetwork):
     def remember(self, frames: Tensor) -> Tensor | None:
         return None
 
-    def inject(self, encoded: Encoded, latents: Tensor, timestep: Tensor, conditioning: Conditioning) -> Encoded:
+    def inject(
+        self, encoded: EncoderOutput, latents: Tensor, timestep: Tensor, conditioning: Conditioning
+    ) -> EncoderOutput:
         return encoded
 
     def inherited(self, base: Mapping[str, Tensor]) -> dict[str, Tensor]:
-        return named("unet.", base)
+        return add_prefix("unet.", base)
 
 
 class Concatenation(WithoutCam):
@@ -89,12 +91,14 @@ class SparseEncoding(StreamingNetwork):
     def remember(self, frames: Tensor) -> Tensor:
         return self.sparse.embed(pad_with_mask(frames.transpose(1, 2), self.config.window).transpose(1, 2))
 
-    def inject(self, encoded: Encoded, latents: Tensor, timestep: Tensor, conditioning: Conditioning) -> Encoded:
+    def inject(
+        self, encoded: EncoderOutput, latents: Tensor, timestep: Tensor, conditioning: Conditioning
+    ) -> EncoderOutput:
         seen = self.sparse(torch.zeros_like(latents), timestep, conditioning.text, conditioning.frames)
         return self.sparse.add(encoded, seen)
 
     def inherited(self, base: Mapping[str, Tensor]) -> dict[str, Tensor]:
-        return named("unet.", base) | named("sparse.encoder.", encoder_half(base))
+        return add_prefix("unet.", base) | add_prefix("sparse.encoder.", encoder_half(base))
 
 
 class SparseEncoder(FeatureExtractor):
@@ -108,10 +112,10 @@ class SparseEncoder(FeatureExtractor):
         super().__init__(unet, frame_encoder)
         self.skips = nn.ModuleList(nn.Conv2d(width, width, 1) for width in config.skip_channels)
         self.middle = nn.Conv2d(config.block_out_channels[-1], config.block_out_channels[-1], 1)
-        start_at_zero(self.skips)
-        start_at_zero(self.middle)
+        zero_init(self.skips)
+        zero_init(self.middle)
 
-    def add(self, encoded: Encoded, seen: Encoded) -> Encoded:
+    def add(self, encoded: EncoderOutput, seen: EncoderOutput) -> EncoderOutput:
         """The UNet's features plus the encoder's, each through a convolution that starts at zero."""
         skips = tuple(
             skip + zero(feature) for zero, skip, feature in zip(self.skips, encoded.skips, seen.skips, strict=True)
@@ -133,10 +137,10 @@ class NumberedFrames(StreamingNetwork):
         super().add_short_term_memory(config)
         for module in self.injector.modules():
             if isinstance(module, Attention):
-                number_frames(module)
+                add_frame_positions(module)
 
 
-def number_frames(attention: Attention) -> None:
+def add_frame_positions(attention: Attention) -> None:
     """Lets a temporal attention add its frame's position to every query and key.
 
     Queries have that of their frame in the window, whose first frames the conditioning frames are: without it no query

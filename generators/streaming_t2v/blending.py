@@ -31,10 +31,10 @@ __all__ = [
     "SharedNoise",
     "Solver",
     "Thresholds",
-    "cut",
+    "chunk_ranges",
     "random_thresholds",
     "randomized_blending",
-    "spans",
+    "split_into_chunks",
 ]
 
 Blending = Literal["paper", "released", "shared_noise", "independent"]
@@ -176,7 +176,7 @@ class ChunkedDenoising:
         return chunk.latents if chunk.index == 0 else chunk.latents[:, self.overlap :]
 
 
-def cut(frames: Iterable[Tensor], chunk: int, overlap: int) -> Iterator[LatentChunk]:
+def split_into_chunks(frames: Iterable[Tensor], chunk: int, overlap: int) -> Iterator[LatentChunk]:
     """Yields the chunks of a stream of latent frames [C, h, w]; a tail that fills no chunk becomes a shorter one."""
     if chunk < 1 or not 0 <= 2 * overlap <= chunk:
         raise ValueError(
@@ -194,7 +194,7 @@ def cut(frames: Iterable[Tensor], chunk: int, overlap: int) -> Iterator[LatentCh
         yield LatentChunk(index, index * (chunk - overlap), torch.stack(held, dim=1), is_last=True)
 
 
-def spans(num_frames: int, chunk: int, overlap: int) -> list[tuple[int, int]]:
+def chunk_ranges(num_frames: int, chunk: int, overlap: int) -> list[tuple[int, int]]:
     """(first frame, end) of every chunk of a video."""
-    chunks = cut(torch.empty(num_frames, 0), chunk, overlap)
+    chunks = split_into_chunks(torch.empty(num_frames, 0), chunk, overlap)
     return [(piece.start, piece.start + piece.latents.shape[1]) for piece in chunks]

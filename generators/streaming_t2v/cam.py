@@ -21,18 +21,18 @@ from diffusers.models.attention_processor import Attention
 from diffusers.models.controlnets.controlnet import ControlNetConditioningEmbedding
 from torch import Tensor, nn
 
-from generators.streaming_t2v.unet import Encoded, EncoderHalf, VideoUNetConfig, encode, share_text_between_frames
+from generators.streaming_t2v.unet import EncoderHalf, EncoderOutput, VideoUNetConfig, encode, share_text_between_frames
 
 __all__ = [
-    "LOGIT_AT_START",
+    "INITIAL_LOGIT",
     "FeatureExtractor",
     "FeatureInjector",
     "FrameEncoder",
     "TemporalAttention",
-    "start_at_zero",
+    "zero_init",
 ]
 
-LOGIT_AT_START = 16.0
+INITIAL_LOGIT = 16.0
 """Attention logit, when training starts, of a feature of unit variance with itself."""
 
 
@@ -57,7 +57,7 @@ class FeatureExtractor(nn.Module):
         features: Tensor = self.controlnet_cond_embedding(frames.flatten(0, 1))
         return features
 
-    def forward(self, latents: Tensor, timestep: Tensor, text: Tensor, embedded: Tensor) -> Encoded:
+    def forward(self, latents: Tensor, timestep: Tensor, text: Tensor, embedded: Tensor) -> EncoderOutput:
         """Features of K frames: the first K noisy ones of the window, with `embedded` added to them.
 
         Args:
@@ -77,7 +77,7 @@ class FeatureInjector(nn.Module):
         self.skips = nn.ModuleList(TemporalAttention(width, head_dim, norm_groups) for width in config.skip_channels)
         self.middle = TemporalAttention(config.block_out_channels[-1], head_dim, norm_groups)
 
-    def forward(self, encoded: Encoded, seen: Encoded) -> Encoded:
+    def forward(self, encoded: EncoderOutput, seen: EncoderOutput) -> EncoderOutput:
         """The UNet's features after they have attended to the extractor's."""
         frames = (encoded.num_frames, seen.num_frames)
         skips = tuple(
@@ -113,20 +113,20 @@ class TemporalAttention(nn.Module):
             if layer.bias is not None:
                 nn.init.zeros_(layer.bias)
         with torch.no_grad():
-            attention.to_q.weight.mul_(LOGIT_AT_START / head_dim**0.5)
-        start_at_zero(self.proj_out)
+            attention.to_q.weight.mul_(INITIAL_LOGIT / head_dim**0.5)
+        zero_init(self.proj_out)
 
     def forward(self, skip: Tensor, seen: Tensor, num_frames: int, num_seen: int) -> Tensor:
         """The skip feature [(B F), C, h, w] after it has attended to the extractor's [(B K), C, h, w]."""
         clip = torch.unflatten(skip, 0, (-1, num_frames)).transpose(1, 2)
-        queries = self.proj_in(_per_pixel(self.norm(clip)))  # statistics over time and space
-        keys = _per_pixel(torch.unflatten(seen, 0, (-1, num_seen)).transpose(1, 2))
+        queries = self.proj_in(_to_pixel_sequences(self.norm(clip)))  # statistics over time and space
+        keys = _to_pixel_sequences(torch.unflatten(seen, 0, (-1, num_seen)).transpose(1, 2))
         attended = self.attention(queries, encoder_hidden_states=keys)  # eq. 4
         injected = torch.unflatten(self.proj_out(attended), 0, (-1, *skip.shape[2:])).permute(0, 3, 4, 1, 2)
         return skip + injected.reshape(skip.shape)  # eq. 5
 
 
-def _per_pixel(clip: Tensor) -> Tensor:
+def _to_pixel_sequences(clip: Tensor) -> Tensor:
     """One sequence of frames for every pixel, [(B h w), F, C], of a clip [B, C, F, h, w]."""
     return clip.permute(0, 3, 4, 2, 1).flatten(0, 2)
 
@@ -149,7 +149,7 @@ class FrameEncoder(ControlNetConditioningEmbedding):  # type: ignore[misc]
             nn.init.zeros_(layer.bias)
 
 
-def start_at_zero(layer: nn.Module) -> None:
+def zero_init(layer: nn.Module) -> None:
     """Sets the parameters of a layer to zero, so that what follows it adds nothing when training starts."""
     for parameter in layer.parameters():
         nn.init.zeros_(parameter)

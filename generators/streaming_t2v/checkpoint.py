@@ -24,18 +24,18 @@ from transformers import CLIPTextConfig, CLIPTextModel, CLIPVisionConfig, CLIPVi
 from generators.checkpoints import (
     CheckpointError,
     Tensors,
-    by_network,
+    group_by_network,
     read_tensors,
-    renamed,
+    rename_tensors,
     write_networks,
 )
-from generators.streaming_t2v.lvdm_keys import convert_lvdm_keys
+from generators.components.lvdm_keys import convert_lvdm_keys
 from generators.streaming_t2v.network import NetworkConfig, StreamingNetwork
 
 __all__ = [
-    "AUTOENCODER",
-    "RENAMED",
-    "UNUSED",
+    "AUTOENCODER_CONFIG",
+    "RENAME_RULES",
+    "UNUSED_KEYS",
     "convert_refiner",
     "convert_streaming",
     "map_checkpoint",
@@ -44,7 +44,7 @@ __all__ = [
     "released_modules",
 ]
 
-UNUSED = {
+UNUSED_KEYS = {
     r"image_encoder\.model\.(positional_embedding|token_embedding\.weight|ln_final\.(weight|bias)|text_projection)":
         "left over from open_clip's text tower, whose transformer the authors removed; only images are encoded",
     r"image_encoder\.model\.logit_scale": "temperature of CLIP's contrastive loss; only embeddings are read",
@@ -55,7 +55,7 @@ UNUSED = {
 
 _VISUAL, _LAYER = r"image_encoder\.model\.visual", r"image_encoder\.model\.visual\.transformer\.resblocks\.(\d+)"
 _VISION = "image_encoder.vision_model"
-RENAMED: dict[str, str | tuple[str, ...]] = {
+RENAME_RULES: dict[str, str | tuple[str, ...]] = {
     r"base_model\.cross_attention_merger_down_blocks\.(\d+)\.temporal_transformer": r"network.injector.skips.\1",
     r"base_model\.cross_attention_merger_mid_block\.temporal_transformer": "network.injector.middle",
     r"base_model\.(.+\.attn2)\.(conv|conv_ln|alpha)": r"network.unet.\1.processor.\2",
@@ -83,7 +83,7 @@ RENAMED: dict[str, str | tuple[str, ...]] = {
 }
 """What released names begin with, and our names, which begin with the network's folder; the first that fits counts."""
 
-AUTOENCODER = {
+AUTOENCODER_CONFIG = {
     "block_out_channels": (128, 256, 512, 512),
     "down_block_types": ("DownEncoderBlock2D",) * 4,
     "up_block_types": ("UpDecoderBlock2D",) * 4,
@@ -95,10 +95,10 @@ AUTOENCODER = {
 
 def map_checkpoint(state_dict: Mapping[str, Tensor]) -> dict[str, Tensors]:
     """The released tensors under our names, by network: "network", "vae", "text_encoder" and "image_encoder"."""
-    tensors = renamed(state_dict, dict.fromkeys(UNUSED, ()) | RENAMED, "StreamingT2V")
+    tensors = rename_tensors(state_dict, dict.fromkeys(UNUSED_KEYS, ()) | RENAME_RULES, "StreamingT2V")
     if (projection := "image_encoder.visual_projection.weight") in tensors:
         tensors[projection] = tensors[projection].T.contiguous()
-    return by_network(tensors)
+    return group_by_network(tensors)
 
 
 def released_modules() -> dict[str, nn.Module]:
@@ -117,7 +117,7 @@ def released_modules() -> dict[str, nn.Module]:
     with torch.device("meta"):
         return {
             "network": StreamingNetwork(NetworkConfig()),
-            "vae": AutoencoderKL(**AUTOENCODER, sample_size=256),
+            "vae": AutoencoderKL(**AUTOENCODER_CONFIG, sample_size=256),
             "text_encoder": CLIPTextModel(text),
             "image_encoder": CLIPVisionModelWithProjection(vision),
         }

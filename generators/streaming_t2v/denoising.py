@@ -19,11 +19,11 @@ from torch import Tensor, nn
 from torch.nn.functional import conv2d, mse_loss
 
 from generators.streaming_t2v.cam import FrameEncoder
-from generators.streaming_t2v.clips import Sample, SampleSource
 from generators.streaming_t2v.network import StreamingNetwork
-from generators.training import Recipe, StepRandom, Task, trained
+from generators.streaming_t2v.training_samples import Sample, SampleSource
+from generators.training import Recipe, StepRandom, TrainingTask, trainable_parameters
 
-Trained = Literal["released", "memories", "miniature"]
+TrainedParts = Literal["released", "memories", "miniature"]
 """Which parameters are trained.
 
 released: everything but the temporal layers of the base model, as in the released last stage.
@@ -46,12 +46,12 @@ NETWORK_PARTS = {
 }
 """Parts of the network (what their parameters' names contain); the first that matches counts."""
 
-WARM_UP_RATE = 3e-3
+WARM_UP_LEARNING_RATE = 3e-3
 """Peak learning rate of the frame encoder's warm-up."""
 
 
 @dataclass(frozen=True)
-class ParameterRow:
+class ParameterCount:
     """One row of the table of what is trained."""
 
     part: str
@@ -59,12 +59,12 @@ class ParameterRow:
     trained: int
 
 
-def network_part_of(name: str) -> str:
+def network_part(name: str) -> str:
     """The part of the network a parameter belongs to."""
     return next(part for part, marks in NETWORK_PARTS.items() if any(mark in f".{name}" for mark in marks))
 
 
-def choose_trained(network: StreamingNetwork, trained: Trained) -> None:
+def set_trainable(network: StreamingNetwork, trained: TrainedParts) -> None:
     """Freezes what is not trained.
 
     The input convolution of a network that reads conditioning frames by concatenation always is.
@@ -74,8 +74,8 @@ def choose_trained(network: StreamingNetwork, trained: Trained) -> None:
         parameter.requires_grad_((concat and name.startswith("unet.conv_in.")) or _is_trained(name, trained, concat))
 
 
-def _is_trained(name: str, trained: Trained, concat: bool) -> bool:
-    part = network_part_of(name)
+def _is_trained(name: str, trained: TrainedParts, concat: bool) -> bool:
+    part = network_part(name)
     if trained == "released":
         return part != "base model: temporal layers"
     if trained == "memories":
@@ -87,14 +87,14 @@ def _is_trained(name: str, trained: Trained, concat: bool) -> bool:
     return not part.startswith("base model")
 
 
-def parameter_table(network: StreamingNetwork) -> list[ParameterRow]:
+def parameter_table(network: StreamingNetwork) -> list[ParameterCount]:
     """How many parameters each part has and how many of them are trained, parts without any left out."""
     counts = {part: [0, 0] for part in NETWORK_PARTS}
     for name, parameter in network.named_parameters():
-        count = counts[network_part_of(name)]
+        count = counts[network_part(name)]
         count[0] += parameter.numel()
         count[1] += parameter.numel() * parameter.requires_grad
-    return [ParameterRow(part, total, on) for part, (total, on) in counts.items() if total]
+    return [ParameterCount(part, total, on) for part, (total, on) in counts.items() if total]
 
 
 def denoising_loss(
@@ -140,7 +140,7 @@ class WindowPredictor(nn.Module):
 
 
 @dataclass
-class StreamingTask(Task):
+class StreamingTask(TrainingTask):
     """A streaming network for the loop in `generators.training`, which writes it into the folder `network`.
 
     Attributes:
@@ -156,16 +156,16 @@ class StreamingTask(Task):
     data: SampleSource
     scheduler: DDIMScheduler
     recipe: Recipe
-    trained: Trained = "released"
+    trained: TrainedParts = "released"
     noise_draws: int = 1
 
     def build(self) -> nn.Module:
-        choose_trained(self.network, self.trained)
+        set_trainable(self.network, self.trained)
         return WindowPredictor(self.network)
 
     def groups(self, network: nn.Module) -> list[dict[str, Any]]:
         """All parameters decay, as released."""
-        return [{"params": trained(network)}]
+        return [{"params": trainable_parameters(network)}]
 
     def loss(self, network: nn.Module, random: StepRandom) -> tuple[Tensor, dict[str, float | Tensor]]:
         samples = [self.data.sample(random.scenes) for _ in range(self.recipe.batch)]
@@ -191,10 +191,10 @@ def warm_up_frame_encoder(
     if encoder is None:
         return
     first = network.unet.conv_in.weight.detach()
-    optimiser = torch.optim.AdamW(encoder.parameters(), lr=WARM_UP_RATE)
+    optimiser = torch.optim.AdamW(encoder.parameters(), lr=WARM_UP_LEARNING_RATE)
     for step in range(steps):
         for group in optimiser.param_groups:
-            group["lr"] = WARM_UP_RATE * 0.5 * (1 + math.cos(math.pi * step / steps))
+            group["lr"] = WARM_UP_LEARNING_RATE * 0.5 * (1 + math.cos(math.pi * step / steps))
         rng = StepRandom.of("frame_encoder", step, seed=seed).scenes
         samples = [data.sample(rng) for _ in range(batch)]
         frames = torch.cat([sample.frames for sample in samples]).to(first)

@@ -2,7 +2,7 @@
 
 A folder of weights holds one sub-folder per network (`network`, `vae`, `text_encoder`, `image_encoder`, …). What the
 method's own folder lacks is loaded from the base model's, which has the same frozen networks. A folder with the
-released checkpoint is converted first (`generators.weights.converted`).
+released checkpoint is converted first (`generators.weights.conversion`).
 """
 
 from __future__ import annotations
@@ -19,19 +19,19 @@ from torch import Tensor
 from transformers import CLIPTextModel, CLIPTokenizer, CLIPVisionModelWithProjection
 
 from generators.checkpoints import CheckpointError
-from generators.pipelines import PipelineSettings, load_network, silenced, torch_dtype
+from generators.components.derived_network import CONFIG_FILE, load_derived_network, required_base_fingerprint
+from generators.components.encoders import CLIP_MEAN, CLIP_STD, ImageEncoder, LatentCodec, TextEncoder
+from generators.pipelines import PipelineSettings, load_network, quiet_libraries, torch_dtype
 from generators.streaming_t2v.ablations import network_class
 from generators.streaming_t2v.checkpoint import convert_refiner, convert_streaming
-from generators.streaming_t2v.encoders import CLIP_MEAN, CLIP_STD, ImageEncoder, LatentCodec, TextEncoder
 from generators.streaming_t2v.network import NetworkConfig, StreamingNetwork
 from generators.streaming_t2v.refiner import pad_rows_when_downsampling
-from generators.streaming_t2v.storage import CONFIG_FILE, needs_base, read_stored
 from generators.streaming_t2v.unet import VideoUNetConfig
 from generators.weights import MissingWeightsError, resolve_weights
-from generators.weights.converted import opened
+from generators.weights.conversion import find_or_convert
 
 __all__ = [
-    "FIXED_SIZES",
+    "LEGACY_UNET_SETTINGS",
     "find_component",
     "load_base",
     "load_codec",
@@ -51,7 +51,11 @@ __all__ = [
 
 _CONFIG_FILES = {"tokenizer": "tokenizer_config.json", "scheduler": "scheduler_config.json"}
 
-FIXED_SIZES = {"transformer_in_heads": 8, "transformer_in_norm_groups": None, "temporal_conv_norm_groups": None}
+LEGACY_UNET_SETTINGS = {
+    "transformer_in_heads": 8,
+    "transformer_in_norm_groups": None,
+    "temporal_conv_norm_groups": None,
+}
 """What earlier configurations also said of the UNet: sizes that diffusers gives it."""
 
 
@@ -68,12 +72,14 @@ def find_component(name: str, folders: Sequence[Path]) -> Path:
 def streaming_folder(location: str, weights_dir: str) -> Path:
     """The folder of a streaming network; a released checkpoint found there is converted first."""
     folder = resolve_weights(location, weights_dir)
-    return opened(folder, "network", ("streaming_t2v.ckpt",), convert_streaming, weights_dir)
+    return find_or_convert(folder, "network", ("streaming_t2v.ckpt",), convert_streaming, weights_dir)
 
 
 def refiner_folder(location: str, weights_dir: str) -> Path:
     """The folder of a refiner; a released file found there is converted first."""
-    return opened(resolve_weights(location, weights_dir), "unet", ("*.pth", "*.ckpt"), convert_refiner, weights_dir)
+    return find_or_convert(
+        resolve_weights(location, weights_dir), "unet", ("*.pth", "*.ckpt"), convert_refiner, weights_dir
+    )
 
 
 def streaming_config(folder: Path) -> NetworkConfig:
@@ -84,14 +90,16 @@ def streaming_config(folder: Path) -> NetworkConfig:
 def read_config(path: Path) -> NetworkConfig:
     """The configuration of a network in a JSON file."""
     try:
-        values = json.loads(path.read_text(encoding="utf-8"), object_hook=_with_tuples)
-        sizes = {name: size for name, size in values.pop("unet").items() if (name, size) not in FIXED_SIZES.items()}
+        values = json.loads(path.read_text(encoding="utf-8"), object_hook=_lists_to_tuples)
+        sizes = {
+            name: size for name, size in values.pop("unet").items() if (name, size) not in LEGACY_UNET_SETTINGS.items()
+        }
         return NetworkConfig(unet=VideoUNetConfig(**sizes), **values)
     except (ValueError, TypeError, KeyError, AttributeError) as error:
         raise CheckpointError(f"{path} is not the configuration of a streaming network: {error}") from error
 
 
-def _with_tuples(values: dict[str, Any]) -> dict[str, Any]:
+def _lists_to_tuples(values: dict[str, Any]) -> dict[str, Any]:
     return {name: tuple(value) if isinstance(value, list) else value for name, value in values.items()}
 
 
@@ -113,7 +121,7 @@ def read_network(
         "convert the released checkpoint with `python -m generators.streaming_t2v.checkpoint`, or train a network with "
         "`python -m generators.streaming_t2v.train`"
     )
-    return read_stored(folder, build, remedy, dtype, device, base)
+    return load_derived_network(folder, build, remedy, dtype, device, base)
 
 
 def load_streaming_network(folder: Path, settings: PipelineSettings, base: Sequence[Path] = ()) -> StreamingNetwork:
@@ -124,7 +132,7 @@ def load_streaming_network(folder: Path, settings: PipelineSettings, base: Seque
         base: folders of which one holds the base model's `unet`, for a network stored without what it shares with it.
     """
     place = find_component("network", [folder])
-    shared = load_base(base, settings) if needs_base(place) else None
+    shared = load_base(base, settings) if required_base_fingerprint(place) else None
     return read_network(place, torch_dtype(settings.dtype), settings.device, shared)
 
 
@@ -138,7 +146,7 @@ def load_base(folders: Sequence[Path], settings: PipelineSettings) -> dict[str, 
 
 def load_text_encoder(folders: Sequence[Path], settings: PipelineSettings) -> TextEncoder:
     """Tokenizer and text encoder."""
-    with silenced():
+    with quiet_libraries():
         tokenizer = CLIPTokenizer.from_pretrained(find_component("tokenizer", folders), local_files_only=True)
     model = load_network(CLIPTextModel, find_component("text_encoder", folders), settings)
     return TextEncoder(tokenizer, model.to(settings.device).eval())
@@ -161,7 +169,7 @@ def load_image_encoder(folders: Sequence[Path], settings: PipelineSettings) -> I
 
 def load_scheduler(folders: Sequence[Path]) -> DDIMScheduler:
     """The noise schedule the base model was trained with, as DDIM; it never clips, as latents have no range."""
-    with silenced():
+    with quiet_libraries():
         config = DDIMScheduler.load_config(find_component("scheduler", folders))
         return DDIMScheduler.from_config(config, clip_sample=False)
 

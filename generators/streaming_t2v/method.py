@@ -11,7 +11,7 @@ from functools import cached_property, partial
 from itertools import chain
 from typing import TYPE_CHECKING, ClassVar, Literal
 
-from generators.api import Frames, Request, Start, method
+from generators.api import Frames, InitialChunk, Request, method
 from generators.frames import resize, to_frames, to_tensor
 from generators.load_times import loading_weights
 from generators.pipelines import DTYPES, PipelineSettings, check_option, check_steps
@@ -24,27 +24,27 @@ if TYPE_CHECKING:
 
 __all__ = [
     "BLENDINGS",
-    "LICENCE",
+    "WEIGHTS_LICENSE",
     "StreamingT2V",
     "StreamingT2VConcat",
     "StreamingT2VNoApm",
     "StreamingT2VNoCam",
     "StreamingT2VRefined",
     "StreamingT2VSparse",
-    "ablation",
-    "of_the_paper",
+    "ablation_method",
+    "paper_method",
 ]
 
 BLENDINGS = ("released", "paper", "shared_noise", "independent")
 """How chunks of the refiner are brought together; see `generators.streaming_t2v.blending`."""
 
-LICENCE = "no licence on its page; derived from ModelScope (CC-BY-NC-4.0)"
+WEIGHTS_LICENSE = "no licence on its page; derived from ModelScope (CC-BY-NC-4.0)"
 
-of_the_paper = partial(method, paper="arXiv:2403.14773", continues_start=True, follows_prompts=True)
-ablation = partial(of_the_paper, licence="none", group="ablations")
+paper_method = partial(method, paper="arXiv:2403.14773", continues_start=True, follows_prompts=True)
+ablation_method = partial(paper_method, licence="none", group="ablations")
 
 
-@of_the_paper(name="streaming_t2v", title="StreamingT2V", licence=LICENCE)
+@paper_method(name="streaming_t2v", title="StreamingT2V", licence=WEIGHTS_LICENSE)
 @dataclass(kw_only=True)
 class StreamingT2V(PipelineSettings):
     """Windows of 16 frames conditioned by CAM and APM; refined where the video is larger than the base model's.
@@ -112,7 +112,7 @@ class StreamingT2V(PipelineSettings):
         if self.offload != "none":
             raise ValueError(f'offload = "{self.offload}": StreamingT2V keeps its networks on the device; use "none"')
 
-    def generate(self, request: Request, start: Start) -> Iterator[Frames]:
+    def generate(self, request: Request, start: InitialChunk) -> Iterator[Frames]:
         """Yields the new frames, eight at a time, or refined chunk by refined chunk.
 
         Raises:
@@ -126,7 +126,7 @@ class StreamingT2V(PipelineSettings):
         small = to_tensor(start.base)
         seed = chunk_seed(request.seed, request.prompt, 1)
         stage = self._stage
-        windows = _stream(stage, request, stage.begin(small, seed), len(start.frames))
+        windows = _stream_windows(stage, request, stage.begin(small, seed), len(start.frames))
         pieces: Iterator[Frames] = (to_frames(window.frames) for window in windows)
         refined = self._refined_size(request)
         if refined is not None:
@@ -134,7 +134,7 @@ class StreamingT2V(PipelineSettings):
             known = to_tensor(resize(start.frames, *refined))
             texts = [(piece.first, piece.text) for piece in request.stretches(0)]
             large = self._refiner.refine(chain(small, made), texts, *refined, seed, known)
-            pieces = _skip(map(to_frames, large), len(start.frames))
+            pieces = _skip_frames(map(to_frames, large), len(start.frames))
         for piece in pieces:
             yield resize(piece, request.height, request.width)
 
@@ -143,7 +143,7 @@ class StreamingT2V(PipelineSettings):
         larger = request.height > self.base_height or request.width > self.base_width
         return (request.height, request.width) if larger and self.refiner_weights else None
 
-    def _check(self, request: Request, start: Start) -> None:
+    def _check(self, request: Request, start: InitialChunk) -> None:
         if request.num_frames < len(start.frames):
             raise ValueError(
                 f"num_frames = {request.num_frames} is less than the {len(start.frames)} frames of the first chunk: "
@@ -216,7 +216,7 @@ class StreamingT2V(PipelineSettings):
         )
 
 
-def _stream(stage: StreamingStage, request: Request, state: StreamState, first: int) -> Iterator[Window]:
+def _stream_windows(stage: StreamingStage, request: Request, state: StreamState, first: int) -> Iterator[Window]:
     """Yields windows of new frames from frame `first` on; a window reads the text in force at its first frame."""
     size = stage.network.config.new_frames
     for stretch in request.stretches(first):
@@ -226,7 +226,7 @@ def _stream(stage: StreamingStage, request: Request, state: StreamState, first: 
             yield window
 
 
-def _skip(pieces: Iterator[Frames], count: int) -> Iterator[Frames]:
+def _skip_frames(pieces: Iterator[Frames], count: int) -> Iterator[Frames]:
     """Yields pieces without their first `count` frames."""
     for piece in pieces:
         if count < len(piece):
@@ -234,7 +234,9 @@ def _skip(pieces: Iterator[Frames], count: int) -> Iterator[Frames]:
         count = max(0, count - len(piece))
 
 
-@of_the_paper(name="streaming_t2v_refined", title="StreamingT2V, enhanced", licence=LICENCE, group="enhancement")
+@paper_method(
+    name="streaming_t2v_refined", title="StreamingT2V, enhanced", licence=WEIGHTS_LICENSE, group="enhancement"
+)
 @dataclass(kw_only=True)
 class StreamingT2VRefined(StreamingT2V):
     """With the enhancement stage whatever the size of the video is, whose frames are resized from what it makes.
@@ -251,7 +253,7 @@ class StreamingT2VRefined(StreamingT2V):
         return self.refined_height, self.refined_width
 
 
-@ablation(name="streaming_t2v_no_apm", title="StreamingT2V without APM")
+@ablation_method(name="streaming_t2v_no_apm", title="StreamingT2V without APM")
 @dataclass(kw_only=True)
 class StreamingT2VNoApm(StreamingT2V):
     """Without the appearance memory: no anchor frame."""
@@ -260,7 +262,7 @@ class StreamingT2VNoApm(StreamingT2V):
     weights: str = "mini:streaming_t2v_no_apm"
 
 
-@ablation(name="streaming_t2v_no_cam", title="StreamingT2V without CAM")
+@ablation_method(name="streaming_t2v_no_cam", title="StreamingT2V without CAM")
 @dataclass(kw_only=True)
 class StreamingT2VNoCam(StreamingT2V):
     """Without the short-term memory: each window knows the text and the anchor frame only."""
@@ -269,7 +271,7 @@ class StreamingT2VNoCam(StreamingT2V):
     weights: str = "mini:streaming_t2v_no_cam"
 
 
-@ablation(name="streaming_t2v_concat", title="StreamingT2V, concatenation")
+@ablation_method(name="streaming_t2v_concat", title="StreamingT2V, concatenation")
 @dataclass(kw_only=True)
 class StreamingT2VConcat(StreamingT2V):
     """With the latents of the conditioning frames as input channels instead of CAM."""
@@ -278,7 +280,7 @@ class StreamingT2VConcat(StreamingT2V):
     weights: str = "mini:streaming_t2v_concat"
 
 
-@ablation(name="streaming_t2v_sparse", title="StreamingT2V, sparse encoder")
+@ablation_method(name="streaming_t2v_sparse", title="StreamingT2V, sparse encoder")
 @dataclass(kw_only=True)
 class StreamingT2VSparse(StreamingT2V):
     """With a zero-padded sparse encoder whose features are added, instead of CAM."""

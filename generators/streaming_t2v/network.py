@@ -21,17 +21,25 @@ from typing import ClassVar, Literal, get_args
 import torch
 from torch import Tensor
 
+from generators.components.derived_network import DerivedNetwork
 from generators.streaming_t2v.apm import AnchorTokens, add_projection_blocks
 from generators.streaming_t2v.cam import FeatureExtractor, FeatureInjector, FrameEncoder
-from generators.streaming_t2v.storage import StoredNetwork
-from generators.streaming_t2v.unet import Encoded, VideoUNetConfig, decode, encode, video_unet
+from generators.streaming_t2v.unet import EncoderOutput, VideoUNetConfig, decode, encode, video_unet
 
-__all__ = ["DECODER_HALF", "Conditioning", "NetworkConfig", "ShortTerm", "StreamingNetwork", "encoder_half", "named"]
+__all__ = [
+    "DECODER_PREFIXES",
+    "Conditioning",
+    "NetworkConfig",
+    "ShortTerm",
+    "StreamingNetwork",
+    "add_prefix",
+    "encoder_half",
+]
 
 ShortTerm = Literal["cam", "none", "concat", "sparse"]
 """How the last frames reach the network: through CAM, or as in one of the `ablations`."""
 
-DECODER_HALF = ("up_blocks.", "conv_norm_out.", "conv_out.")
+DECODER_PREFIXES = ("up_blocks.", "conv_norm_out.", "conv_out.")
 """Where the names of the parameters in a UNet's decoder half begin."""
 
 
@@ -98,7 +106,7 @@ class Conditioning:
     frames: Tensor | None
 
 
-class StreamingNetwork(StoredNetwork):
+class StreamingNetwork(DerivedNetwork):
     """Predicts the noise of a window from text, anchor frame and the last frames of the video so far."""
 
     reads_latents: ClassVar[bool] = False
@@ -146,21 +154,25 @@ class StreamingNetwork(StoredNetwork):
         injected = self.inject(encoded, latents, timestep, conditioning)
         return decode(self.unet, injected, conditioning.context)
 
-    def inject(self, encoded: Encoded, latents: Tensor, timestep: Tensor, conditioning: Conditioning) -> Encoded:
+    def inject(
+        self, encoded: EncoderOutput, latents: Tensor, timestep: Tensor, conditioning: Conditioning
+    ) -> EncoderOutput:
         """The UNet's features after they have attended to CAM's."""
-        injected: Encoded = self.injector(encoded, self.cam(latents, timestep, conditioning.text, conditioning.frames))
+        injected: EncoderOutput = self.injector(
+            encoded, self.cam(latents, timestep, conditioning.text, conditioning.frames)
+        )
         return injected
 
     def inherited(self, base: Mapping[str, Tensor]) -> dict[str, Tensor]:
         """The UNet's tensors, and those of its first half for CAM, which begins as a copy of it."""
-        return named("unet.", base) | named("cam.encoder.", encoder_half(base))
+        return add_prefix("unet.", base) | add_prefix("cam.encoder.", encoder_half(base))
 
 
 def encoder_half(base: Mapping[str, Tensor]) -> dict[str, Tensor]:
     """The tensors of a UNet's first half."""
-    return {name: value for name, value in base.items() if not name.startswith(DECODER_HALF)}
+    return {name: value for name, value in base.items() if not name.startswith(DECODER_PREFIXES)}
 
 
-def named(prefix: str, tensors: Mapping[str, Tensor]) -> dict[str, Tensor]:
+def add_prefix(prefix: str, tensors: Mapping[str, Tensor]) -> dict[str, Tensor]:
     """The tensors under names that begin with a prefix."""
     return {prefix + name: value for name, value in tensors.items()}

@@ -15,16 +15,16 @@ from diffusers.models.upsampling import Upsample2D
 from torch import Tensor, nn
 from torch.nn.functional import interpolate, pad
 
+from generators.components.encoders import LatentCodec, TextEncoder
 from generators.streaming_t2v.ablations import IndependentNoise
 from generators.streaming_t2v.blending import (
     Blending,
     ChunkedDenoising,
     LatentChunk,
     SharedNoise,
-    cut,
     random_thresholds,
+    split_into_chunks,
 )
-from generators.streaming_t2v.encoders import LatentCodec, TextEncoder
 from generators.streaming_t2v.sdedit import GuidedVelocity, SDEdit, refiner_sigmas
 from generators.streaming_t2v.unet import decode, encode, share_text_between_frames
 
@@ -33,14 +33,14 @@ __all__ = [
     "CroppedUpsample",
     "Placement",
     "Refiner",
-    "Texts",
+    "TimedPrompts",
     "check_latent_size",
     "pad_rows_when_downsampling",
 ]
 
 BLACK = -1.0
 
-Texts = Sequence[tuple[int, str]]
+TimedPrompts = Sequence[tuple[int, str]]
 """What a video shows from which frame on, by rising frame from 0."""
 
 
@@ -156,7 +156,7 @@ class Refiner:
     def refine(
         self,
         frames: Iterable[Tensor],
-        prompt: str | Texts,
+        prompt: str | TimedPrompts,
         height: int,
         width: int,
         seed: int,
@@ -192,7 +192,7 @@ class Refiner:
             yield self._encode(frame[None], place, posterior)[0]
 
     def denoise(
-        self, latents: Iterable[Tensor], prompt: str | Texts, seed: int, known: Tensor | None = None
+        self, latents: Iterable[Tensor], prompt: str | TimedPrompts, seed: int, known: Tensor | None = None
     ) -> Iterator[Tensor]:
         """Yields pieces [T, C, h, w] of the refined latents, in order, each as soon as it is finished.
 
@@ -210,10 +210,10 @@ class Refiner:
         )
         thresholds = random_thresholds(self.blending, self.overlap, seed)
         process = ChunkedDenoising(solver, self.blending, self.overlap, thresholds)
-        for chunk in process.wavefront(map(solver.begin, cut(latents, self.chunk, self.overlap))):
+        for chunk in process.wavefront(map(solver.begin, split_into_chunks(latents, self.chunk, self.overlap))):
             yield process.new_frames(chunk).transpose(0, 1)
 
-    def _network(self, texts: Texts) -> GuidedVelocity:
+    def _network(self, texts: TimedPrompts) -> GuidedVelocity:
         """The network; each chunk reads the text in force at its first new frame."""
         contexts = [(first, self._context(text)) for first, text in texts]
 

@@ -30,9 +30,9 @@ __all__ = [
     "Noise",
     "SDEdit",
     "guided_prediction",
+    "nearest_timestep",
     "refiner_sigmas",
     "solver_sigmas",
-    "timestep_of",
 ]
 
 RELEASED_START = 599
@@ -62,7 +62,7 @@ def refiner_sigmas(count: int = 1000, low: float = -15.0, high: float = 15.0) ->
     return (sigmas / sigmas[-1]).float()
 
 
-def _ratio(schedule: Tensor) -> Tensor:
+def _noise_to_signal_ratio(schedule: Tensor) -> Tensor:
     """Sigma / alpha of every timestep, infinite at the last."""
     sigmas = schedule.double()
     return sigmas / torch.sqrt(1 - sigmas**2)
@@ -79,16 +79,16 @@ def solver_sigmas(schedule: Tensor, start: int, steps: int) -> Tensor:
     if steps < 1 or not 0 <= start < len(schedule) - 1:
         raise ValueError(f"{steps} steps from level {start}: need at least 1 step and 0 <= level < {len(schedule) - 1}")
     times = np.arange(start, -1, -((start + 1) / (steps + 1))).clip(0)
-    levels = _ratio(schedule).log().numpy()
+    levels = _noise_to_signal_ratio(schedule).log().numpy()
     below, above = np.floor(times).astype(int), np.ceil(times).astype(int)
     weight = times - below
     sigmas = np.exp((1 - weight) * levels[below] + weight * levels[above])
     return torch.from_numpy(np.append(sigmas[:-1], 0.0)).float()
 
 
-def timestep_of(schedule: Tensor, sigma: float) -> int:
+def nearest_timestep(schedule: Tensor, sigma: float) -> int:
     """The timestep whose sigma / alpha is nearest, measured in its logarithm."""
-    levels = _ratio(schedule).log().numpy()[:-1]  # the last is infinite
+    levels = _noise_to_signal_ratio(schedule).log().numpy()[:-1]  # the last is infinite
     return int(np.round(np.interp(math.log(sigma), levels, np.arange(len(levels)))))
 
 
@@ -147,7 +147,7 @@ class SDEdit:
     def predict(self, chunk: LatentChunk, step: int) -> LatentChunk:
         """See `blending.Solver`; guidance is rescaled per chunk."""
         sigma = self.sigmas[step]
-        timestep = timestep_of(self.schedule, sigma)
+        timestep = nearest_timestep(self.schedule, sigma)
         scaled = chunk.latents / math.sqrt(1 + sigma**2)
         negative, positive = self.velocity(chunk, scaled, timestep)
         velocity = guided_prediction(negative, positive, self.guidance_scale, self.guidance_rescale)

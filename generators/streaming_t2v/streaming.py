@@ -14,12 +14,12 @@ import torch
 from diffusers import DDIMScheduler
 from torch import Tensor
 
-from generators.streaming_t2v.encoders import ImageEncoder, LatentCodec, TextEncoder
+from generators.components.encoders import ImageEncoder, LatentCodec, TextEncoder
 from generators.streaming_t2v.network import Conditioning, StreamingNetwork
 
-__all__ = ["Draw", "StreamState", "StreamingStage", "Window"]
+__all__ = ["NoiseSampler", "StreamState", "StreamingStage", "Window"]
 
-Draw = Callable[[tuple[int, ...]], Tensor]
+NoiseSampler = Callable[[tuple[int, ...]], Tensor]
 """Unit noise of a shape; calls come in a fixed order."""
 
 
@@ -128,7 +128,7 @@ class StreamingStage:
         return Window((new + 1) / 2, after)
 
     @torch.no_grad()
-    def denoise(self, conditioning: Conditioning, shape: tuple[int, ...], draw: Draw) -> Tensor:
+    def denoise(self, conditioning: Conditioning, shape: tuple[int, ...], draw: NoiseSampler) -> Tensor:
         """Clean latents [1, C, F, h, w] of one window.
 
         Args:

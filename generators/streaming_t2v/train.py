@@ -21,20 +21,20 @@ from accelerate import PartialState
 
 from generators.pipelines import PipelineSettings
 from generators.streaming_t2v import loading
-from generators.streaming_t2v.clips import EncodedClips, SampleSource
 from generators.streaming_t2v.denoising import (
     StreamingTask,
-    Trained,
-    choose_trained,
+    TrainedParts,
     parameter_table,
+    set_trainable,
     warm_up_frame_encoder,
 )
 from generators.streaming_t2v.network import NetworkConfig, ShortTerm
+from generators.streaming_t2v.training_samples import EncodedClips, SampleSource
 from generators.training import Recipe, Schedule, latest_checkpoint, train
 from generators.weights import resolve_weights
 
 
-def parser() -> argparse.ArgumentParser:
+def build_parser() -> argparse.ArgumentParser:
     """The command line."""
     parser = argparse.ArgumentParser(
         prog="python -m generators.streaming_t2v.train", description=__doc__, fromfile_prefix_chars="@"
@@ -51,7 +51,7 @@ def parser() -> argparse.ArgumentParser:
     add("--short-term", choices=get_args(ShortTerm), help="short-term memory, for ablations, if not that of --config")
     add("--no-long-term", action="store_true", help="leave the appearance memory out")
     add("--cam-positions", action="store_true", help="CAM's attention knows frames by their number, for an ablation")
-    add("--trained", choices=get_args(Trained), default="released", help="which parameters are trained")
+    add("--trained", choices=get_args(TrainedParts), default="released", help="which parameters are trained")
     add("--steps", type=int, required=True)
     add("--batch", type=int, default=1)
     add("--accumulate", type=int, default=8)
@@ -80,7 +80,7 @@ def load_function(name: str, option: str) -> Callable[..., Any]:
     return found
 
 
-def chosen_sizes(sizes: NetworkConfig, options: argparse.Namespace) -> NetworkConfig:
+def apply_config_options(sizes: NetworkConfig, options: argparse.Namespace) -> NetworkConfig:
     """The configuration with what the command line changes of it; what it leaves out stays."""
     return replace(
         sizes,
@@ -108,7 +108,7 @@ def load_samples(options: argparse.Namespace, sizes: NetworkConfig, folders: Seq
 
 def main(arguments: list[str]) -> None:
     """Trains as the command line says, printing the table of trained parameters and the loss."""
-    options = parser().parse_args(arguments)
+    options = build_parser().parse_args(arguments)
     process = PartialState(cpu=options.device == "cpu")
     if options.device == "cuda":
         options.device = str(process.device)  # of several processes, each has a GPU of its own
@@ -118,7 +118,7 @@ def main(arguments: list[str]) -> None:
     folders = [
         resolve_weights(location, options.weights_dir) for location in (options.base, options.images) if location
     ]
-    sizes = chosen_sizes(loading.read_config(options.config) if options.config else NetworkConfig(), options)
+    sizes = apply_config_options(loading.read_config(options.config) if options.config else NetworkConfig(), options)
     base = loading.load_base(folders, settings)
     torch.manual_seed(options.seed)
     network = loading.new_network(sizes, base).to(options.device)
@@ -127,7 +127,7 @@ def main(arguments: list[str]) -> None:
         ema_decay=options.ema_decay, schedule=options.schedule, mixed_precision=options.mixed_precision,
         seed=options.seed, save_every=options.save_every,
     )  # fmt: skip
-    choose_trained(network, options.trained)
+    set_trainable(network, options.trained)
     for row in parameter_table(network):
         print(f"{row.part:32} {row.parameters:>14,} parameters, {row.trained:>14,} trained")
     samples = load_samples(options, sizes, folders)

@@ -23,8 +23,8 @@ from torch import Tensor, nn
 from torch.nn.functional import scaled_dot_product_attention
 
 __all__ = [
-    "Encoded",
     "EncoderHalf",
+    "EncoderOutput",
     "TextCrossAttention",
     "VideoUNetConfig",
     "attend",
@@ -67,7 +67,7 @@ class VideoUNetConfig:
 
 
 @dataclass(frozen=True)
-class Encoded:
+class EncoderOutput:
     """What the encoder half hands to the decoder half.
 
     Attributes:
@@ -101,7 +101,7 @@ def encode(
     timestep: Tensor,
     context: Tensor,
     added: Tensor | None = None,
-) -> Encoded:
+) -> EncoderOutput:
     """Features of noisy latents [B, C, F, h, w].
 
     Two texts can share a clip, as under classifier-free guidance: layers before the first text attention then run once.
@@ -128,10 +128,10 @@ def encode(
         hidden, states = block(hidden_states=hidden, temb=time, num_frames=frames, **text)
         skips += states
     hidden = half.mid_block(hidden, time, encoder_hidden_states=context, num_frames=frames)
-    return Encoded(skips, hidden, time, frames)
+    return EncoderOutput(skips, hidden, time, frames)
 
 
-def decode(unet: UNet3DConditionModel, encoded: Encoded, context: Tensor) -> Tensor:
+def decode(unet: UNet3DConditionModel, encoded: EncoderOutput, context: Tensor) -> Tensor:
     """Prediction [k B, C, F, h, w] from the features and text tokens [k B, N, D]."""
     hidden, skips = encoded.middle, encoded.skips
     for block in unet.up_blocks:

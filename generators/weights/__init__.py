@@ -12,14 +12,14 @@ Example:
 
 from generators.weights.locations import (
     MissingWeightsError,
-    command_for,
-    companions,
-    entry_at,
+    companion_weights,
+    download_instructions,
+    fetch_command,
+    find_entry,
+    find_in_weights_dir,
     find_weights,
-    how_to_get,
     hub_snapshot,
-    in_folder,
-    needed,
+    required_weights,
     resolve_weights,
 )
 from generators.weights.table import Weights, weights_table
@@ -27,14 +27,14 @@ from generators.weights.table import Weights, weights_table
 __all__ = [
     "MissingWeightsError",
     "Weights",
-    "command_for",
-    "companions",
-    "entry_at",
+    "companion_weights",
+    "download_instructions",
+    "fetch_command",
+    "find_entry",
+    "find_in_weights_dir",
     "find_weights",
-    "how_to_get",
     "hub_snapshot",
-    "in_folder",
-    "needed",
+    "required_weights",
     "resolve_weights",
     "weights_table",
 ]

@@ -21,21 +21,21 @@ from typing import TYPE_CHECKING, Any
 from generators.weights.locations import (
     MissingWeightsError,
     check_repository_name,
+    download_instructions,
     find_weights,
-    how_to_get,
     hub_snapshot,
+    incomplete_marker,
     torch_checkpoints,
-    unfinished_mark,
-    verify,
+    verify_checksums,
 )
 from generators.weights.table import Weights
 
 if TYPE_CHECKING:
     from huggingface_hub.hf_api import ModelInfo
 
-AGAIN = "wait a while and run the same command again, files that are complete are kept"
+RETRY_HINT = "wait a while and run the same command again, files that are complete are kept"
 
-NOT_THE_HUB = (
+UNEXPECTED_RESPONSE = (
     "the response did not come from the Hugging Face Hub. A proxy or a login page may have answered instead. "
     "Check HF_ENDPOINT, HTTPS_PROXY and your network login, then run the same command again"
 )
@@ -60,7 +60,7 @@ def fetch_weights(entry: Weights, weights_dir: str = "") -> Path:
     kept = find_weights(entry, weights_dir) if entry.renamed_from else None
     fetch = _fetch_hub if entry.source == "hub" else _fetch_torchvision
     path = kept or fetch(entry, weights_dir)
-    verify(path, entry)
+    verify_checksums(path, entry)
     return path
 
 
@@ -73,14 +73,14 @@ def repository_info(entry: Weights, weights_dir: str = "") -> ModelInfo:
     from huggingface_hub import HfApi
 
     check_repository_name(entry.repository)
-    with _explained(entry, _place(entry, weights_dir), weights_dir), _hub_timeout():
+    with _translate_errors(entry, _download_folder(entry, weights_dir), weights_dir), _hub_timeout():
         try:
             return HfApi().model_info(entry.repository, revision=entry.revision, files_metadata=True)
         except (KeyError, TypeError) as error:  # valid JSON that does not describe a repository
-            raise MissingWeightsError(f"could not fetch {entry.repository}: {NOT_THE_HUB}", entry) from error
+            raise MissingWeightsError(f"could not fetch {entry.repository}: {UNEXPECTED_RESPONSE}", entry) from error
 
 
-def _place(entry: Weights, weights_dir: str) -> Path:
+def _download_folder(entry: Weights, weights_dir: str) -> Path:
     from huggingface_hub import constants
 
     return Path(weights_dir) / entry.repository if weights_dir else Path(constants.HF_HUB_CACHE)
@@ -90,16 +90,16 @@ def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
     """Returns the folder of a repository with every file that the entry names."""
     from huggingface_hub import HfApi, snapshot_download
 
-    info, place = repository_info(entry, weights_dir), _place(entry, weights_dir)
+    info, place = repository_info(entry, weights_dir), _download_folder(entry, weights_dir)
     sizes = {file.rfilename: file.size for file in info.siblings or ()}
-    _check_list(entry, list(sizes))
+    _check_files_exist(entry, list(sizes))
     inside = (name for name in sizes if not name.startswith("/") and ".." not in name.split("/"))
     wanted = [name for name in inside if any(fnmatch(name, pattern) for pattern in entry.files)]
     folder = place if weights_dir else hub_snapshot(entry.repository, str(info.sha))
-    mark = unfinished_mark(folder)
+    mark = incomplete_marker(folder)
 
     def missing() -> list[str]:
-        return [name for name in wanted if not _is_whole(folder / name, sizes[name])]
+        return [name for name in wanted if not _is_complete(folder / name, sizes[name])]
 
     user_files = [name for name in wanted if _is_linked_by_user(folder / name, weights_dir)]
     if conflicts := [folder / name for name in missing() if name in user_files]:
@@ -108,8 +108,8 @@ def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
             "was changed. Remove the link to download the original file, or choose another folder with --weights-dir",
             entry,
         )
-    _check_room(sum(sizes[name] or 0 for name in missing()), place, entry)
-    with _explained(entry, place, weights_dir), _hub_timeout():
+    _check_disk_space(sum(sizes[name] or 0 for name in missing()), place, entry)
+    with _translate_errors(entry, place, weights_dir), _hub_timeout():
         if parts := missing():
             mark.parent.mkdir(parents=True, exist_ok=True)
             mark.touch()
@@ -138,15 +138,15 @@ def _fetch_torchvision(entry: Weights, weights_dir: str) -> Path:
     (name,) = entry.files
     folder = Path(weights_dir) / "torchvision" if weights_dir else torch_checkpoints()
     if not (folder / name).is_file():
-        _check_room(int(entry.size_gb * 1e9), folder, entry)
+        _check_disk_space(int(entry.size_gb * 1e9), folder, entry)
         url, digest = get_weight(entry.repository).url, entry.sha256[name]
-        with _explained(entry, folder), _socket_timeout():
+        with _translate_errors(entry, folder), _socket_timeout():
             folder.mkdir(parents=True, exist_ok=True)
             torch.hub.download_url_to_file(url, str(folder / name), hash_prefix=digest, progress=True)
     return folder / name
 
 
-def _is_whole(file: Path, size: int | None) -> bool:
+def _is_complete(file: Path, size: int | None) -> bool:
     return file.is_file() and size in (None, file.stat().st_size)
 
 
@@ -199,7 +199,7 @@ def _socket_timeout() -> Iterator[None]:
         socket.setdefaulttimeout(previous)
 
 
-def _check_list(entry: Weights, names: list[str]) -> None:
+def _check_files_exist(entry: Weights, names: list[str]) -> None:
     """Raises MissingWeightsError if a repository lacks a file that the entry names."""
     if gap := [pattern for pattern in entry.files if not any(fnmatch(name, pattern) for name in names)]:
         raise MissingWeightsError(
@@ -210,7 +210,7 @@ def _check_list(entry: Weights, names: list[str]) -> None:
         )
 
 
-def _check_room(needed: int, place: Path, entry: Weights) -> None:
+def _check_disk_space(needed: int, place: Path, entry: Weights) -> None:
     """Raises MissingWeightsError if so many bytes do not fit on the disk of a folder."""
     existing = next(folder for folder in (place.absolute(), *place.absolute().parents) if folder.exists())
     free = shutil.disk_usage(existing).free
@@ -223,19 +223,19 @@ def _check_room(needed: int, place: Path, entry: Weights) -> None:
 
 
 @contextmanager
-def _explained(entry: Weights, place: Path, weights_dir: str = "") -> Iterator[None]:
+def _translate_errors(entry: Weights, place: Path, weights_dir: str = "") -> Iterator[None]:
     """Turns what goes wrong with a download to a place into a MissingWeightsError."""
     from huggingface_hub.errors import HTTPError  # the root of the client's errors: httpx's in version 1, httpx2's in 2
 
     try:
         yield
     except (json.JSONDecodeError, UnicodeDecodeError) as error:
-        raise MissingWeightsError(f"could not fetch {entry.repository}: {NOT_THE_HUB}", entry) from error
+        raise MissingWeightsError(f"could not fetch {entry.repository}: {UNEXPECTED_RESPONSE}", entry) from error
     except (HTTPError, OSError, RuntimeError) as error:  # the last is of hf_xet, the client of the hub's block storage
-        raise _failure(error, entry, place, weights_dir) from error
+        raise _download_error(error, entry, place, weights_dir) from error
 
 
-def _failure(error: Exception, entry: Weights, place: Path, weights_dir: str) -> MissingWeightsError:
+def _download_error(error: Exception, entry: Weights, place: Path, weights_dir: str) -> MissingWeightsError:
     """Returns what went wrong with a download to a place, and what to do."""
     from huggingface_hub.errors import GatedRepoError, HfHubHTTPError
 
@@ -243,24 +243,24 @@ def _failure(error: Exception, entry: Weights, place: Path, weights_dir: str) ->
     while cause.__cause__ is not None and not isinstance(cause, HfHubHTTPError):
         cause = cause.__cause__
     if isinstance(cause, GatedRepoError):
-        steps = how_to_get(entry, weights_dir, gated=True)
+        steps = download_instructions(entry, weights_dir, gated=True)
         return MissingWeightsError(f"the hub refuses {entry.repository}: {steps}", entry)
     if isinstance(cause, HfHubHTTPError):
-        problem = _refusal(cause.response.status_code, cause.response.reason_phrase, place)
+        problem = _describe_http_status(cause.response.status_code, cause.response.reason_phrase, place)
     elif isinstance(cause, urllib.error.HTTPError):
-        problem = _refusal(cause.code, cause.reason, place)
+        problem = _describe_http_status(cause.code, cause.reason, place)
     elif isinstance(error, RuntimeError):
-        problem = f"{error}; HF_HUB_DISABLE_XET=1 goes without the hub's block storage, or {AGAIN}"
+        problem = f"{error}; HF_HUB_DISABLE_XET=1 goes without the hub's block storage, or {RETRY_HINT}"
     else:
-        problem = f"{next(iter(str(error).splitlines()), type(error).__name__)}; check the connection, or {AGAIN}"
+        problem = f"{next(iter(str(error).splitlines()), type(error).__name__)}; check the connection, or {RETRY_HINT}"
     return MissingWeightsError(f"could not fetch {entry.repository}: {problem}", entry)
 
 
-def _refusal(status: int, reason: str, place: Path) -> str:
+def _describe_http_status(status: int, reason: str, place: Path) -> str:
     """Returns what a server answered in place of a file, and what to do."""
     answer = f'the server answers "{status} {reason}"'
     if status == HTTPStatus.TOO_MANY_REQUESTS or status >= HTTPStatus.INTERNAL_SERVER_ERROR:
-        return f"{answer}: it is busy, {AGAIN}"
+        return f"{answer}: it is busy, {RETRY_HINT}"
     return (
         f"{answer}: what is asked for is gone, wants a login (`hf auth login`), or is missing where this network gets "
         f"its files from; in that case run the same command on a machine elsewhere, and copy its {place} here"

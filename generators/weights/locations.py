@@ -27,19 +27,19 @@ class MissingWeightsError(Exception):
         self.entry = entry
 
 
-def needed(method: str) -> tuple[Weights, ...]:
+def required_weights(method: str) -> tuple[Weights, ...]:
     """Returns the entries a method or metric reads, or an empty tuple if it reads none of the released weights."""
     return tuple(entry for entry in weights_table() if method in entry.methods)
 
 
-def companions(location: str) -> tuple[Weights, ...]:
+def companion_weights(location: str) -> tuple[Weights, ...]:
     """Returns what a package reads by itself whenever the weights at a "hub:" location are used: a safety checker's."""
-    read = entry_at(location)
+    read = find_entry(location)
     users = frozenset(read.methods if read else ())
     return tuple(entry for entry in weights_table() if entry.read_by and users & set(entry.methods))
 
 
-def entry_at(location: str) -> Weights | None:
+def find_entry(location: str) -> Weights | None:
     """Returns the entry of the table that a "hub:" location is in, or None."""
     repository = "/".join(location.removeprefix("hub:").split("@")[0].split("/")[:2])
     return next((entry for entry in weights_table() if repository in entry.names), None)
@@ -59,9 +59,9 @@ def resolve_weights(location: str, weights_dir: str = "", revision: str = "") ->
     """
     kind, _, name = location.partition(":")
     if kind == "mini":
-        return _miniature(name)
+        return _resolve_toy(name)
     if kind == "hub":
-        return _fetched(name, weights_dir, revision)
+        return _resolve_hub(name, weights_dir, revision)
     if kind == "unreleased":
         raise MissingWeightsError(f"nobody has released {name}")
     path = Path(os.path.expanduser(location))  # noqa: PTH111 - Path.expanduser raises for a user without a home
@@ -72,44 +72,44 @@ def resolve_weights(location: str, weights_dir: str = "", revision: str = "") ->
 
 def find_weights(entry: Weights, weights_dir: str = "") -> Path | None:
     """Returns the path of an entry's weights on this machine; None if they are missing or incomplete."""
-    found = in_folder(entry, weights_dir) if weights_dir and not entry.read_by else None
+    found = find_in_weights_dir(entry, weights_dir) if weights_dir and not entry.read_by else None
     if entry.source == "torchvision":
-        return found or _whole(entry, [torch_checkpoints()])
-    return found or _whole(entry, [hub_snapshot(name, entry.revision) for name in entry.names])
+        return found or _first_complete(entry, [torch_checkpoints()])
+    return found or _first_complete(entry, [hub_snapshot(name, entry.revision) for name in entry.names])
 
 
-def in_folder(entry: Weights, weights_dir: str) -> Path | None:
+def find_in_weights_dir(entry: Weights, weights_dir: str) -> Path | None:
     """Returns the path of an entry's weights below `weights_dir`; None if they are missing or incomplete."""
     names = ("torchvision",) if entry.source == "torchvision" else entry.names
-    return _whole(entry, [Path(weights_dir) / name for name in names])
+    return _first_complete(entry, [Path(weights_dir) / name for name in names])
 
 
-def _whole(entry: Weights, folders: Sequence[Path]) -> Path | None:
+def _first_complete(entry: Weights, folders: Sequence[Path]) -> Path | None:
     """Returns the first folder that holds all files of an entry, or its file if that is of torchvision."""
-    folder = next((folder for folder in folders if not lacking(folder, entry.files)), None)
+    folder = next((folder for folder in folders if not missing_patterns(folder, entry.files)), None)
     return folder / entry.files[0] if folder and entry.source == "torchvision" else folder
 
 
-def lacking(folder: Path, patterns: tuple[str, ...]) -> tuple[str, ...]:
+def missing_patterns(folder: Path, patterns: tuple[str, ...]) -> tuple[str, ...]:
     """Returns the patterns that match no file below the folder; the hub's metadata in `.cache` is ignored.
 
     One file is enough for a pattern with a wildcard, so these are reported as missing while a download is unfinished.
     """
     files = [file.relative_to(folder).as_posix() for file in folder.rglob("*") if file.is_file()]
     weights = [file for file in files if not file.startswith(".cache/")]
-    certain = not unfinished_mark(folder).exists()
+    certain = not incomplete_marker(folder).exists()
     met = {pattern for pattern in patterns if any(fnmatch(file, pattern) for file in weights)}
     return tuple(pattern for pattern in patterns if pattern not in met or ("*" in pattern and not certain))
 
 
-def unfinished_mark(folder: Path) -> Path:
+def incomplete_marker(folder: Path) -> Path:
     """Returns the marker file that exists while a folder's download is incomplete."""
     if folder.parent.name == "snapshots":
         return folder.parents[1] / f"{folder.name}.unfinished"
     return folder / ".cache" / "unfinished"
 
 
-def verify(path: Path, entry: Weights) -> None:
+def verify_checksums(path: Path, entry: Weights) -> None:
     """Raises MissingWeightsError unless every file with a known SHA-256 below `path` (or `path` itself) has it."""
     for name, expected in entry.sha256.items():
         file = (path if path.is_file() else path / name).resolve()  # files in the hub cache are links
@@ -122,9 +122,9 @@ def verify(path: Path, entry: Weights) -> None:
             )
 
 
-def how_to_get(entry: Weights, weights_dir: str = "", *, gated: bool = False) -> str:
+def download_instructions(entry: Weights, weights_dir: str = "", *, gated: bool = False) -> str:
     """Returns instructions for downloading an entry; the licence of a gated one must be accepted first."""
-    command = f"`{command_for(entry.methods[:1], weights_dir)}` ({entry.size_gb:g} GB; {entry.licence})"
+    command = f"`{fetch_command(entry.methods[:1], weights_dir)}` ({entry.size_gb:g} GB; {entry.licence})"
     if not (gated or entry.gated):
         return f"run {command}"
     return (
@@ -157,7 +157,7 @@ def torch_checkpoints() -> Path:
     return Path(os.path.expanduser(home)) / "hub" / "checkpoints"  # noqa: PTH111 - Path.expanduser raises without a home
 
 
-def command_for(names: Sequence[str], weights_dir: str = "") -> str:
+def fetch_command(names: Sequence[str], weights_dir: str = "") -> str:
     """Returns the command that fetches what methods or metrics read."""
     into = ["--weights-dir", weights_dir] if weights_dir else []
     return shlex.join(["python", "-m", "bench", "fetch", *names, *into])
@@ -177,7 +177,7 @@ def check_repository_name(repository: str) -> None:
         ) from error
 
 
-def _miniature(name: str) -> Path:
+def _resolve_toy(name: str) -> Path:
     folder = Path(str(importlib.resources.files("generators.mini"))) / "weights" / name
     if not name or ".." in PurePosixPath(name).parts or not folder.exists():
         raise MissingWeightsError(
@@ -186,28 +186,32 @@ def _miniature(name: str) -> Path:
     return folder
 
 
-def _fetched(name: str, weights_dir: str, told: str) -> Path:
+def _resolve_hub(name: str, weights_dir: str, told: str) -> Path:
     if "://" in name:
         check_repository_name(name)
     owner, _, rest = name.partition("/")
     project, _, inside = rest.partition("/")
     project, _, revision = project.partition("@")
     repository = f"{owner}/{project}"
-    entry = entry_at(repository)
+    entry = find_entry(repository)
     wanted = (inside,) if inside else entry.files if entry else ()
     revision = told or revision or (entry.revision if entry else "main")
     gap: tuple[str, ...] = ()
-    for folder in _folders(entry.names if entry else (repository,), revision, weights_dir):
-        gap = () if inside and (folder / inside).exists() else lacking(folder, wanted)
+    for folder in _existing_folders(entry.names if entry else (repository,), revision, weights_dir):
+        gap = () if inside and (folder / inside).exists() else missing_patterns(folder, wanted)
         if not gap:
             return folder / inside
     what = f"{repository} without {', '.join(gap)}" if gap else f"no {repository}"
     into = f" --local-dir {shlex.quote(f'{weights_dir}/{repository}')}" if weights_dir else ""
-    remedy = how_to_get(entry, weights_dir) if entry else f"run `hf download {repository} --revision {revision}{into}`"
+    remedy = (
+        download_instructions(entry, weights_dir)
+        if entry
+        else f"run `hf download {repository} --revision {revision}{into}`"
+    )
     raise MissingWeightsError(f"{what} (revision {revision}) on this machine: {remedy}", entry)
 
 
-def _folders(repositories: Sequence[str], revision: str, weights_dir: str) -> list[Path]:
+def _existing_folders(repositories: Sequence[str], revision: str, weights_dir: str) -> list[Path]:
     """Returns the folders of repositories that exist, below `weights_dir` first, then in the hub's cache."""
     below = [Path(weights_dir) / name for name in repositories] if weights_dir else []
     cached = [hub_snapshot(name, revision) for name in repositories]

@@ -9,7 +9,7 @@ from typing import Literal
 
 import msgspec
 
-PIPELINE = ("model_index.json", "tokenizer*/*", "*/*.json", "*/*.safetensors")
+PIPELINE_FILES = ("model_index.json", "tokenizer*/*", "*/*.json", "*/*.safetensors")
 """Files of a diffusers pipeline: configurations, networks, and tokenizers, whose vocabulary may be a text file."""
 
 
@@ -37,7 +37,7 @@ class Weights(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
     repository: str
     system: str
     methods: tuple[str, ...]
-    files: tuple[str, ...] = PIPELINE
+    files: tuple[str, ...] = PIPELINE_FILES
     licence: str
     commercial: Literal["yes", "no", "unclear"]
     size_gb: float

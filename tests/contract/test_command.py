@@ -16,7 +16,7 @@ import pytest
 from baselines.program.command import Command, fill_placeholders
 from baselines.program.output import read_output_frames
 from bench.config.catalog import find_plugins
-from generators.api import Frames, Request, Start, TextChange, TimedFrames
+from generators.api import Frames, InitialChunk, Request, TextChange, TimedFrames
 from generators.video_files import write_clip
 from generators.weights import MissingWeightsError
 
@@ -90,11 +90,11 @@ def request_(num_frames: int = 30, prompt: str = "a red ball", **options: Any) -
     return Request(prompt, 3, num_frames, 32, 48, 8.0, **options)
 
 
-def ramp(count: int = 16) -> Start:
+def ramp(count: int = 16) -> InitialChunk:
     frames = np.broadcast_to(
         np.arange(100, 100 + count, dtype=np.uint8)[:, None, None, None], (count, 32, 48, 3)
     ).copy()
-    return Start(frames, frames)
+    return InitialChunk(frames, frames)
 
 
 def run(method: Command, request: Request | None = None) -> Frames:

@@ -17,7 +17,7 @@ from baselines.padding import letterbox, unletterbox, zero_padding
 from baselines.seine.method import Seine
 from baselines.sparsectrl.method import SparseCtrl
 from baselines.svd import Svd
-from generators.api import Request, Start
+from generators.api import InitialChunk, Request
 from generators.first_chunk import FirstChunk
 from generators.frames import to_frames
 from generators.seeds import chunk_seed
@@ -203,17 +203,17 @@ def videocrafter(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
-def start(height: int = SIZE, width: int = SIZE, frames: int = 16) -> Start:
+def start(height: int = SIZE, width: int = SIZE, frames: int = 16) -> InitialChunk:
     noise = np.random.default_rng(0).integers(0, 256, (frames, 4, 4, 3)).astype(np.uint8)
     video = noise.repeat(height // 4, axis=1).repeat(width // 4, axis=2)
-    return Start(video, video)
+    return InitialChunk(video, video)
 
 
 def request_(prompt: str = "a red circle", seed: int = 0, num_frames: int = 26, size: int = SIZE) -> Request:
     return Request(prompt, seed, num_frames, size, size, 8.0)
 
 
-def run(method: Any, request: Request, begin: Start) -> np.ndarray:
+def run(method: Any, request: Request, begin: InitialChunk) -> np.ndarray:
     chunks = list(method.generate(request, begin))
     for chunk in chunks:
         assert chunk.dtype == np.uint8
@@ -222,7 +222,7 @@ def run(method: Any, request: Request, begin: Start) -> np.ndarray:
     return np.concatenate(chunks)
 
 
-def assert_contract(method: Any, again: Any, begin: Start, *, reads_prompt: bool, reads_start: bool) -> None:
+def assert_contract(method: Any, again: Any, begin: InitialChunk, *, reads_prompt: bool, reads_start: bool) -> None:
     """Checks counts, determinism and what the frames depend on; `again` is a second instance with equal settings."""
     request = request_(num_frames=22)  # two chunks of most, the second one cut
     video = run(method, request, begin)
@@ -231,7 +231,7 @@ def assert_contract(method: Any, again: Any, begin: Start, *, reads_prompt: bool
     np.testing.assert_array_equal(video, run(again, request, begin))
     np.testing.assert_array_equal(video, run(method, request, begin))
     assert (video != run(method, replace(request, seed=1), begin)).any()
-    other = Start(255 - begin.frames, 255 - begin.base)
+    other = InitialChunk(255 - begin.frames, 255 - begin.base)
     assert (video != run(method, request, other)).any() == reads_start
     with pytest.MonkeyPatch.context() as patch:  # so that only the text can make a difference
         for module in ("autoregressive", "freenoise.method", "freenoise.animatediff"):
@@ -441,7 +441,7 @@ def test_sparsectrl_reads_every_conditioning_frame(animatediff: Path) -> None:
     for back in (1, 4, 5):
         frames = begin.frames.copy()
         frames[-back] = 255 - frames[-back]
-        changed = run(sparsectrl(animatediff), request_(num_frames=18), Start(frames, frames))
+        changed = run(sparsectrl(animatediff), request_(num_frames=18), InitialChunk(frames, frames))
         assert (plain != changed).any() == (back <= 4), back
 
 

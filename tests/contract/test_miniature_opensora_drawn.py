@@ -12,7 +12,7 @@ from baselines.opensora_plan.method import OpenSoraPlan
 from baselines.streaming_opensora.method import StreamingOpenSora
 from bench.config.profile import load_profile
 from bench.config.settings import construct, resolve_settings, run_settings
-from generators.api import Frames, Request, Start
+from generators.api import Frames, InitialChunk, Request
 
 METHODS = {"opensora": OpenSora, "opensora_plan": OpenSoraPlan, "streaming_opensora": StreamingOpenSora}
 
@@ -32,14 +32,18 @@ def method(name: str, **settings: object) -> Any:
     )
 
 
-def start(colour: tuple[int, int, int] = (200, 40, 40)) -> Start:
+def start(colour: tuple[int, int, int] = (200, 40, 40)) -> InitialChunk:
     frames = np.full((16, 64, 64, 3), (80, 140, 60), np.uint8)
     frames[:, 20:40, 20:40] = colour
-    return Start(frames, frames)
+    return InitialChunk(frames, frames)
 
 
 def chunks(
-    model: Any, prompt: str = "a red square on grass", seed: int = 0, begin: Start | None = None, num_frames: int = 20
+    model: Any,
+    prompt: str = "a red square on grass",
+    seed: int = 0,
+    begin: InitialChunk | None = None,
+    num_frames: int = 20,
 ) -> list[Frames]:
     return list(model.generate(Request(prompt, seed, num_frames, 64, 64, 10.0), begin or start()))
 

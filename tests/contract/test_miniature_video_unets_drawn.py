@@ -13,7 +13,7 @@ from baselines.i2vgen_xl.method import I2vgenXl
 from bench.config.profile import load_profile
 from bench.config.settings import construct, resolve_settings, run_settings
 from bench.errors import ConfigError
-from generators.api import Frames, Request, Start
+from generators.api import Frames, InitialChunk, Request
 
 METHODS = {"i2vgen_xl": I2vgenXl, "freenoise": FreeNoise, "dynamicrafter_xl": DynamiCrafterXl}
 
@@ -30,14 +30,14 @@ def method(name: str, **settings: object) -> Any:
     )
 
 
-def start(colour: tuple[int, int, int] = (200, 40, 40)) -> Start:
+def start(colour: tuple[int, int, int] = (200, 40, 40)) -> InitialChunk:
     frames = np.full((16, 64, 64, 3), (80, 140, 60), np.uint8)
     frames[:, 20:40, 20:40] = colour
-    return Start(frames, frames)
+    return InitialChunk(frames, frames)
 
 
 def chunks(
-    model: Any, prompt: str = "a red circle on grass", seed: int = 0, begin: Start | None = None
+    model: Any, prompt: str = "a red circle on grass", seed: int = 0, begin: InitialChunk | None = None
 ) -> list[Frames]:
     return list(model.generate(Request(prompt, seed, 48, 64, 64, 10.0), begin or start()))
 

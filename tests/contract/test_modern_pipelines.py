@@ -17,7 +17,7 @@ from safetensors.torch import load_file, save_file
 
 from baselines.diffusers_pipeline.method import DiffusersVideo
 from baselines.diffusers_pipeline.pipeline_specs import PIPELINE_SPECS
-from generators.api import Frames, Request, Start, TextChange
+from generators.api import Frames, InitialChunk, Request, TextChange
 from generators.weights import MissingWeightsError
 from tests import tiny_modern
 
@@ -48,21 +48,21 @@ def method(folder: Folder, name: str, **settings: Any) -> DiffusersVideo:
     return DiffusersVideo(pipeline=pipeline, weights=str(folder(name)), arguments=arguments, **settings)
 
 
-def moving(count: int = 16, size: int = SIZE) -> Start:
+def moving(count: int = 16, size: int = SIZE) -> InitialChunk:
     row, column = np.mgrid[0:size, 0:size]
     frames = [
         np.stack([(column * 3 + 5 * t) % 256, (row * 3 + 2 * t) % 256, (row + column + 7 * t) % 256], -1)
         for t in range(count)
     ]
     video = np.stack(frames).astype(np.uint8)
-    return Start(video, video)
+    return InitialChunk(video, video)
 
 
 def ask(num_frames: int = 40, seed: int = 0, **options: Any) -> Request:
     return Request("a red ball", seed, num_frames, SIZE, SIZE, 10.0, **options)
 
 
-def run(made: DiffusersVideo, request: Request, start: Start | None = None) -> Frames:
+def run(made: DiffusersVideo, request: Request, start: InitialChunk | None = None) -> Frames:
     start = start or moving()
     before = start.frames.copy()
     video = np.concatenate(list(made.generate(request, start)))

@@ -20,7 +20,7 @@ from bench.config.settings import construct, locations, resolve_settings
 from bench.execution.check import sample_start
 from generators.api import Request
 from generators.pipelines import compile_blocks
-from generators.weights import needed
+from generators.weights import required_weights
 from tests import tiny_modern
 
 pytestmark = [pytest.mark.filterwarnings("ignore"), pytest.mark.slow]
@@ -139,7 +139,7 @@ def test_every_preset_is_tried_and_says_what_it_is() -> None:
 def test_a_presets_weights_are_in_the_table(name: str) -> None:
     own = {location.removeprefix("hub:") for location in locations({name: SECTIONS[name]}).values()}
     repositories = {"/".join(location.split("/")[:2]) for location in own}
-    read = [entry for entry in needed(name) if not entry.read_by]
+    read = [entry for entry in required_weights(name) if not entry.read_by]
     assert repositories == {entry.repository for entry in read}
     assert {entry.revision for entry in read} == {SECTIONS[name].get("revision", "main")}
 

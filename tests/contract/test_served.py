@@ -23,7 +23,7 @@ from bench.config.profile import load_profile
 from bench.config.settings import keyed_settings, resolve_settings
 from bench.execution.cost import Meter
 from bench.store.store import Store
-from generators.api import Request, Start, TextChange, TimedFrames, Times
+from generators.api import ChunkTiming, InitialChunk, Request, TextChange, TimedFrames
 from tests.conftest import REPOSITORY
 from tests.tiny_grid import BRIGHTNESS, arguments, call, lay_out, lay_starts
 
@@ -79,7 +79,7 @@ def toy(folder: Path, *words: str, loads: float = 0.0, **settings: Any) -> Comma
 def made(method: Command, prompt: str = "a fox", num_frames: int = 20, **changes: Any) -> list[TimedFrames]:
     first = np.full((4, 16, 24, 3), 9, np.uint8)
     request = Request(prompt, 3, num_frames, 16, 24, 8.0, **changes)
-    chunks = list(method.generate(request, Start(first, first)))
+    chunks = list(method.generate(request, InitialChunk(first, first)))
     assert all(isinstance(chunk, TimedFrames) for chunk in chunks)
     return chunks  # type: ignore[return-value]
 
@@ -287,7 +287,7 @@ def test_answers_are_found_among_prints() -> None:
 def test_costs_are_those_that_the_program_had() -> None:
     meter = Meter()
     meter.begin(counts=True)
-    for times in (Times(2.0, loading_seconds=60.0), Times(1.0)):
+    for times in (ChunkTiming(2.0, loading_seconds=60.0), ChunkTiming(1.0)):
         with meter.step():
             chunk = TimedFrames(np.zeros((8, 1, 1, 3), np.uint8), times)
         meter.add(chunk)

@@ -18,7 +18,7 @@ from bench.errors import ConfigError
 from bench.grid.grid import plan
 from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store
-from generators.api import Start
+from generators.api import InitialChunk
 from tests.tiny_grid import BRIGHTNESS, PROFILE, call, lay_out
 
 pytestmark = pytest.mark.usefixtures("blank_figures")
@@ -58,7 +58,7 @@ def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     (tmp_path / "out" / "starts").mkdir(parents=True)
     for cell in spec.cells:
         frames = np.full((8, 16, 24, 3), len(cell.prompt.text), np.uint8)
-        Store("out").save_start(cell.start_key, Start(frames, frames), 8.0)
+        Store("out").save_start(cell.start_key, InitialChunk(frames, frames), 8.0)
     assert run("still") == 0
     for level in (10, 20, 30):
         with VideoWriter(Path(f"{level}.mkv"), 8.0) as video:

@@ -15,7 +15,7 @@ from bench.grid.grid import Grid, part_of, plan, shard_of
 from bench.grid.options import RunOptions
 from bench.grid.prepare import prepare_run
 from bench.store.store import Store
-from generators.api import Start
+from generators.api import InitialChunk
 
 SETTINGS = ["video.num_frames=20", "video.height=32", "video.width=32", "run.metrics=['scuts']"]
 GRID = ["run", "--methods", "still,pan", "--prompts", "3", "--out", "out", "--executor", "serial"]
@@ -41,7 +41,7 @@ def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     Path("out/starts").mkdir(parents=True)
     for cell in grid().cells:
         frames = np.full((8, 32, 32, 3), len(cell.prompt.text), np.uint8)
-        Store("out").save_start(cell.start_key, Start(frames, frames), 10.0)
+        Store("out").save_start(cell.start_key, InitialChunk(frames, frames), 10.0)
     return tmp_path
 
 

@@ -10,14 +10,14 @@ from bench.config.degradation_default import marker_path
 from bench.errors import ConfigError
 from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store
-from generators.weights import needed
+from generators.weights import required_weights
 from metrics.stability.variants import PIXELS, SIGLIP
 from tests.hub import Hub, hub_of
 from tests.tiny_grid import call
 
 STABILITY = ["degradation", "stagnation", "stable_time"]
 SERIAL = {"executor": "serial", "cache": False}
-(WEIGHTS,) = needed("degradation")
+(WEIGHTS,) = required_weights("degradation")
 
 
 def make_frames(seed=0):

@@ -22,15 +22,15 @@ from msgspec.structs import replace
 from baselines.svd import Svd
 from bench.cli import main
 from bench.config.settings import with_local_weights
-from generators.api import Request, Start
-from generators.weights import MissingWeightsError, Weights, find_weights, needed, resolve_weights
+from generators.api import InitialChunk, Request
+from generators.weights import MissingWeightsError, Weights, find_weights, required_weights, resolve_weights
 from generators.weights.download import fetch_weights
 from generators.weights.locations import hub_snapshot
 from tests.hub import COMMIT, Hub, hub_of
 from tests.rehearsal.table1 import table1_files
 
-(SVD,) = needed("svd")
-(CLIP,), (FLOW,) = needed("clip"), needed("mawe")
+(SVD,) = required_weights("svd")
+(CLIP,), (FLOW,) = required_weights("clip"), required_weights("mawe")
 LARGEST = "unet/diffusion_pytorch_model.fp16.safetensors"
 PATIENCE = 240.0
 """Seconds a download may take to come to its largest file: a loaded machine is slow to start a command."""
@@ -60,7 +60,7 @@ def made(weights_dir: str) -> np.ndarray:
         variant="fp16", weights_dir=weights_dir, num_frames=3, height=64, width=64, parts={},
         arguments={"num_inference_steps": 1, "decode_chunk_size": 3},
     )  # fmt: skip
-    start = Start(np.full((16, 64, 64, 3), 90, np.uint8), np.full((16, 64, 64, 3), 90, np.uint8))
+    start = InitialChunk(np.full((16, 64, 64, 3), 90, np.uint8), np.full((16, 64, 64, 3), 90, np.uint8))
     return np.concatenate([*method.generate(Request("a ball", 0, 18, 64, 64, 10.0), start)])
 
 
@@ -334,7 +334,7 @@ def test_flow_weights_come_from_their_publisher_into_either_place(
 
     monkeypatch.setattr(torch.hub, "download_url_to_file", download)
     monkeypatch.setattr(torch.hub, "get_dir", lambda: str(tmp_path / "torch"))
-    monkeypatch.setattr("generators.weights.download.verify", lambda path, entry: None)
+    monkeypatch.setattr("generators.weights.download.verify_checksums", lambda path, entry: None)
     for place in ("", str(tmp_path / "w")):
         assert fetch_weights(FLOW, place) == find_weights(FLOW, place)
     assert asked == [(FLOW.files[0], "ff5fadd5")] * 2

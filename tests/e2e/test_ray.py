@@ -28,7 +28,7 @@ from bench.grid.grid import Grid, plan, run_info
 from bench.grid.prepare import PreparedWork
 from bench.store.files import file_digest
 from bench.store.store import Store
-from generators.api import Start
+from generators.api import InitialChunk
 
 pytest.importorskip("ray", reason="the extra `ray` is not installed")
 
@@ -122,7 +122,7 @@ def lay_starts(out: str, *overrides: str, seeds: int) -> Grid:
     for cell in spec.cells:
         frames = np.full((4, 16, 16, 3), len(cell.prompt.text), np.uint8)
         if not Store(out).has_start(cell.start_key):
-            Store(out).save_start(cell.start_key, Start(frames, frames), 8.0)
+            Store(out).save_start(cell.start_key, InitialChunk(frames, frames), 8.0)
     return spec
 
 

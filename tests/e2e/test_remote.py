@@ -14,7 +14,7 @@ from bench.errors import ConfigError
 from bench.grid.grid import plan
 from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store, open_store
-from generators.api import Start
+from generators.api import InitialChunk
 from tests.tiny_grid import call
 
 GRID = ["--methods", "still,pan", "--prompts", "1", "--frames", "20", "--set", "run.metrics=['scuts']"]
@@ -70,7 +70,7 @@ def lay_start(location: str) -> None:
         frames = np.random.default_rng(0).integers(0, 256, (8, 32, 32, 3), np.uint8)
         if isinstance(store := open_store(location), Store) and "://" not in location:
             (store.path / "starts").mkdir(parents=True)
-        store.save_start(cell.start_key, Start(frames, frames), 10.0)
+        store.save_start(cell.start_key, InitialChunk(frames, frames), 10.0)
 
 
 def objects(location: str) -> dict[str, int]:

@@ -12,7 +12,7 @@ from bench.validate.instruments import RAFT, instruments
 from bench.validate.invariances import KINDS, coded, enlarged
 from generators.mini.faults import Fault, FaultyClip
 from generators.mini.grammar import parse
-from generators.mini.world import FPS, Clip
+from generators.mini.renderer import FPS, Clip
 from generators.weights import resolve_weights
 from metrics.flow.warping import pair_numbers
 from metrics.scoring import VideoScorer

@@ -10,7 +10,7 @@ from diffusers import I2VGenXLUNet
 from torch import Tensor
 
 from baselines.i2vgen_xl.network import double_image_latents
-from generators.streaming_t2v.lvdm_keys import convert_lvdm_keys
+from generators.components.lvdm_keys import convert_lvdm_keys
 from tests.parity.goldens import Golden, attention_levels, block_types, captured, relative
 
 _OWN_PARTS = {

@@ -12,8 +12,8 @@ import torch
 from safetensors.torch import load_file
 from torch import Tensor
 
-from generators.streaming_t2v.blending import ChunkedDenoising, LatentChunk, cut
-from generators.streaming_t2v.sdedit import SDEdit, refiner_sigmas, solver_sigmas, timestep_of
+from generators.streaming_t2v.blending import ChunkedDenoising, LatentChunk, split_into_chunks
+from generators.streaming_t2v.sdedit import SDEdit, nearest_timestep, refiner_sigmas, solver_sigmas
 from tests.conftest import golden_folders
 from tests.parity.goldens import relative
 
@@ -48,7 +48,7 @@ class Recorded:
         return int(self.data["offsets"][step, boundary])
 
     def chunks(self) -> Iterator[LatentChunk]:
-        return map(self.denoiser.begin, cut(self.data["x0_input"][0].unbind(1), self.chunk, self.overlap))
+        return map(self.denoiser.begin, split_into_chunks(self.data["x0_input"][0].unbind(1), self.chunk, self.overlap))
 
 
 @pytest.fixture(scope="module", params=FOLDERS, ids=lambda folder: folder.name)
@@ -61,7 +61,7 @@ def test_schedule(recorded: Recorded) -> None:
     torch.testing.assert_close(schedule, data["schedule_sigmas"], atol=1e-6, rtol=0)
     sigmas = solver_sigmas(schedule, recorded.denoiser.start, recorded.denoiser.steps)
     assert relative(sigmas, data["solver_sigmas"]) < 1e-5
-    assert [timestep_of(schedule, float(sigma)) for sigma in sigmas[:-1]] == data["model_t"].tolist()
+    assert [nearest_timestep(schedule, float(sigma)) for sigma in sigmas[:-1]] == data["model_t"].tolist()
 
 
 def test_first_network_call(recorded: Recorded) -> None:

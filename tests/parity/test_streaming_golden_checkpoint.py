@@ -13,9 +13,9 @@ import torch
 from torch import Tensor
 from transformers import CLIPVisionConfig, CLIPVisionModelWithProjection
 
-from generators.checkpoints import CheckpointError, check_fit
-from generators.streaming_t2v.checkpoint import UNUSED, map_checkpoint, released_modules
-from generators.streaming_t2v.denoising import choose_trained, parameter_table
+from generators.checkpoints import CheckpointError, check_state_dict
+from generators.streaming_t2v.checkpoint import UNUSED_KEYS, map_checkpoint, released_modules
+from generators.streaming_t2v.denoising import parameter_table, set_trainable
 from generators.streaming_t2v.network import StreamingNetwork
 from tests.conftest import golden
 
@@ -44,7 +44,7 @@ def test_every_tensor_is_used_or_named_with_a_reason(
     assert len(released) == 3407
     mapped = map_checkpoint(released)
     for name, module in modules.items():
-        check_fit(module.state_dict(), mapped[name], name)
+        check_state_dict(module.state_dict(), mapped[name], name)
     expected = {
         f"image_encoder.model.{name}"
         for name in (
@@ -52,7 +52,7 @@ def test_every_tensor_is_used_or_named_with_a_reason(
             "logit_scale",
         )
     }  # fmt: skip
-    assert {name for name in released if any(re.fullmatch(pattern, name) for pattern in UNUSED)} == expected
+    assert {name for name in released if any(re.fullmatch(pattern, name) for pattern in UNUSED_KEYS)} == expected
     attention_parts = 32 * 2 * 2  # in_proj weight and bias of 32 layers become three tensors each
     assert sum(map(len, mapped.values())) + len(expected) - attention_parts == len(released)
 
@@ -60,7 +60,7 @@ def test_every_tensor_is_used_or_named_with_a_reason(
 def test_trained_parameters_are_the_released_ones(listed: list[dict[str, Any]], modules: dict[str, Any]) -> None:
     network = modules["network"]
     assert isinstance(network, StreamingNetwork)
-    choose_trained(network, "released")
+    set_trainable(network, "released")
     rows = {row.part: row for row in parameter_table(network)}
     counts: Counter[str] = Counter()
     for entry in listed:
@@ -83,7 +83,7 @@ def test_a_wrong_checkpoint_is_named(released: dict[str, Tensor], modules: dict[
     damaged["unet.conv_in.weight"] = torch.empty(320, 8, 3, 3, device="meta")
     damaged["base_model.down_blocks.9.what.weight"] = torch.empty(1, device="meta")
     with pytest.raises(CheckpointError) as error:
-        check_fit(modules["network"].state_dict(), map_checkpoint(damaged)["network"], "the file")
+        check_state_dict(modules["network"].state_dict(), map_checkpoint(damaged)["network"], "the file")
     for part in ("1 missing: injector.middle.norm.bias", "1 extra: unet.down_blocks.9.what.weight", "[320, 8, 3, 3]"):
         assert part in str(error.value)
 
@@ -102,7 +102,7 @@ def test_the_image_encoder_is_open_clips() -> None:
     ours = CLIPVisionModelWithProjection(config).eval()
     released = {f"image_encoder.model.visual.{key}": tensor for key, tensor in theirs.state_dict().items()}
     state = map_checkpoint(released)["image_encoder"]
-    check_fit(ours.state_dict(), state, "open_clip")
+    check_state_dict(ours.state_dict(), state, "open_clip")
     ours.load_state_dict(state)
     pixels = torch.randn(2, 3, 32, 32)
     torch.testing.assert_close(ours(pixels).image_embeds, theirs(pixels), atol=1e-5, rtol=1e-4)

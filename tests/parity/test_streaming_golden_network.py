@@ -13,10 +13,10 @@ from diffusers import AutoencoderKL, DDIMScheduler
 from safetensors.torch import load_file
 from torch import Tensor
 
-from generators.checkpoints import load_exactly
+from generators.checkpoints import load_strict
+from generators.components.encoders import LatentCodec, clip_pixels
 from generators.streaming_t2v.apm import AnchoredCrossAttention
 from generators.streaming_t2v.checkpoint import map_checkpoint
-from generators.streaming_t2v.encoders import LatentCodec, clip_pixels
 from generators.streaming_t2v.network import NetworkConfig, StreamingNetwork
 from generators.streaming_t2v.streaming import StreamingStage
 from generators.streaming_t2v.unet import VideoUNetConfig, encode, text_attentions
@@ -70,7 +70,7 @@ class Golden:
             self.meta["transformer_in_norm_groups"], self.meta["temp_conv_norm_groups"],
         )  # fmt: skip
         self.network.eval()
-        load_exactly(self.network, map_checkpoint(released)["network"], str(folder))
+        load_strict(self.network, map_checkpoint(released)["network"], str(folder))
         self.batch = self.inputs["sample"].shape[0]
         self.frames = self.inputs["controlnet_cond"].unflatten(0, (self.batch, -1))
         self.images = self.inputs["clip_image_embeds"].unflatten(0, (self.batch, -1))

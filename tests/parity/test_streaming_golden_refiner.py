@@ -5,8 +5,8 @@ from __future__ import annotations
 import torch
 from diffusers import UNet3DConditionModel
 
-from generators.checkpoints import load_exactly
-from generators.streaming_t2v.lvdm_keys import convert_lvdm_keys
+from generators.checkpoints import load_strict
+from generators.components.lvdm_keys import convert_lvdm_keys
 from generators.streaming_t2v.refiner import pad_rows_when_downsampling
 from generators.streaming_t2v.unet import decode, encode, share_text_between_frames
 from tests.parity.goldens import Golden, attention_levels, block_types
@@ -23,7 +23,7 @@ def test_refiner_network() -> None:
         attention_head_dim=sizes["head_dim"],
         cross_attention_dim=sizes["context_dim"],
     ).eval()
-    load_exactly(unet, convert_lvdm_keys(golden.weights()), str(golden.folder))
+    load_strict(unet, convert_lvdm_keys(golden.weights()), str(golden.folder))
     pad_rows_when_downsampling(unet)
 
     plain = unet(data["x"], data["t"], data["y"]).sample

@@ -371,7 +371,7 @@ def small_sizes(patch: pytest.MonkeyPatch) -> None:
 
     patch.setattr("baselines.networks.checkpoints.SeineUNet", sized(SeineUNet, "seine/unet"))
     patch.setattr("baselines.networks.checkpoints.VideoCrafterUNet", sized(VideoCrafterUNet, "freenoise/unet"))
-    patch.setattr("baselines.networks.checkpoints.AUTOENCODER", config(BASE / "vae"))
+    patch.setattr("baselines.networks.checkpoints.AUTOENCODER_CONFIG", config(BASE / "vae"))
     xl = "baselines.networks.checkpoints"
     patch.setattr(f"{xl}.DynamiCrafterUNet", sized(DynamiCrafterUNet, "dynamicrafter_xl/unet"))
     patch.setattr(f"{xl}.Resampler", sized(Resampler, "dynamicrafter_xl/image_projection"))

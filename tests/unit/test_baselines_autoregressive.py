@@ -9,7 +9,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from baselines.autoregressive import autoregress
-from generators.api import Request, Start
+from generators.api import InitialChunk, Request
 from generators.seeds import chunk_seed
 
 
@@ -39,9 +39,9 @@ class Recorder:
         return extend
 
 
-def ramp(count: int = 16, height: int = 8, width: int = 8) -> Start:
+def ramp(count: int = 16, height: int = 8, width: int = 8) -> InitialChunk:
     frames = np.broadcast_to(np.arange(count, dtype=np.uint8)[:, None, None, None], (count, height, width, 3)).copy()
-    return Start(frames, frames)
+    return InitialChunk(frames, frames)
 
 
 def ask(num_frames: int, seed: int = 3, size: int = 8) -> Request:

@@ -10,16 +10,16 @@ import pytest
 from baselines.pan import Pan, reflect_indices, shift_image
 from baselines.still import Still
 from baselines.truth import Truth
-from generators.api import Request, Start, TextChange, UnsupportedRequestError
+from generators.api import InitialChunk, Request, TextChange, UnsupportedRequestError
 from generators.mini.grammar import parse
-from generators.mini.world import Clip
+from generators.mini.renderer import Clip
 
 
-def smooth(height: int = 40, width: int = 56) -> Start:
+def smooth(height: int = 40, width: int = 56) -> InitialChunk:
     y, x = np.mgrid[:height, :width] / 6.0
     frame = (127 + 100 * np.sin(x)[..., None] * np.cos(y)[..., None] * np.ones(3)).astype(np.uint8)
     frames = np.repeat(frame[None], 16, axis=0)
-    return Start(frames, frames)
+    return InitialChunk(frames, frames)
 
 
 def ask(num_frames: int = 240, seed: int = 0, prompt: str = "a") -> Request:

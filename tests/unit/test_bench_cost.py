@@ -19,7 +19,7 @@ from bench.execution.executors.processes import MEMORY
 from bench.execution.methods import KeptMethod
 from bench.execution.operations import operations
 from generators.load_times import loading_weights
-from generators.pipelines import silenced
+from generators.pipelines import quiet_libraries
 
 
 @contextmanager
@@ -142,10 +142,10 @@ def test_weights_that_a_method_loads_count_once_and_for_the_video_they_were_load
 
 
 def test_a_video_that_loads_nothing_has_no_time_of_loading() -> None:
-    with silenced():  # imports diffusers, if nobody has
+    with quiet_libraries():  # imports diffusers, if nobody has
         pass
     meter = Meter()
-    with making(meter, 2), silenced():
+    with making(meter, 2), quiet_libraries():
         pass
     assert meter.finish(0.0)["loading_seconds"] is None
 

@@ -21,7 +21,7 @@ from bench.grid.task import Task
 from bench.store.files import read_json
 from bench.store.records import Record
 from bench.store.store import Store
-from generators.api import Start
+from generators.api import InitialChunk
 from generators.first_chunk import FirstChunk
 from generators.streaming_t2v.method import StreamingT2V
 
@@ -103,7 +103,7 @@ def worker(file: str, tmp_path: Path, method: str, *overrides: str) -> tuple[Wor
     (store.path / "cells" / method).mkdir(parents=True, exist_ok=True)
     frames = np.zeros((8, 16, 16, 3), np.uint8)
     for cell in spec.cells:
-        store.save_start(cell.start_key, Start(frames, frames), 10.0)
+        store.save_start(cell.start_key, InitialChunk(frames, frames), 10.0)
     return Worker(spec, store), spec
 
 
@@ -189,11 +189,11 @@ def test_other_errors_are_not_tried_again(file: str, tmp_path: Path) -> None:
 
 
 def test_the_first_chunk_is_tried_again_too(file: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    def draw(self: FirstChunk, request: object) -> Start:
+    def draw(self: FirstChunk, request: object) -> InitialChunk:
         if self.offload == "none":
             raise torch.OutOfMemoryError("CUDA out of memory.")
         frames = np.ones((16, 16, 16, 3), np.uint8)
-        return Start(frames, frames)
+        return InitialChunk(frames, frames)
 
     monkeypatch.setattr(FirstChunk, "draw", draw)
     run, spec = worker(file, tmp_path, "hungry", "first_chunk.device=cuda")

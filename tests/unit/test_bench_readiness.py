@@ -11,7 +11,7 @@ from bench.config.profile import load_profile
 from bench.errors import ConfigError
 from bench.grid.grid import plan
 from bench.grid.readiness import Machine, obstacles
-from generators.weights import hub_snapshot, needed
+from generators.weights import hub_snapshot, required_weights
 
 LARGE = Machine(gpu_gb=(80.0,), free_gb=1e6)
 
@@ -41,7 +41,7 @@ def test_what_a_safety_checker_reads_by_itself_is_asked_for_too(
     monkeypatch.syspath_prepend(tmp_path)
     lacking = " ".join(reasons("cosmos2_2b", "modern", LARGE, f"run.weights_dir={tmp_path}"))
     assert "no nvidia/Cosmos-1.0-Guardrail" in lacking
-    for entry in needed("cosmos2_2b"):
+    for entry in required_weights("cosmos2_2b"):
         if entry.read_by:
             folder = hub_snapshot(entry.repository, "main")
             for name in entry.files:

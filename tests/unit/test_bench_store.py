@@ -32,7 +32,7 @@ from bench.store.folder import LOCAL, ObjectStorage, _state
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import SCHEMA, RunInfo
 from bench.store.store import Store, latest, open_store
-from generators.api import Start
+from generators.api import InitialChunk
 from metrics.api import MetricInfo
 
 pytestmark = pytest.mark.usefixtures("impatient")
@@ -328,13 +328,13 @@ def sound(store: Store) -> Store:
     """A store with a sound cell and a sound first chunk."""
     store.save(dataclasses.replace(RECORD, video_sha256=file_digest(store.cell_video(CELL))))
     frames = np.zeros((4, 16, 16, 3), np.uint8)
-    store.save_start("s1", Start(frames, frames[:, ::2, ::2]), 8.0)
+    store.save_start("s1", InitialChunk(frames, frames[:, ::2, ::2]), 8.0)
     return store
 
 
 def test_a_first_chunk_that_is_refined_at_its_own_size_comes_back(store: Store) -> None:
     frames = np.zeros((4, 16, 16, 3), np.uint8)
-    store.save_start("s2", Start(frames, frames + 1), 8.0)
+    store.save_start("s2", InitialChunk(frames, frames + 1), 8.0)
     (loaded, _) = store.load_start("s2")
     assert (loaded.frames == 0).all()
     assert (loaded.base == 1).all()

@@ -17,7 +17,7 @@ from bench.store.ffv1 import VideoWriter
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from bench.validate.breaks import found_in
-from generators.mini.faults import Fault, FaultyClip, with_noise
+from generators.mini.faults import Fault, FaultyClip, add_noise
 from generators.mini.grammar import parse
 from metrics.api import MetricInfo
 from tests.stores import PROMPTS, info, record
@@ -61,7 +61,7 @@ def test_a_picture_that_is_soon_blurred_completely_is_found_where_that_began() -
 
 def test_noise_that_grows_is_found() -> None:
     growing = 4 * np.clip((np.arange(64) - 15) / 48, 0, 1)
-    assert abs(kinds(found_in(with_noise(frames_of(Fault("freeze", 0.0)), growing, 5), ""))["noise"] - 16) <= 5
+    assert abs(kinds(found_in(add_noise(frames_of(Fault("freeze", 0.0)), growing, 5), ""))["noise"] - 16) <= 5
 
 
 def test_a_subject_that_slowly_becomes_another_one_is_found_where_that_began() -> None:

@@ -15,7 +15,7 @@ from safetensors import SafetensorError
 from generators.streaming_t2v import checkpoint
 from generators.streaming_t2v.loading import refiner_folder
 from generators.weights import MissingWeightsError
-from generators.weights.converted import converted
+from generators.weights.conversion import convert_once
 from tests.rehearsal.checkpoints import lvdm_name
 from tests.unit.test_streaming_checkpoint import tiny_unet
 
@@ -40,7 +40,7 @@ def refuse(file: Path, folder: Path) -> None:
 
 
 def use(file: Path, weights_dir: str) -> None:
-    assert (converted(file, weights_dir, copy) / "unet" / "config.json").read_bytes() == b"released"
+    assert (convert_once(file, weights_dir, copy) / "unet" / "config.json").read_bytes() == b"released"
 
 
 def test_of_several_processes_one_converts_and_all_read(released: Path, tmp_path: Path) -> None:
@@ -58,21 +58,21 @@ def test_copies_lie_with_the_weights_and_those_of_the_cache_are_read_too(
     released: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(constants, "HF_HOME", str(tmp_path / "home"))
-    cached = converted(released, "", copy)
+    cached = convert_once(released, "", copy)
     assert cached.parent == tmp_path / "home" / "longvideo-bench"
-    assert converted(released, str(tmp_path / "weights"), refuse) == cached
+    assert convert_once(released, str(tmp_path / "weights"), refuse) == cached
     shutil.rmtree(cached)
-    folder = converted(released, str(tmp_path / "weights"), copy)
+    folder = convert_once(released, str(tmp_path / "weights"), copy)
     assert folder.parent == tmp_path / "weights" / "longvideo-bench"
-    assert converted(released, str(tmp_path / "weights"), refuse) == folder
+    assert convert_once(released, str(tmp_path / "weights"), refuse) == folder
     released.write_bytes(b"another release")
-    assert converted(released, str(tmp_path / "weights"), copy) != folder
+    assert convert_once(released, str(tmp_path / "weights"), copy) != folder
 
 
 def test_what_a_killed_process_left_is_no_copy(released: Path, tmp_path: Path) -> None:
-    folder = converted(released, str(tmp_path), copy)
+    folder = convert_once(released, str(tmp_path), copy)
     folder.rename(folder.with_name(f"{folder.name}.unfinished"))
-    assert converted(released, str(tmp_path), copy) == folder
+    assert convert_once(released, str(tmp_path), copy) == folder
     assert list(folder.parent.glob("[!.]*")) == [folder]
 
 
@@ -102,10 +102,10 @@ def test_a_place_that_cannot_be_written_is_passed_by_and_the_last_one_named(
 ) -> None:
     (tmp_path / "weights").write_text("a file where the folder should be")
     monkeypatch.setattr(constants, "HF_HOME", str(tmp_path / "home"))
-    assert converted(released, str(tmp_path / "weights"), copy).parent == tmp_path / "home" / "longvideo-bench"
+    assert convert_once(released, str(tmp_path / "weights"), copy).parent == tmp_path / "home" / "longvideo-bench"
     monkeypatch.setattr(constants, "HF_HOME", str(tmp_path / "weights"))
     with pytest.raises(
         MissingWeightsError, match=r"model\.ckpt cannot be converted into .*weights/longvideo-bench"
     ) as no:
-        converted(released, str(tmp_path / "weights"), copy)
+        convert_once(released, str(tmp_path / "weights"), copy)
     assert "make that folder writable" in str(no.value)

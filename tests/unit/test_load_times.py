@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from generators.load_times import importing, load_times
+from generators.load_times import load_times, timed_imports
 
 FIRST_CHUNK = """
 import sys, time, types
@@ -36,7 +36,7 @@ def test_only_a_first_import_is_loading(tmp_path: Path, monkeypatch: pytest.Monk
     monkeypatch.syspath_prepend(tmp_path)
     loading: list[float] = []
     for _ in range(2):
-        with load_times(loading), importing():
+        with load_times(loading), timed_imports():
             import_module("slow_to_import")
     del sys.modules["slow_to_import"]
     assert len(loading) == 1

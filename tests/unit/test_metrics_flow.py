@@ -9,7 +9,7 @@ import pytest
 import torch
 from torchvision.models.optical_flow import raft_small
 
-from generators.weights import needed
+from generators.weights import required_weights
 from metrics.errors import SettingError, WeightsError
 from metrics.flow.estimators import load_estimator, load_vbench_raft, weights_identity
 from metrics.flow.raft import RAFT_MINI, build_raft, load_raft, save_raft
@@ -287,5 +287,5 @@ def test_a_damaged_folder_of_flow_weights_is_named(tmp_path, name, content):
 def test_missing_weights_of_vbenchs_flow_name_the_metric_that_fetches_them(tmp_path):
     with pytest.raises(WeightsError, match="bench fetch dynamic_degree") as missing:
         load_vbench_raft("raft_large", str(tmp_path / "none.pth"), "cpu", "float32")
-    (entry,) = needed("dynamic_degree")
+    (entry,) = required_weights("dynamic_degree")
     assert entry.files[0] in str(missing.value)

@@ -3,9 +3,16 @@
 import numpy as np
 import pytest
 
-from generators.mini.faults import UNITS, Fault, FaultyClip, elsewhere, other_object, spliced
+from generators.mini.faults import (
+    STRENGTH_UNITS,
+    Fault,
+    FaultyClip,
+    change_background,
+    change_first_object,
+    splice_clips,
+)
 from generators.mini.grammar import parse, random_scene
-from generators.mini.world import Clip
+from generators.mini.renderer import Clip
 
 SCENE = parse("a striped red square sliding left and right on sand, the camera pans left")
 STRENGTH = {
@@ -33,7 +40,7 @@ def spoilt(kind, strength=None, at=8, **options):
     return FaultyClip(SCENE, 7, Fault(kind, STRENGTH[kind] if strength is None else strength, at, **options), N)
 
 
-@pytest.mark.parametrize("kind", sorted(UNITS))
+@pytest.mark.parametrize("kind", sorted(STRENGTH_UNITS))
 def test_frames_differ_from_the_sound_clip_only_where_the_fault_says(kind):
     clip = spoilt(kind)
     changed = (clip.render(0, N) != clean()).any(axis=(1, 2, 3))
@@ -42,7 +49,7 @@ def test_frames_differ_from_the_sound_clip_only_where_the_fault_says(kind):
     assert changed[clip.affected].mean() > 0.8
 
 
-@pytest.mark.parametrize("kind", sorted(UNITS))
+@pytest.mark.parametrize("kind", sorted(STRENGTH_UNITS))
 def test_strength_zero_is_the_sound_clip(kind):
     clip = spoilt(kind, strength=0)
     np.testing.assert_array_equal(clip.render(0, N), clean())
@@ -50,13 +57,13 @@ def test_strength_zero_is_the_sound_clip(kind):
     assert clip.jumps == ()
 
 
-@pytest.mark.parametrize("kind", sorted(UNITS))
+@pytest.mark.parametrize("kind", sorted(STRENGTH_UNITS))
 def test_chunks_make_no_difference_and_frames_repeat(kind):
     whole = spoilt(kind).render(0, N)
     np.testing.assert_array_equal(np.concatenate(list(spoilt(kind).stream(chunk=5))), whole)
 
 
-@pytest.mark.parametrize("kind", sorted(set(UNITS) - {"loop", "freeze", "seam", "return"}))
+@pytest.mark.parametrize("kind", sorted(set(STRENGTH_UNITS) - {"loop", "freeze", "seam", "return"}))
 def test_a_stronger_fault_is_further_from_the_sound_clip(kind):
     weak, strong = (spoilt(kind, STRENGTH[kind] * share).render(0, N).astype(float) for share in (0.4, 1.0))
     assert np.abs(strong - clean()).mean() > 1.5 * np.abs(weak - clean()).mean()
@@ -125,7 +132,7 @@ def test_blur_takes_the_fine_detail_and_keeps_the_mean():
 
 
 def test_the_other_object_moves_as_the_first_one_did():
-    scene = other_object(SCENE, np.random.default_rng(0))
+    scene = change_first_object(SCENE, np.random.default_rng(0))
     before, after = SCENE.things[0], scene.things[0]
     assert (before.colour, before.shape) != (after.colour, after.shape)
     assert before.motion == after.motion
@@ -137,14 +144,14 @@ def test_replacements_are_another_place_and_a_visible_object():
     rng = np.random.default_rng(1)
     for _ in range(50):
         scene = random_scene(rng, two_things=0.5)
-        assert elsewhere(scene, rng).background != scene.background
-        thing = other_object(scene, rng).things[0]
+        assert change_background(scene, rng).background != scene.background
+        thing = change_first_object(scene, rng).things[0]
         assert thing.colour not in {t.colour for t in scene.things}
 
 
 def test_spliced_clips_follow_each_other():
-    clips = [Clip(SCENE, 7), Clip(elsewhere(SCENE, np.random.default_rng(0)), 8)]
-    frames = np.concatenate(list(spliced(clips, [10], N, chunk=4)))
+    clips = [Clip(SCENE, 7), Clip(change_background(SCENE, np.random.default_rng(0)), 8)]
+    frames = np.concatenate(list(splice_clips(clips, [10], N, chunk=4)))
     np.testing.assert_array_equal(frames[:10], clean()[:10])
     np.testing.assert_array_equal(frames[10:], clips[1].render(10, N))
 

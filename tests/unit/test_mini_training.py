@@ -10,17 +10,17 @@ from transformers import CLIPTextModel, CLIPTokenizer
 
 from bench.studies.raft_training import flow_batch
 from generators.frames import to_tensor
-from generators.mini.denoising import WEIGHTS, FrozenText
-from generators.mini.grammar import COLOURS, MOTIONS, PHRASES, SHAPES
-from generators.mini.tasks.clip import SIBLINGS, family, spoil_frames
+from generators.mini.denoising import WEIGHTS_DIR, FrozenTextEncoder
+from generators.mini.grammar import COLORS, MOTIONS, PHRASES, SHAPES
+from generators.mini.renderer import random_clip
+from generators.mini.tasks.clip import FAMILY_SIZE, augment_frames, sample_scene_family
 from generators.mini.tokenizer import build_tokenizer
-from generators.mini.world import random_clip
 from generators.pipelines import clip_token_ids
-from generators.training import Recipe, StepRandom, Task, learning_rate, train
+from generators.training import Recipe, StepRandom, TrainingTask, learning_rate, train
 from tests.training import trained_by
 
 
-class Line(Task):
+class Line(TrainingTask):
     """A task of one weight: find 3 from noisy targets."""
 
     name = "line"
@@ -88,7 +88,7 @@ def test_the_learning_rate_rises_then_falls():
 
 def test_every_word_of_the_grammar_is_one_token():
     tokenizer = build_tokenizer()
-    for phrase in (*COLOURS, *SHAPES, *MOTIONS):
+    for phrase in (*COLORS, *SHAPES, *MOTIONS):
         assert len(tokenizer.tokenize(phrase)) == len(phrase.split())
     assert tokenizer.decode(tokenizer("a panda, 12 bananas").input_ids, skip_special_tokens=True).split() == [
         "a", "panda", ",", "1", "2", "bananas",
@@ -102,17 +102,17 @@ def test_the_vocabulary_is_always_the_same_one():
 
 @torch.no_grad()
 def test_captions_have_the_numbers_that_the_frozen_encoder_was_trained_with():
-    folder = WEIGHTS / "text_to_video"
+    folder = WEIGHTS_DIR / "text_to_video"
     encoder = CLIPTextModel.from_pretrained(folder / "text_encoder", torch_dtype=torch.float32).eval()
     tokenizer = CLIPTokenizer.from_pretrained(folder / "tokenizer")
     texts = list(PHRASES)
     known = encoder(clip_token_ids(tokenizer, texts, "tokenizer")).last_hidden_state
-    torch.testing.assert_close(FrozenText().encode(texts), known)
+    torch.testing.assert_close(FrozenTextEncoder().encode(texts), known)
 
 
 def test_siblings_differ_from_the_first_in_one_word():
-    scenes = family(np.random.default_rng(0))
-    assert len(scenes) == SIBLINGS == len(set(scenes))
+    scenes = sample_scene_family(np.random.default_rng(0))
+    assert len(scenes) == FAMILY_SIZE == len(set(scenes))
     for other in scenes[1:]:
         first = [scenes[0].background, scenes[0].camera, *(w for t in scenes[0].things for w in vars(t).values())]
         second = [other.background, other.camera, *(w for t in other.things for w in vars(t).values())]
@@ -124,7 +124,7 @@ def test_batches_have_the_shapes_and_ranges_they_say():
     frames = to_tensor(random_clip(rng)[0].render(0, 3))
     assert frames.shape == (3, 3, 64, 64)
     assert frames.abs().max() <= 1
-    leftovers = spoil_frames(frames, torch.Generator().manual_seed(0))
+    leftovers = augment_frames(frames, torch.Generator().manual_seed(0))
     assert leftovers.abs().max() <= 1
     assert not torch.equal(leftovers, frames)
     first, second, flow, weight = flow_batch(rng, 2)

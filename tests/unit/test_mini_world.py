@@ -9,8 +9,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from generators.mini.grammar import CAMOUFLAGE, MOTIONS, Scene, Thing, caption, parse, random_scene
-from generators.mini.world import SIZE, Clip
+from generators.mini.grammar import LOW_CONTRAST_PAIRS, MOTIONS, Scene, SceneObject, caption, parse, random_scene
+from generators.mini.renderer import SIZE, Clip
 
 
 def random_clip(seed: int, two_things: float = 0.5) -> Clip:
@@ -26,7 +26,7 @@ def test_a_caption_is_read_back_as_its_scene(seed):
 @given(st.integers(0, 10_000))
 def test_scenes_can_be_seen_and_move(seed):
     scene = random_scene(np.random.default_rng(seed), two_things=0.5)
-    assert all((thing.colour, scene.background) not in CAMOUFLAGE for thing in scene.things)
+    assert all((thing.colour, scene.background) not in LOW_CONTRAST_PAIRS for thing in scene.things)
     assert scene.camera != "stays" or any(thing.motion != "standing still" for thing in scene.things)
 
 
@@ -62,7 +62,7 @@ def test_a_stream_is_the_same_video():
 
 @pytest.mark.parametrize("motion", MOTIONS)
 def test_flow_carries_each_frame_into_the_next(motion):
-    clip = Clip(Scene((Thing("red", "square", "striped", motion),), "snow", "pans left"), seed=5)
+    clip = Clip(Scene((SceneObject("red", "square", "striped", motion),), "snow", "pans left"), seed=5)
     frames = clip.render(20, 22).astype(np.float64)
     flow, occluded = clip.flow(20)
     error = bilinear(frames[1], flow) - frames[0]
@@ -74,7 +74,7 @@ def test_flow_carries_each_frame_into_the_next(motion):
 
 
 def test_occlusion_is_what_the_square_covers_next():
-    clip = Clip(Scene((Thing("red", "square", "plain", "sliding left and right"),), "sand", "stays"), seed=1)
+    clip = Clip(Scene((SceneObject("red", "square", "plain", "sliding left and right"),), "sand", "stays"), seed=1)
     flow, occluded = clip.flow(4)
     before, after = clip.layers(4), clip.layers(5)
     ground = before == 0

@@ -19,11 +19,11 @@ from baselines.seine.network import SeineUNet
 from baselines.sparsectrl import training as sparsectrl_training
 from baselines.sparsectrl.method import SparseCtrl
 from bench.config.profile import load_profile
-from generators.api import Frames, Request, Start
-from generators.mini.denoising import WEIGHTS
+from generators.api import Frames, InitialChunk, Request
+from generators.mini.denoising import WEIGHTS_DIR
 from generators.mini.grammar import parse
-from generators.mini.latents import Library
-from generators.mini.world import Clip
+from generators.mini.latent_dataset import LatentDataset
+from generators.mini.renderer import Clip
 from generators.training import StepRandom
 
 CIRCLE, SQUARE = "a red circle bouncing up and down on grass", "a blue square spinning on sand"
@@ -40,13 +40,13 @@ def library(monkeypatch: pytest.MonkeyPatch) -> None:
     clips, looks, stills = (
         torch.randn(shape, generator=generator).half() for shape in [(2, 25, 4, 8, 8), (2, 5, 96), (2, 4, 8, 8)]
     )
-    small = Library(clips, [CIRCLE, SQUARE], looks, stills, [CIRCLE, SQUARE], 1.0)
-    monkeypatch.setattr("generators.mini.denoising.load_library", lambda *_: small)
+    small = LatentDataset(clips, [CIRCLE, SQUARE], looks, stills, [CIRCLE, SQUARE], 1.0)
+    monkeypatch.setattr("generators.mini.denoising.load_latent_dataset", lambda *_: small)
 
 
 @pytest.fixture(scope="module")
 def image_network() -> Any:
-    return UNet2DConditionModel.from_pretrained(WEIGHTS / "text_to_image" / "unet", torch_dtype=torch.float32)
+    return UNet2DConditionModel.from_pretrained(WEIGHTS_DIR / "text_to_image" / "unet", torch_dtype=torch.float32)
 
 
 def trained(network: torch.nn.Module) -> set[str]:
@@ -135,12 +135,12 @@ def test_shipped_networks_are_small_and_have_the_sizes_of_the_tasks() -> None:
         ("sparsectrl", sparsectrl_training.CONFIG, 1.6),
         ("seine/unet", seine_training.CONFIG, 2.6),
     ]:
-        shipped = json.loads((WEIGHTS / folder / "config.json").read_text(encoding="utf-8"))
+        shipped = json.loads((WEIGHTS_DIR / folder / "config.json").read_text(encoding="utf-8"))
         for name, value in config.items():
             assert shipped[name] == (list(value) if isinstance(value, tuple) else value), (folder, name)
-        (file,) = (WEIGHTS / folder).glob("*.safetensors")
+        (file,) = (WEIGHTS_DIR / folder).glob("*.safetensors")
         assert file.stat().st_size < megabytes * 1e6
-    assert SeineUNet.from_pretrained(WEIGHTS / "seine" / "unet").num_frames == 16
+    assert SeineUNet.from_pretrained(WEIGHTS_DIR / "seine" / "unet").num_frames == 16
 
 
 def mini(name: str, **changes: object) -> Any:
@@ -148,12 +148,12 @@ def mini(name: str, **changes: object) -> Any:
     return METHODS[name](**settings)
 
 
-def clip_of(prompt: str) -> Start:
+def clip_of(prompt: str) -> InitialChunk:
     frames = Clip(parse(prompt), 3).render_at(np.arange(16))
-    return Start(frames, frames)
+    return InitialChunk(frames, frames)
 
 
-def video(method: Any, prompt: str, begin: Start, num_frames: int = 24) -> list[Frames]:
+def video(method: Any, prompt: str, begin: InitialChunk, num_frames: int = 24) -> list[Frames]:
     return list(method.generate(Request(prompt, 0, num_frames, 64, 64, 10.0), begin))
 
 
@@ -179,7 +179,7 @@ def test_only_the_conditioning_frames_are_read(name: str, given: int) -> None:
     for back in (given, given + 1):
         frames = begin.frames.copy()
         frames[-back] = 255 - frames[-back]
-        (changed,) = video(method, CIRCLE, Start(frames, frames))
+        (changed,) = video(method, CIRCLE, InitialChunk(frames, frames))
         assert (sanitized != changed).any() == (back == given)
 
 

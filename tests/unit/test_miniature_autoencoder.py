@@ -16,10 +16,10 @@ from torch.nn.functional import interpolate
 
 from generators.frames import to_tensor
 from generators.mini.grammar import parse
-from generators.mini.latents import SHARED, Library
-from generators.mini.rendered import Rendered
+from generators.mini.latent_dataset import SHARED_VAE, LatentDataset
+from generators.mini.rendered_dataset import RenderedDataset
+from generators.mini.renderer import Clip
 from generators.mini.tasks import autoencoder as tasks
-from generators.mini.world import Clip
 from generators.training import StepRandom
 from tests.training import trained_by
 
@@ -33,19 +33,19 @@ def shrunk(frames: Tensor) -> Tensor:
 
 
 @pytest.fixture
-def clips(monkeypatch: pytest.MonkeyPatch) -> Library:
+def clips(monkeypatch: pytest.MonkeyPatch) -> LatentDataset:
     """Returns two clips of five frames with latents that no autoencoder made."""
     frames = np.stack([Clip(parse(CAPTION), seed).render(0, 5) for seed in (1, 2)])
     latents = shrunk(to_tensor(frames.reshape(-1, 64, 64, 3))).unflatten(0, (2, 5)).half()
     texts = [CAPTION] * 2
-    library = Library(latents, texts, torch.zeros(2, 1, 96), latents[:, 0], texts, 0.5)
-    rendered = Rendered(torch.from_numpy(frames), texts, torch.from_numpy(frames[:, 0]), texts)
-    monkeypatch.setattr(tasks, "load_library", lambda *_: library)
-    monkeypatch.setattr(tasks, "load_rendered", lambda *_: rendered)
+    library = LatentDataset(latents, texts, torch.zeros(2, 1, 96), latents[:, 0], texts, 0.5)
+    rendered = RenderedDataset(torch.from_numpy(frames), texts, torch.from_numpy(frames[:, 0]), texts)
+    monkeypatch.setattr(tasks, "load_latent_dataset", lambda *_: library)
+    monkeypatch.setattr(tasks, "load_rendered_dataset", lambda *_: rendered)
     return library
 
 
-def test_it_learns_latents_and_frames_and_keeps_the_scaling_factor(clips: Library, tmp_path: Path) -> None:
+def test_it_learns_latents_and_frames_and_keeps_the_scaling_factor(clips: LatentDataset, tmp_path: Path) -> None:
     task = tasks.NarrowAutoencoderTask()
     task.recipe = tasks.Recipe(steps=12, batch=4, learning_rate=2e-3, ema_decay=0.5)
     _, before = task.loss(task.build(), StepRandom.of("test", 0))
@@ -53,7 +53,7 @@ def test_it_learns_latents_and_frames_and_keeps_the_scaling_factor(clips: Librar
     _, after = task.loss(trained, StepRandom.of("test", 0))
     assert float(after["apart"]) < 0.7 * float(before["apart"])
     assert float(after["psnr"]) > float(before["psnr"])
-    exported = AutoencoderKL.from_pretrained(tmp_path / SHARED)
+    exported = AutoencoderKL.from_pretrained(tmp_path / SHARED_VAE)
     assert exported.config.scaling_factor == clips.scaling_factor
 
 
@@ -72,7 +72,7 @@ class Known:
         return SimpleNamespace(sample=torch.zeros(len(latents), 3, 64, 64))
 
 
-def test_frames_and_latents_of_a_batch_belong_together(clips: Library) -> None:
+def test_frames_and_latents_of_a_batch_belong_together(clips: LatentDataset) -> None:
     task, network = tasks.NarrowAutoencoderTask(), Known(clips.scaling_factor)
     _, figures = task.loss(network, StepRandom.of("test", 1))
     assert float(figures["apart"]) < 1e-6

@@ -24,13 +24,13 @@ from baselines.opensora_plan.continuation import load_causal_vae
 from baselines.opensora_plan.method import OpenSoraPlan
 from baselines.opensora_plan.vae import CausalVAE, CausalVAEConfig
 from baselines.train import TASKS
-from generators.api import Request, Start
+from generators.api import InitialChunk, Request
 from generators.frames import to_tensor
-from generators.mini.denoising import WEIGHTS
+from generators.mini.denoising import WEIGHTS_DIR
 from generators.mini.grammar import caption, random_scene
-from generators.mini.latents import SHARED, Library
-from generators.mini.rendered import Rendered, scene_of
-from generators.training import StepRandom, save_halved
+from generators.mini.latent_dataset import SHARED_VAE, LatentDataset
+from generators.mini.rendered_dataset import RenderedDataset, dataset_clip
+from generators.training import StepRandom, save_half_precision
 from tests.training import trained_by
 
 PLAN = opensora_plan_training.CONFIG["in_channels"]
@@ -42,7 +42,7 @@ pytestmark = pytest.mark.filterwarnings("ignore:__array__ implementation doesn't
 
 def pixels(count: int, frames: int) -> Tensor:
     """Returns rendered clips [count, frames, 64, 64, 3] uint8 that no training sees."""
-    clips = [scene_of(number, "test") for number in range(count)]
+    clips = [dataset_clip(number, "test") for number in range(count)]
     return torch.stack([torch.as_tensor(clip.render_at(begin + np.arange(frames))) for clip, _, begin in clips])
 
 
@@ -55,14 +55,14 @@ def data(monkeypatch: pytest.MonkeyPatch) -> None:
         return torch.randn(shape, generator=noise).half()
 
     texts = ["a red circle on grass"] * 30
-    library = Library(draw(30, 51, 4, 8, 8), texts, draw(30, 11, 96), draw(30, 4, 8, 8), texts, 0.5)
+    library = LatentDataset(draw(30, 51, 4, 8, 8), texts, draw(30, 11, 96), draw(30, 4, 8, 8), texts, 0.5)
     latents = {
         "stills": draw(30, PLAN, 1, 8, 8), "chunks": draw(4, PLAN, 13, 8, 8), "masked": draw(4, PLAN, 13, 8, 8),
         "grey_still": draw(1, PLAN, 1, 8, 8), "grey_chunk": draw(1, PLAN, 13, 8, 8),
     }  # fmt: skip
-    rendered = Rendered(pixels(4, 51), texts, pixels(4, 1)[:, 0], texts)
-    monkeypatch.setattr(opensora_training, "load_library", lambda *_: library)
-    monkeypatch.setattr(opensora_plan_training, "load_rendered", lambda cache: rendered)
+    rendered = RenderedDataset(pixels(4, 51), texts, pixels(4, 1)[:, 0], texts)
+    monkeypatch.setattr(opensora_training, "load_latent_dataset", lambda *_: library)
+    monkeypatch.setattr(opensora_plan_training, "load_rendered_dataset", lambda cache: rendered)
     monkeypatch.setattr(
         opensora_plan_training, "load_latents", lambda cache, weights: (latents, dict.fromkeys(latents, texts))
     )
@@ -155,7 +155,9 @@ def test_every_part_is_trained_and_exported(name: str, tmp_path: Path) -> None:
     exact: dict[str, Any] = {"text_encoder": text, "dtype": "float32", "text_dtype": "float32"}
     adapter = sora_beside(tmp_path, exact) if name == "opensora" else plan_beside(tmp_path / name, exact)
     grey = np.full((16, 64, 64, 3), 128, np.uint8)
-    video = np.concatenate(list(adapter.generate(Request("a red circle", 0, 18, 64, 64, 10.0), Start(grey, grey))))
+    video = np.concatenate(
+        list(adapter.generate(Request("a red circle", 0, 18, 64, 64, 10.0), InitialChunk(grey, grey)))
+    )
     assert video.std() > 0
 
 
@@ -169,7 +171,7 @@ def sora_beside(folder: Path, settings: dict[str, Any]) -> OpenSora:
 
 def plan_beside(folder: Path, settings: dict[str, Any]) -> OpenSoraPlan:
     """OpenSoraPlan with a transformer and the repository's autoencoder."""
-    (folder / "vae").symlink_to(WEIGHTS / "opensora_plan" / "vae")
+    (folder / "vae").symlink_to(WEIGHTS_DIR / "opensora_plan" / "vae")
     return OpenSoraPlan(
         weights=str(folder), transformer="transformer", num_frames=5, height=0, width=0, num_inference_steps=4,
         max_text_tokens=miniature_t5.T5_TOKENS, **settings,
@@ -177,10 +179,10 @@ def plan_beside(folder: Path, settings: dict[str, Any]) -> OpenSoraPlan:
 
 
 def test_the_temporal_autoencoder_is_trained_and_exported(tmp_path: Path) -> None:
-    (tmp_path / SHARED).parent.mkdir()
-    (tmp_path / SHARED).symlink_to(WEIGHTS / SHARED)
+    (tmp_path / SHARED_VAE).parent.mkdir()
+    (tmp_path / SHARED_VAE).symlink_to(WEIGHTS_DIR / SHARED_VAE)
     assert trained("opensora_vae", tmp_path, steps=3, batch=2) == []
-    vae = load_opensora_vae(tmp_path / "opensora" / "vae", "cpu", torch.float32, tmp_path / SHARED)
+    vae = load_opensora_vae(tmp_path / "opensora" / "vae", "cpu", torch.float32, tmp_path / SHARED_VAE)
     clips = opensora_training.OpenSoraVaeTask().library.clips
     latents = vae.compress(clips[:, :17].float().transpose(1, 2))
     spread, centre = torch.std_mean(latents, dim=(0, 2, 3, 4))
@@ -202,7 +204,7 @@ def test_the_causal_autoencoder_is_trained_and_exported(tmp_path: Path, monkeypa
 
 def test_the_causal_autoencoder_starts_as_that_of_single_frames() -> None:
     """One frame has its latents of unit variance, with their noise; the last of a group decides what a group has."""
-    image = AutoencoderKL.from_pretrained(WEIGHTS / SHARED, torch_dtype=torch.float32).eval()
+    image = AutoencoderKL.from_pretrained(WEIGHTS_DIR / SHARED_VAE, torch_dtype=torch.float32).eval()
     factor = image.config.scaling_factor
     causal = CausalVAE(CausalVAEConfig.from_json(opensora_plan_training.VAE_CONFIG)).eval()
     opensora_plan_training.init_from_image_vae(causal, image.state_dict(), factor)
@@ -223,26 +225,26 @@ def test_the_causal_autoencoder_starts_as_that_of_single_frames() -> None:
 def test_both_autoencoders_show_the_world() -> None:
     """Weights of the repository on clips they have not seen: well above what a blurred frame gives."""
     video = to_tensor(pixels(4, 17)).transpose(1, 2)
-    frame_vae = WEIGHTS / SHARED
-    sora = load_opensora_vae(WEIGHTS / "opensora" / "vae", "cpu", torch.float32, frame_vae)
-    plan = load_causal_vae(WEIGHTS / "opensora_plan" / "vae", "cpu", torch.float32)
+    frame_vae = WEIGHTS_DIR / SHARED_VAE
+    sora = load_opensora_vae(WEIGHTS_DIR / "opensora" / "vae", "cpu", torch.float32, frame_vae)
+    plan = load_causal_vae(WEIGHTS_DIR / "opensora_plan" / "vae", "cpu", torch.float32)
     for again, least in ((sora.decode(sora.encode(video), 17), 22.0), (plan.decode(plan.encode(video)[0]), 26.0)):
         assert 10 * torch.log10(4 / (again - video).square().mean()) > least
 
 
 def test_latents_are_made_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.undo()
-    rendered = Rendered(pixels(2, 51), ["a", "b"], pixels(3, 1)[:, 0], ["c", "d", "e"])
-    monkeypatch.setattr(opensora_plan_training, "load_rendered", lambda cache: rendered)
+    rendered = RenderedDataset(pixels(2, 51), ["a", "b"], pixels(3, 1)[:, 0], ["c", "d", "e"])
+    monkeypatch.setattr(opensora_plan_training, "load_rendered_dataset", lambda cache: rendered)
     monkeypatch.setattr(opensora_plan_training, "load_captions", lambda cache, kind, count: [kind])
-    latents, texts = opensora_plan_training.load_latents(tmp_path, WEIGHTS)
+    latents, texts = opensora_plan_training.load_latents(tmp_path, WEIGHTS_DIR)
     assert {name: tuple(value.shape) for name, value in latents.items()} == {
         "stills": (3, PLAN, 1, 8, 8), "chunks": (2, PLAN, 13, 8, 8), "masked": (2, PLAN, 13, 8, 8),
         "grey_still": (1, PLAN, 1, 8, 8), "grey_chunk": (1, PLAN, 13, 8, 8),
     }  # fmt: skip
     assert texts == {"stills": ["still"], "chunks": ["clip"]}
     monkeypatch.setattr(opensora_plan_training, "load_causal_vae", lambda *_: pytest.fail("encoded again"))
-    assert torch.equal(opensora_plan_training.load_latents(tmp_path, WEIGHTS)[0]["masked"], latents["masked"])
+    assert torch.equal(opensora_plan_training.load_latents(tmp_path, WEIGHTS_DIR)[0]["masked"], latents["masked"])
     other = tmp_path / "weights" / "opensora_plan" / "vae"
     other.mkdir(parents=True)
     (other / "model.safetensors").write_bytes(b"trained anew")
@@ -261,7 +263,7 @@ def test_every_caption_fits_the_text_encoder(tmp_path: Path) -> None:
     assert max(tokenizer.get_vocab().values()) < miniature_t5.build_t5_encoder().config.vocab_size
     encoder = miniature_t5.build_t5_encoder()
     tokens, mask = miniature_t5.encode_captions(encoder, tokenizer, ["a red circle on grass"])
-    save_halved(encoder, tmp_path)
+    save_half_precision(encoder, tmp_path)
     tokenizer.save_pretrained(tmp_path)
     (read,) = encode_texts(tmp_path, ["a red circle on grass"], miniature_t5.T5_TOKENS, "float32", "cpu")
     assert torch.equal(read.mask, mask)

@@ -8,23 +8,23 @@ import numpy as np
 import pytest
 import torch
 
-from generators.mini import rendered
-from generators.mini.denoising import consecutive_frames, draw_from_looks
-from generators.mini.latents import LOOK_EVERY, Library
+from generators.mini import rendered_dataset as rendered
+from generators.mini.denoising import consecutive_frames, sample_clips_with_embeddings
+from generators.mini.latent_dataset import EMBEDDING_STRIDE, LatentDataset
 from generators.training import StepRandom
 
 
 def test_frames_are_those_of_their_seeds_and_made_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for name, count in (("CLIPS", 3), ("CLIP_FRAMES", 4), ("STILLS", 2)):
         monkeypatch.setattr(rendered, name, count)
-    frames = rendered.load_rendered(tmp_path)
+    frames = rendered.load_rendered_dataset(tmp_path)
     assert (frames.clips.shape, frames.stills.shape) == ((3, 4, 64, 64, 3), (2, 64, 64, 3))
-    clip, caption, begin = rendered.scene_of(1)
+    clip, caption, begin = rendered.dataset_clip(1)
     assert np.array_equal(frames.clips[1].numpy(), clip.render_at(begin + np.arange(4)))
     assert frames.clip_captions[1] == caption
     assert not torch.equal(frames.stills[0], frames.clips[0, 0])
-    monkeypatch.setattr(rendered, "by_all_cores", None)  # the second time nothing is rendered
-    assert torch.equal(rendered.load_rendered(tmp_path).clips, frames.clips)
+    monkeypatch.setattr(rendered, "parallel_map_ranges", None)  # the second time nothing is rendered
+    assert torch.equal(rendered.load_rendered_dataset(tmp_path).clips, frames.clips)
 
 
 def test_neighbours_are_consecutive_frames() -> None:
@@ -34,9 +34,9 @@ def test_neighbours_are_consecutive_frames() -> None:
 
 def test_clips_begin_where_the_image_encoder_looked() -> None:
     time = torch.arange(51.0).view(1, -1, 1, 1, 1).expand(2, -1, 4, 8, 8)
-    looks = LOOK_EVERY * torch.arange(11.0).view(1, -1, 1).expand(2, -1, 96)
-    library = Library(time, ["a", "b"], looks, time[:, 0], ["a", "b"], 1.0)
-    clips, captions, rows, columns = draw_from_looks(library, StepRandom.of("test", 0), 50, 25)
+    looks = EMBEDDING_STRIDE * torch.arange(11.0).view(1, -1, 1).expand(2, -1, 96)
+    library = LatentDataset(time, ["a", "b"], looks, time[:, 0], ["a", "b"], 1.0)
+    clips, captions, rows, columns = sample_clips_with_embeddings(library, StepRandom.of("test", 0), 50, 25)
     assert torch.equal(clips[:, 0, 0, 0, 0], looks[rows, columns, 0])
     assert captions == ["ab"[row] for row in rows]
-    assert columns.max() == (51 - 25) // LOOK_EVERY
+    assert columns.max() == (51 - 25) // EMBEDDING_STRIDE

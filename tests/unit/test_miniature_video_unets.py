@@ -19,9 +19,9 @@ from baselines.freenoise.method import FreeNoise
 from baselines.i2vgen_xl import training as i2vgen_training
 from baselines.i2vgen_xl.method import I2vgenXl
 from baselines.train import TASKS
-from generators.api import Request, Start
-from generators.mini.denoising import WEIGHTS
-from generators.mini.latents import Library
+from generators.api import InitialChunk, Request
+from generators.mini.denoising import WEIGHTS_DIR
+from generators.mini.latent_dataset import LatentDataset
 from generators.training import StepRandom
 from tests.training import trained_by
 
@@ -33,10 +33,10 @@ pytestmark = pytest.mark.filterwarnings("ignore:__array__ implementation doesn't
 
 
 @pytest.fixture(autouse=True)
-def library(monkeypatch: pytest.MonkeyPatch) -> Library:
+def library(monkeypatch: pytest.MonkeyPatch) -> LatentDataset:
     """Noise in place of the encoded clips, which do not travel with the repository."""
     noise = torch.Generator().manual_seed(0)
-    small = Library(
+    small = LatentDataset(
         clips=torch.randn(5, 25, 4, 8, 8, generator=noise).half(),
         clip_captions=["a red circle on grass"] * 5,
         looks=torch.randn(5, 5, 96, generator=noise).half(),
@@ -44,12 +44,12 @@ def library(monkeypatch: pytest.MonkeyPatch) -> Library:
         still_captions=[],
         scaling_factor=0.5,
     )
-    monkeypatch.setattr("generators.mini.denoising.load_library", lambda *_: small)
+    monkeypatch.setattr("generators.mini.denoising.load_latent_dataset", lambda *_: small)
     return small
 
 
 def image_model() -> UNet2DConditionModel:
-    folder = WEIGHTS / "text_to_image" / "unet"
+    folder = WEIGHTS_DIR / "text_to_image" / "unet"
     network = UNet2DConditionModel.from_pretrained(folder, torch_dtype=torch.float32, attention_head_dim=(4, 8))
     return network.eval()
 
@@ -95,7 +95,9 @@ def test_every_part_is_trained_and_exported(name: str, tmp_path: Path) -> None:
         ),
     }[name]  # fmt: skip
     grey = np.full((2, 64, 64, 3), 128, np.uint8)
-    video = np.concatenate(list(adapter.generate(Request("a red circle", 0, 17, 64, 64, 10.0), Start(grey, grey))))
+    video = np.concatenate(
+        list(adapter.generate(Request("a red circle", 0, 17, 64, 64, 10.0), InitialChunk(grey, grey)))
+    )
     assert video.std() > 0
 
 

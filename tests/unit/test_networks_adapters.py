@@ -24,13 +24,13 @@ from baselines.networks import checkpoints
 from baselines.networks.checkpoints import LVDM_COMPONENTS, write_seine
 from baselines.seine.method import Seine
 from baselines.seine.network import SeineUNet
-from generators.api import Request, Start
-from generators.checkpoints import by_network, renamed
+from generators.api import InitialChunk, Request
+from generators.checkpoints import group_by_network, rename_tensors
+from generators.components.encoders import CLIP_MEAN, CLIP_STD
 from generators.pipelines import PipelineSettings, clip_token_ids
-from generators.streaming_t2v.encoders import CLIP_MEAN, CLIP_STD
 from generators.streaming_t2v.loading import load_text_encoder
 from generators.weights import MissingWeightsError
-from generators.weights.converted import opened
+from generators.weights.conversion import find_or_convert
 
 SIZE = 32
 FRAMES = 4
@@ -96,13 +96,13 @@ def dynamicrafter(weights: Path, encoders: Path, **settings: Any) -> DynamiCraft
     return DynamiCrafterXl(**{**places, **small, **settings})
 
 
-def start() -> Start:
+def start() -> InitialChunk:
     noise = np.random.default_rng(0).integers(0, 256, (16, 4, 4, 3)).astype(np.uint8)
     video = noise.repeat(SIZE // 4, axis=1).repeat(SIZE // 4, axis=2)
-    return Start(video, video)
+    return InitialChunk(video, video)
 
 
-def video_of(method: Any, prompt: str = "a red circle", seed: int = 0, begin: Start | None = None) -> Any:
+def video_of(method: Any, prompt: str = "a red circle", seed: int = 0, begin: InitialChunk | None = None) -> Any:
     chunks = list(method.generate(Request(prompt, seed, 16 + NEW, SIZE, SIZE, 8.0), begin or start()))
     new = method.num_frames - method.conditioning_frames
     assert [len(chunk) for chunk in chunks] == [new] * (NEW // new) + [NEW % new] * (NEW % new > 0)
@@ -116,7 +116,7 @@ def check_contract(method: Any, again: Any) -> None:
     assert video.std() > 0
     np.testing.assert_array_equal(video, video_of(method))
     np.testing.assert_array_equal(video, video_of(again))
-    inverted = Start(255 - start().frames, 255 - start().base)
+    inverted = InitialChunk(255 - start().frames, 255 - start().base)
     for other in (video_of(method, seed=1), video_of(method, "a blue square"), video_of(method, begin=inverted)):
         assert (video != other).any()
 
@@ -248,8 +248,8 @@ def test_seine_file_is_converted_once(
     def refuse(checkpoint: Path, folder: Path) -> None:
         raise AssertionError("converted twice")
 
-    folder = opened(tmp_path, "unet", ("seine.pt",), refuse, "")
-    assert opened(tmp_path / "seine.pt", "unet", (), refuse, "") == folder
+    folder = find_or_convert(tmp_path, "unet", ("seine.pt",), refuse, "")
+    assert find_or_convert(tmp_path / "seine.pt", "unet", (), refuse, "") == folder
     assert list((tmp_path / "cache" / "longvideo-bench").glob("[!.]*")) == [folder]
 
 
@@ -267,7 +267,7 @@ def test_files_that_are_not_the_released_one_leave_nothing_behind(
     monkeypatch.setattr(constants, "HF_HOME", str(tmp_path / "cache"))
     torch.save(content, tmp_path / "seine.pt")
     with pytest.raises(MissingWeightsError, match=r"seine\.pt"):
-        opened(tmp_path, "unet", ("seine.pt",), write_seine, "")
+        find_or_convert(tmp_path, "unet", ("seine.pt",), write_seine, "")
     assert capsys.readouterr().out == ""
     assert list((tmp_path / "cache" / "longvideo-bench").glob("[!.]*")) == []
 
@@ -275,14 +275,16 @@ def test_files_that_are_not_the_released_one_leave_nothing_behind(
 def test_lvdm_checkpoints_are_split_by_network() -> None:
     tensor = torch.zeros(1)
     keys = ["model.diffusion_model.out.0.bias", "first_stage_model.a.b", "image_proj_model.c", "embedder.d", "betas"]
-    parts = by_network(renamed(dict.fromkeys([*keys, "cond_stage_model.e"], tensor), LVDM_COMPONENTS, "lvdm"))
+    parts = group_by_network(
+        rename_tensors(dict.fromkeys([*keys, "cond_stage_model.e"], tensor), LVDM_COMPONENTS, "lvdm")
+    )
     assert {prefix: list(part) for prefix, part in parts.items()} == {
         "unet": ["out.0.bias"],
         "vae": ["a.b"],
         "image_projection": ["c"],
     }
     with pytest.raises(ValueError, match=r"adapter\.weight"):
-        renamed({"adapter.weight": tensor}, LVDM_COMPONENTS, "lvdm")
+        rename_tensors({"adapter.weight": tensor}, LVDM_COMPONENTS, "lvdm")
 
 
 def ldm_name(key: str) -> str:
@@ -309,6 +311,6 @@ def test_deepspeed_file_of_dynamicrafter_is_converted(
     first_stage = {ldm_name(key): as_released(key, tensor) for key, tensor in vae.state_dict().items()}
     state = {f"_forward_module.first_stage_model.{key}": tensor for key, tensor in first_stage.items()}
     torch.save({"module": state}, tmp_path / "model.ckpt")
-    monkeypatch.setattr(checkpoints, "AUTOENCODER", AUTOENCODER)
+    monkeypatch.setattr(checkpoints, "AUTOENCODER_CONFIG", AUTOENCODER)
     loaded = checkpoints.read_lvdm(tmp_path / "model.ckpt")["vae"]
     assert all(torch.equal(loaded[key], tensor) for key, tensor in vae.state_dict().items())

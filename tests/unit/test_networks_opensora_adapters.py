@@ -20,7 +20,7 @@ from baselines.opensora.vae import OpenSoraVAE
 from baselines.opensora_plan.method import OpenSoraPlan
 from baselines.opensora_plan.transformer import InpaintTransformer
 from baselines.opensora_plan.vae import CausalVAE, CausalVAEConfig
-from generators.api import Request, Start
+from generators.api import InitialChunk, Request
 from generators.weights import MissingWeightsError
 
 SIZE = 16
@@ -48,12 +48,12 @@ def text_folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A T5 encoder with its tokenizer."""
     from transformers import T5Config, T5EncoderModel, T5Tokenizer
 
-    from generators.pipelines import silenced
+    from generators.pipelines import quiet_libraries
 
     torch.manual_seed(0)
     folder = tmp_path_factory.mktemp("text")
     letters = ["<pad>", "</s>", "<unk>", "▁", *"abcdefghijklmnopqrstuvwxyz0123456789.:,()"]
-    with silenced():
+    with quiet_libraries():
         T5Tokenizer(vocab=[(letter, -1.0) for letter in letters], extra_ids=0).save_pretrained(folder)
         encoder = T5EncoderModel(
             T5Config(vocab_size=64, d_model=TEXT_WIDTH, d_kv=8, d_ff=32, num_layers=1, num_heads=2)
@@ -115,17 +115,17 @@ def plan(folder: Path, text: Path, **changes: Any) -> OpenSoraPlan:
     return OpenSoraPlan(**(settings | changes))
 
 
-def start(size: int = SIZE, seed: int = 0) -> Start:
+def start(size: int = SIZE, seed: int = 0) -> InitialChunk:
     noise = np.random.default_rng(seed).integers(0, 256, (16, 4, 4, 3)).astype(np.uint8)
     frames = noise.repeat(size // 4, axis=1).repeat(size // 4, axis=2)
-    return Start(frames, frames)
+    return InitialChunk(frames, frames)
 
 
 def request_(prompt: str = "a red circle", seed: int = 0, num_frames: int = 40, size: int = SIZE) -> Request:
     return Request(prompt, seed, num_frames, size, size, 8.0)
 
 
-def run(method: Any, request: Request, begin: Start) -> list[np.ndarray]:
+def run(method: Any, request: Request, begin: InitialChunk) -> list[np.ndarray]:
     chunks = list(method.generate(request, begin))
     assert all(chunk.dtype == np.uint8 for chunk in chunks)
     assert all(chunk.shape[1:] == (request.height, request.width, 3) for chunk in chunks)

@@ -19,7 +19,7 @@ from bench.execution.worker import Worker
 from bench.grid.grid import Grid, plan
 from bench.grid.task import Task
 from bench.store.store import Store
-from generators.api import Start
+from generators.api import InitialChunk
 
 ROOT = Path(__file__).resolve().parents[2]
 PROFILE = load_profile("paper")
@@ -86,7 +86,7 @@ def test_without_weights_a_row_is_skipped_and_says_what_to_type(method: str, tmp
     (store.path / "starts").mkdir(parents=True)
     (store.path / "cells" / method).mkdir(parents=True)
     frames, base = np.zeros((16, 64, 64, 3), np.uint8), np.zeros((16, 256, 256, 3), np.uint8)
-    store.save_start(spec.cells[0].start_key, Start(frames, base), spec.profile.video.fps)
+    store.save_start(spec.cells[0].start_key, InitialChunk(frames, base), spec.profile.video.fps)
     record = Worker(spec, store).run(Task("video", spec.cells[0])).record
     assert record is not None
     assert record.status == "skipped", record.reason

@@ -14,7 +14,7 @@ from bench.errors import CorruptFileError
 from bench.rendering import write_report
 from bench.store.records import Record, write_record
 from bench.store.store import Store
-from generators.seeds import LARGEST_SEED, stated_seed
+from generators.seeds import LARGEST_SEED, parse_seed
 from tests.report.test_ranking import data_of
 
 SEEDS = (LARGEST_SEED - 1, LARGEST_SEED)
@@ -55,5 +55,5 @@ def test_a_seed_above_them_is_refused(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("word", [str(LARGEST_SEED + 1), "9" * 5000, "-1", "", "²", "1.0"])
 def test_only_whole_numbers_in_their_range_state_a_seed(word: str) -> None:
-    assert stated_seed(str(LARGEST_SEED)) == LARGEST_SEED
-    assert stated_seed(word) is None
+    assert parse_seed(str(LARGEST_SEED)) == LARGEST_SEED
+    assert parse_seed(word) is None

@@ -19,9 +19,9 @@ from generators.streaming_t2v.blending import (
     ChunkedDenoising,
     LatentChunk,
     SharedNoise,
-    cut,
+    chunk_ranges,
     random_thresholds,
-    spans,
+    split_into_chunks,
 )
 from generators.streaming_t2v.sdedit import SDEdit, guided_prediction, refiner_sigmas, solver_sigmas
 
@@ -44,15 +44,17 @@ def video(num_frames: int) -> list[Tensor]:
 
 def noisy(denoising: ChunkedDenoising, frames: Iterable[Tensor], chunk: int) -> Iterator[LatentChunk]:
     assert isinstance(denoising.solver, SDEdit)
-    return map(denoising.solver.begin, cut(frames, chunk, denoising.overlap))
+    return map(denoising.solver.begin, split_into_chunks(frames, chunk, denoising.overlap))
 
 
 @given(num_frames=st.integers(1, 200), chunk=st.integers(1, 30), data=st.data())
 def test_chunks_cover_the_video_and_every_frame_is_new_once(num_frames: int, chunk: int, data: st.DataObject) -> None:
     overlap = data.draw(st.integers(0, chunk // 2))
-    pieces = list(cut([torch.full((1, 1, 1), float(index)) for index in range(num_frames)], chunk, overlap))
+    pieces = list(
+        split_into_chunks([torch.full((1, 1, 1), float(index)) for index in range(num_frames)], chunk, overlap)
+    )
     stops = [piece.start + piece.latents.shape[1] for piece in pieces]
-    assert spans(num_frames, chunk, overlap) == [(p.start, stop) for p, stop in zip(pieces, stops, strict=True)]
+    assert chunk_ranges(num_frames, chunk, overlap) == [(p.start, stop) for p, stop in zip(pieces, stops, strict=True)]
     assert [piece.start for piece in pieces[1:]] == [stop - overlap for stop in stops[:-1]]
     new = torch.cat([process("released", 1, overlap).new_frames(piece) for piece in pieces], dim=1).flatten()
     assert new.tolist() == list(range(num_frames))
@@ -100,7 +102,7 @@ def test_the_wavefront_holds_a_bounded_number_of_chunks() -> None:
 
     for given_back, _ in enumerate(denoising.wavefront(counted()), start=1):
         held.append(taken - given_back + 1)
-    assert given_back == taken == len(spans(200, 6, 2))
+    assert given_back == taken == len(chunk_ranges(200, 6, 2))
     assert max(held) == denoising.solver.num_steps + 1
 
 
@@ -142,9 +144,9 @@ def test_the_two_variants_differ() -> None:
 @pytest.mark.parametrize(("chunk", "overlap"), [(8, 5), (8, -1), (0, 0)])
 def test_impossible_overlaps(chunk: int, overlap: int) -> None:
     with pytest.raises(ValueError, match="cannot overlap"):
-        spans(20, chunk, overlap)
+        chunk_ranges(20, chunk, overlap)
     with pytest.raises(ValueError, match="cannot overlap"):
-        next(cut(video(3), chunk, overlap))
+        next(split_into_chunks(video(3), chunk, overlap))
 
 
 def test_impossible_steps() -> None:

@@ -13,10 +13,10 @@ import torch
 from diffusers import UNet3DConditionModel
 
 from generators.checkpoints import CheckpointError
+from generators.components.lvdm_keys import convert_lvdm_keys
 from generators.streaming_t2v import checkpoint
 from generators.streaming_t2v.checkpoint import convert_refiner, convert_streaming, map_checkpoint, read_pickle
 from generators.streaming_t2v.loading import read_network
-from generators.streaming_t2v.lvdm_keys import convert_lvdm_keys
 from generators.streaming_t2v.network import NetworkConfig, StreamingNetwork
 from generators.streaming_t2v.unet import VideoUNetConfig
 from tests.rehearsal.checkpoints import lvdm_name, streaming_network

@@ -16,11 +16,16 @@ from safetensors.torch import load_file, save_file
 from torch import Tensor
 
 from generators.checkpoints import CheckpointError
-from generators.streaming_t2v.ablations import frame_positions, number_frames
+from generators.components.derived_network import (
+    BASE_FINGERPRINT_KEY,
+    CONFIG_FILE,
+    WEIGHTS_FILE,
+    required_base_fingerprint,
+)
+from generators.streaming_t2v.ablations import add_frame_positions, frame_positions
 from generators.streaming_t2v.cam import FrameEncoder, TemporalAttention
 from generators.streaming_t2v.loading import new_network, read_network
 from generators.streaming_t2v.network import Conditioning, NetworkConfig, ShortTerm, StreamingNetwork
-from generators.streaming_t2v.storage import BASE_NOTE, CONFIG_FILE, WEIGHTS_FILE, needs_base
 from generators.streaming_t2v.unet import VideoUNetConfig
 from generators.weights import MissingWeightsError
 
@@ -166,8 +171,8 @@ def test_what_the_base_model_has_need_not_be_stored_twice(tmp_path: Path, short_
     stored = load_file(tmp_path / "small" / WEIGHTS_FILE)
     assert not any(key.startswith("unet.up_blocks.0.resnets") for key in stored)
     assert {value.dtype for value in stored.values()} == {torch.float16}
-    assert needs_base(tmp_path / "small")
-    assert not needs_base(tmp_path / "whole")
+    assert required_base_fingerprint(tmp_path / "small")
+    assert not required_base_fingerprint(tmp_path / "whole")
     again = read_network(tmp_path / "small", base=base).state_dict()
     assert all(torch.equal(value, again[key]) for key, value in network.state_dict().items())
 
@@ -182,7 +187,7 @@ def test_a_network_without_its_base_model_or_over_another(tmp_path: Path) -> Non
         read_network(tmp_path, base=other)
     state = load_file(tmp_path / WEIGHTS_FILE)
     del state["injector.middle.proj_in.bias"]
-    save_file(state, tmp_path / WEIGHTS_FILE, {BASE_NOTE: needs_base(tmp_path)})
+    save_file(state, tmp_path / WEIGHTS_FILE, {BASE_FINGERPRINT_KEY: required_base_fingerprint(tmp_path)})
     with pytest.raises(CheckpointError, match=r"with its base model .* 1 missing: injector\.middle\.proj_in\.bias"):
         read_network(tmp_path, base=base)
 
@@ -243,7 +248,7 @@ def test_positions_tell_frames_apart_that_look_alike() -> None:
     """Without them the order of the conditioning frames changes nothing; with them each frame finds its number."""
     torch.manual_seed(0)
     sanitized, numbered = (TemporalAttention(32, head_dim=16, norm_groups=8) for _ in range(2))
-    number_frames(numbered.attention)
+    add_frame_positions(numbered.attention)
     for merger in (sanitized, numbered):
         torch.nn.init.eye_(merger.proj_out.weight)
     features, memory = torch.randn(16, 32, 4, 4), torch.randn(8, 32, 4, 4)

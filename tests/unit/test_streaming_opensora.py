@@ -41,13 +41,13 @@ from baselines.streaming_opensora.training import (
     render_preceding_frames,
     toy_memory_config,
 )
-from generators.api import Request, Start
+from generators.api import InitialChunk, Request
 from generators.checkpoints import CheckpointError
-from generators.mini.denoising import WEIGHTS
-from generators.mini.latents import SHARED, Library
-from generators.mini.rendered import scene_of
-from generators.mini.windows import Views
-from generators.training import Recipe, StepRandom, trained
+from generators.mini.denoising import WEIGHTS_DIR
+from generators.mini.latent_dataset import SHARED_VAE, LatentDataset
+from generators.mini.rendered_dataset import dataset_clip
+from generators.mini.window_samples import ConditioningCache
+from generators.training import Recipe, StepRandom, trainable_parameters
 from generators.weights import MissingWeightsError, resolve_weights
 from tests.training import trained_by
 
@@ -202,7 +202,7 @@ def test_damaged_files_are_named(tmp_path: Path) -> None:
 
 def miniature(sizes: MemoryConfig | None = None) -> tuple[StreamingSTDiT3, dict[str, Tensor]]:
     """The miniature at initialisation and the state of its base."""
-    transformer = load_stdit3(WEIGHTS / "opensora" / "transformer", "cpu", torch.float32)
+    transformer = load_stdit3(WEIGHTS_DIR / "opensora" / "transformer", "cpu", torch.float32)
     state = transformer.state_dict()
     torch.manual_seed(0)
     return StreamingSTDiT3(sizes or toy_memory_config(transformer.config)).begin(state), state
@@ -215,9 +215,9 @@ SETTINGS: dict[str, Any] = {
 }  # fmt: skip
 
 
-def start() -> Start:
+def start() -> InitialChunk:
     frames = np.random.default_rng(0).integers(0, 256, (16, 64, 64, 3), dtype=np.uint8)
-    return Start(frames, frames)
+    return InitialChunk(frames, frames)
 
 
 def made(adapter: Any, num_frames: int = 60) -> list[np.ndarray]:
@@ -226,7 +226,7 @@ def made(adapter: Any, num_frames: int = 60) -> list[np.ndarray]:
 
 def test_at_initialisation_the_method_makes_opensoras_video(tmp_path: Path) -> None:
     """With all of the memory's latents given, as OpenSora gives them."""
-    transformer = load_stdit3(WEIGHTS / "opensora" / "transformer", "cpu", torch.float32)
+    transformer = load_stdit3(WEIGHTS_DIR / "opensora" / "transformer", "cpu", torch.float32)
     network, state = miniature(replace(toy_memory_config(transformer.config), known_latents=5))
     network.save_pretrained(tmp_path / "network", base=state)
     ours = made(StreamingOpenSora(**SETTINGS, memories=str(tmp_path), image_weights="mini:svd"))
@@ -283,7 +283,7 @@ def test_only_the_last_temporal_blocks_of_the_base_are_trained() -> None:
     assert of_base == {"base.temporal_blocks.1", "base.temporal_blocks.2"}
     memories = {name for name, _ in network.named_parameters() if not name.startswith("base.")}
     assert memories < on
-    assert 2 * sum(parameter.numel() for parameter in trained(network)) <= 2.5e6  # bytes in half precision
+    assert 2 * sum(parameter.numel() for parameter in trainable_parameters(network)) <= 2.5e6  # bytes in half precision
 
 
 def test_it_learns_is_exported_and_makes_a_video(task: StreamingOpenSoraTask, tmp_path: Path) -> None:
@@ -301,7 +301,7 @@ def test_it_learns_is_exported_and_makes_a_video(task: StreamingOpenSoraTask, tm
 
 
 def test_the_command_takes_the_options_of_release_0_2_0(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    shutil.copytree(WEIGHTS / "opensora" / "transformer", tmp_path / "weights" / "opensora" / "transformer")
+    shutil.copytree(WEIGHTS_DIR / "opensora" / "transformer", tmp_path / "weights" / "opensora" / "transformer")
     seen: list[Any] = []
     monkeypatch.setattr("baselines.streaming_opensora.training.load_windows", lambda *given: seen.extend(given))
     monkeypatch.setattr("generators.mini.train.train", lambda task, *_: seen.append(task.recipe) or ())
@@ -344,7 +344,7 @@ def test_what_frames_share_is_spoilt_alike() -> None:
 
 
 def test_windows_are_cut_where_streaming_cuts_them() -> None:
-    vae = load_opensora_vae(WEIGHTS / "opensora" / "vae", "cpu", torch.float32, frame_vae=WEIGHTS / SHARED)
+    vae = load_opensora_vae(WEIGHTS_DIR / "opensora" / "vae", "cpu", torch.float32, frame_vae=WEIGHTS_DIR / SHARED_VAE)
     images = draw(1, 4, 8 + 51, 8, 8)
     with torch.no_grad():
         parts = encode_window(vae, images, before=17 - known_frames(3))
@@ -355,30 +355,30 @@ def test_windows_are_cut_where_streaming_cuts_them() -> None:
 
 def test_windows_are_made_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Of two clips of a library, the frames before them rendered in this process."""
-    vae = load_opensora_vae(WEIGHTS / "opensora" / "vae", "cpu", torch.float32, frame_vae=WEIGHTS / SHARED)
-    scenes = [scene_of(number) for number in range(2)]
+    vae = load_opensora_vae(WEIGHTS_DIR / "opensora" / "vae", "cpu", torch.float32, frame_vae=WEIGHTS_DIR / SHARED_VAE)
+    scenes = [dataset_clip(number) for number in range(2)]
     video = torch.stack([torch.from_numpy(clip.render_at(begin + np.arange(51))) for clip, _, begin in scenes])
     with torch.no_grad():
         clips = encode_preceding_frames(vae, video).transpose(1, 2).half()
         again = vae.spatial_vae.encode(to_video_tensor(video[1, :4].numpy()), None)
     torch.testing.assert_close(clips[1:, :4].float().transpose(1, 2), again, atol=1e-2, rtol=0)
     captions = [caption for _, caption, _ in scenes]
-    library = Library(clips, captions, draw(2, 1, 96), draw(1, 4, 8, 8), [""], 1.0)
-    views = Views(draw(0), draw(0), draw(2, 4, 96), draw(96))
-    monkeypatch.setattr(windows, "load_library", lambda *_: library)
-    monkeypatch.setattr(windows, "load_views", lambda library, cache, weights: views)
-    monkeypatch.setattr(windows, "by_all_cores", lambda work, count: [work([i]) for i in range(count)])
-    sizes = toy_memory_config(load_stdit3(WEIGHTS / "opensora" / "transformer", "cpu", torch.float32).config)
-    made_once = load_windows(sizes, tmp_path, WEIGHTS)
+    library = LatentDataset(clips, captions, draw(2, 1, 96), draw(1, 4, 8, 8), [""], 1.0)
+    views = ConditioningCache(draw(0), draw(0), draw(2, 4, 96), draw(96))
+    monkeypatch.setattr(windows, "load_latent_dataset", lambda *_: library)
+    monkeypatch.setattr(windows, "load_conditioning_cache", lambda library, cache, weights: views)
+    monkeypatch.setattr(windows, "parallel_map_ranges", lambda work, count: [work([i]) for i in range(count)])
+    sizes = toy_memory_config(load_stdit3(WEIGHTS_DIR / "opensora" / "transformer", "cpu", torch.float32).config)
+    made_once = load_windows(sizes, tmp_path, WEIGHTS_DIR)
     assert made_once.latents.shape == (2, 4, 15, 8, 8)
     assert made_once.tokens.shape == (2, 28, 64)
     assert 0.5 < float(made_once.latents.float().std()) < 1.5
     near = (made_once.known - made_once.latents[:, :, :3]).float().square().mean()
     assert float(near) < 0.5 * float(made_once.latents.float().var())  # the same frames, seen once more
     monkeypatch.setattr(windows, "load_toy_vae", None)  # the second time nothing is encoded
-    assert torch.equal(load_windows(sizes, tmp_path, WEIGHTS).memory, made_once.memory)
+    assert torch.equal(load_windows(sizes, tmp_path, WEIGHTS_DIR).memory, made_once.memory)
 
 
 def test_what_lies_before_a_clip() -> None:
-    clip, _, begin = scene_of(3)
+    clip, _, begin = dataset_clip(3)
     assert np.array_equal(render_preceding_frames([2, 3], 4)[1], clip.render_at(begin - np.array([4.0, 3.0, 2.0, 1.0])))

@@ -16,7 +16,7 @@ from diffusers import AutoencoderKL, DDIMScheduler, UNet3DConditionModel
 from torch import Tensor
 from transformers import CLIPTextConfig, CLIPTextModel, CLIPTokenizer, CLIPVisionConfig, CLIPVisionModelWithProjection
 
-from generators.api import Request, Start, TextChange
+from generators.api import InitialChunk, Request, TextChange
 from generators.checkpoints import CheckpointError
 from generators.frames import resize, to_frames, to_tensor
 from generators.streaming_t2v import method
@@ -113,9 +113,9 @@ def request(num_frames: int = 29, prompt: str = "a red ball", seed: int = 3, siz
     return Request(prompt, seed, num_frames, size, size, 8.0)
 
 
-def start(size: int = 32, frames: int = 16) -> Start:
+def start(size: int = 32, frames: int = 16) -> InitialChunk:
     base = np.random.default_rng(0).integers(0, 256, (frames, 32, 32, 3), dtype=np.uint8)
-    return Start(np.repeat(np.repeat(base, size // 32, 1), size // 32, 2), base)
+    return InitialChunk(np.repeat(np.repeat(base, size // 32, 1), size // 32, 2), base)
 
 
 @pytest.mark.parametrize("name", METHODS)
@@ -139,7 +139,7 @@ def test_only_methods_with_memory_see_the_first_chunk(weights: Path) -> None:
         changed = first.base.copy()
         changed[frame] = 255 - changed[frame]
         for name, runner in runners.items():
-            other = next(runner.generate(request(), Start(changed, changed)))
+            other = next(runner.generate(request(), InitialChunk(changed, changed)))
             assert np.array_equal(sanitized[name], other) == (name not in sees), (frame, name)
 
 
@@ -237,7 +237,7 @@ def test_the_enhanced_method_refines_a_video_of_any_size(weights: Path) -> None:
     assert np.array_equal(large, np.concatenate(list(build(weights, canvas_width=64).generate(wanted, start(64)))))
     small = np.concatenate(list(refined(weights).generate(request(21), start())))
     assert small.shape == (5, 32, 32, 3)
-    known = Start(resize(start().frames, 64, 64), start().base)
+    known = InitialChunk(resize(start().frames, 64, 64), start().base)
     large = np.concatenate(list(refined(weights).generate(wanted, known)))
     assert np.array_equal(small, resize(large, 32, 32))
     assert not np.array_equal(small, np.concatenate(list(build(weights).generate(request(21), start()))))
@@ -341,11 +341,15 @@ def test_sizes_the_refiner_cannot_take(weights: Path) -> None:
     [
         (request(12), start(), "num_frames = 12 is less than the 16 frames"),
         (request(), start(frames=12), "has 12 frames but a window has 16"),
-        (request(), Start(start().frames, start().base[:, :16]), "is 32x16 pixels but this model continues 32x32"),
-        (request(), Start(start().frames, start().base[:15]), "15 frames at base size but 16"),
+        (
+            request(),
+            InitialChunk(start().frames, start().base[:, :16]),
+            "is 32x16 pixels but this model continues 32x32",
+        ),
+        (request(), InitialChunk(start().frames, start().base[:15]), "15 frames at base size but 16"),
     ],
 )
-def test_bad_first_chunks(weights: Path, wanted: Request, first: Start, message: str) -> None:
+def test_bad_first_chunks(weights: Path, wanted: Request, first: InitialChunk, message: str) -> None:
     with pytest.raises(ValueError, match=message):
         list(build(weights).generate(wanted, first))
 
@@ -353,13 +357,13 @@ def test_bad_first_chunks(weights: Path, wanted: Request, first: Start, message:
 def test_a_size_the_networks_cannot_take(weights: Path) -> None:
     base = np.zeros((16, 24, 32, 3), np.uint8)
     with pytest.raises(ValueError, match="multiples of 16"):
-        list(build(weights, base_height=24).generate(request(), Start(base, base)))
+        list(build(weights, base_height=24).generate(request(), InitialChunk(base, base)))
 
 
 def test_wrong_or_missing_weights(weights: Path) -> None:
     with pytest.raises(CheckpointError, match="StreamingT2VNoApm needs 'cam', False"):
         next(StreamingT2VNoApm(weights=str(weights / "streaming_t2v")).generate(
-            Request("a", 0, 29, 256, 256, 8.0), Start(*(np.zeros((16, 256, 256, 3), np.uint8),) * 2)
+            Request("a", 0, 29, 256, 256, 8.0), InitialChunk(*(np.zeros((16, 256, 256, 3), np.uint8),) * 2)
         ))  # fmt: skip
     with pytest.raises(MissingWeightsError, match=r"neither network/config.json nor streaming_t2v\.ckpt"):
         next(replace(build(weights), weights=str(weights / "image_tower")).generate(request(), start()))

@@ -13,20 +13,20 @@ from diffusers import DDIMScheduler, UNet3DConditionModel
 from torch import Tensor
 
 from generators.api import Frames
-from generators.streaming_t2v.clips import EncodedClips
 from generators.streaming_t2v.denoising import (
     StreamingTask,
     WindowPredictor,
-    choose_trained,
     denoising_loss,
     parameter_table,
+    set_trainable,
     warm_up_frame_encoder,
 )
-from generators.streaming_t2v.loading import FIXED_SIZES, new_network, read_network
+from generators.streaming_t2v.loading import LEGACY_UNET_SETTINGS, new_network, read_network
 from generators.streaming_t2v.network import NetworkConfig, ShortTerm, StreamingNetwork
-from generators.streaming_t2v.train import chosen_sizes, load_function, parser
+from generators.streaming_t2v.train import apply_config_options, build_parser, load_function
+from generators.streaming_t2v.training_samples import EncodedClips
 from generators.streaming_t2v.unet import VideoUNetConfig
-from generators.training import Recipe, StepRandom, learning_rate, trained, training_mode
+from generators.training import Recipe, StepRandom, learning_rate, trainable_parameters, training_mode
 from tests.training import trained_by
 
 SIZES = NetworkConfig(
@@ -186,16 +186,18 @@ def test_the_frame_encoder_is_warmed_up_alone(short_term: ShortTerm) -> None:
 
 def test_what_is_trained() -> None:
     network = new_network(SIZES, base().state_dict())
-    choose_trained(network, "memories")
+    set_trainable(network, "memories")
     for row in parameter_table(network):
         assert row.trained == (0 if row.part.startswith("base model") else row.parameters), row.part
-    choose_trained(network, "released")
+    set_trainable(network, "released")
     rows = {row.part: row for row in parameter_table(network)}
     assert rows["base model: temporal layers"].trained == 0
     assert rows["base model: spatial layers"].trained == rows["base model: spatial layers"].parameters
-    assert sum(parameter.numel() for parameter in trained(network)) == sum(row.trained for row in rows.values())
+    assert sum(parameter.numel() for parameter in trainable_parameters(network)) == sum(
+        row.trained for row in rows.values()
+    )
     concat = new_network(replace(SIZES, short_term="concat"), base().state_dict())
-    choose_trained(concat, "memories")
+    set_trainable(concat, "memories")
     assert concat.unet.conv_in.weight.requires_grad
     assert not concat.unet.conv_out.weight.requires_grad
 
@@ -203,8 +205,8 @@ def test_what_is_trained() -> None:
 def test_every_memory_learns_in_two_steps() -> None:
     """Zero-initialised projections move first; what lies behind them gets its gradient in the next step."""
     network = new_network(SIZES, base().state_dict())
-    choose_trained(network, "memories")
-    task, optimiser = WindowPredictor(network), torch.optim.SGD(trained(network), lr=0.5)
+    set_trainable(network, "memories")
+    task, optimiser = WindowPredictor(network), torch.optim.SGD(trainable_parameters(network), lr=0.5)
     data = clips()
     for call in range(3):
         random = StepRandom.of("test", call)
@@ -282,7 +284,7 @@ def test_a_run_of_release_0_2_0_goes_on(tmp_path: Path, stop_after: int | None) 
     run(old := tmp_path / "old", stop_after)
     settings = json.loads((old / "run.json").read_text())
     del settings["weight_decay"]
-    settings["sizes"]["unet"] |= FIXED_SIZES
+    settings["sizes"]["unet"] |= LEGACY_UNET_SETTINGS
     (old / "run.json").write_text(json.dumps(settings))
     average = torch.load(file := old / "checkpoint" / "custom_checkpoint_0.pkl")
     torch.save({"steps": average["optimization_step"], "averages": average["shadow_params"]}, file)
@@ -322,7 +324,7 @@ def test_what_is_trained_in_miniature() -> None:
     trained = {}
     for short_term in ("cam", "sparse", "concat", "none"):
         network = new_network(replace(SIZES, short_term=short_term), base().state_dict())
-        choose_trained(network, "miniature")
+        set_trainable(network, "miniature")
         trained[short_term] = {name for name, p in network.named_parameters() if p.requires_grad}
     copied = {name for names in trained.values() for name in names if ".encoder." in name}
     assert copied == {"cam.encoder.conv_in.weight", "cam.encoder.conv_in.bias"}
@@ -336,7 +338,7 @@ def test_what_is_trained_in_miniature() -> None:
 
 def test_frozen_parts_run_as_they_will_when_frames_are_made() -> None:
     network = new_network(SIZES, base().state_dict())
-    choose_trained(network, "memories")
+    set_trainable(network, "memories")
     training_mode(network)
     assert network.cam.encoder.down_blocks[0].temp_convs[0].conv2[2].training  # dropout
     assert not network.unet.down_blocks[0].temp_convs[0].conv2[2].training
@@ -353,17 +355,20 @@ def test_learning_rates() -> None:
 def test_settings_from_a_file(tmp_path: Path) -> None:
     """The miniature's settings are kept as a file of arguments, and every one of them is an option."""
     stored = Path(__file__).parents[2] / "generators" / "mini" / "streaming_t2v.args"
-    options = parser().parse_args([f"@{stored}", "--out", str(tmp_path), "--short-term", "concat"])
+    options = build_parser().parse_args([f"@{stored}", "--out", str(tmp_path), "--short-term", "concat"])
     assert (options.short_term, options.trained, options.batch) == ("concat", "miniature", 8)
 
 
 def test_what_the_command_line_leaves_out_is_the_configurations() -> None:
     given = replace(SIZES, short_term="concat", long_term=False, cam_positions=True)
     assert (
-        chosen_sizes(given, parser().parse_args(["--base", "b", "--data", "d", "--out", "o", "--steps", "1"])) == given
+        apply_config_options(
+            given, build_parser().parse_args(["--base", "b", "--data", "d", "--out", "o", "--steps", "1"])
+        )
+        == given
     )
     words = ["--base", "b", "--data", "d", "--out", "o", "--steps", "1", "--short-term", "none", "--no-long-term"]
-    changed = chosen_sizes(SIZES, parser().parse_args(words))
+    changed = apply_config_options(SIZES, build_parser().parse_args(words))
     assert (changed.short_term, changed.long_term, changed.cam_positions) == ("none", False, False)
 
 

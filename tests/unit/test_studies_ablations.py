@@ -16,7 +16,7 @@ from bench.studies.ablations import main
 from bench.studies.naming import named_rightly
 from bench.studies.tables import PLACE, differences, means
 from generators.mini.grammar import parse
-from generators.mini.world import Clip
+from generators.mini.renderer import Clip
 from generators.weights import resolve_weights
 
 RED = "a red circle bouncing up and down on grass"

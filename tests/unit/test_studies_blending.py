@@ -13,8 +13,8 @@ from bench.studies.blending import draw_slices, psnr, scores_of, steepness, vide
 from bench.videos.prompt_lists import load_prompts
 from generators.api import Frames
 from generators.mini.grammar import parse
+from generators.mini.renderer import Clip
 from generators.mini.tasks.refiner import CONFIG
-from generators.mini.world import Clip
 from generators.pipelines import PipelineSettings
 from generators.streaming_t2v import loading
 from generators.streaming_t2v.refiner import Refiner, pad_rows_when_downsampling

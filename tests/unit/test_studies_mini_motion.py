@@ -6,8 +6,8 @@ import numpy as np
 import pytest
 
 from bench.studies.mini_motion import covered, named_motion
-from generators.mini.grammar import CAMERAS, MOTIONS, parse
-from generators.mini.world import Clip
+from generators.mini.grammar import CAMERA_MOVES, MOTIONS, parse
+from generators.mini.renderer import Clip
 
 FRAMES = 16
 
@@ -26,7 +26,7 @@ def test_motions_have_their_names(motion: str) -> None:
     assert names.count(motion) >= 7
 
 
-@pytest.mark.parametrize("camera", CAMERAS)
+@pytest.mark.parametrize("camera", CAMERA_MOVES)
 def test_cameras_have_their_names(camera: str) -> None:
     tail = "" if camera == "stays" else f", the camera {camera}"
     names = [looked_at(f"a purple circle bouncing up and down on sand{tail}", seed)[1] for seed in range(8)]

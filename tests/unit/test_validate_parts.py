@@ -20,7 +20,7 @@ from bench.validate.invariances import change_rows, change_table, coded, enlarge
 from bench.validate.measuring import measured
 from bench.validate.pages import Tables, write_pages
 from bench.validate.verdicts import answers
-from generators.mini.faults import UNITS
+from generators.mini.faults import STRENGTH_UNITS
 from metrics import BUILT_IN
 from metrics.drift import DRIFTS
 from metrics.scuts import LOOK_AROUND, MIN_SCENE_LEN, SceneCuts
@@ -39,7 +39,7 @@ def dead_links(page):
 def test_every_metric_and_every_fault_has_its_place():
     assert set(definitions()) == set(BUILT_IN)
     assert {reading.metric for reading in MEASUREMENTS} <= set(BUILT_IN)
-    assert set(STRENGTHS) == set(UNITS)
+    assert set(STRENGTHS) == set(STRENGTH_UNITS)
     for kind, strengths in STRENGTHS.items():
         assert len(strengths) == 5
         assert list(strengths) == sorted(set(strengths))

@@ -21,14 +21,14 @@ from generators.pipelines import PipelineSettings, load_part
 from generators.weights import (
     MissingWeightsError,
     Weights,
+    download_instructions,
     find_weights,
-    how_to_get,
     locations,
-    needed,
+    required_weights,
     resolve_weights,
 )
 from generators.weights.download import fetch_weights
-from generators.weights.locations import lacking, verify
+from generators.weights.locations import missing_patterns, verify_checksums
 from generators.weights.table import read_table, weights_table
 
 TABLE = weights_table()
@@ -61,8 +61,8 @@ def test_every_system_of_table_1_and_every_scorer_is_listed() -> None:
     systems = ["streaming_t2v", "svd", "i2vgen_xl", "sparsectrl", "freenoise", "freenoise_animatediff"]
     systems += ["seine", "dynamicrafter_xl", "opensora", "opensora_plan"]
     for name in [*systems, "first_chunk", "clip", "mawe"]:
-        assert needed(name), name
-    assert needed("still") == ()
+        assert required_weights(name), name
+    assert required_weights("still") == ()
     assert len({entry.repository for entry in TABLE}) == len(TABLE)
     for entry in TABLE:
         assert entry.licence
@@ -97,7 +97,7 @@ def test_plain_paths(tmp_path: Path) -> None:
 
 
 def test_hub_weights_in_the_cache(tmp_path: Path) -> None:
-    (entry,) = needed("svd")
+    (entry,) = required_weights("svd")
     folder = cached(tmp_path / "hub", entry)
     assert resolve_weights(f"hub:{SVD}") == folder
     assert resolve_weights(f"hub:{SVD}@main") == folder
@@ -121,11 +121,11 @@ def test_weights_under_an_earlier_name_of_their_repository(entry: Weights, tmp_p
 
 
 def test_hub_weights_in_a_folder(tmp_path: Path) -> None:
-    (entry,) = needed("svd")
+    (entry,) = required_weights("svd")
     folder = fill(tmp_path / "w" / SVD, entry)
     assert resolve_weights(f"hub:{SVD}", str(tmp_path / "w")) == folder
     assert find_weights(entry, str(tmp_path / "w")) == folder
-    entry = next(entry for entry in needed("freenoise") if entry.files == ("model.ckpt",))
+    entry = next(entry for entry in required_weights("freenoise") if entry.files == ("model.ckpt",))
     file = fill(tmp_path / "w" / entry.repository, entry) / "model.ckpt"
     assert resolve_weights(f"hub:{entry.repository}/model.ckpt", str(tmp_path / "w")) == file
 
@@ -138,7 +138,7 @@ def test_missing_weights_say_what_to_do() -> None:
     with pytest.raises(MissingWeightsError, match=r"hf download someone/else --revision v2"):
         resolve_weights("hub:someone/else@v2/unet")
     for part in ("accept its licence", "hf auth login", "fetch svd"):
-        assert part in how_to_get(replace(needed("svd")[0], gated=True)), part
+        assert part in download_instructions(replace(required_weights("svd")[0], gated=True)), part
 
 
 def test_lacking_reads_patterns(tmp_path: Path) -> None:
@@ -146,23 +146,23 @@ def test_lacking_reads_patterns(tmp_path: Path) -> None:
     (tmp_path / "unet" / "a.safetensors").touch()
     (tmp_path / ".cache" / "huggingface" / "trees").mkdir(parents=True)
     (tmp_path / ".cache" / "huggingface" / "trees" / "b.json").touch()
-    assert lacking(tmp_path, ("unet/*.safetensors", "*.json", "unet/a.safetensors")) == ("*.json",)
+    assert missing_patterns(tmp_path, ("unet/*.safetensors", "*.json", "unet/a.safetensors")) == ("*.json",)
 
 
 def test_verify_compares_known_hashes(tmp_path: Path) -> None:
     (tmp_path / "a.bin").write_bytes(b"abc")
     digest = hashlib.sha256(b"abc").hexdigest()
     entry = replace(TABLE[0], sha256={"a.bin": digest})
-    verify(tmp_path, entry)
-    verify(tmp_path / "a.bin", replace(entry, sha256={"a.bin": digest[:8]}))
+    verify_checksums(tmp_path, entry)
+    verify_checksums(tmp_path / "a.bin", replace(entry, sha256={"a.bin": digest[:8]}))
     (tmp_path / "a.bin").write_bytes(b"abd")
     with pytest.raises(MissingWeightsError, match=r"a\.bin has SHA-256"):
-        verify(tmp_path, entry)
+        verify_checksums(tmp_path, entry)
 
 
 def test_torchvision_weights_are_found_where_torch_keeps_them(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setattr(torch.hub, "get_dir", lambda: str(tmp_path))
-    (entry,) = needed("mawe")
+    (entry,) = required_weights("mawe")
     assert find_weights(entry) is None
     (tmp_path / "w" / "torchvision").mkdir(parents=True)
     (tmp_path / "w" / "torchvision" / entry.files[0]).touch()
@@ -206,15 +206,15 @@ def test_a_path_below_a_home_that_nobody_has_is_a_missing_one(monkeypatch: pytes
     [("cogvideox_5b_i2v", "tokenizer/spiece.model"), ("framepack", "diffusion_pytorch_model.safetensors.index.json")],
 )
 def test_what_a_system_cannot_do_without_is_fetched(method: str, missing: str) -> None:
-    assert any(fnmatch(missing, pattern) for entry in needed(method) for pattern in entry.files)
+    assert any(fnmatch(missing, pattern) for entry in required_weights(method) for pattern in entry.files)
 
 
 def test_a_tokenizer_without_its_vocabulary_is_not_complete(tmp_path: Path) -> None:
-    (entry,) = needed("cogvideox_5b_i2v")
+    (entry,) = required_weights("cogvideox_5b_i2v")
     for name in ("model_index.json", "tokenizer/tokenizer_config.json", "vae/config.json", "vae/a.safetensors"):
         (tmp_path / name).parent.mkdir(exist_ok=True)
         (tmp_path / name).touch()
-    assert lacking(tmp_path, entry.files) == ("tokenizer/spiece.model",)
+    assert missing_patterns(tmp_path, entry.files) == ("tokenizer/spiece.model",)
 
 
 def test_animatediffs_last_step_leaves_no_noise() -> None:
@@ -256,4 +256,4 @@ def test_every_weights_of_the_hub_that_a_method_names_is_in_its_rows(name: str) 
     fields = dataclasses.fields(find_plugins().methods[name].cls)
     named = [f.default for f in fields if isinstance(f.default, str) and f.default.startswith("hub:")]
     repositories = {"/".join(location.removeprefix("hub:").split("/")[:2]) for location in named}
-    assert repositories <= {entry.repository for entry in needed(name)}
+    assert repositories <= {entry.repository for entry in required_weights(name)}

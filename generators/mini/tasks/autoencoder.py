@@ -16,10 +16,10 @@ from diffusers import AutoencoderKL
 from torch import Tensor, nn
 
 from generators.frames import to_tensor
-from generators.mini.denoising import CACHE, WEIGHTS
-from generators.mini.latents import LIGHT, SHARED, load_library
-from generators.mini.rendered import load_rendered
-from generators.training import Recipe, StepRandom, Task, save_halved
+from generators.mini.denoising import CACHE_DIR, WEIGHTS_DIR
+from generators.mini.latent_dataset import REFINER_VAE, SHARED_VAE, load_latent_dataset
+from generators.mini.rendered_dataset import load_rendered_dataset
+from generators.training import Recipe, StepRandom, TrainingTask, save_half_precision
 
 CONFIG: dict[str, Any] = {
     "in_channels": 3,
@@ -37,16 +37,16 @@ CONFIG: dict[str, Any] = {
 LIGHT_CONFIG = CONFIG | {"block_out_channels": (32, 32, 64, 64), "norm_num_groups": 8}
 
 
-class AutoencoderTask(Task):
+class AutoencoderTask(TrainingTask):
     """Reconstruction of single frames: L1 + 2 MSE + 1e-6 KL."""
 
     name = "autoencoder"
     recipe = Recipe(steps=1900, batch=16, learning_rate=2e-3, ema_decay=0.995, mixed_precision="bf16")
     config = CONFIG
-    folder = SHARED
+    folder = SHARED_VAE
 
     def __init__(self) -> None:
-        self.stills = load_rendered(CACHE).stills
+        self.stills = load_rendered_dataset(CACHE_DIR).stills
 
     def build(self) -> nn.Module:
         network: nn.Module = AutoencoderKL(**self.config).to(memory_format=torch.channels_last)
@@ -70,7 +70,7 @@ class AutoencoderTask(Task):
             parts = [network.encode(to_tensor(part)).latent_dist.mean for part in torch.split(self.stills[:2048], 64)]
         latents = torch.cat(parts)
         network.register_to_config(scaling_factor=round(1 / latents.std().item(), 5))
-        save_halved(network, weights / self.folder)
+        save_half_precision(network, weights / self.folder)
 
 
 class LightAutoencoderTask(AutoencoderTask):
@@ -79,10 +79,10 @@ class LightAutoencoderTask(AutoencoderTask):
     name = "light_autoencoder"
     recipe = Recipe(steps=2700, batch=96, learning_rate=2e-3, ema_decay=0.998, mixed_precision="bf16")
     config = LIGHT_CONFIG
-    folder = LIGHT
+    folder = REFINER_VAE
 
 
-class NarrowAutoencoderTask(Task):
+class NarrowAutoencoderTask(TrainingTask):
     """Distils the wide autoencoder into the light architecture, at a third of its cost and with the same latents.
 
     Besides the reconstruction of frames (L1 + 2 MSE), the loss is the squared error of its latents. What it decodes are
@@ -96,13 +96,13 @@ class NarrowAutoencoderTask(Task):
     """Standard deviation, in latents of unit variance, up to which noise is added."""
 
     def __init__(self) -> None:
-        self.library = load_library(CACHE, WEIGHTS)
-        self.frames = load_rendered(CACHE).clips
+        self.library = load_latent_dataset(CACHE_DIR, WEIGHTS_DIR)
+        self.frames = load_rendered_dataset(CACHE_DIR).clips
 
     def build(self) -> nn.Module:
         """Returns the light autoencoder as the refiner has it."""
         network = AutoencoderKL(**LIGHT_CONFIG)
-        light = AutoencoderKL.from_pretrained(WEIGHTS / LIGHT, torch_dtype=torch.float32)
+        light = AutoencoderKL.from_pretrained(WEIGHTS_DIR / REFINER_VAE, torch_dtype=torch.float32)
         network.load_state_dict(light.state_dict())
         started: nn.Module = network.to(memory_format=torch.channels_last)
         return started
@@ -128,4 +128,4 @@ class NarrowAutoencoderTask(Task):
     def export(self, network: Any, weights: Path) -> None:
         """Writes the network in the place of the wide one, with its scaling factor."""
         network.register_to_config(scaling_factor=self.library.scaling_factor)
-        save_halved(network, weights / SHARED)
+        save_half_precision(network, weights / SHARED_VAE)

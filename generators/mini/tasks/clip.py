@@ -23,18 +23,18 @@ from transformers import (
     CLIPVisionModelWithProjection,
 )
 
+from generators.components.encoders import CLIP_MEAN, CLIP_STD, clip_pixels
 from generators.frames import to_tensor
 from generators.mini import grammar
-from generators.mini.grammar import Scene, Thing, caption, random_scene
+from generators.mini.grammar import Scene, SceneObject, caption, random_scene
+from generators.mini.renderer import Clip
 from generators.mini.tokenizer import build_tokenizer
-from generators.mini.world import Clip
-from generators.streaming_t2v.encoders import CLIP_MEAN, CLIP_STD, clip_pixels
-from generators.training import Recipe, StepRandom, Task, save_halved
+from generators.training import Recipe, StepRandom, TrainingTask, save_half_precision
 
 CLIP_TOKENS = 77
 """Tokens of a caption, as in every CLIP."""
 
-SCORER = {
+SCORER_CONFIG = {
     "embed_dim": 96,
     "vision_cfg": {"image_size": 64, "layers": [1, 2, 2, 1], "width": 12, "head_width": 32},  # a small RN50
     "text_cfg": {
@@ -70,11 +70,11 @@ IMAGE_ENCODER_VISION = {
     "projection_dim": 96,
 }
 
-SIBLINGS = 4
+FAMILY_SIZE = 4
 """Captions of a batch come in families that differ in one word: the easy way to learn every word."""
 
 
-class _Contrastive(Task):
+class _ContrastiveTask(TrainingTask):
     """Matches frames to captions within a batch.
 
     Source: Radford et al., CLIP (arXiv:2103.00020), figure 3.
@@ -85,12 +85,12 @@ class _Contrastive(Task):
 
     def batch(self, random: StepRandom) -> tuple[Tensor, Tensor]:
         """Returns frames [N, 3, 64, 64] in -1..1 with the defects of generated video, and token numbers [N, 77]."""
-        scenes = [s for _ in range(self.recipe.batch // SIBLINGS) for s in family(random.scenes)]
+        scenes = [s for _ in range(self.recipe.batch // FAMILY_SIZE) for s in sample_scene_family(random.scenes)]
         clips = [Clip(scene, int(random.scenes.integers(2**31))) for scene in scenes]
         frames = to_tensor(np.concatenate([clip.render_at(random.scenes.uniform(0, 100, 1)) for clip in clips]))
         tokens = self.tokenizer([caption(scene) for scene in scenes], padding="max_length", return_tensors="pt")
         device = torch.get_default_device()
-        return spoil_frames(frames.to(device), random.noise), tokens.input_ids.to(device)
+        return augment_frames(frames.to(device), random.noise), tokens.input_ids.to(device)
 
     def match(self, logits: Tensor) -> tuple[Tensor, dict[str, float]]:
         """Returns the symmetric cross entropy of an N x N table of similarities, and how often the best is right."""
@@ -99,7 +99,7 @@ class _Contrastive(Task):
         return loss, {"right": (logits.argmax(1) == truth).float().mean().item()}
 
 
-class ScorerTask(_Contrastive):
+class ScorerTask(_ContrastiveTask):
     """The CLIP that gives the CLIP score."""
 
     name = "scorer"
@@ -108,7 +108,7 @@ class ScorerTask(_Contrastive):
     def build(self) -> nn.Module:
         import open_clip  # which no other network needs
 
-        config = json.loads(json.dumps(SCORER))
+        config = json.loads(json.dumps(SCORER_CONFIG))
         network: nn.Module = open_clip.CLIP(**config)
         return network
 
@@ -122,14 +122,14 @@ class ScorerTask(_Contrastive):
         folder = weights / "clip_score"
         folder.mkdir(parents=True, exist_ok=True)
         preprocess = {"mean": CLIP_MEAN, "std": CLIP_STD, "interpolation": "bicubic", "resize_mode": "shortest"}
-        config = {"model_cfg": SCORER, "preprocess_cfg": preprocess}
+        config = {"model_cfg": SCORER_CONFIG, "preprocess_cfg": preprocess}
         (folder / "open_clip_config.json").write_text(json.dumps(config, indent=1), encoding="utf-8")
         halved = {name: tensor.half().contiguous() for name, tensor in network.state_dict().items()}
         save_file(halved, folder / "open_clip_model.safetensors")
         self.tokenizer.save_pretrained(folder)
 
 
-class ImageEncoderTask(_Contrastive):
+class ImageEncoderTask(_ContrastiveTask):
     """The CLIP whose image embeddings condition the methods."""
 
     name = "image_encoder"
@@ -153,7 +153,7 @@ class ImageEncoderTask(_Contrastive):
         vision = CLIPVisionModelWithProjection(network.config.vision_config)
         vision.vision_model.load_state_dict(network.vision_model.state_dict())
         vision.visual_projection.load_state_dict(network.visual_projection.state_dict())
-        save_halved(vision, weights / "svd" / "image_encoder")
+        save_half_precision(vision, weights / "svd" / "image_encoder")
         side = IMAGE_ENCODER_VISION["image_size"]
         CLIPImageProcessor(
             size={"shortest_edge": side},
@@ -163,23 +163,23 @@ class ImageEncoderTask(_Contrastive):
         ).save_pretrained(weights / "svd" / "feature_extractor")
 
 
-def family(rng: np.random.Generator) -> list[Scene]:
+def sample_scene_family(rng: np.random.Generator) -> list[Scene]:
     """Returns SIBLINGS scenes: a random one, and copies of it with one attribute changed each."""
     first = random_scene(rng)
     scenes = [first]
-    while len(scenes) < SIBLINGS:
-        other = vary(first, rng)
+    while len(scenes) < FAMILY_SIZE:
+        other = vary_scene(first, rng)
         if other not in scenes:
             scenes.append(other)
     return scenes
 
 
-def vary(scene: Scene, rng: np.random.Generator) -> Scene:
+def vary_scene(scene: Scene, rng: np.random.Generator) -> Scene:
     """Returns the scene with one attribute, of one of its things or of the whole, drawn anew."""
     # Shape is by far the slowest to learn; motion and camera cannot be seen in one frame and are left to chance.
     attribute = rng.choice(["shape", "shape", "shape", "shape", "colour", "texture", "background"])
     options = {
-        "colour": grammar.COLOURS,
+        "colour": grammar.COLORS,
         "shape": grammar.SHAPES,
         "texture": grammar.TEXTURES,
         "background": grammar.BACKGROUNDS,
@@ -188,11 +188,11 @@ def vary(scene: Scene, rng: np.random.Generator) -> Scene:
     if attribute == "background":
         return replace(scene, background=value)
     index = int(rng.integers(len(scene.things)))
-    changed = Thing(**(vars(scene.things[index]) | {attribute: value}))
+    changed = SceneObject(**(vars(scene.things[index]) | {attribute: value}))
     return replace(scene, things=(*scene.things[:index], changed, *scene.things[index + 1 :]))
 
 
-def spoil_frames(frames: Tensor, noise: torch.Generator) -> Tensor:
+def augment_frames(frames: Tensor, noise: torch.Generator) -> Tensor:
     """Returns frames in -1..1, some blurred, noisy or off in brightness as generated frames are."""
     count = len(frames)
     blurred = interpolate(avg_pool2d(frames, 3, 1, 1), scale_factor=0.5, mode="bilinear", align_corners=False)

@@ -13,11 +13,11 @@ import torch
 from diffusers import UNet3DConditionModel
 from torch import Tensor, nn
 
-from generators.mini.denoising import CACHE, WEIGHTS, FrozenText
-from generators.mini.pairs import load_pairs
+from generators.mini.denoising import CACHE_DIR, WEIGHTS_DIR, FrozenTextEncoder
+from generators.mini.refiner_pairs import load_pairs
 from generators.streaming_t2v.refiner import Refiner, pad_rows_when_downsampling
 from generators.streaming_t2v.sdedit import refiner_sigmas
-from generators.training import Recipe, StepRandom, Task, save_halved
+from generators.training import Recipe, StepRandom, TrainingTask, save_half_precision
 
 CONFIG = {
     "sample_size": 16,
@@ -32,11 +32,11 @@ CONFIG = {
     "attention_head_dim": 8,
 }
 
-LOWEST, HIGHEST = 100, 599
+MIN_START_TIMESTEP, MAX_START_TIMESTEP = 100, 599
 """Levels a refinement may start from: the highest is the released one."""
 
 
-class RefinerTask(Task):
+class RefinerTask(TrainingTask):
     """Denoising with v-prediction what a solver would show the network; one caption in ten is left out.
 
     A solver that starts from level s has still (sigma_t / sigma_s)^2 of the difference between the spoilt and the clean
@@ -49,8 +49,8 @@ class RefinerTask(Task):
     recipe = Recipe(steps=317, batch=16, learning_rate=1.5e-3, ema_decay=0.998)
 
     def __init__(self, clips: int = 2000) -> None:
-        self.pairs = load_pairs(clips, CACHE, WEIGHTS)
-        self.text, self.sigmas = FrozenText(), refiner_sigmas().to(torch.get_default_device())
+        self.pairs = load_pairs(clips, CACHE_DIR, WEIGHTS_DIR)
+        self.text, self.sigmas = FrozenTextEncoder(), refiner_sigmas().to(torch.get_default_device())
 
     def build(self) -> nn.Module:
         network: nn.Module = pad_rows_when_downsampling(UNet3DConditionModel(**CONFIG))
@@ -61,21 +61,23 @@ class RefinerTask(Task):
         pairs, count = self.pairs, self.recipe.batch
         rows = random.scenes.integers(len(pairs.clean), size=count)
         told = random.scenes.random(count) >= 0.1
-        starts = random.scenes.integers(LOWEST, HIGHEST + 1, size=count)
+        starts = random.scenes.integers(MIN_START_TIMESTEP, MAX_START_TIMESTEP + 1, size=count)
         row, start = torch.as_tensor(rows), torch.as_tensor(starts)
         time = torch.as_tensor((random.scenes.random(count) * starts).astype(int))
         clean, spoilt = (clips[row].float().transpose(1, 2) for clips in (pairs.clean, pairs.spoilt))
         noise = torch.randn(clean.shape, generator=random.noise)
-        noisy, velocity = seen_by_solver(clean, spoilt, noise, self.sigmas[start], self.sigmas[time])
+        noisy, velocity = solver_input_and_target(clean, spoilt, noise, self.sigmas[start], self.sigmas[time])
         texts = [pairs.captions[i] + Refiner.prompt_suffix if tell else "" for i, tell in zip(rows, told, strict=True)]
         v = network(noisy, time, self.text.encode(texts)).sample
         return (v - velocity).square().mean(), {}
 
     def export(self, network: Any, weights: Path) -> None:
-        save_halved(network, weights / "refiner" / "unet")
+        save_half_precision(network, weights / "refiner" / "unet")
 
 
-def seen_by_solver(clean: Tensor, spoilt: Tensor, noise: Tensor, start: Tensor, sigma: Tensor) -> tuple[Tensor, Tensor]:
+def solver_input_and_target(
+    clean: Tensor, spoilt: Tensor, noise: Tensor, start: Tensor, sigma: Tensor
+) -> tuple[Tensor, Tensor]:
     """Returns the network's input and the v that leads to the clean clip, both shaped like it.
 
     Args:

@@ -9,7 +9,7 @@ import torch
 from diffusers import EulerDiscreteScheduler, UNetSpatioTemporalConditionModel
 from torch import Tensor, nn
 
-from generators.mini.denoising import DenoisingTask, draw_from_looks, write_index
+from generators.mini.denoising import DenoisingTask, sample_clips_with_embeddings, write_model_index
 from generators.training import Recipe, StepRandom
 
 CONFIG: dict[str, Any] = {
@@ -65,7 +65,7 @@ class SvdTask(DenoisingTask):
     def loss(self, network: Any, random: StepRandom) -> tuple[Tensor, dict[str, float]]:
         """Returns the weighted squared error of the denoised clip, weight (1 + sigma^2) / sigma^2."""
         count = self.recipe.batch
-        clean, _, rows, columns = draw_from_looks(self.library, random, count, CONFIG["num_frames"])
+        clean, _, rows, columns = sample_clips_with_embeddings(self.library, random, count, CONFIG["num_frames"])
         told = torch.as_tensor(random.scenes.random(count) > 0.1).float()
         look = self.library.looks[rows, columns].float().unsqueeze(1) * told.view(-1, 1, 1)
         first = clean[:, :1] / self.library.scaling_factor * told.view(-1, 1, 1, 1, 1)
@@ -83,7 +83,7 @@ class SvdTask(DenoisingTask):
         super().export(network, weights)
         folder = weights / "svd"
         EulerDiscreteScheduler(**SVD_SCHEDULE).save_pretrained(folder / "scheduler")
-        write_index(
+        write_model_index(
             folder,
             "StableVideoDiffusionPipeline",
             feature_extractor="CLIPImageProcessor",

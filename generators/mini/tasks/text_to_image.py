@@ -15,11 +15,11 @@ from diffusers import UNet2DConditionModel
 from torch import Tensor, nn
 from transformers import CLIPTextConfig, CLIPTextModel
 
-from generators.mini.denoising import Batch, DenoisingTask, draw_stills, left_out
+from generators.mini.denoising import Batch, DenoisingTask, drop_captions, sample_stills
 from generators.mini.tasks.clip import IMAGE_ENCODER_TEXT
-from generators.mini.tokenizer import LENGTH, build_tokenizer
+from generators.mini.tokenizer import PROMPT_LENGTH, build_tokenizer
 from generators.pipelines import clip_token_ids
-from generators.training import Recipe, StepRandom, save_halved
+from generators.training import Recipe, StepRandom, save_half_precision
 
 CONFIG = {
     "sample_size": 8,
@@ -35,7 +35,7 @@ CONFIG = {
     "use_linear_projection": True,  # as in Stable Diffusion 2, whose family the video networks' blocks belong to
 }
 
-TEXT = IMAGE_ENCODER_TEXT | {"max_position_embeddings": LENGTH}
+TEXT_ENCODER_CONFIG = IMAGE_ENCODER_TEXT | {"max_position_embeddings": PROMPT_LENGTH}
 
 
 class TextToImageTask(DenoisingTask):
@@ -50,11 +50,13 @@ class TextToImageTask(DenoisingTask):
 
     def build(self) -> nn.Module:
         """Returns the denoiser and its text encoder at initialisation."""
-        return nn.ModuleDict({"unet": UNet2DConditionModel(**CONFIG), "text": CLIPTextModel(CLIPTextConfig(**TEXT))})
+        return nn.ModuleDict(
+            {"unet": UNet2DConditionModel(**CONFIG), "text": CLIPTextModel(CLIPTextConfig(**TEXT_ENCODER_CONFIG))}
+        )
 
     def draw(self, random: StepRandom) -> Batch:
-        stills, captions = draw_stills(self.library, random, self.recipe.batch)
-        return Batch(stills, left_out(captions, random))
+        stills, captions = sample_stills(self.library, random, self.recipe.batch)
+        return Batch(stills, drop_captions(captions, random))
 
     def context(self, network: Any, captions: Sequence[str]) -> Any:
         tokens = clip_token_ids(self.tokenizer, captions, "tokenizer")
@@ -65,6 +67,6 @@ class TextToImageTask(DenoisingTask):
 
     def export(self, network: Any, weights: Path) -> None:
         """Writes `text_to_image/unet` and, for every method to share, `text_to_video/{text_encoder,tokenizer}`."""
-        save_halved(network["unet"], weights / "text_to_image" / "unet")
-        save_halved(network["text"], weights / "text_to_video" / "text_encoder")
+        save_half_precision(network["unet"], weights / "text_to_image" / "unet")
+        save_half_precision(network["text"], weights / "text_to_video" / "text_encoder")
         self.tokenizer.save_pretrained(weights / "text_to_video" / "tokenizer")

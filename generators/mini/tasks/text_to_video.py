@@ -18,14 +18,14 @@ from numpy.typing import NDArray
 from torch import Tensor, nn
 
 from generators.mini.denoising import (
-    SCHEDULE,
+    NOISE_SCHEDULE,
     Batch,
     DenoisingTask,
-    draw_clips,
-    draw_stills,
-    left_out,
-    start_from_image_model,
-    write_index,
+    drop_captions,
+    init_from_image_model,
+    sample_clips,
+    sample_stills,
+    write_model_index,
 )
 from generators.mini.grammar import parse
 from generators.training import Recipe, StepRandom
@@ -47,7 +47,7 @@ CONFIG = {
 class TextToVideoTask(DenoisingTask):
     """Denoising clips, and single frames in between.
 
-    Motion is weighted up: clips are sampled by `odds_of`, and noise levels as the square root of a uniform draw, since
+    Motion is weighted up: clips are sampled by `clip_sampling_weights`, and noise levels as the square root of a uniform draw, since
     motion and camera are determined at high noise.
     """
 
@@ -59,21 +59,21 @@ class TextToVideoTask(DenoisingTask):
 
     def __init__(self) -> None:
         super().__init__()
-        self.odds = odds_of(self.library.clip_captions)
+        self.odds = clip_sampling_weights(self.library.clip_captions)
 
     def build(self) -> nn.Module:
         """Returns the denoiser; before training it draws sixteen frames that do not know of each other."""
         network: nn.Module = UNet3DConditionModel(**CONFIG)
-        start_from_image_model(network)
-        silence_temporal(network)
+        init_from_image_model(network)
+        zero_temporal_layers(network)
         return network
 
     def draw(self, random: StepRandom) -> Batch:
         if random.step % self.still_every == 0:
-            stills, captions = draw_stills(self.library, random, self.recipe.batch * self.num_frames)
-            return Batch(stills.unsqueeze(2), left_out(captions, random))
-        clips, captions = draw_clips(self.library, random, self.recipe.batch, self.num_frames, self.odds)
-        return Batch(clips.transpose(1, 2), left_out(captions, random))
+            stills, captions = sample_stills(self.library, random, self.recipe.batch * self.num_frames)
+            return Batch(stills.unsqueeze(2), drop_captions(captions, random))
+        clips, captions = sample_clips(self.library, random, self.recipe.batch, self.num_frames, self.odds)
+        return Batch(clips.transpose(1, 2), drop_captions(captions, random))
 
     def times(self, clean: Tensor, random: StepRandom) -> Tensor:
         drawn = torch.rand(len(clean), generator=random.noise)
@@ -82,8 +82,10 @@ class TextToVideoTask(DenoisingTask):
     def export(self, network: Any, weights: Path) -> None:
         super().export(network, weights)
         folder = weights / "text_to_video"
-        DPMSolverMultistepScheduler(**SCHEDULE, algorithm_type="dpmsolver++").save_pretrained(folder / "scheduler")
-        write_index(
+        DPMSolverMultistepScheduler(**NOISE_SCHEDULE, algorithm_type="dpmsolver++").save_pretrained(
+            folder / "scheduler"
+        )
+        write_model_index(
             folder,
             "TextToVideoSDPipeline",
             scheduler="DPMSolverMultistepScheduler",
@@ -94,7 +96,7 @@ class TextToVideoTask(DenoisingTask):
         )
 
 
-def odds_of(captions: Sequence[str]) -> NDArray[np.float64]:
+def clip_sampling_weights(captions: Sequence[str]) -> NDArray[np.float64]:
     """Returns the sampling weight of each clip: threefold if the camera moves, twofold if there are two objects.
 
     Of the library's 8,000 clips, 3,381 have a camera that stays and 6,409 one thing.
@@ -103,7 +105,7 @@ def odds_of(captions: Sequence[str]) -> NDArray[np.float64]:
     return np.array([(1.0 if s.camera == "stays" else 3.0) * len(s.things) for s in scenes])
 
 
-def silence_temporal(network: nn.Module) -> None:
+def zero_temporal_layers(network: nn.Module) -> None:
     """Sets the last layer of every temporal transformer to zero, so that it passes on what it reads."""
     for module in network.modules():
         if isinstance(module, TransformerTemporalModel):

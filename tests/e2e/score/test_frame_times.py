@@ -13,8 +13,8 @@ import bench
 from baselines.program.command import Command
 from bench.cli import cli
 from bench.store.store import Store
-from generators.api import Request, Start
-from generators.video_files import write_clip, write_pictures
+from generators.api import InitialChunk, Request
+from generators.video_files import write_clip, write_images
 from metrics.decoding import read_frames
 from metrics.decoding.delays import Timeline
 
@@ -85,13 +85,13 @@ def test_a_webp_with_rounded_delays_matches_its_reference(tmp_path, options):
 
 
 def test_an_assumed_frame_rate_does_not_contradict_a_stated_one(tmp_path):
-    write_pictures(tmp_path / "base/a", MOVING)
+    write_images(tmp_path / "base/a", MOVING)
     write_mp4(tmp_path / "fast/a.mp4", MOVING + 2, 16)
     assert psnr() == pytest.approx(42.11, abs=0.01)
 
 
 def test_a_second_command_keeps_the_resampled_frame_rate(tmp_path):
-    write_pictures(tmp_path / "a", MOVING)
+    write_images(tmp_path / "a", MOVING)
     for _ in range(2):
         bench.score("a", metrics="stillness", out="out", fps=16, rate=8)
     assert [record.fps for record in records_of("out")] == [8]
@@ -118,7 +118,9 @@ def write_lossy_mp4(path):
 def generate_by_copying(source, count):
     copy = "copytree" if source.is_dir() else "copy"
     argv = [sys.executable, "-c", f"import shutil, sys; shutil.{copy}(*sys.argv[1:])", str(source), "{out}"]
-    return list(Command(argv=argv).generate(Request("a ball", 0, count, 32, 32, 8.0), Start(MOVING[:0], MOVING[:0])))
+    return list(
+        Command(argv=argv).generate(Request("a ball", 0, count, 32, 32, 8.0), InitialChunk(MOVING[:0], MOVING[:0]))
+    )
 
 
 def test_a_program_output_has_the_pixels_that_score_reads(tmp_path):

@@ -14,9 +14,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 from generators.api import Frames
-from generators.mini.grammar import Scene, Thing, caption, random_scene
+from generators.mini.grammar import Scene, SceneObject, caption, random_scene
 
-Float = NDArray[np.float32]
+FloatArray = NDArray[np.float32]
 
 SIZE = 64
 """Height and width of a frame in pixels; all lengths below are in these pixels, all times in frames."""
@@ -24,7 +24,7 @@ SIZE = 64
 FPS = 10.0
 """Frames per second at which clips are shown (the paper's display rate)."""
 
-PAINT: dict[str, tuple[float, float, float]] = {
+OBJECT_COLORS: dict[str, tuple[float, float, float]] = {
     "red": (0.86, 0.14, 0.12),
     "yellow": (0.97, 0.82, 0.12),
     "green": (0.12, 0.66, 0.24),
@@ -32,7 +32,7 @@ PAINT: dict[str, tuple[float, float, float]] = {
     "purple": (0.58, 0.20, 0.72),
     "white": (0.96, 0.96, 0.96),
 }
-GROUND: dict[str, tuple[tuple[float, float, float], tuple[float, float, float]]] = {
+BACKGROUND_COLORS: dict[str, tuple[tuple[float, float, float], tuple[float, float, float]]] = {
     "grass": ((0.24, 0.44, 0.14), (0.46, 0.64, 0.28)),
     "sea": ((0.04, 0.36, 0.50), (0.26, 0.62, 0.70)),
     "sand": ((0.72, 0.58, 0.38), (0.90, 0.78, 0.56)),
@@ -52,18 +52,18 @@ class Pose:
         scale: screen pixels per texture pixel, [T].
     """
 
-    x: Float
-    y: Float
-    angle: Float
-    scale: Float
+    x: FloatArray
+    y: FloatArray
+    angle: FloatArray
+    scale: FloatArray
 
-    def to_texture(self, sx: Float, sy: Float) -> tuple[Float, Float]:
+    def to_texture(self, sx: FloatArray, sy: FloatArray) -> tuple[FloatArray, FloatArray]:
         """Returns the texture coordinates shown at screen positions [T, H, W] (pixels from the middle)."""
         c, s = (f(self.angle)[:, None, None] / self.scale[:, None, None] for f in (np.cos, np.sin))
         dx, dy = sx - self.x[:, None, None], sy - self.y[:, None, None]
         return c * dx + s * dy, c * dy - s * dx
 
-    def to_screen(self, u: Float, v: Float) -> tuple[Float, Float]:
+    def to_screen(self, u: FloatArray, v: FloatArray) -> tuple[FloatArray, FloatArray]:
         """Returns the screen positions at which texture coordinates [T, H, W] are shown."""
         c, s = (f(self.angle)[:, None, None] * self.scale[:, None, None] for f in (np.cos, np.sin))
         return c * u - s * v + self.x[:, None, None], s * u + c * v + self.y[:, None, None]
@@ -79,9 +79,10 @@ class Clip:
     def __init__(self, scene: Scene, seed: int) -> None:
         rng = np.random.default_rng(seed)
         self.scene = scene
-        self._ground = _Ground(scene.background, rng)
+        self._ground = _Background(scene.background, rng)
         self._things = [
-            _Body(thing, place, rng) for thing, place in zip(scene.things, _places(scene, rng), strict=True)
+            _AnimatedObject(thing, place, rng)
+            for thing, place in zip(scene.things, _place_objects(scene, rng), strict=True)
         ]
         self._camera = _Camera(scene.camera, rng)
 
@@ -96,7 +97,7 @@ class Clip:
             size: side of the frames in pixels; they show the same, and outlines are one pixel of this grid soft.
         """
         times = np.asarray(times, dtype=np.float32)
-        sx, sy = _screen(size)
+        sx, sy = _pixel_grid(size)
         image = self._ground.paint(*self._camera.ground(times).to_texture(sx, sy))
         for body in self._things:
             pose = self._camera.carry(body.pose(times), times)
@@ -111,7 +112,7 @@ class Clip:
         for start in range(0, num_frames, chunk):
             yield self.render(start, min(start + chunk, num_frames), size)
 
-    def flow(self, t: float, step: float = 1.0, size: int = SIZE) -> tuple[Float, NDArray[np.bool_]]:
+    def flow(self, t: float, step: float = 1.0, size: int = SIZE) -> tuple[FloatArray, NDArray[np.bool_]]:
         """Returns exact optical flow and occlusion from time t to time t + step.
 
         Args:
@@ -126,7 +127,7 @@ class Clip:
                 in the second one.
         """
         now, then = (np.array([time], dtype=np.float32) for time in (t, t + step))
-        sx, sy = _screen(size)
+        sx, sy = _pixel_grid(size)
         tx, ty = self._camera.ground(then).to_screen(*self._camera.ground(now).to_texture(sx, sy))
         layer = np.zeros(sx.shape, dtype=np.int8)
         for index, body in enumerate(self._things, start=1):
@@ -142,10 +143,10 @@ class Clip:
 
     def layers(self, t: float, size: int = SIZE) -> NDArray[np.int8]:
         """Returns which layer each pixel shows at time t, int8 [size, size]: 0 = ground, 1 and 2 = things."""
-        layers: NDArray[np.int8] = self._top(*_screen(size), np.array([t], dtype=np.float32))[0]
+        layers: NDArray[np.int8] = self._top(*_pixel_grid(size), np.array([t], dtype=np.float32))[0]
         return layers
 
-    def _top(self, sx: Float, sy: Float, times: Float) -> NDArray[np.int8]:
+    def _top(self, sx: FloatArray, sy: FloatArray, times: FloatArray) -> NDArray[np.int8]:
         layer = np.zeros(sx.shape, dtype=np.int8)
         for index, body in enumerate(self._things, start=1):
             inside = body.distance(*self._camera.carry(body.pose(times), times).to_texture(sx, sy)) < 0
@@ -153,14 +154,14 @@ class Clip:
         return layer
 
 
-def _screen(size: int) -> tuple[Float, Float]:
+def _pixel_grid(size: int) -> tuple[FloatArray, FloatArray]:
     """Returns x and y of the pixel centres of a size x size grid over the frame, [1, size, size], in SIZE's pixels."""
     axis = ((np.arange(size, dtype=np.float32) + 0.5) * (SIZE / size) - SIZE / 2).astype(np.float32)
     x, y = np.meshgrid(axis, axis)
     return x[None], y[None]
 
 
-def _places(scene: Scene, rng: np.random.Generator) -> list[tuple[float, float, float]]:
+def _place_objects(scene: Scene, rng: np.random.Generator) -> list[tuple[float, float, float]]:
     # (x, y, radius): one thing is large and near the middle, two share the frame side by side without touching.
     def near(x: float) -> tuple[float, float]:
         return x + rng.uniform(-3, 3), rng.uniform(-4, 4)
@@ -180,20 +181,20 @@ class _Camera:
         self.zoom = 0.18 if move == "zooms in and out" else 0.0
         self.period, self.phase = rng.uniform(36, 52), rng.uniform(0, 2 * np.pi)
 
-    def _zoom(self, times: Float) -> Float:
+    def _zoom(self, times: FloatArray) -> FloatArray:
         swing = np.sin(2 * np.pi * times / self.period + self.phase)
         return np.asarray(1 + self.zoom * swing, np.float32)
 
-    def ground(self, times: Float) -> Pose:
+    def ground(self, times: FloatArray) -> Pose:
         zoom, zero = self._zoom(times), np.zeros_like(times)
         return Pose((self.drift * times * zoom).astype(np.float32), zero, zero, zoom)
 
-    def carry(self, pose: Pose, times: Float) -> Pose:
+    def carry(self, pose: Pose, times: FloatArray) -> Pose:
         zoom = self._zoom(times)
         return Pose(pose.x * zoom, pose.y * zoom, pose.angle, pose.scale * zoom)
 
 
-class _Ground:
+class _Background:
     """Background: a smooth periodic pattern of a few plane waves, blended between the two tones of its kind."""
 
     # (wavelength range in pixels, how far wave directions spread around the horizontal or vertical, waves)
@@ -212,10 +213,10 @@ class _Ground:
         number = 2 * np.pi / rng.uniform(short, long, count)
         self.kx, self.ky = number * np.cos(direction), number * np.sin(direction)
         self.phase = rng.uniform(0, 2 * np.pi, count)
-        self.dark, self.light = (np.array(tone, np.float32) for tone in GROUND[kind])
+        self.dark, self.light = (np.array(tone, np.float32) for tone in BACKGROUND_COLORS[kind])
         self.stars = _Stars(rng) if kind == "night sky" else None
 
-    def paint(self, u: Float, v: Float) -> Float:
+    def paint(self, u: FloatArray, v: FloatArray) -> FloatArray:
         """Returns the colour at texture coordinates, float32 [T, H, W, 3] in 0..1."""
         wave = sum(
             np.sin(np.float32(kx) * u + np.float32(ky) * v + np.float32(phase))
@@ -237,7 +238,7 @@ class _Stars:
         self.offset = rng.uniform(4, self._CELL - 4, (self._CELLS, self._CELLS, 2)).astype(np.float32)
         self.glow = rng.uniform(0.3, 0.8, (self._CELLS, self._CELLS)).astype(np.float32)
 
-    def paint(self, u: Float, v: Float) -> Float:
+    def paint(self, u: FloatArray, v: FloatArray) -> FloatArray:
         """Returns the brightness to add at texture coordinates, [T, H, W]."""
         column, row = np.floor(u / self._CELL), np.floor(v / self._CELL)
         i, j = row.astype(np.int64) % self._CELLS, column.astype(np.int64) % self._CELLS
@@ -246,19 +247,19 @@ class _Stars:
         return np.asarray(self.glow[i, j] * np.exp(-(du * du + dv * dv) / np.float32(2 * 1.3**2)), np.float32)
 
 
-class _Body:
+class _AnimatedObject:
     """One thing: a signed distance for its outline, a texture, and its path."""
 
-    def __init__(self, thing: Thing, place: tuple[float, float, float], rng: np.random.Generator) -> None:
+    def __init__(self, thing: SceneObject, place: tuple[float, float, float], rng: np.random.Generator) -> None:
         self.thing = thing
         self.x, self.y, self.radius = place
-        self.colour = np.array(PAINT[thing.colour], np.float32)
+        self.colour = np.array(OBJECT_COLORS[thing.colour], np.float32)
         self.period, self.phase = rng.uniform(28, 40), rng.uniform(0, 2 * np.pi)
         self.turn = float(rng.choice([-1.0, 1.0]))
         self.tilt = rng.uniform(-0.2, 0.2)
         self.reach = min(12.0, 27.0 - self.radius) if abs(self.x) < 8 else 8.0
 
-    def pose(self, times: Float) -> Pose:
+    def pose(self, times: FloatArray) -> Pose:
         swing = 2 * np.pi * times / self.period * self.turn + self.phase
         sin, cos = np.sin(swing), np.cos(swing)
         dx, dy, angle, grow = (np.zeros_like(times) for _ in range(4))
@@ -276,7 +277,7 @@ class _Body:
         pose = (self.x + dx, self.y + dy, self.tilt + angle, 1 + grow)
         return Pose(*(np.asarray(part, np.float32) for part in pose))
 
-    def distance(self, u: Float, v: Float) -> Float:
+    def distance(self, u: FloatArray, v: FloatArray) -> FloatArray:
         """Returns the signed distance to the outline in texture pixels (negative inside), [T, H, W]."""
         r = np.float32(self.radius)
         match self.thing.shape:
@@ -294,7 +295,7 @@ class _Body:
                 return np.minimum(upright, np.maximum(au - arm, av - width))
         raise ValueError(f"unknown shape {self.thing.shape!r}")
 
-    def paint(self, u: Float, v: Float) -> Float:
+    def paint(self, u: FloatArray, v: FloatArray) -> FloatArray:
         """Returns the colour at texture coordinates: lit from above, rim darker, stripes dark, [T, H, W, 3]."""
         shade = 1 - np.float32(0.14) * v / np.float32(self.radius)
         rim = np.clip(self.distance(u, v) + np.float32(2.5), 0, 1)

@@ -18,23 +18,23 @@ from pathlib import Path
 
 from generators.weights import MissingWeightsError
 
-LOADERS = ("diffusers.models.modeling_utils", "transformers.modeling_utils")
+LOADER_LOGGERS = ("diffusers.models.modeling_utils", "transformers.modeling_utils")
 """Loggers that write the notices."""
 
-COLOUR = re.compile(r"\x1b\[[\d;]*m")
-ROW = re.compile(r"^(\S+) *\| *MISSING\b", re.MULTILINE)
-LIST = re.compile(r"newly initialized: \[(.*?)\]")
+ANSI_COLOR = re.compile(r"\x1b\[[\d;]*m")
+MISSING_TABLE_ROW = re.compile(r"^(\S+) *\| *MISSING\b", re.MULTILINE)
+NEWLY_INITIALIZED_LIST = re.compile(r"newly initialized: \[(.*?)\]")
 
-UNREAD = ("lm_head.weight",)
+UNUSED_KEY_SUFFIXES = ("lm_head.weight",)
 """Ends of names of tensors that no pipeline reads: it takes the hidden states of a language model, not its words."""
 
 
 @contextmanager
-def whole_networks(folder: Path) -> Iterator[None]:
+def require_all_keys(folder: Path) -> Iterator[None]:
     """Raises MissingWeightsError after a block that loaded a network of a folder without all of its tensors."""
-    notices = _Notices()
+    notices = _LogCollector()
     with ExitStack() as restore:
-        for name in LOADERS:
+        for name in LOADER_LOGGERS:
             logger = logging.getLogger(name)
             restore.callback(logger.setLevel, logger.level)
             restore.callback(logger.removeHandler, notices)
@@ -43,7 +43,7 @@ def whole_networks(folder: Path) -> Iterator[None]:
             logger.addHandler(notices)
             logger.propagate = False
         yield
-    gap = [name for text in notices.texts for name in lost(text)]
+    gap = [name for text in notices.texts for name in parse_missing_keys(text)]
     if gap:
         more = f" and {len(gap) - 1} more" if len(gap) > 1 else ""
         raise MissingWeightsError(
@@ -52,14 +52,14 @@ def whole_networks(folder: Path) -> Iterator[None]:
         )
 
 
-def lost(notice: str) -> list[str]:
+def parse_missing_keys(notice: str) -> list[str]:
     """Returns the tensors that a notice of diffusers or transformers says are missing."""
-    plain = COLOUR.sub("", notice)
-    listed = [name.strip(" '") for names in LIST.findall(plain) for name in names.split(",")]
-    return [name for name in [*ROW.findall(plain), *listed] if not name.endswith(UNREAD)]
+    plain = ANSI_COLOR.sub("", notice)
+    listed = [name.strip(" '") for names in NEWLY_INITIALIZED_LIST.findall(plain) for name in names.split(",")]
+    return [name for name in [*MISSING_TABLE_ROW.findall(plain), *listed] if not name.endswith(UNUSED_KEY_SUFFIXES)]
 
 
-class _Notices(logging.Handler):
+class _LogCollector(logging.Handler):
     """Keeps what is logged."""
 
     def __init__(self) -> None:

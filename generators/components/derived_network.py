@@ -18,17 +18,17 @@ from safetensors import safe_open
 from safetensors.torch import load_file, save_file
 from torch import Tensor, nn
 
-from generators.checkpoints import CheckpointError, load_exactly
+from generators.checkpoints import CheckpointError, load_strict
 from generators.weights import MissingWeightsError
 
 CONFIG_FILE = "config.json"
 WEIGHTS_FILE = "diffusion_pytorch_model.safetensors"
 
-BASE_NOTE = "base_fingerprint"
+BASE_FINGERPRINT_KEY = "base_fingerprint"
 """Metadata key of a weights file that stores only the difference to its base model."""
 
 
-class StoredNetwork(nn.Module, ABC):
+class DerivedNetwork(nn.Module, ABC):
     """A network that begins with the weights of a base model; `config` is a dataclass."""
 
     config: Any
@@ -40,7 +40,7 @@ class StoredNetwork(nn.Module, ABC):
     def begin(self, base: Mapping[str, Tensor]) -> Self:
         """Takes the base model's tensors over and returns the network."""
         taken = {name: value.clone() for name, value in self.inherited(base).items()}
-        load_exactly(self, self.state_dict() | taken, "the base model")
+        load_strict(self, self.state_dict() | taken, "the base model")
         return self
 
     def save_pretrained(
@@ -58,16 +58,16 @@ class StoredNetwork(nn.Module, ABC):
             taken = self.inherited(base)
             same = {name for name, value in taken.items() if torch.equal(value.cpu(), state[name].cpu())}
             state = {name: value for name, value in state.items() if name not in same}
-            notes = {BASE_NOTE: fingerprint(base)}
+            notes = {BASE_FINGERPRINT_KEY: fingerprint(base)}
         stored = {name: value.to(dtype or value.dtype).contiguous() for name, value in state.items()}
         save_file(stored, folder / WEIGHTS_FILE, notes)
         (folder / CONFIG_FILE).write_text(json.dumps(asdict(self.config), indent=2) + "\n", encoding="utf-8")
 
 
-N = TypeVar("N", bound=StoredNetwork)
+N = TypeVar("N", bound=DerivedNetwork)
 
 
-def read_stored(
+def load_derived_network(
     folder: Path,
     build: Callable[[Path], N],
     remedy: str,
@@ -75,12 +75,12 @@ def read_stored(
     device: str,
     base: Mapping[str, Tensor] | None,
 ) -> N:
-    """The network that `StoredNetwork.save_pretrained` wrote into a folder, in evaluation mode.
+    """The network that `DerivedNetwork.save_pretrained` wrote into a folder, in evaluation mode.
 
     Args:
         build: makes a network from the file of its configuration.
         remedy: what to do where the folder holds none.
-        base: tensors of the base model, for a network that was saved without them (see `needs_base`).
+        base: tensors of the base model, for a network that was saved without them (see `required_base_fingerprint`).
     """
     if not (folder / CONFIG_FILE).is_file() or not (folder / WEIGHTS_FILE).is_file():
         raise MissingWeightsError(f"{folder} holds no {CONFIG_FILE} with {WEIGHTS_FILE}: {remedy}")
@@ -88,7 +88,7 @@ def read_stored(
         network = build(folder / CONFIG_FILE)
     source = str(folder / WEIGHTS_FILE)
     state: dict[str, Tensor] = load_file(folder / WEIGHTS_FILE, device=device)
-    if wanted := needs_base(folder):
+    if wanted := required_base_fingerprint(folder):
         if base is None:
             raise CheckpointError(f"{source} holds only what differs from its base model: give the base model, too")
         if (found := fingerprint(base)) != wanted:
@@ -98,15 +98,15 @@ def read_stored(
             )
         state = network.inherited(base) | state
         source += " with its base model"
-    load_exactly(network, {name: value.to(device, dtype, copy=True) for name, value in state.items()}, source)
+    load_strict(network, {name: value.to(device, dtype, copy=True) for name, value in state.items()}, source)
     return network.eval()
 
 
-def needs_base(folder: Path) -> str:
+def required_base_fingerprint(folder: Path) -> str:
     """Fingerprint of the base model without which the network in a folder is not complete; empty if it is."""
     with safe_open(folder / WEIGHTS_FILE, framework="pt") as file:
         notes: dict[str, str] = file.metadata() or {}
-    return notes.get(BASE_NOTE, "")
+    return notes.get(BASE_FINGERPRINT_KEY, "")
 
 
 def fingerprint(base: Mapping[str, Tensor]) -> str:

@@ -10,8 +10,8 @@ import torch
 from torch import Tensor
 
 from generators.api import Frames
+from generators.components.encoders import ImageEncoder, LatentCodec, TextEncoder
 from generators.frames import to_tensor
-from generators.streaming_t2v.encoders import ImageEncoder, LatentCodec, TextEncoder
 from generators.streaming_t2v.network import NetworkConfig
 
 

@@ -17,21 +17,21 @@ from safetensors.torch import load_file, save_file
 from torch import Tensor
 from torch.nn.functional import interpolate
 
+from generators.components.encoders import clip_pixels
 from generators.frames import to_tensor
-from generators.mini.rendered import CLIPS, STILLS, load_captions, load_rendered
+from generators.mini.rendered_dataset import NUM_CLIPS, NUM_STILLS, load_captions, load_rendered_dataset
 from generators.pipelines import PipelineSettings
-from generators.streaming_t2v.encoders import clip_pixels
 from generators.streaming_t2v.loading import load_codec, load_image_encoder
 
-SHARED, LIGHT = "text_to_video/vae", "refiner/vae"
+SHARED_VAE, REFINER_VAE = "text_to_video/vae", "refiner/vae"
 """Folders of the two autoencoders in `weights/` (see `generators.mini.tasks.autoencoder`)."""
 
-LOOK_EVERY = 5
+EMBEDDING_STRIDE = 5
 """Every how many frames of a clip its image embedding is kept."""
 
 
 @dataclass(frozen=True)
-class Library:
+class LatentDataset:
     """Latents at unit variance (posterior mean times the scaling factor) with their captions, on the default device.
 
     Attributes:
@@ -49,7 +49,7 @@ class Library:
     scaling_factor: float
 
 
-def kept(
+def load_or_compute(
     cache: Path, name: str, networks: tuple[Path, ...], make: Callable[[], Mapping[str, Tensor]]
 ) -> dict[str, Tensor]:
     """Returns what these networks give for the rendered frames, on the default device; made if not in `cache`.
@@ -69,36 +69,38 @@ def kept(
     return tensors
 
 
-def load_library(cache: Path, weights: Path) -> Library:
+def load_latent_dataset(cache: Path, weights: Path) -> LatentDataset:
     """Returns the latents, computed from rendered frames if not in `cache`."""
-    networks = (weights / SHARED, weights / "svd" / "image_encoder")
-    made = kept(cache, f"latents_{SHARED.replace('/', '_')}", networks, partial(_make, cache, weights))
-    config = json.loads((weights / SHARED / "config.json").read_text(encoding="utf-8"))
-    return Library(
+    networks = (weights / SHARED_VAE, weights / "svd" / "image_encoder")
+    made = load_or_compute(
+        cache, f"latents_{SHARED_VAE.replace('/', '_')}", networks, partial(_encode_dataset, cache, weights)
+    )
+    config = json.loads((weights / SHARED_VAE / "config.json").read_text(encoding="utf-8"))
+    return LatentDataset(
         made["clips"],
-        load_captions(cache, "clip", CLIPS),
+        load_captions(cache, "clip", NUM_CLIPS),
         made["looks"],
         made["stills"],
-        load_captions(cache, "still", STILLS),
+        load_captions(cache, "still", NUM_STILLS),
         config["scaling_factor"],
     )
 
 
-def frozen() -> PipelineSettings:
+def frozen_settings() -> PipelineSettings:
     """Returns the settings with which networks are loaded that others learn from: exact, on the default device."""
     return PipelineSettings(device=str(torch.get_default_device()))
 
 
 @torch.no_grad()
-def _make(cache: Path, weights: Path) -> dict[str, Tensor]:
-    codec = load_codec([(weights / SHARED).parent], frozen(), batch=204)
-    encoder = load_image_encoder([weights / "svd"], frozen()).model
-    rendered = load_rendered(cache)
+def _encode_dataset(cache: Path, weights: Path) -> dict[str, Tensor]:
+    codec = load_codec([(weights / SHARED_VAE).parent], frozen_settings(), batch=204)
+    encoder = load_image_encoder([weights / "svd"], frozen_settings()).model
+    rendered = load_rendered_dataset(cache)
     clips, looks = [], []
     for part in torch.split(rendered.clips, 4):
         frames = to_tensor(part)
         clips.append(torch.unflatten(codec.encode(frames.flatten(0, 1)).half(), 0, frames.shape[:2]))
-        seen = frames[:, ::LOOK_EVERY]
+        seen = frames[:, ::EMBEDDING_STRIDE]
         large = interpolate(seen.flatten(0, 1), size=(224, 224), mode="bicubic", antialias=True)
         looks.append(encoder(clip_pixels(large, 224)).image_embeds.half().unflatten(0, seen.shape[:2]))
     stills = [codec.encode(to_tensor(part)).half() for part in torch.split(rendered.stills, 200)]

@@ -28,7 +28,7 @@ from safetensors import SafetensorError
 from generators.weights.locations import MissingWeightsError
 
 
-def converted(checkpoint: Path, weights_dir: str, write: Callable[[Path, Path], object]) -> Path:
+def convert_once(checkpoint: Path, weights_dir: str, write: Callable[[Path, Path], object]) -> Path:
     """Returns the folder with the converted networks of a checkpoint, converting them if needed.
 
     Args:
@@ -47,13 +47,13 @@ def converted(checkpoint: Path, weights_dir: str, write: Callable[[Path, Path], 
     whole = next((place / name for place in places if (place / name).is_dir()), None)
     if whole is not None:
         return whole
-    place = next((place for place in places if _writable(place)), places[-1])
+    place = next((place for place in places if _is_writable(place)), places[-1])
     target = place / name
     try:
         (place / ".locks").mkdir(parents=True, exist_ok=True)
         with WeakFileLock(place / ".locks" / target.name):
             if not target.is_dir():  # else another process wrote it meanwhile
-                _write(checkpoint, target, write)
+                _convert_atomically(checkpoint, target, write)
     except (OSError, SafetensorError) as cause:
         raise MissingWeightsError(
             f"{checkpoint} cannot be converted into {place} ({cause}): make that folder writable and "
@@ -62,7 +62,7 @@ def converted(checkpoint: Path, weights_dir: str, write: Callable[[Path, Path], 
     return target
 
 
-def opened(
+def find_or_convert(
     location: Path, part: str, files: Sequence[str], write: Callable[[Path, Path], object], weights_dir: str
 ) -> Path:
     """Returns the folder with the network `part`: a location that has it, or the converted copy of a released file.
@@ -70,7 +70,7 @@ def opened(
     Args:
         location: that folder, one with a released file, or that file.
         files: names or patterns of the released file.
-        write: as for `converted`.
+        write: as for `convert_once`.
     """
     if (location / part / "config.json").is_file():
         return location
@@ -79,16 +79,16 @@ def opened(
         raise MissingWeightsError(
             f"{location} holds neither {part}/config.json nor {' or '.join(files)}: fetch the weights again"
         )
-    return converted(found[0], weights_dir, write)
+    return convert_once(found[0], weights_dir, write)
 
 
-def _writable(place: Path) -> bool:
+def _is_writable(place: Path) -> bool:
     """Returns whether a folder can be written, or made."""
     there = next(folder for folder in (place, *place.parents) if folder.exists())
     return os.access(there, os.W_OK | os.X_OK)
 
 
-def _write(checkpoint: Path, target: Path, write: Callable[[Path, Path], object]) -> None:
+def _convert_atomically(checkpoint: Path, target: Path, write: Callable[[Path, Path], object]) -> None:
     """Converts into a temporary folder and renames it, so that an existing folder is always complete."""
     unfinished = target.with_name(f"{target.name}.unfinished")
     shutil.rmtree(unfinished, ignore_errors=True)

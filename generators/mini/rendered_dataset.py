@@ -20,27 +20,27 @@ import numpy as np
 import torch
 from torch import Tensor
 
-from generators.mini.world import SIZE, Clip, random_clip
+from generators.mini.renderer import SIZE, Clip, random_clip
 from generators.training import StepRandom
 
 S = TypeVar("S")
 T = TypeVar("T")
 
-CLIPS, CLIP_FRAMES, STILLS = 8000, 51, 40000
+NUM_CLIPS, CLIP_FRAMES, NUM_STILLS = 8000, 51, 40000
 """Whole clips, frames in each (as long as the longest chunk of any network), and further single frames."""
 
-LATEST_BEGIN = 200.0
+MAX_START_TIME = 200.0
 """Clips begin at a random time before this one, in frames of their scene's time."""
 
-_AT_ONCE = 100
+_CLIPS_PER_JOB = 100
 """Clips in a run that one process renders at a time."""
 
-_AHEAD = 8
+_PREFETCH_PER_CORE = 8
 """Runs per core that are made before their reader asks for them."""
 
 
 @dataclass(frozen=True)
-class Rendered:
+class RenderedDataset:
     """Frames of the world with their captions, on the default device.
 
     Attributes:
@@ -54,20 +54,20 @@ class Rendered:
     still_captions: list[str]
 
 
-def scene_of(number: int, kind: str = "clip") -> tuple[Clip, str, float]:
+def dataset_clip(number: int, kind: str = "clip") -> tuple[Clip, str, float]:
     """Returns clip `number` (or the clip of still `number`), its caption and the time of its first frame."""
     rng = StepRandom.of(f"rendered-{kind}", number).scenes
     clip, caption = random_clip(rng)
-    return clip, caption, rng.uniform(0, LATEST_BEGIN)
+    return clip, caption, rng.uniform(0, MAX_START_TIME)
 
 
-def load_rendered(cache: Path) -> Rendered:
+def load_rendered_dataset(cache: Path) -> RenderedDataset:
     """Returns the frames, rendered if not in `cache` (5.5 GB; a few minutes on two cores)."""
-    return Rendered(
-        _load(cache, "clip", CLIPS, CLIP_FRAMES),
-        load_captions(cache, "clip", CLIPS),
-        _load(cache, "still", STILLS, 1)[:, 0],
-        load_captions(cache, "still", STILLS),
+    return RenderedDataset(
+        _load_frames(cache, "clip", NUM_CLIPS, CLIP_FRAMES),
+        load_captions(cache, "clip", NUM_CLIPS),
+        _load_frames(cache, "still", NUM_STILLS, 1)[:, 0],
+        load_captions(cache, "still", NUM_STILLS),
     )
 
 
@@ -75,46 +75,46 @@ def load_captions(cache: Path, kind: str, count: int) -> list[str]:
     """Returns the captions of `count` clips or stills, made if not in `cache`."""
     path = cache / f"rendered_{kind}_captions.json"
     if not path.exists():
-        texts = [scene_of(number, kind)[1] for number in range(count)]
+        texts = [dataset_clip(number, kind)[1] for number in range(count)]
         path.with_suffix(".tmp").write_text(json.dumps(texts), encoding="utf-8")
         path.with_suffix(".tmp").replace(path)
     captions: list[str] = json.loads(path.read_text(encoding="utf-8"))
     return captions
 
 
-def by_all_cores(work: Callable[[Sequence[int]], T], count: int) -> list[T]:
+def parallel_map_ranges(work: Callable[[Sequence[int]], T], count: int) -> list[T]:
     """Returns, in order, what `work` makes of runs of the numbers 0 to count - 1, in as many processes as cores."""
-    runs = [range(begin, min(begin + _AT_ONCE, count)) for begin in range(0, count, _AT_ONCE)]
-    return list(map_by_all_cores(work, runs))
+    runs = [range(begin, min(begin + _CLIPS_PER_JOB, count)) for begin in range(0, count, _CLIPS_PER_JOB)]
+    return list(parallel_map(work, runs))
 
 
-def map_by_all_cores(work: Callable[[S], T], given: Iterable[S]) -> Iterator[T]:
+def parallel_map(work: Callable[[S], T], given: Iterable[S]) -> Iterator[T]:
     """Yields, in order, what `work` makes of each of `given`, in as many processes as cores and a few ahead."""
     cores = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
     waiting: deque[Future[T]] = deque()
     with ProcessPoolExecutor(cores, get_context("spawn")) as pool:  # fork breaks under a GPU's runtime
         for one in given:
             waiting.append(pool.submit(work, one))
-            if len(waiting) > _AHEAD * cores:
+            if len(waiting) > _PREFETCH_PER_CORE * cores:
                 yield waiting.popleft().result()
         while waiting:
             yield waiting.popleft().result()
 
 
-def _load(cache: Path, kind: str, count: int, frames: int) -> Tensor:
+def _load_frames(cache: Path, kind: str, count: int, frames: int) -> Tensor:
     path = cache / f"rendered_{kind}.npy"
     if not path.exists():
         cache.mkdir(parents=True, exist_ok=True)
         part = path.with_suffix(".tmp")
         np.lib.format.open_memmap(part, "w+", np.uint8, (count, frames, SIZE, SIZE, 3)).flush()
-        by_all_cores(partial(_render, part, kind, frames), count)
+        parallel_map_ranges(partial(_render_into_file, part, kind, frames), count)
         part.replace(path)
     return torch.from_numpy(np.load(path, mmap_mode="c")).to(torch.get_default_device())
 
 
-def _render(path: Path, kind: str, frames: int, numbers: Sequence[int]) -> None:
+def _render_into_file(path: Path, kind: str, frames: int, numbers: Sequence[int]) -> None:
     held = np.lib.format.open_memmap(path, "r+")
     for number in numbers:
-        clip, _, begin = scene_of(number, kind)
+        clip, _, begin = dataset_clip(number, kind)
         held[number] = clip.render_at(begin + np.arange(frames))
     held.flush()

@@ -19,26 +19,32 @@ from torch import Tensor
 
 from generators.api import Frames
 from generators.frames import to_tensor
-from generators.mini.denoising import CACHE, WEIGHTS, FrozenText
-from generators.mini.latents import SHARED, Library, frozen, kept, load_library
-from generators.mini.rendered import by_all_cores, scene_of
-from generators.streaming_t2v.clips import Sample
+from generators.mini.denoising import CACHE_DIR, WEIGHTS_DIR, FrozenTextEncoder
+from generators.mini.latent_dataset import (
+    SHARED_VAE,
+    LatentDataset,
+    frozen_settings,
+    load_latent_dataset,
+    load_or_compute,
+)
+from generators.mini.rendered_dataset import dataset_clip, parallel_map_ranges
 from generators.streaming_t2v.loading import load_codec, load_image_encoder
 from generators.streaming_t2v.network import NetworkConfig
+from generators.streaming_t2v.training_samples import Sample
 from generators.training import StepRandom
 
-CLIPS, SHOWN = 4000, 24
+NUM_CACHED_CLIPS, NUM_CACHED_FRAMES = 4000, 24
 """Clips of the library that are decoded, and how many of their first frames are."""
 
-ANCHORS, REACH = 4, 220
+NUM_ANCHORS, MAX_ANCHOR_DISTANCE = 4, 220
 """Anchor frames of each clip, and how many frames before it they may lie."""
 
-SPOILT = 0.3
+MAX_LATENT_NOISE = 0.3
 """Largest standard deviation of what is added to latents (of unit variance) before they are decoded."""
 
 
 @dataclass(frozen=True)
-class Views:
+class ConditioningCache:
     """Outputs of the frozen networks for the first clips of the library.
 
     Attributes:
@@ -55,16 +61,16 @@ class Views:
 
 
 @dataclass(frozen=True)
-class Windows:
+class WindowSampler:
     """Training samples of the streaming network from the library of latents.
 
     Attributes:
         dropout: share of samples without caption and anchor.
     """
 
-    library: Library
-    views: Views
-    text: FrozenText
+    library: LatentDataset
+    views: ConditioningCache
+    text: FrozenTextEncoder
     config: NetworkConfig
     dropout: float = 0.1
 
@@ -72,7 +78,7 @@ class Windows:
         """Returns a sample that depends on the generator's state only."""
         clip = int(rng.integers(len(self.views.frames)))
         start = int(rng.integers(self.views.frames.shape[1] - self.config.conditioning_frames + 1))
-        anchor, told = self.views.anchors[clip, rng.integers(ANCHORS)], rng.random() >= self.dropout
+        anchor, told = self.views.anchors[clip, rng.integers(NUM_ANCHORS)], rng.random() >= self.dropout
         known = slice(start, start + self.config.conditioning_frames)
         return Sample(
             latents=self.library.clips[clip, start : start + self.config.window].float().transpose(0, 1),
@@ -83,31 +89,35 @@ class Windows:
         )
 
 
-def windows(config: NetworkConfig) -> Windows:
+def load_window_sampler(config: NetworkConfig) -> WindowSampler:
     """Returns the training samples for a network of these sizes."""
-    library, text = load_library(CACHE, WEIGHTS), FrozenText()
-    views = load_views(library)
+    library, text = load_latent_dataset(CACHE_DIR, WEIGHTS_DIR), FrozenTextEncoder()
+    views = load_conditioning_cache(library)
     text.encode(library.clip_captions[: len(views.frames)])  # all at once, so that no step waits for it
-    return Windows(library, views, text, config)
+    return WindowSampler(library, views, text, config)
 
 
-def load_views(library: Library, cache: Path = CACHE, weights: Path = WEIGHTS) -> Views:
+def load_conditioning_cache(
+    library: LatentDataset, cache: Path = CACHE_DIR, weights: Path = WEIGHTS_DIR
+) -> ConditioningCache:
     """Returns the views of the library's clips, made (in some minutes) if not in `cache`."""
-    networks = (weights / SHARED, weights / "svd" / "image_encoder")
-    name = f"views_{SHARED.replace('/', '_')}"
-    return Views(**kept(cache, name, networks, partial(_make, library, weights)))
+    networks = (weights / SHARED_VAE, weights / "svd" / "image_encoder")
+    name = f"views_{SHARED_VAE.replace('/', '_')}"
+    return ConditioningCache(**load_or_compute(cache, name, networks, partial(_compute_conditioning, library, weights)))
 
 
 @torch.no_grad()
-def _make(library: Library, weights: Path) -> dict[str, Tensor]:
-    codec = load_codec([(weights / SHARED).parent], frozen(), batch=10 * SHOWN)
-    look = load_image_encoder([weights / "svd"], frozen())
+def _compute_conditioning(library: LatentDataset, weights: Path) -> dict[str, Tensor]:
+    codec = load_codec([(weights / SHARED_VAE).parent], frozen_settings(), batch=10 * NUM_CACHED_FRAMES)
+    look = load_image_encoder([weights / "svd"], frozen_settings())
     noise = StepRandom.of("views", 0).noise
-    spoilt = torch.stack([spoil_latents(clip[:SHOWN].float(), noise) for clip in library.clips[:CLIPS]])
+    spoilt = torch.stack(
+        [perturb_latents(clip[:NUM_CACHED_FRAMES].float(), noise) for clip in library.clips[:NUM_CACHED_CLIPS]]
+    )
     frames = [
         ((codec.decode(part.flatten(0, 1)) + 1) * 127.5).round().to(torch.uint8) for part in torch.split(spoilt, 10)
     ]
-    earlier = np.concatenate(by_all_cores(_render_anchors, len(spoilt)))
+    earlier = np.concatenate(parallel_map_ranges(_render_anchors, len(spoilt)))
     anchors = [look(to_tensor(part)) for part in np.array_split(earlier, len(spoilt))]
     return {
         "spoilt": spoilt,
@@ -121,17 +131,19 @@ def _render_anchors(numbers: Sequence[int]) -> Frames:
     """Returns the anchor frames of those clips, [len(numbers) * ANCHORS, 64, 64, 3]."""
     frames = []
     for number in numbers:
-        clip, _, begin = scene_of(number)
-        frames.append(clip.render_at(begin - StepRandom.of("anchors", number).scenes.uniform(1, REACH, ANCHORS)))
+        clip, _, begin = dataset_clip(number)
+        frames.append(
+            clip.render_at(begin - StepRandom.of("anchors", number).scenes.uniform(1, MAX_ANCHOR_DISTANCE, NUM_ANCHORS))
+        )
     return np.concatenate(frames)
 
 
-def spoil_latents(latents: Tensor, noise: torch.Generator) -> Tensor:
+def perturb_latents(latents: Tensor, noise: torch.Generator) -> Tensor:
     """Returns latents [T, C, h, w] with faults like a generator's: of every frame, of all frames, and of the colour.
 
     The amount is random, and small for most clips.
     """
-    amount = SPOILT * torch.rand(1, generator=noise) ** 2
+    amount = MAX_LATENT_NOISE * torch.rand(1, generator=noise) ** 2
     each, all_alike, colour = (
         torch.randn(shape, generator=noise)
         for shape in (latents.shape, (1, *latents.shape[1:]), (1, latents.shape[1], 1, 1))

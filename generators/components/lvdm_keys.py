@@ -17,7 +17,7 @@ from collections.abc import Iterable, Mapping
 
 from torch import Tensor
 
-from generators.checkpoints import renamed
+from generators.checkpoints import rename_tensors
 
 _OUTSIDE_BLOCKS = {
     "time_embed.0": "time_embedding.linear_1",
@@ -30,7 +30,7 @@ _OUTSIDE_BLOCKS = {
     "out.0": "conv_norm_out",
     "out.2": "conv_out",
 }
-_RESIDUAL = {
+_RESIDUAL_BLOCK = {
     "in_layers.0": "resnets.{0}.norm1",
     "in_layers.2": "resnets.{0}.conv1",
     "emb_layers.1": "resnets.{0}.time_emb_proj",
@@ -54,38 +54,38 @@ def convert_lvdm_keys(state_dict: Mapping[str, Tensor]) -> dict[str, Tensor]:
     rules = {re.escape(old): new for old, new in _module_names(state_dict).items()}
     return {
         name: tensor.reshape(tensor.shape[:2]) if name.endswith(("proj_in.weight", "proj_out.weight")) else tensor
-        for name, tensor in renamed(state_dict, rules, "an lvdm/ModelScope video network").items()
+        for name, tensor in rename_tensors(state_dict, rules, "an lvdm/ModelScope video network").items()
     }
 
 
 def _module_names(keys: Iterable[str]) -> dict[str, str]:
     """Names of modules in `UNet3DConditionModel` by those of a checkpoint; the first that a key begins with counts."""
     listed = list(keys)
-    down = _numbers(listed, r"input_blocks\.(\d+)\.(?:0\.)?op\.")
+    down = _block_numbers(listed, r"input_blocks\.(\d+)\.(?:0\.)?op\.")
     names = dict(_OUTSIDE_BLOCKS)
     level = layer = 0
-    for number in _numbers(listed, r"input_blocks\.(\d+)\.")[1:]:
+    for number in _block_numbers(listed, r"input_blocks\.(\d+)\.")[1:]:
         block = f"input_blocks.{number}"
         if number in down:
             names |= dict.fromkeys((f"{block}.op", f"{block}.0.op"), f"down_blocks.{level}.downsamplers.0.conv")
             level, layer = level + 1, 0
         else:
-            names |= _layer(block, f"down_blocks.{level}", layer)
+            names |= _layer_names(block, f"down_blocks.{level}", layer)
             layer += 1
-    for number in _numbers(listed, r"output_blocks\.(\d+)\."):
+    for number in _block_numbers(listed, r"output_blocks\.(\d+)\."):
         level, layer = divmod(number, min(down, default=number + 2))  # a level has a block more than on the way down
-        names |= _layer(f"output_blocks.{number}", f"up_blocks.{level}", layer)
-    last = {f"middle_block.3.{old}": f"mid_block.{new.format(1)}" for old, new in _RESIDUAL.items()}
-    return names | _layer("middle_block", "mid_block", 0) | last
+        names |= _layer_names(f"output_blocks.{number}", f"up_blocks.{level}", layer)
+    last = {f"middle_block.3.{old}": f"mid_block.{new.format(1)}" for old, new in _RESIDUAL_BLOCK.items()}
+    return names | _layer_names("middle_block", "mid_block", 0) | last
 
 
-def _layer(block: str, level: str, layer: int) -> dict[str, str]:
+def _layer_names(block: str, level: str, layer: int) -> dict[str, str]:
     """Residual block, upsampler and both transformers of a block, by their names in the checkpoint."""
-    residual = {f"{block}.0.{old}": f"{level}.{new.format(layer)}" for old, new in _RESIDUAL.items()}
+    residual = {f"{block}.0.{old}": f"{level}.{new.format(layer)}" for old, new in _RESIDUAL_BLOCK.items()}
     upsampler = {f"{block}.{part}.conv": f"{level}.upsamplers.0.conv" for part in (1, 2, 3)}
     transformers = {f"{block}.1": f"{level}.attentions.{layer}", f"{block}.2": f"{level}.temp_attentions.{layer}"}
     return residual | upsampler | transformers
 
 
-def _numbers(keys: Iterable[str], pattern: str) -> list[int]:
+def _block_numbers(keys: Iterable[str], pattern: str) -> list[int]:
     return sorted({int(match[1]) for key in keys if (match := re.match(pattern, key))})
