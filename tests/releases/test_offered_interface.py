@@ -5,6 +5,7 @@ import inspect
 import json
 import tomllib
 from functools import cache
+from importlib import import_module
 from pathlib import Path
 from pkgutil import resolve_name
 
@@ -18,6 +19,8 @@ from tests.releases.snapshot import (
     describe_flags,
     describe_parameters,
     describe_settings,
+    listed_names,
+    registered_classes,
     setting_classes,
 )
 
@@ -160,3 +163,11 @@ def test_profiles(release):
 )
 def test_guard_detects_incompatible_signatures(new, losses):
     assert list(signature_losses(["a", "b=1"], new)) == losses
+
+
+def test_public_modules_declare_what_they_offer():
+    registered = [reference.split(":") for reference in registered_classes(REPOSITORY).values()]
+    assert [name for module, name in registered if name not in vars(import_module(module)).get("__all__", ())] == []
+    for name in listed_names(REPOSITORY):
+        if inspect.ismodule(module := resolve_name(name)):
+            assert vars(module)["__all__"], name

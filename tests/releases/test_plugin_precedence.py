@@ -68,3 +68,11 @@ def test_plugins_with_later_names_are_scored_reported_and_compared(tmp_path, mon
     assert (scores > 3).all(axis=None)  # gray levels; the built-in metrics stay below 3 on these videos
     bench("report", "mine", *plugins)
     bench("compare", "mine:mine", "mine:other")
+
+
+@pytest.mark.parametrize("options", [[], ["--quiet"]])
+def test_report_prints_that_it_omits_the_curves_of_a_plugin(tmp_path, options):
+    shutil.copytree(SAMPLE / "run", tmp_path / "run")
+    output = " ".join(bench("report", str(tmp_path / "run"), *options).output.split())
+    assert "No curves for Brightness" in output
+    assert "--plugin" in output
