@@ -6,7 +6,7 @@ of conditioning frames use `continue_video` directly. Between chunks frames stay
 
 Example:
     >>> import numpy as np
-    >>> from generators.api import Request, Start
+    >>> from generators.api import Request, InitialChunk
     >>> @dataclass
     ... class Fade(ChunkModel):
     ...     num_frames: int = 5
@@ -15,7 +15,7 @@ Example:
     ...         return lambda conditioning, seed: np.repeat(conditioning // 2, 5, axis=0)
     >>> frames = np.full((16, 8, 8, 3), 200, np.uint8)
     >>> request = Request("a fade", seed=0, num_frames=26, height=8, width=8, fps=8.0)
-    >>> [(len(chunk), int(chunk[0, 0, 0, 0])) for chunk in Fade().generate(request, Start(frames, frames))]
+    >>> [(len(chunk), int(chunk[0, 0, 0, 0])) for chunk in Fade().generate(request, InitialChunk(frames, frames))]
     [(4, 100), (4, 50), (2, 25)]
 """
 
@@ -126,7 +126,7 @@ def continue_video(
     check_option("pad", pad, PAD_MODES)
     position, chunk, height, width = len(given), 0, request.height, request.width
     history = letterbox(given[-keep:], *size) if keep else np.empty((0, *size, 3), dtype=np.uint8)
-    for stretch in request.stretches(position):
+    for stretch in request.prompt_segments(position):
         while position < stretch.stop:
             chunk += 1
             before, seed = position, chunk_seed(request.seed, request.prompt, chunk)

@@ -147,7 +147,7 @@ class VideoCrafterModel(LatentVideoModel):
 
     def encode(self, texts: Sequence[str]) -> Tensor:
         with timed_imports():
-            from generators.streaming_t2v.loading import load_text_encoder
+            from generators.components.loading import load_text_encoder
 
         encoder = load_text_encoder([resolve_weights(self.encoders, self.weights_dir)], self)
         return encoder(texts, self.text_fill, penultimate=True)

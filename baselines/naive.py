@@ -39,7 +39,7 @@ class Naive(FirstChunk):
     def generate(self, request: Request, start: InitialChunk) -> Iterator[Frames]:
         """Yields clips of `num_frames` frames, the last one cut; each is a chunk of its own."""
         drawn = 0
-        for stretch in request.stretches(len(start.frames)):
+        for stretch in request.prompt_segments(len(start.frames)):
             missing, spoken = stretch.stop - stretch.first, replace(request, prompt=stretch.text)
             chunks = range(drawn + 1, drawn + 1 + -(-missing // self.num_frames))
             clips = chain.from_iterable(self.clips(spoken, chunks, self.batch))

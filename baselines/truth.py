@@ -41,7 +41,7 @@ class Truth:
             raise UnsupportedRequestError(
                 f"truth renders square frames only, not {request.width} × {request.height} pixels; leave it out"
             )
-        pieces = [(piece, Clip(_parse_scene(piece.text), request.seed)) for piece in request.stretches(0)]
+        pieces = [(piece, Clip(_parse_scene(piece.text), request.seed)) for piece in request.prompt_segments(0)]
         for piece, clip in pieces:
             for first in range(piece.first, piece.stop, self.chunk):
                 yield clip.render(first, min(first + self.chunk, piece.stop), request.height)

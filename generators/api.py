@@ -85,7 +85,7 @@ class Request:
 
     Example:
         >>> request = Request("rain", 0, 100, 8, 8, 10.0, changes=(TextChange(40, "sunshine"),))
-        >>> [(piece.first, piece.stop, piece.text) for piece in request.stretches(16)]
+        >>> [(piece.first, piece.stop, piece.text) for piece in request.prompt_segments(16)]
         [(16, 40, 'rain'), (40, 100, 'sunshine')]
     """
 
@@ -97,7 +97,7 @@ class Request:
     fps: float
     changes: tuple[TextChange, ...] = ()
 
-    def stretches(self, first: int) -> list[PromptSegment]:
+    def prompt_segments(self, first: int) -> list[PromptSegment]:
         """Returns the stretches of one text each that frames `first` .. `num_frames` - 1 fall into, in order."""
         begins = [TextChange(0, self.prompt), *self.changes]
         ends = [change.at for change in self.changes] + [self.num_frames]
@@ -173,7 +173,8 @@ class MethodInfo:
         title: name in tables, as its authors write it.
         paper: citation such as "arXiv:2403.14773", empty if there is none.
         licence: licence of the released weights ("none" where no weights are needed).
-        continues_start: True if the video continues `InitialChunk.frames`; False if the method makes every frame itself.
+        continues_start: True if the video continues `InitialChunk.frames`; False if the method makes every frame
+            itself.
         group: "table" for systems and "floor" for trivial baselines, both part of `all`; "ceiling" for an upper
             bound; or another name (such as "ablations") selected explicitly.
         follows_prompts: True if the method reads `Request.changes`; False if it reads the first text only.

@@ -1,7 +1,8 @@
 """Reads released checkpoints as data, renames their tensors, and gives them to networks that they fit exactly.
 
 Nothing in a file can run. Pickles often hold more than tensors, such as a trainer's settings: objects of classes that
-torch does not know are replaced by an `IgnoredObject`, so that one class too many does not make a file of many GB useless.
+torch does not know are replaced by an `IgnoredObject`, so that one class too many does not make a file of many GB
+useless.
 
 Example:
     >>> released = {"to_kv": torch.zeros(4), "betas": torch.zeros(9)}
@@ -142,7 +143,7 @@ def write_networks(networks: Mapping[str, Any], tensors: Mapping[str, Tensors], 
 
 
 def load_strict(module: nn.Module, state: Mapping[str, Tensor], source: str) -> None:
-    """Gives a module the tensors of a state dict that must fit it name by name and shape by shape (see `check_state_dict`)."""
+    """Gives a module the tensors of a state dict that must fit it name by name and shape by shape."""
     check_state_dict(module.state_dict(), state, source)
     module.load_state_dict(dict(state), strict=True, assign=True)
 

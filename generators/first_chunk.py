@@ -125,13 +125,14 @@ class FirstChunk(ImageVaeSettings):
     @loading_weights()
     def _refiner(self) -> Refiner:
         """The refiner over one chunk, as the authors call it for 16 frames; what it lacks is the base model's."""
+        from generators.components.loading import load_codec, load_text_encoder
         from generators.streaming_t2v import loading
         from generators.streaming_t2v.refiner import Refiner
 
         folder = loading.refiner_folder(self.refiner, self.weights_dir)
         base = [resolve_weights(self.weights, self.weights_dir)]
         parts = loading.load_refiner_parts(
-            folder, self, lambda: loading.load_codec(base, self, 1).vae, lambda: loading.load_text_encoder(base, self)
+            folder, self, lambda: load_codec(base, self, 1).vae, lambda: load_text_encoder(base, self)
         )
         return Refiner(
             *parts,

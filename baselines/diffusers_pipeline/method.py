@@ -9,7 +9,8 @@
     arguments = { num_inference_steps = 40, guidance_scale = 3.5 }
 
 Each call is conditioned on the newest frames, and the new frames of its answer are kept, until the video is complete.
-Pipelines silently change frame counts, sizes and contexts that do not fit (`baselines.diffusers_pipeline.pipeline_specs`); here
+Pipelines silently change frame counts, sizes and contexts that do not fit
+(`baselines.diffusers_pipeline.pipeline_specs`); here
 that is an error before any weights load, and the message names values that fit.
 """
 
@@ -74,7 +75,8 @@ def continues_start(section: Mapping[str, Any]) -> bool:
 class DiffusersVideo(ImageVaeSettings):
     """A pipeline of diffusers that continues a video, clip by clip, or makes one from text.
 
-    What is not set is taken from `baselines.diffusers_pipeline.pipeline_specs.PIPELINE_SPECS`, for the pipelines that are in it.
+    What is not set is taken from `baselines.diffusers_pipeline.pipeline_specs.PIPELINE_SPECS`, for the pipelines that
+    are in it.
 
     Attributes:
         pipeline: name of the pipeline's class in diffusers. Always the one to run: folders name siblings of it.

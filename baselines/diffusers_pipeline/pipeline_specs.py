@@ -1,6 +1,7 @@
 """Frame counts, sizes and conditioning of the video pipelines in diffusers.
 
-A profile may use any pipeline; for those in `PIPELINE_SPECS` it needs no settings about frames. The values are not documented by
+A profile may use any pipeline; for those in `PIPELINE_SPECS` it needs no settings about frames. The values are not
+documented by
 diffusers; tests/contract/test_modern_pipelines.py checks them by calling each pipeline with tiny networks.
 """
 
@@ -34,7 +35,8 @@ class PipelineSpec:
         min_context: it raises for fewer frames.
         form: "pil", or "tensor" for floats 0..1 in [1, T, 3, H, W].
         least_frames: asked for fewer, it fails or answers values that are not finite.
-        generator: one of `GENERATOR_DEVICES`; "device" for a pipeline that draws on the GPU and refuses a generator elsewhere.
+        generator: one of `GENERATOR_DEVICES`; "device" for a pipeline that draws on the GPU and refuses a generator
+            elsewhere.
         names: what its arguments are called, by `frames`, `given`, `context`, `fps`, `seed`.
     """
 

@@ -16,11 +16,11 @@ from transformers import CLIPVisionModel
 from baselines.dynamicrafter_xl.network import DynamiCrafterUNet, ImageCrossAttention
 from baselines.dynamicrafter_xl.resampler import Resampler, encode_image
 from baselines.freenoise.training import CONFIG, TRAINING_FPS, init_video_unet, trailing_alphas
+from generators.components.loading import load_codec
 from generators.mini.denoising import WEIGHTS_DIR, Batch, DenoisingTask, sample_clips_with_embeddings
 from generators.mini.latent_dataset import SHARED_VAE, frozen_settings
 from generators.mini.tokenizer import PROMPT_LENGTH as TEXT_TOKENS
 from generators.pipelines import load_network
-from generators.streaming_t2v.loading import load_codec
 from generators.training import StepRandom, save_half_precision
 
 FRAME_TOKENS = 4

@@ -248,7 +248,7 @@ class OpenSoraVAE(nn.Module):
         shift: Sequence[float] = _LATENT_SHIFT,
         scale: Sequence[float] = _LATENT_SCALE,
     ) -> None:
-        """Builds both halves; `frame` is as `IMAGE_VAE_DEFAULTS`, `shift` and `scale` are mean and deviation of a channel."""
+        """Build both halves. `frame` is like `IMAGE_VAE_DEFAULTS`; `shift` and `scale` are the channel mean and std."""
         super().__init__()
         self.spatial_vae = FrameVAE(frame)
         self.temporal_vae = TemporalVAE(temporal)

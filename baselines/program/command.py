@@ -170,7 +170,8 @@ class Command:
         by_call = continues and not self.follows_prompts
         size = self.height or request.height, self.width or request.width
         parts = continue_video(
-            partial(self._generate_parts, request, heard), request if by_call else replace(request, changes=()), given, size,
+            partial(self._generate_parts, request, heard), request if by_call else replace(request, changes=()), given,
+            size,
             keep=keep, pad=self.pad, unpad=self.unpad,
         )  # fmt: skip
         return (TimedFrames(part, *heard.pop()) for part in parts)
@@ -188,7 +189,7 @@ class Command:
         drop = self.repeated(len(context))
         with tempfile.TemporaryDirectory(prefix="bench_command_") as folder:
             work = Path(folder)
-            texts = request.stretches(request.num_frames - wanted) if self.follows_prompts else []
+            texts = request.prompt_segments(request.num_frames - wanted) if self.follows_prompts else []
             values = self._write_inputs(work, texts[0].text if texts else text, request, context, seed, wanted + drop)
             changes = [{"at": later.first - texts[0].first + drop, "text": later.text} for later in texts[1:]]
             with redact_errors(self.env):

@@ -107,7 +107,7 @@ class Seine(LatentVideoModel, ChunkModel):
 
     def encode(self, texts: Sequence[str]) -> torch.Tensor:
         with timed_imports():
-            from generators.streaming_t2v.loading import load_text_encoder
+            from generators.components.loading import load_text_encoder
 
         return load_text_encoder([resolve_weights(self.base, self.weights_dir)], self)(texts)
 

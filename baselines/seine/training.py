@@ -10,6 +10,7 @@ from torch import Tensor, nn
 
 from baselines.networks.ddim import linear_betas
 from baselines.seine.network import SeineUNet
+from generators.components.loading import load_codec
 from generators.mini.denoising import (
     WEIGHTS_DIR,
     Batch,
@@ -19,7 +20,6 @@ from generators.mini.denoising import (
     sample_clips,
 )
 from generators.mini.latent_dataset import SHARED_VAE, frozen_settings
-from generators.streaming_t2v.loading import load_codec
 from generators.training import StepRandom
 
 CONFIG = {
@@ -83,6 +83,6 @@ class SeineTask(DenoisingTask):
 
 
 def sample_conditioning_counts(rng: np.random.Generator, size: int) -> np.ndarray[tuple[int], np.dtype[np.int64]]:
-    """Returns how many frames are given in each of `size` clips: mostly one, else two to `MAX_CONDITIONING_FRAMES` alike."""
+    """Sample the number of conditioning frames of `size` clips: mostly one, otherwise uniform from two upward."""
     more = rng.integers(2, MAX_CONDITIONING_FRAMES + 1, size=size)
     return np.where(rng.random(size) < 0.6, 1, more)

@@ -55,8 +55,8 @@ class StreamingOpenSora(OpenSora):
         super().__post_init__()
         if self.conditioning_frames != SEGMENT_FRAMES:
             raise ValueError(
-                f"conditioning_frames = {self.conditioning_frames} must be {SEGMENT_FRAMES}, the frames CAM reads; how many "
-                "of them the flow is given belongs to the network"
+                f"conditioning_frames = {self.conditioning_frames} must be {SEGMENT_FRAMES}, the frames CAM reads; "
+                "how many of them the flow is given belongs to the network"
             )
 
     def generate(self, request: Request, start: InitialChunk) -> Iterator[Frames]:
@@ -84,7 +84,8 @@ class StreamingOpenSora(OpenSora):
     @cached_property
     @loading_weights()
     def _image_encoder(self) -> ImageEncoder:
-        from generators.streaming_t2v.loading import load_image_encoder, streaming_folder
+        from generators.components.loading import load_image_encoder
+        from generators.streaming_t2v.loading import streaming_folder
 
         settings = PipelineSettings(device=self.device, weights_dir=self.weights_dir)
         folder = resolve_weights(self.image_weights, self.weights_dir)

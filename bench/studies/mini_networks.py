@@ -20,12 +20,12 @@ from bench.studies.mini_figures import first_chunks
 from bench.studies.mini_motion import covered, estimate, named_motion
 from bench.studies.naming import named_rightly
 from generators.api import Frames
+from generators.components.loading import load_codec
 from generators.frames import to_frames, to_tensor
 from generators.mini import grammar
 from generators.mini.grammar import Scene, random_scene
 from generators.mini.renderer import FPS, Clip, random_clip
 from generators.pipelines import PipelineSettings
-from generators.streaming_t2v.loading import load_codec
 from generators.weights import resolve_weights
 from metrics import score_frames
 from metrics.flow.estimators import load_estimator

@@ -49,7 +49,8 @@ STRENGTHS: Mapping[str, tuple[float, ...]] = MappingProxyType(
         "stop": (8, 16, 32, 48, 64),
     }
 )
-"""Doses by kind of fault, in its unit (`generators.mini.faults.STRENGTH_UNITS`). The longest seam skips half of the shortest
+"""Doses by kind of fault, in its unit (`generators.mini.faults.STRENGTH_UNITS`). The longest seam skips half of the
+shortest
 period of motion: a longer one would bring the object back."""
 
 STOP_FRAMES = 128

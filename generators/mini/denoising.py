@@ -19,8 +19,8 @@ from diffusers import DDIMScheduler, UNet2DConditionModel
 from numpy.typing import NDArray
 from torch import Tensor, nn
 
+from generators.components.loading import load_text_encoder
 from generators.mini.latent_dataset import EMBEDDING_STRIDE, LatentDataset, frozen_settings, load_latent_dataset
-from generators.streaming_t2v.loading import load_text_encoder
 from generators.training import Recipe, StepRandom, TrainingTask, save_half_precision
 
 IndexArray = NDArray[np.int64]

@@ -82,7 +82,8 @@ class FaultyClip:
     """A clip with one fault in it; deterministic, any part of it can be asked for.
 
     Args:
-        seed: as for `generators.mini.renderer.Clip`; it also fixes the flicker and what takes the object's or the scene's
+        seed: as for `generators.mini.renderer.Clip`; it also fixes the flicker and what takes the object's or the
+            scene's
             place.
         num_frames: length, which some faults grow towards; > fault.at.
 

@@ -18,10 +18,10 @@ from torch import Tensor
 from torch.nn.functional import interpolate
 
 from generators.components.encoders import clip_pixels
+from generators.components.loading import load_codec, load_image_encoder
 from generators.frames import to_tensor
 from generators.mini.rendered_dataset import NUM_CLIPS, NUM_STILLS, load_captions, load_rendered_dataset
 from generators.pipelines import PipelineSettings
-from generators.streaming_t2v.loading import load_codec, load_image_encoder
 
 SHARED_VAE, REFINER_VAE = "text_to_video/vae", "refiner/vae"
 """Folders of the two autoencoders in `weights/` (see `generators.mini.tasks.autoencoder`)."""

@@ -19,12 +19,12 @@ from torchvision.transforms.functional import gaussian_blur
 
 from generators.api import Frames
 from generators.components.encoders import LatentCodec
+from generators.components.loading import load_codec
 from generators.frames import to_tensor
 from generators.mini.latent_dataset import REFINER_VAE, frozen_settings, load_or_compute
 from generators.mini.rendered_dataset import parallel_map
 from generators.mini.renderer import random_clip
 from generators.mini.window_samples import perturb_latents
-from generators.streaming_t2v.loading import load_codec
 from generators.training import StepRandom
 
 REFINED_SIZE = 128

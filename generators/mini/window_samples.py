@@ -18,6 +18,7 @@ import torch
 from torch import Tensor
 
 from generators.api import Frames
+from generators.components.loading import load_codec, load_image_encoder
 from generators.frames import to_tensor
 from generators.mini.denoising import CACHE_DIR, WEIGHTS_DIR, FrozenTextEncoder
 from generators.mini.latent_dataset import (
@@ -28,7 +29,6 @@ from generators.mini.latent_dataset import (
     load_or_compute,
 )
 from generators.mini.rendered_dataset import dataset_clip, parallel_map_ranges
-from generators.streaming_t2v.loading import load_codec, load_image_encoder
 from generators.streaming_t2v.network import NetworkConfig
 from generators.streaming_t2v.training_samples import Sample
 from generators.training import StepRandom

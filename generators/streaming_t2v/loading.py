@@ -14,33 +14,28 @@ from pathlib import Path
 from typing import Any
 
 import torch
-from diffusers import AutoencoderKL, DDIMScheduler, UNet3DConditionModel
+from diffusers import AutoencoderKL, UNet3DConditionModel
 from torch import Tensor
-from transformers import CLIPTextModel, CLIPTokenizer, CLIPVisionModelWithProjection
 
 from generators.checkpoints import CheckpointError
 from generators.components.derived_network import CONFIG_FILE, load_derived_network, required_base_fingerprint
-from generators.components.encoders import CLIP_MEAN, CLIP_STD, ImageEncoder, LatentCodec, TextEncoder
-from generators.pipelines import PipelineSettings, load_network, quiet_libraries, torch_dtype
+from generators.components.encoders import LatentCodec, TextEncoder
+from generators.components.loading import find_component, load_codec, load_text_encoder
+from generators.pipelines import PipelineSettings, load_network, torch_dtype
 from generators.streaming_t2v.ablations import network_class
 from generators.streaming_t2v.checkpoint import convert_refiner, convert_streaming
 from generators.streaming_t2v.network import NetworkConfig, StreamingNetwork
 from generators.streaming_t2v.refiner import pad_rows_when_downsampling
 from generators.streaming_t2v.unet import VideoUNetConfig
-from generators.weights import MissingWeightsError, resolve_weights
+from generators.weights import resolve_weights
 from generators.weights.conversion import find_or_convert
 
 __all__ = [
     "LEGACY_UNET_SETTINGS",
-    "find_component",
     "load_base",
-    "load_codec",
-    "load_image_encoder",
     "load_refiner_parts",
     "load_refiner_unet",
-    "load_scheduler",
     "load_streaming_network",
-    "load_text_encoder",
     "new_network",
     "read_config",
     "read_network",
@@ -49,7 +44,6 @@ __all__ = [
     "streaming_folder",
 ]
 
-_CONFIG_FILES = {"tokenizer": "tokenizer_config.json", "scheduler": "scheduler_config.json"}
 
 LEGACY_UNET_SETTINGS = {
     "transformer_in_heads": 8,
@@ -57,16 +51,6 @@ LEGACY_UNET_SETTINGS = {
     "temporal_conv_norm_groups": None,
 }
 """What earlier configurations also said of the UNet: sizes that diffusers gives it."""
-
-
-def find_component(name: str, folders: Sequence[Path]) -> Path:
-    """The first sub-folder `name` that holds a network."""
-    config = _CONFIG_FILES.get(name, "config.json")
-    for folder in folders:
-        if (folder / name / config).is_file():
-            return folder / name
-    searched = ", ".join(str(folder) for folder in folders)
-    raise MissingWeightsError(f'no folder "{name}" with a {config} in {searched}: fetch or convert the weights again')
 
 
 def streaming_folder(location: str, weights_dir: str) -> Path:
@@ -142,36 +126,6 @@ def load_base(folders: Sequence[Path], settings: PipelineSettings) -> dict[str, 
     unet = load_network(UNet3DConditionModel, find_component("unet", folders), exact)
     state: dict[str, Tensor] = unet.state_dict()
     return state
-
-
-def load_text_encoder(folders: Sequence[Path], settings: PipelineSettings) -> TextEncoder:
-    """Tokenizer and text encoder."""
-    with quiet_libraries():
-        tokenizer = CLIPTokenizer.from_pretrained(find_component("tokenizer", folders), local_files_only=True)
-    model = load_network(CLIPTextModel, find_component("text_encoder", folders), settings)
-    return TextEncoder(tokenizer, model.to(settings.device).eval())
-
-
-def load_codec(folders: Sequence[Path], settings: PipelineSettings, batch: int) -> LatentCodec:
-    """The autoencoder, taking `batch` frames at a time; channels lie last in memory, where convolutions are faster."""
-    vae = load_network(AutoencoderKL, find_component("vae", folders), settings)
-    return LatentCodec(vae.to(settings.device, memory_format=torch.channels_last).eval(), batch)
-
-
-def load_image_encoder(folders: Sequence[Path], settings: PipelineSettings) -> ImageEncoder:
-    """The CLIP image encoder with the mean and deviation its `feature_extractor` names, if there is one."""
-    place = find_component("image_encoder", folders)
-    model = load_network(CLIPVisionModelWithProjection, place, settings).to(settings.device).eval()
-    described = place.parent / "feature_extractor" / "preprocessor_config.json"
-    values: dict[str, Any] = json.loads(described.read_text(encoding="utf-8")) if described.is_file() else {}
-    return ImageEncoder(model, tuple(values.get("image_mean", CLIP_MEAN)), tuple(values.get("image_std", CLIP_STD)))
-
-
-def load_scheduler(folders: Sequence[Path]) -> DDIMScheduler:
-    """The noise schedule the base model was trained with, as DDIM; it never clips, as latents have no range."""
-    with quiet_libraries():
-        config = DDIMScheduler.load_config(find_component("scheduler", folders))
-        return DDIMScheduler.from_config(config, clip_sample=False)
 
 
 def load_refiner_parts(

@@ -132,7 +132,7 @@ class StreamingT2V(PipelineSettings):
         if refined is not None:
             made = (frame * 2 - 1 for window in windows for frame in window.frames)
             known = to_tensor(resize(start.frames, *refined))
-            texts = [(piece.first, piece.text) for piece in request.stretches(0)]
+            texts = [(piece.first, piece.text) for piece in request.prompt_segments(0)]
             large = self._refiner.refine(chain(small, made), texts, *refined, seed, known)
             pieces = _skip_frames(map(to_frames, large), len(start.frames))
         for piece in pieces:
@@ -165,6 +165,7 @@ class StreamingT2V(PipelineSettings):
     @loading_weights()
     def _stage(self) -> StreamingStage:
         from generators.checkpoints import CheckpointError
+        from generators.components.loading import load_codec, load_image_encoder, load_scheduler, load_text_encoder
         from generators.streaming_t2v import loading
         from generators.streaming_t2v.streaming import StreamingStage
 
@@ -183,10 +184,10 @@ class StreamingT2V(PipelineSettings):
         images = folders + ([resolve_weights(self.image_weights, self.weights_dir)] if self.image_weights else [])
         return StreamingStage(
             network,
-            loading.load_scheduler(folders),
-            loading.load_codec(folders, self, self.vae_batch),
-            loading.load_text_encoder(folders, self),
-            loading.load_image_encoder(images, self) if self.long_term else None,
+            load_scheduler(folders),
+            load_codec(folders, self, self.vae_batch),
+            load_text_encoder(folders, self),
+            load_image_encoder(images, self) if self.long_term else None,
             self.num_inference_steps,
             self.eta,
             self.guidance_scale,
@@ -219,7 +220,7 @@ class StreamingT2V(PipelineSettings):
 def _stream_windows(stage: StreamingStage, request: Request, state: StreamState, first: int) -> Iterator[Window]:
     """Yields windows of new frames from frame `first` on; a window reads the text in force at its first frame."""
     size = stage.network.config.new_frames
-    for stretch in request.stretches(first):
+    for stretch in request.prompt_segments(first):
         whole_windows = -(-(stretch.stop - first) // size) * size
         for window in stage.stream(stretch.text, state, min(whole_windows, request.num_frames - first)):
             state, first = window.state, first + len(window.frames)

@@ -19,6 +19,7 @@ from typing import Any, get_args
 import torch
 from accelerate import PartialState
 
+from generators.components.loading import load_codec, load_image_encoder, load_scheduler, load_text_encoder
 from generators.pipelines import PipelineSettings
 from generators.streaming_t2v import loading
 from generators.streaming_t2v.denoising import (
@@ -98,9 +99,9 @@ def load_samples(options: argparse.Namespace, sizes: NetworkConfig, folders: Seq
     settings = PipelineSettings(device=options.device, weights_dir=options.weights_dir)
     return EncodedClips(
         load_function(options.data, "--data")(),
-        loading.load_codec(folders, settings, batch=16),
-        loading.load_text_encoder(folders, settings),
-        loading.load_image_encoder(folders, settings) if sizes.long_term else None,
+        load_codec(folders, settings, batch=16),
+        load_text_encoder(folders, settings),
+        load_image_encoder(folders, settings) if sizes.long_term else None,
         sizes,
         keep=options.keep_encoded,
     )
@@ -134,7 +135,7 @@ def main(arguments: list[str]) -> None:
     if latest_checkpoint(options.out) is None:
         for error in warm_up_frame_encoder(network, samples, options.frame_encoder_steps, recipe.batch, recipe.seed):
             print(f"frame encoder: error {error:.4f}", flush=True)
-    scheduler = loading.load_scheduler(folders)
+    scheduler = load_scheduler(folders)
     task = StreamingTask(network, samples, scheduler, recipe, options.trained, options.noise_draws)
     for step, loss in train(task, options.out, options.out):
         print(f"step {step}: loss {loss:.4f}", flush=True)

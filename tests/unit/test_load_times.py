@@ -18,14 +18,14 @@ import generators.load_times as times
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.grid.grid import plan
-from generators.api import Request, Start
+from generators.api import Request, InitialChunk
 
 times.time = types.SimpleNamespace(perf_counter=lambda: float("diffusers.models" in sys.modules))
 catalog, name, loading = find_plugins(), sys.argv[1], []
 method = catalog.methods[name].cls(**plan(catalog, load_profile("mini"), methods=name).methods[name])
 frames = np.zeros((16, 64, 64, 3), np.uint8)
 with times.load_times(loading):
-    next(method.generate(Request("a red circle", 0, 17, 64, 64, 10.0), Start(frames, frames)))
+    next(method.generate(Request("a red circle", 0, 17, 64, 64, 10.0), InitialChunk(frames, frames)))
 print(sum(loading))
 """
 """Prints the seconds of loading by a clock on which importing diffusers' networks takes one, and all else none."""

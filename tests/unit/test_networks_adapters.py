@@ -27,8 +27,8 @@ from baselines.seine.network import SeineUNet
 from generators.api import InitialChunk, Request
 from generators.checkpoints import group_by_network, rename_tensors
 from generators.components.encoders import CLIP_MEAN, CLIP_STD
+from generators.components.loading import load_text_encoder
 from generators.pipelines import PipelineSettings, clip_token_ids
-from generators.streaming_t2v.loading import load_text_encoder
 from generators.weights import MissingWeightsError
 from generators.weights.conversion import find_or_convert
 

@@ -12,11 +12,11 @@ from diffusers import UNet3DConditionModel
 from bench.studies.blending import draw_slices, psnr, scores_of, steepness, videos_of
 from bench.videos.prompt_lists import load_prompts
 from generators.api import Frames
+from generators.components.loading import load_codec, load_text_encoder
 from generators.mini.grammar import parse
 from generators.mini.renderer import Clip
 from generators.mini.tasks.refiner import CONFIG
 from generators.pipelines import PipelineSettings
-from generators.streaming_t2v import loading
 from generators.streaming_t2v.refiner import Refiner, pad_rows_when_downsampling
 from generators.weights import resolve_weights
 
@@ -30,8 +30,8 @@ def refiner() -> Refiner:
     torch.manual_seed(0)
     return Refiner(
         pad_rows_when_downsampling(UNet3DConditionModel(**CONFIG).eval()),
-        loading.load_codec(base, settings, batch=1),
-        loading.load_text_encoder(base, settings),
+        load_codec(base, settings, batch=1),
+        load_text_encoder(base, settings),
         chunk=6, overlap=2, canvas_height=128, canvas_width=128, start=400, steps=2, guidance_scale=1.0,
     )  # fmt: skip
 

@@ -47,7 +47,8 @@ CONFIG = {
 class TextToVideoTask(DenoisingTask):
     """Denoising clips, and single frames in between.
 
-    Motion is weighted up: clips are sampled by `clip_sampling_weights`, and noise levels as the square root of a uniform draw, since
+    Motion is weighted up: clips are sampled by `clip_sampling_weights`, and noise levels as the square root of a
+    uniform draw, since
     motion and camera are determined at high noise.
     """
 

@@ -1,0 +1,62 @@
+"""Load the frozen components of a model: text encoder, image encoder, autoencoder and noise schedule.
+
+A weights folder has one subfolder per component. Each loader takes several folders and uses the first one that has the
+component, so a model can fall back on the components of its base model.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+import torch
+from diffusers import AutoencoderKL, DDIMScheduler
+from transformers import CLIPTextModel, CLIPTokenizer, CLIPVisionModelWithProjection
+
+from generators.components.encoders import CLIP_MEAN, CLIP_STD, ImageEncoder, LatentCodec, TextEncoder
+from generators.pipelines import PipelineSettings, load_network, quiet_libraries
+from generators.weights import MissingWeightsError
+
+_CONFIG_FILES = {"tokenizer": "tokenizer_config.json", "scheduler": "scheduler_config.json"}
+
+
+def find_component(name: str, folders: Sequence[Path]) -> Path:
+    """The first sub-folder `name` that holds a network."""
+    config = _CONFIG_FILES.get(name, "config.json")
+    for folder in folders:
+        if (folder / name / config).is_file():
+            return folder / name
+    searched = ", ".join(str(folder) for folder in folders)
+    raise MissingWeightsError(f'no folder "{name}" with a {config} in {searched}: fetch or convert the weights again')
+
+
+def load_text_encoder(folders: Sequence[Path], settings: PipelineSettings) -> TextEncoder:
+    """Tokenizer and text encoder."""
+    with quiet_libraries():
+        tokenizer = CLIPTokenizer.from_pretrained(find_component("tokenizer", folders), local_files_only=True)
+    model = load_network(CLIPTextModel, find_component("text_encoder", folders), settings)
+    return TextEncoder(tokenizer, model.to(settings.device).eval())
+
+
+def load_codec(folders: Sequence[Path], settings: PipelineSettings, batch: int) -> LatentCodec:
+    """The autoencoder, taking `batch` frames at a time; channels lie last in memory, where convolutions are faster."""
+    vae = load_network(AutoencoderKL, find_component("vae", folders), settings)
+    return LatentCodec(vae.to(settings.device, memory_format=torch.channels_last).eval(), batch)
+
+
+def load_image_encoder(folders: Sequence[Path], settings: PipelineSettings) -> ImageEncoder:
+    """The CLIP image encoder with the mean and deviation its `feature_extractor` names, if there is one."""
+    place = find_component("image_encoder", folders)
+    model = load_network(CLIPVisionModelWithProjection, place, settings).to(settings.device).eval()
+    described = place.parent / "feature_extractor" / "preprocessor_config.json"
+    values: dict[str, Any] = json.loads(described.read_text(encoding="utf-8")) if described.is_file() else {}
+    return ImageEncoder(model, tuple(values.get("image_mean", CLIP_MEAN)), tuple(values.get("image_std", CLIP_STD)))
+
+
+def load_scheduler(folders: Sequence[Path]) -> DDIMScheduler:
+    """The noise schedule the base model was trained with, as DDIM; it never clips, as latents have no range."""
+    with quiet_libraries():
+        config = DDIMScheduler.load_config(find_component("scheduler", folders))
+        return DDIMScheduler.from_config(config, clip_sample=False)
