@@ -12,7 +12,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any
 
-from baselines.diffusers_pipeline.method import DiffusersVideo
+from baselines.adapters.diffusers_pipeline.method import DiffusersVideo
 from generators.api import method
 
 __all__ = ["Svd"]

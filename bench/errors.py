@@ -59,7 +59,7 @@ _HARNESS = (
     str(_ROOT / "bench"),
     *(str(_ROOT / file) for file in ("generators/api.py", "metrics/api.py", "metrics/scoring.py")),
     str(_ROOT / "metrics" / "features" / "base.py"),
-    *(str(_ROOT / file) for file in ("baselines/program", "generators/pipelines.py")),
+    *(str(_ROOT / file) for file in ("baselines/adapters/program", "generators/pipelines.py")),
     "<",
 )
 """The harness's own files, adapters of programs and pipelines, and code without a file: no author of a method can mend

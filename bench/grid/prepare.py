@@ -19,7 +19,7 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
 
-from baselines.program.command import Command
+from baselines.adapters.program.command import Command
 from bench._compat.earlier_videos import default_folder, with_earlier_videos
 from bench.config.catalog import Catalog, find_plugins
 from bench.config.garbage import uncollected

@@ -13,8 +13,8 @@ from typing import Any
 import numpy as np
 import pytest
 
-from baselines.program.command import Command, fill_placeholders
-from baselines.program.output import read_output_frames
+from baselines.adapters.program.command import Command, fill_placeholders
+from baselines.adapters.program.output import read_output_frames
 from bench.config.catalog import find_plugins
 from generators.api import Frames, InitialChunk, Request, TextChange, TimedFrames
 from generators.video_files import write_clip
@@ -27,7 +27,7 @@ import argparse, sys
 sys.path.insert(0, {root!r})
 from pathlib import Path
 import numpy as np
-from baselines.program.output import read_output_frames
+from baselines.adapters.program.output import read_output_frames
 from generators.video_files import write_clip
 parser = argparse.ArgumentParser()
 for name in ("prompt", "video", "out"):
@@ -195,7 +195,7 @@ def test_too_few_frames_are_a_failure(tmp_path: Path) -> None:
 
 
 def test_a_timeout_ends_the_whole_group(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("baselines.program.process_group.GRACE_SECONDS", 0.5)
+    monkeypatch.setattr("baselines.adapters.program.process_group.GRACE_SECONDS", 0.5)
     source = f"trap '' TERM; sleep 600 & echo $! > {tmp_path / 'pid'}; echo waiting; wait"  # a shell starts at once
     with pytest.raises(ValueError, match="took more than 5 s and was ended; it said last: waiting"):
         run(Command(argv=["sh", "-c", source], timeout=5))

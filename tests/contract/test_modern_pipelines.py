@@ -15,8 +15,8 @@ import pytest
 import transformers
 from safetensors.torch import load_file, save_file
 
-from baselines.diffusers_pipeline.method import DiffusersVideo
-from baselines.diffusers_pipeline.pipeline_specs import PIPELINE_SPECS
+from baselines.adapters.diffusers_pipeline.method import DiffusersVideo
+from baselines.adapters.diffusers_pipeline.pipeline_specs import PIPELINE_SPECS
 from generators.api import Frames, InitialChunk, Request, TextChange
 from generators.weights import MissingWeightsError
 from tests import tiny_modern
@@ -109,7 +109,7 @@ def test_a_pipeline_that_draws_on_the_gpu_is_given_a_generator_there(
     draws = re.search(r"torch\.rand\w*\([^)]*device=device, generator=generator", inspect.getsource(module))
     asked = []
     monkeypatch.setattr(
-        "baselines.diffusers_pipeline.method.seeded_generator", lambda seed, device: asked.append(device)
+        "baselines.adapters.diffusers_pipeline.method.seeded_generator", lambda seed, device: asked.append(device)
     )
     with pytest.raises(MissingWeightsError):
         run(DiffusersVideo(pipeline=name, weights="nowhere/at/all", device="cuda:1"), ask())

@@ -11,9 +11,9 @@ import numpy as np
 import pytest
 import torch
 
-from baselines.diffusers_pipeline.checks import check_arguments, nearest_valid_counts
-from baselines.diffusers_pipeline.method import DiffusersVideo
-from baselines.program.command import Command
+from baselines.adapters.diffusers_pipeline.checks import check_arguments, nearest_valid_counts
+from baselines.adapters.diffusers_pipeline.method import DiffusersVideo
+from baselines.adapters.program.command import Command
 from bench.config.catalog import CLASS, find_plugins, own_settings
 from bench.config.profile import VideoSettings, load_profile
 from bench.config.settings import construct, locations, resolve_settings

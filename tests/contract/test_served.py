@@ -16,8 +16,8 @@ import psutil
 import pytest
 import torch
 
-from baselines.program.command import Command
-from baselines.program.served import parse_message
+from baselines.adapters.program.command import Command
+from baselines.adapters.program.served import parse_message
 from bench.config.catalog import find_plugins, own_settings
 from bench.config.profile import load_profile
 from bench.config.settings import keyed_settings, resolve_settings
@@ -159,7 +159,7 @@ def test_one_that_does_not_load_in_time_is_ended(tmp_path: Path) -> None:
 
 
 def test_one_that_does_not_end_is_ended(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("baselines.program.process_group.GRACE_SECONDS", 0.2)
+    monkeypatch.setattr("baselines.adapters.program.process_group.GRACE_SECONDS", 0.2)
     method = toy(tmp_path, "stays")
     made(method)
     (child,) = [child for child in psutil.Process().children() if str(tmp_path / "toy.py") in child.cmdline()]
@@ -171,7 +171,7 @@ def test_one_that_does_not_end_is_ended(tmp_path: Path, monkeypatch: pytest.Monk
 def test_none_is_left_behind_by_a_worker_that_ends(tmp_path: Path, number: int) -> None:
     toy(tmp_path)
     code = f"""
-from baselines.program.command import Command
+from baselines.adapters.program.command import Command
 from generators.api import Request
 from bench.execution.check import sample_start
 from bench.config.profile import VideoSettings

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from baselines.program.command import Command
+from baselines.adapters.program.command import Command
 from bench.cli import main
 from bench.config.catalog import own_settings
 from tests import tiny_modern

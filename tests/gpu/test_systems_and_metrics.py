@@ -12,7 +12,7 @@ import numpy as np
 import pytest
 import torch
 
-from baselines.diffusers_pipeline.method import DiffusersVideo
+from baselines.adapters.diffusers_pipeline.method import DiffusersVideo
 from bench.config.catalog import find_plugins, own_settings
 from bench.config.profile import VideoSettings, load_profile
 from bench.config.settings import construct, resolve_settings

@@ -102,7 +102,7 @@ def hub(released: Released, tmp_path: Path) -> Iterator[Hub]:
         patch.setattr(
             "generators.weights.download.verify_checksums", lambda path, entry: None
         )  # small files have other hashes
-        patch.setattr("baselines.diffusers_pipeline.method.move_to_device", tiny_modern.offload)
+        patch.setattr("baselines.adapters.diffusers_pipeline.method.move_to_device", tiny_modern.offload)
         (tmp_path / "cosmos_guardrail.py").touch()
         patch.syspath_prepend(tmp_path)
         for pipeline in (diffusers.Cosmos2VideoToWorldPipeline, diffusers.Cosmos2_5_PredictBasePipeline):

@@ -10,7 +10,7 @@ from click.testing import CliRunner
 from PIL import Image
 
 import bench
-from baselines.program.command import Command
+from baselines.adapters.program.command import Command
 from bench.cli import cli
 from bench.store.store import Store
 from generators.api import InitialChunk, Request

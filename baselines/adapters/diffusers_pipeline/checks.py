@@ -8,7 +8,7 @@ from dataclasses import replace
 from difflib import get_close_matches
 from typing import Any
 
-from baselines.diffusers_pipeline.pipeline_specs import (
+from baselines.adapters.diffusers_pipeline.pipeline_specs import (
     CONDITIONING_TYPES,
     GENERATOR_DEVICES,
     PIPELINE_SPECS,

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from baselines.diffusers_pipeline.checks import nearest_valid_counts
+from baselines.adapters.diffusers_pipeline.checks import nearest_valid_counts
 from generators.api import Frames
 
 if TYPE_CHECKING:

@@ -26,7 +26,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, Any
 
-from baselines.program.process_group import ProcessGroup, read_log_tail
+from baselines.adapters.program.process_group import ProcessGroup, read_log_tail
 
 MESSAGE_KEYS = frozenset({"ready", "frames", "done", "error"})
 """Keys that make a line of JSON an answer."""

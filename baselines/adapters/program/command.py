@@ -9,7 +9,7 @@
 
 `argv` is a list and no shell is involved, so a prompt cannot become a command. Every call has a new working folder and
 a process group of its own, which is killed as a whole at a timeout. With `serve = true` the program is started once and
-stays loaded (`baselines.program.served`).
+stays loaded (`baselines.adapters.program.served`).
 """
 
 from __future__ import annotations
@@ -30,10 +30,10 @@ from typing import IO, Any
 
 import numpy as np
 
+from baselines.adapters.program.output import ProgramOutput
+from baselines.adapters.program.process_group import ProcessGroup, build_environment, read_log_tail, redact_errors
+from baselines.adapters.program.served import ProgramTiming, ServedProgram, UnreadRequestError
 from baselines.autoregressive import continue_video
-from baselines.program.output import ProgramOutput
-from baselines.program.process_group import ProcessGroup, build_environment, read_log_tail, redact_errors
-from baselines.program.served import ProgramTiming, ServedProgram, UnreadRequestError
 from generators.api import ChunkTiming, Frames, InitialChunk, Request, TimedFrames, method_class
 from generators.frames import resize
 from generators.pipelines import check_option

@@ -15,7 +15,7 @@ Drop = int | str
 double that."""
 
 CONDITIONING_TYPES = ("nothing", "image", "video", "conditions", "masked_video")
-"""What a pipeline is shown of the video so far; see `baselines.diffusers_pipeline.context`."""
+"""What a pipeline is shown of the video so far; see `baselines.adapters.diffusers_pipeline.context`."""
 
 GENERATOR_DEVICES = ("cpu", "device")
 """Device that draws the random numbers of a call: the CPU, the same for every GPU, or the method's own."""

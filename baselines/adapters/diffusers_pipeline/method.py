@@ -10,7 +10,7 @@
 
 Each call is conditioned on the newest frames, and the new frames of its answer are kept, until the video is complete.
 Pipelines silently change frame counts, sizes and contexts that do not fit
-(`baselines.diffusers_pipeline.pipeline_specs`); here
+(`baselines.adapters.diffusers_pipeline.pipeline_specs`); here
 that is an error before any weights load, and the message names values that fit.
 """
 
@@ -23,8 +23,7 @@ from typing import Any
 
 import numpy as np
 
-from baselines.autoregressive import continue_video
-from baselines.diffusers_pipeline.checks import (
+from baselines.adapters.diffusers_pipeline.checks import (
     check_arguments,
     check_context,
     check_frame_count,
@@ -34,8 +33,9 @@ from baselines.diffusers_pipeline.checks import (
     nearest_valid_counts,
     resolve_spec,
 )
-from baselines.diffusers_pipeline.context import conditioning_arguments, select_context
-from baselines.diffusers_pipeline.pipeline_specs import PIPELINE_SPECS, Drop, PipelineSpec
+from baselines.adapters.diffusers_pipeline.context import conditioning_arguments, select_context
+from baselines.adapters.diffusers_pipeline.pipeline_specs import PIPELINE_SPECS, Drop, PipelineSpec
+from baselines.autoregressive import continue_video
 from baselines.padding import unletterbox
 from generators.api import Frames, InitialChunk, Request, method_class
 from generators.frames import resize, to_frames
@@ -75,7 +75,8 @@ def continues_start(section: Mapping[str, Any]) -> bool:
 class DiffusersVideo(ImageVaeSettings):
     """A pipeline of diffusers that continues a video, clip by clip, or makes one from text.
 
-    What is not set is taken from `baselines.diffusers_pipeline.pipeline_specs.PIPELINE_SPECS`, for the pipelines that
+    What is not set is taken from `baselines.adapters.diffusers_pipeline.pipeline_specs.PIPELINE_SPECS`, for the
+    pipelines that
     are in it.
 
     Attributes:
