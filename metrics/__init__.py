@@ -9,7 +9,7 @@ Example: score a video, here a folder of pictures. The DIS flow needs no weights
     ...     Image.fromarray(texture[:128, 2 * i : 2 * i + 128]).save(folder / f"{i}.png")
 
     >>> from metrics import score
-    >>> from metrics.mawe import Mawe
+    >>> from metrics.motion.mawe import Mawe
     >>> scores = score(folder, prompt="a texture moves left", metrics=[Mawe(flow="dis", size=0), "scuts"])
     >>> sorted(scores), scores["scuts"].value, round(scores["mawe"].parts["mean_motion"], 1)
     (['mawe', 'scuts'], 0.0, 2.0)
@@ -37,8 +37,8 @@ from metrics._compat import install as _install_deprecated_names
 from metrics.api import Accumulator, AssumedRate, Frames, Metric, MetricInfo, Score, Series, metric
 from metrics.errors import MetricError, SettingError, VideoError, WeightsError
 from metrics.features.base import FeatureReader, TrackReader
-from metrics.named import BUILT_IN, GROUPS, chosen_metrics
 from metrics.per_frame import PerFrame
+from metrics.registry import BUILT_IN, GROUPS, chosen_metrics
 
 
 def score(

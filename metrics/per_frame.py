@@ -28,7 +28,7 @@ from numpy.typing import ArrayLike, NDArray
 from metrics.api import Frames, MetricInfo, Part, Score, Series, row_means
 from metrics.errors import MetricError
 from metrics.features.base import FrameBuffer, listed
-from metrics.features.rows import FrameRows
+from metrics.features.buffers import FrameRows
 
 __all__ = ["FRAMES_AT_ONCE", "NO_PARTS", "Columns", "Measurement", "PerFrame", "SeriesMean", "Windowed"]
 

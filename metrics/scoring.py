@@ -12,7 +12,7 @@ from typing import Any
 import numpy as np
 
 from metrics.api import Accumulator, Frames, Metric, Score
-from metrics.decoding.ahead import read_ahead
+from metrics.decoding.prefetch import read_ahead
 from metrics.errors import WeightsError, networks_for
 from metrics.features.base import Arrays, Feature, FeaturePass, FeatureReader, PreparingPass, VideoFacts
 

@@ -11,21 +11,21 @@ from safetensors.torch import save_file
 
 from generators.weights import resolve_weights
 from metrics import BUILT_IN, GROUPS
+from metrics.alignment.clip import ClipScore
 from metrics.api import Metric
-from metrics.clip import ClipScore
-from metrics.exposure import Exposure
+from metrics.appearance.exposure import Exposure
+from metrics.continuity.repetition import Repetition, SinkCollapse
+from metrics.continuity.scuts import SceneCuts
+from metrics.continuity.seams import Seams
+from metrics.continuity.tcuts import TransNetCuts
 from metrics.features.musiq import Musiq
 from metrics.features.networks import transnet_version
 from metrics.features.viclip import Sizes, ViClip
-from metrics.mawe import Mawe
-from metrics.repetition import Repetition, SinkCollapse
-from metrics.scuts import SceneCuts
-from metrics.seams import Seams
+from metrics.motion.mawe import Mawe
+from metrics.motion.stillness import Stillness
 from metrics.stability.degradation import Degradation
 from metrics.stability.stable_time import StableTime
 from metrics.stability.stagnation import Stagnation
-from metrics.stillness import Stillness
-from metrics.tcuts import TransNetCuts
 from metrics.vbench.consistency import BackgroundConsistency, SubjectConsistency
 from metrics.vbench.dynamic_degree import DynamicDegree
 from metrics.vbench.flickering import Flickering

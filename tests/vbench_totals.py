@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from metrics.totals import Formula, Total, totals
+from metrics.aggregation.totals import Formula, Total, totals
 from metrics.vbench.totals import QUALITY, SEMANTIC, weighted
 
 

@@ -25,7 +25,7 @@ from bench.store.run_info import SCHEMA, RunInfo, external_method_info, write_in
 from metrics.api import MetricInfo
 from metrics.decoding import VideoReader
 from metrics.errors import VideoError
-from metrics.named import metric_entry_points
+from metrics.registry import metric_entry_points
 
 RESULT = re.compile(r"[0-9a-f]{16}\.json")
 """Names of the files with results: a hash of the video and of how it was scored."""

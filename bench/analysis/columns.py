@@ -8,9 +8,9 @@ from bench.analysis.over_time.windows import VBENCH, VIDEO, column_name, metric_
 from bench.analysis.published.table_1 import TABLE_1
 from bench.analysis.results import Results
 from bench.errors import ConfigError
+from metrics.aggregation.drift import DRIFTS
 from metrics.api import MetricInfo
-from metrics.drift import DRIFTS
-from metrics.vbench_scale import RANGES
+from metrics.vbench.scale import RANGES
 
 STABLE_TIME, DEGRADATION, STAGNATION = "stable_time", "degradation", "stagnation"
 

@@ -13,7 +13,7 @@ import pandas as pd
 from bench.analysis.over_time.windows import SPANS
 from bench.analysis.results import Results
 from bench.execution.fidelity import refusals
-from metrics.fidelity import IDENTICAL
+from metrics.reference.fidelity import IDENTICAL
 
 FOLLOWS = 25.0
 """PSNR in dB above which a second still shows the same: a picture moved by two pixels has some 22, H.264 leaves 39."""

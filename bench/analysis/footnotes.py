@@ -19,8 +19,8 @@ from bench.analysis.significance import fewest_prompts, smallest_p
 from bench.analysis.statistics import ENOUGH_CLUSTERS, MIN_CLUSTERS
 from bench.config.messages import listed_words
 from bench.store.records import Record
+from metrics.aggregation.drift import DRIFTS
 from metrics.api import MetricInfo
-from metrics.drift import DRIFTS
 
 OWN_START, TIED, NOT_COMPARED = "†", "≈", "≠"
 """Marks of a row that makes its own first frames, of a score without a significant difference to the best of its

@@ -8,7 +8,7 @@ from bench.analysis.over_time.windows import column_name
 from bench.analysis.report import Report
 from bench.store.external import stated_rate
 from bench.store.records import Record
-from metrics.drift import DRIFTS, why_undefined
+from metrics.aggregation.drift import DRIFTS, why_undefined
 
 
 def problems(report: Report) -> dict[tuple[str, str, str, str], list[str]]:

@@ -37,8 +37,8 @@ from bench.config.garbage import uncollected
 from bench.config.messages import listed_words, say
 from bench.errors import ConfigError, PluginError
 from bench.store.run_info import RunInfo
+from metrics.aggregation.drift import DRIFTS
 from metrics.api import MetricInfo
-from metrics.drift import DRIFTS
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -22,7 +22,7 @@ from bench.execution.fidelity import compare
 from bench.store.records import Record
 from bench.videos.references import Identity, match_rows
 from metrics.api import MetricInfo, Score
-from metrics.fidelity import Fidelity, Lpips, Psnr, Ssim
+from metrics.reference.fidelity import Fidelity, Lpips, Psnr, Ssim
 
 METRICS: Mapping[str, type[Fidelity]] = {cls.info.name: cls for cls in (Psnr, Ssim, Lpips)}
 """Metrics that compare two videos frame by frame."""

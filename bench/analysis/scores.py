@@ -50,8 +50,8 @@ from bench.grid.grid import content_key
 from bench.store.bundles import open_records
 from bench.store.records import Record, StoredScore, read_record
 from metrics.api import BESIDE, MetricInfo
-from metrics.fidelity import IDENTICAL
-from metrics.vbench_scale import RANGES, final_scale
+from metrics.reference.fidelity import IDENTICAL
+from metrics.vbench.scale import RANGES, final_scale
 
 __all__ = ["Scores"]
 

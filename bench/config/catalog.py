@@ -31,7 +31,7 @@ from bench.config.profile import Profile, Settings, load_profile, packaged_profi
 from bench.errors import ConfigError, PluginError, wrap_errors
 from generators.api import NAME_PATTERN, MethodInfo
 from metrics.api import MetricInfo
-from metrics.named import GROUPS, RESERVED_METRICS, announced, metric_entry_points
+from metrics.registry import GROUPS, RESERVED_METRICS, announced, metric_entry_points
 
 DEFAULT_GROUPS = ("table", "floor")
 """The groups that `all` means in every profile."""

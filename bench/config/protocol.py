@@ -19,8 +19,8 @@ from msgspec import Meta, Struct
 
 from bench.config.profile import Profile, Settings, load_profile, packaged_profiles, typed
 from bench.errors import ConfigError
-from metrics.helios import THRESHOLDS
-from metrics.totals import Formula
+from metrics.aggregation.helios import THRESHOLDS
+from metrics.aggregation.totals import Formula
 from metrics.vbench.totals import DIMENSIONS, LONG, QUALITY, SEMANTIC, weighted
 
 VBENCH = {"quality": QUALITY, "semantic": SEMANTIC, "long": LONG}

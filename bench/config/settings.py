@@ -31,7 +31,7 @@ from bench.errors import ConfigError, PluginError, wrap_errors
 from generators.weights import MissingWeightsError, resolve_weights
 from metrics._compat.signatures import rename_arguments
 from metrics.api import MetricInfo, Resolving
-from metrics.availability import OMITTED
+from metrics.runtime.availability import OMITTED
 
 OFFLOAD = "offload"
 """Setting of methods that trades time for GPU memory and draws the same frames, see `generators.pipelines`."""

@@ -28,7 +28,7 @@ from bench.videos.references import Identity, match_rows
 from generators.api import Frames
 from metrics.api import AssumedRate, Score
 from metrics.errors import networks_for
-from metrics.fidelity import Fidelity, Reference
+from metrics.reference.fidelity import Fidelity, Reference
 
 NO_PARTNER = "none"
 """`StoredScore.reference` of a video for which the reference row has no finished partner."""

@@ -23,8 +23,8 @@ from bench.grid.task import Task, Wanted
 from bench.store.cell import Cell
 from bench.store.records import Record, StoredScore
 from bench.store.store import Store
-from metrics.fidelity import NO_REFERENCE, PIXELS_AT_ONCE
 from metrics.per_frame import FRAMES_AT_ONCE
+from metrics.reference.fidelity import NO_REFERENCE, PIXELS_AT_ONCE
 
 MEMORY_BUDGET = 3 * 2**30
 """Bytes that all threads may use together. One thread always runs, even if it needs more."""

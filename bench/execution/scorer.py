@@ -25,10 +25,10 @@ from bench.execution.isolation import plugin_step, put_back
 from bench.store.records import StoredScore
 from generators.weights import MissingWeightsError
 from metrics.api import Frames, Metric
-from metrics.availability import OMITTED, HasOptionalPart
 from metrics.errors import WeightsError, networks_for
 from metrics.features.cache import KeptFeatures
 from metrics.features.flow_statistics import DisStatisticsPass
+from metrics.runtime.availability import OMITTED, HasOptionalPart
 from metrics.scoring import VideoScorer
 
 MISSING = (MissingWeightsError, WeightsError)

@@ -18,7 +18,7 @@ from bench.grid.grid import Grid
 from bench.grid.metric_weights import explain_missing_models
 from bench.grid.task import Outcome
 from bench.store.records import Record
-from metrics.availability import OMITTED
+from metrics.runtime.availability import OMITTED
 
 
 @dataclass(frozen=True)

@@ -11,8 +11,8 @@ from bench.config.settings import construct, with_local_weights
 from bench.grid.readiness import missing_weights
 from generators.weights import MissingWeightsError, Weights, fetch_command, required_weights
 from metrics.api import MetricInfo
-from metrics.availability import HasOptionalPart, is_torch_installed
 from metrics.errors import FULL_INSTALLATION
+from metrics.runtime.availability import HasOptionalPart, is_torch_installed
 
 
 def can_compute_optional_part(metric: Plugin[MetricInfo], settings: Settings, weights_dir: str) -> bool:

@@ -38,7 +38,7 @@ from bench.store.store import Store, open_store
 from bench.videos.manifest import VideoEntry
 from bench.videos.reference_paths import reference_videos
 from metrics.api import BESIDE
-from metrics.named import GROUPS
+from metrics.registry import GROUPS
 
 
 @dataclass(frozen=True)

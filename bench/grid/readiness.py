@@ -25,8 +25,8 @@ from generators.weights import (
     required_weights,
     resolve_weights,
 )
-from metrics.availability import OptionalPart
-from metrics.named import BUILT_IN, metric_entry_points
+from metrics.registry import BUILT_IN, metric_entry_points
+from metrics.runtime.availability import OptionalPart
 
 GIGABYTE = 1e9
 

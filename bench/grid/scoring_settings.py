@@ -27,7 +27,7 @@ from generators.weights import MissingWeightsError
 from metrics.api import Metric
 from metrics.errors import SettingError, WeightsError
 from metrics.features.cache import FeatureCache, default_folder
-from metrics.named import GROUPS
+from metrics.registry import GROUPS
 
 FAR = 1_000_000
 """Where boundaries given by chunk length end; those behind the last frame are ignored."""

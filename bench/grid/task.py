@@ -22,7 +22,7 @@ from bench.store.cell import Cell
 from bench.store.external import outdated_reason
 from bench.store.records import Record, Status, StoredScore
 from bench.store.store import Store
-from metrics.availability import OMITTED
+from metrics.runtime.availability import OMITTED
 
 
 @dataclass(frozen=True)

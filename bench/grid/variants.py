@@ -23,7 +23,7 @@ from bench.config.profile import Profile
 from bench.errors import ConfigError
 from bench.store.run_info import RunInfo
 from generators.weights import MissingWeightsError, resolve_weights
-from metrics.named import BUILT_IN
+from metrics.registry import BUILT_IN
 from metrics.stability.variants import PIXELS, SIGLIP
 
 VARIANT_METRICS = ("degradation", "stable_time")

@@ -25,8 +25,8 @@ from bench.analysis.summary import PARTS, summaries
 from bench.config.garbage import uncollected
 from bench.config.prompt import Prompt
 from bench.store.records import Record
+from metrics.aggregation.drift import DRIFTS
 from metrics.api import MetricInfo
-from metrics.drift import DRIFTS
 
 AT_ONCE = 1000
 """Videos whose numbers are written together: as Python objects they take a hundred times the memory of the file."""

@@ -28,7 +28,7 @@ from bench.rendering.text_table import text_table
 from bench.store.files import write_json
 from bench.store.records import Record
 from metrics.api import MetricInfo
-from metrics.named import metric_entry_points
+from metrics.registry import metric_entry_points
 
 MOST_LISTED = 1000
 """Videos that the terminal lists one by one: nobody reads more, and programs read JSON."""

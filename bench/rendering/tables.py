@@ -19,7 +19,7 @@ from bench.analysis.published.table_1 import TABLE_1
 from bench.analysis.rows import Block, TableRow
 from bench.analysis.statistics import DECIBELS, Summary
 from metrics.api import MetricInfo
-from metrics.fidelity import IDENTICAL
+from metrics.reference.fidelity import IDENTICAL
 
 ARROWS = {"lower": "↓", "higher": "↑", "neither": ""}
 

@@ -24,8 +24,8 @@ from bench.analysis.summary import summaries
 from bench.config.messages import one_line, printable
 from bench.rendering import tables
 from bench.rendering.first_seconds import first_seconds
+from metrics.aggregation.drift import DRIFTS, SEGMENT_SECONDS
 from metrics.api import MetricInfo
-from metrics.drift import DRIFTS, SEGMENT_SECONDS
 
 _MARKDOWN = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;"} | {char: f"\\{char}" for char in "\\|*_`[]$~"})
 

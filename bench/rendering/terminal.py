@@ -14,7 +14,7 @@ from bench.rendering.tables import REFERENCE_TITLES, head, score_cell
 from bench.rendering.text_table import text_table
 from bench.store.store import Store
 from metrics.api import MetricInfo
-from metrics.named import BUILT_IN
+from metrics.registry import BUILT_IN
 
 TERMINAL_TABLE = "table1.txt"
 """File name of the table in the folder of a report."""

@@ -18,7 +18,7 @@ import numpy as np
 
 from metrics.api import Frames
 from metrics.decoding import read_frames
-from metrics.mawe import Mawe
+from metrics.motion.mawe import Mawe
 
 
 def default_conversion(path: Path) -> Iterator[Frames]:

@@ -34,8 +34,8 @@ from generators.mini.faults import STRENGTH_UNITS, FaultyClip, add_noise
 from generators.mini.grammar import caption
 from generators.mini.renderer import FPS, Clip
 from metrics.api import Metric
+from metrics.motion.stillness import Stillness
 from metrics.scoring import VideoScorer
-from metrics.stillness import Stillness
 
 SHOWN_AS: Mapping[str, tuple[Kind, ...]] = {
     "cut": ("cut", "flash"),

@@ -17,7 +17,7 @@ from generators.api import Frames
 from generators.mini.faults import change_background, splice_clips
 from generators.mini.grammar import Scene, random_scene
 from generators.mini.renderer import FPS, Clip
-from metrics.scuts import LOOK_AROUND, MIN_SCENE_LEN, SceneCuts
+from metrics.continuity.scuts import LOOK_AROUND, MIN_SCENE_LEN, SceneCuts
 
 CUT_FRAMES = 96
 """Frames of a video: room for five scenes of the detector's shortest length."""

@@ -3,7 +3,7 @@
 The videos of a scene differ in the fault alone, so a change of the score is the response to it.
 
 Example:
-    >>> from metrics.stillness import Stillness
+    >>> from metrics.motion.stillness import Stillness
     >>> rows = dose_rows({"stillness": Stillness(flow="")}, scene=0, kinds=("flicker",))
     >>> [row["dose"] for row in rows if row["reading"] == "stillness"]
     [0.0, 2, 4, 8, 16, 32]

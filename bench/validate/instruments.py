@@ -16,23 +16,23 @@ from typing import Literal
 
 from generators.mini.renderer import FPS
 from generators.weights import find_weights, resolve_weights, weights_table
+from metrics.aggregation.drift import DRIFTS
+from metrics.alignment.clip import ClipScore
 from metrics.api import Metric, Score, mean_or_none
-from metrics.chunk_discontinuity import ChunkDiscontinuity
-from metrics.clip import ClipScore
-from metrics.colour_drift import ColourDrift
-from metrics.drift import DRIFTS
-from metrics.exposure import Exposure
+from metrics.appearance.color_drift import ColourDrift
+from metrics.appearance.exposure import Exposure
+from metrics.continuity.repetition import Repetition, SinkCollapse
+from metrics.continuity.scuts import SceneCuts
+from metrics.continuity.seams import Seams
+from metrics.continuity.tcuts import TransNetCuts
 from metrics.features.networks import transnet_version
-from metrics.mawe import Mawe
-from metrics.motion_drift import MotionDrift
-from metrics.repetition import Repetition, SinkCollapse
-from metrics.scuts import SceneCuts
-from metrics.seams import Seams
+from metrics.motion.chunk_discontinuity import ChunkDiscontinuity
+from metrics.motion.mawe import Mawe
+from metrics.motion.motion_drift import MotionDrift
+from metrics.motion.stillness import Stillness
 from metrics.stability.degradation import Degradation
 from metrics.stability.stable_time import StableTime
 from metrics.stability.stagnation import Stagnation
-from metrics.stillness import Stillness
-from metrics.tcuts import TransNetCuts
 from metrics.vbench.consistency import BackgroundConsistency, SubjectConsistency
 from metrics.vbench.dynamic_degree import DynamicDegree
 from metrics.vbench.flickering import Flickering
@@ -57,7 +57,7 @@ class Measurement:
         part: entry of `Score.parts`; empty for the value.
         tool: which of the `instruments` gives the score.
         least: smallest change that matters, in its unit; 0 to measure by the spread of videos without a fault alone.
-        drift: name in `metrics.drift.DRIFTS`, applied to the mean luma of the frames; empty for none.
+        drift: name in `metrics.aggregation.drift.DRIFTS`, applied to the mean luma of the frames; empty for none.
     """
 
     name: str

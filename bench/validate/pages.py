@@ -21,8 +21,8 @@ from bench.validate.flow_error import PAIRS, WARPS
 from bench.validate.instruments import FLOW_SIZE, READINGS
 from bench.validate.markdown import page
 from generators.mini.faults import STRENGTH_UNITS
-from metrics.drift import DRIFTS
-from metrics.scuts import MIN_SCENE_LEN
+from metrics.aggregation.drift import DRIFTS
+from metrics.continuity.scuts import MIN_SCENE_LEN
 
 MEASURED_WITH = ("numpy", "opencv-python-headless", "scenedetect-headless", "torch", "open_clip_torch", "av")
 """Packages that the numbers depend on."""

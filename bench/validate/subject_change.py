@@ -26,9 +26,9 @@ from bench.analysis.over_time.subject_change import SUBJECT, final_distance
 from bench.analysis.statistics import Array
 from bench.validate.markdown import markdown_table
 from generators.weights import resolve_weights
+from metrics.appearance.directional_change import one_way
 from metrics.decoding import VideoReader
 from metrics.features.networks import DinoFeatures
-from metrics.one_way import one_way
 
 NUM_SAMPLES = 16
 """The number of evenly spaced frames per video."""

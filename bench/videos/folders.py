@@ -26,10 +26,10 @@ from bench.store.files import is_visible
 from bench.videos.names import called_after_prompts
 from bench.videos.table import ENDINGS
 from metrics.decoding.arrays import array_videos
-from metrics.decoding.pictures import PICTURES
+from metrics.decoding.images import PICTURES
+from metrics.decoding.natural_order import natural_order
 from metrics.decoding.sources import ARRAYS, absolute, stored_file
 from metrics.errors import VideoError
-from metrics.natural_order import natural_order
 
 VIDEOS = frozenset(
     [

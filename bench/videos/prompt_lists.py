@@ -30,7 +30,7 @@ from bench.videos.known_lists import known_label
 from bench.videos.manifest import VideoEntry
 from bench.videos.table import ENDINGS, LONGEST_TEXT, Row, read_table, row_of
 from bench.videos.timed_texts import CHUNKS, TimedText, text_changes, texts_of, unsaid_moments, whole_number
-from metrics.natural_order import natural_order
+from metrics.decoding.natural_order import natural_order
 
 OWN = "own prompts"
 """Label of prompts that a caller gives as texts."""

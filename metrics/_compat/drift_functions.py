@@ -1,4 +1,4 @@
-"""Functions that `metrics.drift` and `metrics.curves` had before 0.3.0."""
+"""Functions that `metrics.aggregation.drift` and `metrics.curves` had before 0.3.0."""
 
 from __future__ import annotations
 
@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import pairwise
 
+from metrics.aggregation.drift import DRIFTS, ENDS_SECONDS, PREFIXES, VDE_CHUNKS, WindowValue, theil_sen, window_value
 from metrics.api import Metric, Series
-from metrics.drift import DRIFTS, ENDS_SECONDS, PREFIXES, VDE_CHUNKS, WindowValue, theil_sen, window_value
 
 start_end_15 = DRIFTS["start_end_15"].read
 first_last_5s = DRIFTS["first_last_5s"].read

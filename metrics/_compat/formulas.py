@@ -9,9 +9,9 @@ from typing import Literal
 import numpy as np
 from numpy.typing import NDArray
 
-from metrics.named import GROUPS
-from metrics.repetition import LEAST_DISTANCE
-from metrics.totals import Formula, Total, totals
+from metrics.aggregation.totals import Formula, Total, totals
+from metrics.continuity.repetition import LEAST_DISTANCE
+from metrics.registry import GROUPS
 from metrics.vbench.totals import LONG, QUALITY, SEMANTIC, weighted
 
 VBENCH_WEIGHTS: Mapping[str, float] = MappingProxyType(

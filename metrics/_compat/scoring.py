@@ -8,12 +8,12 @@ from pathlib import Path
 from typing import Any
 
 from metrics.api import Frames, Metric
-from metrics.decoding.ahead import read_ahead
+from metrics.decoding.prefetch import read_ahead
 from metrics.errors import WeightsError
 from metrics.flow.api import FlowStream
 from metrics.flow.estimators import load_estimator
-from metrics.named import chosen_metrics
-from metrics.weights import sha256_of
+from metrics.registry import chosen_metrics
+from metrics.runtime.weights import sha256_of
 
 Prepared = Mapping[Any, Future[Any]]
 Submit = Callable[..., Future[Any]]

@@ -3,7 +3,7 @@
 docs/scoring.md has the rules.
 """
 
-from metrics.decoding.pictures import frame_files
+from metrics.decoding.images import frame_files
 from metrics.decoding.reader import READER_VERSION, FrameFormat, Probe, VideoReader, probe, read_frames
 from metrics.decoding.sources import DEFAULT_FPS, END_UNKNOWN, PLAUSIBLE_FPS, UNEVEN, Condition, source_kind
 from metrics.errors import VideoError

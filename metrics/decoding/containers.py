@@ -15,7 +15,7 @@ from av.format import Flags
 from av.sidedata.sidedata import SideDataContainer
 from av.stream import Disposition
 
-from metrics.decoding.colour import RgbConverter
+from metrics.decoding.color import RgbConverter
 from metrics.decoding.sources import DEFAULT_FPS, EVEN, PLAUSIBLE_FPS, Condition, Picture, refuse_large
 from metrics.errors import VideoError
 

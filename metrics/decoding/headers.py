@@ -8,7 +8,7 @@ from pathlib import Path
 from metrics.api import AssumedRate
 from metrics.decoding.arrays import find_array
 from metrics.decoding.delays import read_timeline
-from metrics.decoding.pictures import frame_files
+from metrics.decoding.images import frame_files
 from metrics.decoding.rates import FrameSelector
 from metrics.decoding.reader import FrameFormat, check_resampling, probe, read_frames
 from metrics.decoding.sources import DEFAULT_FPS, absolute, source_kind

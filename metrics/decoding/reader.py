@@ -14,7 +14,7 @@ import numpy as np
 from metrics.api import AssumedRate, Frames
 from metrics.decoding.arrays import array_pictures
 from metrics.decoding.delays import Timeline, read_timeline
-from metrics.decoding.pictures import folder_pictures, moving_pictures, verified_gif_pictures
+from metrics.decoding.images import folder_pictures, moving_pictures, verified_gif_pictures
 from metrics.decoding.rates import FrameSelector, frame_stride, same_rate
 from metrics.decoding.sources import DEFAULT_FPS, EVEN, Condition, Picture, absolute, source_kind
 from metrics.errors import VideoError

@@ -23,11 +23,11 @@ from torch.nn.functional import instance_norm
 
 from metrics.api import Frames
 from metrics.features.base import Arrays, Loaded
-from metrics.features.pictures import padded, uploaded
-from metrics.features.rows import DeviceRows
+from metrics.features.buffers import DeviceRows
+from metrics.features.preprocessing import padded, uploaded
 from metrics.flow.raft_streaming import cells_of, look_up, window_of
-from metrics.precision import full_float32
-from metrics.weights import load_weights, weights_file
+from metrics.runtime.precision import full_float32
+from metrics.runtime.weights import load_weights, weights_file
 
 CONTEXT = (20, 32, 44, 56)
 """Channels of the context features at levels 1 to 4."""

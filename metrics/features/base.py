@@ -39,7 +39,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from metrics.api import Frames, MetricInfo, Score, Series
-from metrics.features.rows import DeviceRows
+from metrics.features.buffers import DeviceRows
 
 if TYPE_CHECKING:
     from torch import Tensor

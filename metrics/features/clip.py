@@ -9,10 +9,10 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import TYPE_CHECKING
 
-from metrics.availability import is_openai_clip_missing, is_torch_installed
 from metrics.errors import SettingError, WeightsError
 from metrics.features.hub_models import HUB, folder_of, name_of, needs_lowercase
-from metrics.weights import identity_of
+from metrics.runtime.availability import is_openai_clip_missing, is_torch_installed
+from metrics.runtime.weights import identity_of
 
 if TYPE_CHECKING:
     from metrics.features.clip_network import ClipNetwork

@@ -20,9 +20,9 @@ from metrics.api import ChangingText, Frames, StyledText
 from metrics.errors import WeightsError
 from metrics.features.base import Arrays, FramePass
 from metrics.features.hub_models import folder_of, name_of, needs_lowercase, refusal
-from metrics.features.pictures import normalised, sent, uploaded
-from metrics.quiet import quiet_transformers, without_logs
-from metrics.weights import load_pretrained
+from metrics.features.preprocessing import normalised, sent, uploaded
+from metrics.runtime.library_logging import quiet_transformers, without_logs
+from metrics.runtime.weights import load_pretrained
 
 FRAMES_PER_BATCH = 16
 """Frames that go through the image tower together, always: batches of one size make scores independent of chunking."""

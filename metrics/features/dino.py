@@ -17,8 +17,8 @@ from torchvision.transforms.functional import InterpolationMode, center_crop, re
 from metrics.api import Frames
 from metrics.errors import WeightsError
 from metrics.features.base import FramePass, Loaded
-from metrics.features.pictures import normalised, uploaded
-from metrics.weights import load_pretrained, network_file, read_tensors, stated_config
+from metrics.features.preprocessing import normalised, uploaded
+from metrics.runtime.weights import load_pretrained, network_file, read_tensors, stated_config
 
 MEAN, STD = (0.485, 0.456, 0.406), (0.229, 0.224, 0.225)
 """Mean and standard deviation of ImageNet's channels. Source: facebookresearch/dino, `eval_knn.py`."""

@@ -10,14 +10,14 @@ import numpy as np
 from numpy.typing import NDArray
 
 from metrics.api import Frames
-from metrics.availability import find_torch_checkpoints, is_torch_installed
 from metrics.errors import SettingError
 from metrics.features.base import Arrays, FrameBuffer, Loaded, PreparingPass
-from metrics.features.rows import DeviceRows, FrameRows
+from metrics.features.buffers import DeviceRows, FrameRows
 from metrics.flow import deciding_library
 from metrics.flow.dis import DenseInverseSearch, Flow, Image, measure_motion, measure_warp_error
 from metrics.flow.raft import RELEASES
 from metrics.flow.resizing import resize_frame_array, resize_frames
+from metrics.runtime.availability import find_torch_checkpoints, is_torch_installed
 
 if TYPE_CHECKING:
     from torch import Tensor

@@ -18,7 +18,7 @@ from numpy.typing import NDArray
 from metrics.api import Frames
 from metrics.features.area_resize import downscale_area
 from metrics.features.base import Arrays, PreparingPass
-from metrics.features.rows import FrameRows
+from metrics.features.buffers import FrameRows
 
 THUMBNAIL = 16
 """Side of a thumbnail in pixels: small enough that codec noise averages out, large enough to tell poses apart."""

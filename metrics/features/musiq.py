@@ -15,8 +15,8 @@ from torch.nn import functional
 
 from metrics.api import Frames
 from metrics.features.base import FramePass, Loaded
-from metrics.features.pictures import uploaded
-from metrics.weights import load_weights, stated_config, weights_file
+from metrics.features.preprocessing import uploaded
+from metrics.runtime.weights import load_weights, stated_config, weights_file
 
 PATCH = 32
 """Side of a patch, pixels."""

@@ -16,7 +16,7 @@ from numpy.typing import NDArray
 from metrics.api import Frames
 from metrics.errors import WeightsError
 from metrics.features.base import Arrays, Loaded
-from metrics.features.rows import DeviceRows
+from metrics.features.buffers import DeviceRows
 
 HEIGHT, WIDTH = 27, 48
 """Size of the network's pictures, which are squashed to it. Source: Souček and Lokoč (arXiv:2008.04838), section 3."""

@@ -23,9 +23,9 @@ from torchvision.transforms.functional import InterpolationMode, center_crop, re
 
 from metrics.api import Frames
 from metrics.features.base import Arrays
-from metrics.features.pictures import normalised, uploaded
-from metrics.precision import full_float32
-from metrics.weights import load_weights, stated_config, weights_file
+from metrics.features.preprocessing import normalised, uploaded
+from metrics.runtime.precision import full_float32
+from metrics.runtime.weights import load_weights, stated_config, weights_file
 
 FRAMES, SIDE, PATCH = 8, 224, 14
 """Pictures that the network takes, their side and that of a patch in pixels."""

@@ -15,8 +15,8 @@ from metrics.flow import VBENCH_ESTIMATORS, deciding_library
 from metrics.flow.api import FlowEstimator, FlowPairs, FlowStream
 from metrics.flow.dis import DenseInverseSearch
 from metrics.flow.raft import FILES, RELEASES, load_raft, load_released_raft
-from metrics.quiet import without_logs
-from metrics.weights import identity_of
+from metrics.runtime.library_logging import without_logs
+from metrics.runtime.weights import identity_of
 
 if TYPE_CHECKING:
     from torch import Tensor

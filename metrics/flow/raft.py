@@ -9,9 +9,9 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any
 
-from metrics.availability import find_torch_checkpoints
 from metrics.errors import SettingError, WeightsError
-from metrics.weights import load_weights, read_tensors, released_file
+from metrics.runtime.availability import find_torch_checkpoints
+from metrics.runtime.weights import load_weights, read_tensors, released_file
 
 if TYPE_CHECKING:
     from torchvision.models import WeightsEnum
@@ -169,7 +169,7 @@ def released(network: str) -> WeightsEnum:
 
 
 def load_released_raft(network: str, weights: str = "") -> RAFT:
-    """Returns a released RAFT in evaluation mode; arguments as for `released` and `metrics.weights.released_file`."""
+    """Returns a released RAFT in evaluation mode; arguments as for `released` and `metrics.runtime.weights.released_file`."""
     release = RELEASES[network]
     fetch = f"run `python -m bench fetch {release.metric}` where there is a network, or " if release.metric else ""
     advice = (

@@ -20,7 +20,7 @@ from torch.nn import functional
 
 from metrics.errors import SettingError
 from metrics.flow.api import FlowPairs
-from metrics.precision import full_float32
+from metrics.runtime.precision import full_float32
 
 if TYPE_CHECKING:
     from torchvision.models.optical_flow import RAFT

@@ -19,7 +19,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from metrics.api import Frames
-from metrics.features.pictures import uploaded
+from metrics.features.preprocessing import uploaded
 
 if TYPE_CHECKING:
     import torch

@@ -18,7 +18,7 @@ from numpy.typing import NDArray
 from metrics.api import Frames
 from metrics.decoding import DEFAULT_FPS
 from metrics.features.base import Arrays, PreparingPass
-from metrics.features.rows import FrameRows
+from metrics.features.buffers import FrameRows
 from metrics.stability.sampling import FrameSampler, Image
 
 IMAGE_SIZE = 112

@@ -16,11 +16,11 @@ from metrics.api import Frames
 from metrics.decoding import DEFAULT_FPS
 from metrics.errors import WeightsError
 from metrics.features.base import Arrays
+from metrics.features.buffers import FrameRows
 from metrics.features.hub_models import folder_of
-from metrics.features.rows import FrameRows
+from metrics.runtime.weights import identity_of, load_pretrained
 from metrics.stability.sampling import SAMPLES_PER_SECOND, FrameSampler, Image
 from metrics.stability.variants import SIGLIP, SIGLIP_FILES, SIGLIP_REVISION, SIGLIP_SHA256
-from metrics.weights import identity_of, load_pretrained
 
 INPUT_SIZE = 224
 EMBEDDING_SIZE = 768

@@ -20,12 +20,12 @@ from dataclasses import dataclass, replace
 import numpy as np
 from numpy.typing import NDArray
 
+from metrics.alignment.clip import NO_DIRECTION, unit
 from metrics.api import Part, Score, metric, row_means
-from metrics.clip import NO_DIRECTION, unit
+from metrics.appearance.directional_change import one_way
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, listed
 from metrics.features.clip import ClipFeatures, ClipSettings
 from metrics.features.networks import DinoFeatures
-from metrics.one_way import one_way
 from metrics.per_frame import Columns, Windowed
 
 __all__ = ["DIGITS", "LAGS", "BackgroundConsistency", "SubjectConsistency", "consistency", "lag_curve", "similarities"]
@@ -87,7 +87,7 @@ class SubjectConsistency(_Consistency):
     frame above its lowest value so far, with its frame (sink collapse seen by DINO).
 
     Series (index i is frame i + 1): `previous` and `first`, cosines -1..1, which the value clamps at 0; and, for the
-    list of breaks alone, `one_way` (see `metrics.one_way`).
+    list of breaks alone, `one_way` (see `metrics.appearance.directional_change`).
 
     Attributes:
         weights: folder with `model.safetensors` of DINO ViT-B/16, or a `.pth` file.

@@ -19,8 +19,8 @@ from numpy.typing import NDArray
 
 from metrics.api import AssumedRate, Frames, MetricInfo, Part, Score, Series, mean_or_none, metric
 from metrics.features.base import Arrays, Loaded, listed
-from metrics.features.pictures import padded, uploaded
-from metrics.features.rows import DeviceRows
+from metrics.features.buffers import DeviceRows
+from metrics.features.preprocessing import padded, uploaded
 from metrics.flow import NO_FLOW, VBENCH_ESTIMATORS
 
 if TYPE_CHECKING:

@@ -18,8 +18,8 @@ from typing import ClassVar, Literal
 
 import numpy as np
 
+from metrics.alignment.clip import NO_DIRECTION
 from metrics.api import AssumedRate, Part, Score, Series, mean_or_none, metric
-from metrics.clip import NO_DIRECTION
 from metrics.errors import SettingError
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, listed
 from metrics.features.clip import ClipFeatures, ClipSettings

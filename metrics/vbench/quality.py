@@ -17,8 +17,8 @@ from pathlib import Path
 import numpy as np
 from numpy.typing import NDArray
 
+from metrics.alignment.clip import NO_DIRECTION, unit
 from metrics.api import Score, metric
-from metrics.clip import NO_DIRECTION, unit
 from metrics.errors import WeightsError
 from metrics.features.base import Arrays, Feature, FeaturePass, FeatureReader, VideoFacts
 from metrics.features.clip import ClipFeatures, ClipSettings
@@ -97,7 +97,7 @@ class AestheticQuality(ClipSettings, SeriesMean, FeatureReader):
     @cached_property
     def _linear(self) -> tuple[NDArray[np.float32], float]:
         """The head's weights [D] and its bias."""
-        from metrics.weights import read_tensors
+        from metrics.runtime.weights import read_tensors
 
         if not Path(self.head).is_file():
             raise WeightsError(

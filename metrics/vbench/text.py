@@ -11,8 +11,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
+from metrics.alignment.clip import NO_DIRECTION, unit
 from metrics.api import ChangingText, Part, Score, Series, StyledText, metric
-from metrics.clip import NO_DIRECTION, unit
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, listed
 from metrics.features.clip import ClipSettings
 from metrics.features.networks import ViClipFeatures

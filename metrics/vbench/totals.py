@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from types import MappingProxyType
 
-from metrics.totals import Formula
+from metrics.aggregation.totals import Formula
 
 __all__ = ["DIMENSIONS", "LONG", "QUALITY", "SEMANTIC", "weighted"]
 

@@ -123,7 +123,7 @@ def test_a_plugin_named_degradation_keeps_its_own_settings(tmp_path):
     plugin.write_text(
         "from dataclasses import dataclass\n"
         "from metrics.api import metric\n"
-        "from metrics.exposure import Exposure\n"
+        "from metrics.appearance.exposure import Exposure\n"
         "@metric(name='degradation', title='Mine', unit='', better='lower', version='1')\n"
         "@dataclass\n"
         "class Mine(Exposure):\n"

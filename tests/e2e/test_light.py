@@ -81,7 +81,7 @@ def test_the_full_installation_does_not_import_torch_to_find_weights_missing(vid
     line = [sys.executable, "-X", "importtime", "-m", "bench", "score", "new", "--prompts", "a fox", "--out", "full"]
     scored = subprocess.run(line, cwd=videos, env=environment, capture_output=True, text=True, check=True)
     imported = {line.rpartition("|")[2].strip() for line in scored.stderr.splitlines()}
-    assert "metrics.availability" in imported
+    assert "metrics.runtime.availability" in imported
     assert "torch" not in imported
     (note,) = (line for line in scored.stderr.splitlines() if "bench fetch mawe clip" in line)
     assert "the motion floor of stillness" in note

@@ -19,7 +19,7 @@ from bench.execution.check import sample_start
 from generators.api import Frames, Request
 from metrics.features.flow_statistics import FlowStatisticsPass
 from metrics.flow.raft_streaming import RaftFlow
-from metrics.precision import full_float32
+from metrics.runtime.precision import full_float32
 from tests.parity.goldens import official_mawe
 
 pytestmark = pytest.mark.skipif(not torch.cuda.is_available(), reason="no GPU on this machine")

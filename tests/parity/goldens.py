@@ -14,7 +14,7 @@ from diffusers.models.transformers.transformer_temporal import TransformerTempor
 from safetensors.torch import load_file
 from torch import Tensor, nn
 
-from metrics.mawe import Mawe
+from metrics.motion.mawe import Mawe
 from tests.conftest import golden
 
 

@@ -9,10 +9,10 @@ import pytest
 import torch
 
 from metrics import score
-from metrics.chunk_discontinuity import ChunkDiscontinuity
-from metrics.colour_drift import ColourDrift
+from metrics.appearance.color_drift import ColourDrift
 from metrics.flow.api import FlowPairs
-from metrics.motion_drift import MotionDrift
+from metrics.motion.chunk_discontinuity import ChunkDiscontinuity
+from metrics.motion.motion_drift import MotionDrift
 from tests.conftest import golden
 
 GOLDEN = golden("fidelity", travels=False)

@@ -9,9 +9,10 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from metrics import WeightsError, fidelity, score
+from metrics import WeightsError, score
 from metrics.decoding import reader
-from metrics.fidelity import ALEXNET, IDENTICAL, Fidelity, Lpips, Psnr, Ssim
+from metrics.reference import fidelity
+from metrics.reference.fidelity import ALEXNET, IDENTICAL, Fidelity, Lpips, Psnr, Ssim
 from tests.conftest import golden
 from tests.parity.quality_networks import fill_quality
 
@@ -85,7 +86,7 @@ def alexnet(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.mark.parametrize("name", ["equal", "noisy", "hue", "jump"])
 def test_lpips_is_that_of_its_authors(name: str, alexnet: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("metrics.weights.sha256_of", lambda path: "7be5be79")
+    monkeypatch.setattr("metrics.runtime.weights.sha256_of", lambda path: "7be5be79")
     expected = VALUES["pairs"][name]
     value, distances, _ = scored(name, Lpips(str(REFERENCE), weights=str(alexnet)))
     np.testing.assert_allclose(distances, expected["per_frame"]["lpips_alex"], atol=1e-6)

@@ -14,9 +14,9 @@ from generators.mini.faults import Fault, FaultyClip
 from generators.mini.grammar import parse
 from generators.mini.renderer import FPS, Clip
 from generators.weights import resolve_weights
+from metrics.continuity.scuts import SceneCuts
 from metrics.flow.warping import pair_numbers
 from metrics.scoring import VideoScorer
-from metrics.scuts import SceneCuts
 
 TOOLS = instruments()
 SCENE = parse("a striped red square sliding left and right on sand, the camera pans left")

@@ -9,7 +9,7 @@ from open_clip.transform import PreprocessCfg, image_transform_v2
 from PIL import Image
 from safetensors.torch import save_file
 
-from metrics.clip import ClipScore
+from metrics.alignment.clip import ClipScore
 from tests.conftest import golden
 from tests.parity.clips import named, read_clip
 

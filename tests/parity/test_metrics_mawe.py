@@ -13,7 +13,7 @@ from metrics.features.flow_statistics import FlowStatisticsPass
 from metrics.flow.raft_streaming import RaftFlow
 from metrics.flow.resizing import resize_frames
 from metrics.flow.warping import forward_warp, pair_numbers
-from metrics.mawe import Mawe
+from metrics.motion.mawe import Mawe
 from tests.conftest import golden
 from tests.parity.clips import named, read_clip
 from tests.parity.goldens import official_mawe

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from metrics.scuts import SceneCuts
+from metrics.continuity.scuts import SceneCuts
 from tests.conftest import golden, handed
 from tests.parity.clips import read_clip
 

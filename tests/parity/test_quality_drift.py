@@ -7,8 +7,8 @@ from itertools import pairwise
 import numpy as np
 import pytest
 
-from metrics.drift import DRIFTS, segment_starts, vde
-from metrics.helios import eight_frames_at_both_ends, rating
+from metrics.aggregation.drift import DRIFTS, segment_starts, vde
+from metrics.aggregation.helios import eight_frames_at_both_ends, rating
 from tests.conftest import golden
 from tests.parity.clips import named
 

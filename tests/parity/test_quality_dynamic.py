@@ -9,7 +9,7 @@ import torch
 from torchvision.models.optical_flow import raft_large
 
 from metrics.decoding import probe, read_frames
-from metrics.features.pictures import padded
+from metrics.features.preprocessing import padded
 from metrics.flow.estimators import VBENCH_UPDATES
 from metrics.flow.raft_streaming import RaftFlow
 from metrics.vbench.dynamic_degree import (

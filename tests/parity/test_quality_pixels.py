@@ -5,9 +5,9 @@ import json
 import numpy as np
 import pytest
 
+from metrics.appearance.exposure import Exposure
+from metrics.continuity.repetition import SinkCollapse, lag_distances, norepeat
 from metrics.decoding import probe
-from metrics.exposure import Exposure
-from metrics.repetition import SinkCollapse, lag_distances, norepeat
 from metrics.scoring import VideoScorer
 from metrics.vbench.flickering import Flickering
 from tests.conftest import golden

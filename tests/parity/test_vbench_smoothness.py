@@ -9,7 +9,7 @@ from safetensors.torch import load_file
 
 from metrics.features.amt import Step
 from metrics.features.networks import InterpolationErrors
-from metrics.features.pictures import padded
+from metrics.features.preprocessing import padded
 from metrics.scoring import VideoScorer
 from metrics.vbench.smoothness import MotionSmoothness
 from tests.conftest import golden

@@ -6,7 +6,7 @@ import numpy as np
 import psutil
 import pytest
 
-from metrics.mawe import Mawe
+from metrics.motion.mawe import Mawe
 from metrics.scoring import VideoScorer
 
 

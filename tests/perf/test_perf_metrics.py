@@ -11,10 +11,10 @@ import pytest
 import torch
 from torchvision.models.optical_flow import raft_large
 
+from metrics.continuity.scuts import SceneCuts
 from metrics.flow.raft_streaming import RaftFlow
 from metrics.flow.resizing import resize_frames
 from metrics.flow.warping import pair_numbers
-from metrics.scuts import SceneCuts
 from tests.parity.goldens import official_mawe
 from tests.perf.arithmetic import operations
 

@@ -18,16 +18,16 @@ import torch
 from safetensors.torch import save_file
 from torchvision.models.optical_flow import raft_large
 
-from metrics.exposure import Exposure
+from metrics.appearance.exposure import Exposure
+from metrics.continuity.repetition import Repetition, SinkCollapse
+from metrics.continuity.scuts import SceneCuts
 from metrics.features.clip import ClipFeatures
 from metrics.features.dino import VisionTransformer
 from metrics.features.networks import DinoFeatures
 from metrics.flow.estimators import VBENCH_UPDATES
 from metrics.flow.raft_streaming import RaftFlow
-from metrics.repetition import Repetition, SinkCollapse
+from metrics.motion.stillness import Stillness
 from metrics.scoring import VideoScorer
-from metrics.scuts import SceneCuts
-from metrics.stillness import Stillness
 from metrics.vbench.consistency import SubjectConsistency
 from metrics.vbench.flickering import Flickering
 

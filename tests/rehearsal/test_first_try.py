@@ -26,7 +26,7 @@ from bench.store.store import Store
 from generators.video_files import write_clip
 from generators.weights import weights_table
 from metrics.decoding import read_frames
-from metrics.named import GROUPS
+from metrics.registry import GROUPS
 from tests import tiny_modern
 from tests.hub import Hub, hub_of
 from tests.rehearsal.pipelines import checker_files, layouts, pipeline_files

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-import metrics.named
+import metrics.registry
 from bench import load
 from bench.config.catalog import FIRST_NAMES, find_plugins
 from bench.config.profile import load_profile
@@ -50,7 +50,7 @@ def test_profile_section_wins_over_a_later_method():
 def test_installed_metric_wins_over_a_later_name_only(monkeypatch):
     installed = [EntryPoint(name, "their_package:Metric", "bench.metrics") for name in ("degradation", "mawe")]
     monkeypatch.setattr(metrics.named, "announced", lambda group: installed)
-    found = metrics.named.metric_entry_points()
+    found = metrics.registry.metric_entry_points()
     assert found["degradation"].value == "their_package:Metric"
     assert found["mawe"].value == metrics.BUILT_IN["mawe"]
 

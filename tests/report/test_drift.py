@@ -17,8 +17,8 @@ from bench.store.external import ASSUMED_RATE
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import SCHEMA, RunInfo
 from generators.api import TextChange
-from metrics.clip import ClipScore
-from metrics.drift import DRIFTS
+from metrics.aggregation.drift import DRIFTS
+from metrics.alignment.clip import ClipScore
 from metrics.vbench.consistency import SubjectConsistency
 from metrics.vbench.dynamic_degree import DynamicDegree
 from tests.reports import report_of

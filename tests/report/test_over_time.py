@@ -26,7 +26,7 @@ from bench.rendering.figures import (
 from bench.rendering.folder import ReportFolder
 from bench.store.records import Record, StoredScore
 from bench.store.store import Store
-from metrics.drift import PREFIXES
+from metrics.aggregation.drift import PREFIXES
 from tests.report.sample import NUM_FRAMES, PLUGIN, PROMPTS, read_csv, record, run_info
 from tests.reports import report_of
 

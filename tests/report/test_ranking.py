@@ -40,8 +40,8 @@ from bench.store.records import Record, StoredScore
 from bench.store.run_info import SCHEMA, RunInfo
 from bench.validate.instruments import MEASUREMENTS
 from generators.api import MethodInfo
+from metrics.alignment.clip import ClipScore
 from metrics.api import MetricInfo, metric
-from metrics.clip import ClipScore
 from tests.conftest import REPOSITORY
 from tests.reports import report_of, sources_of
 

@@ -9,17 +9,17 @@ import numpy as np
 import pytest
 import torch
 
+from metrics.alignment.clip import ClipScore
 from metrics.api import Score
-from metrics.clip import ClipScore
+from metrics.appearance.exposure import Exposure
+from metrics.continuity.scuts import SceneCuts
 from metrics.decoding import VideoReader
-from metrics.decoding.ahead import read_ahead
+from metrics.decoding.prefetch import read_ahead
 from metrics.errors import VideoError
-from metrics.exposure import Exposure
 from metrics.features.base import FeatureReader, PreparingPass
 from metrics.files import score_file
-from metrics.mawe import Mawe
+from metrics.motion.mawe import Mawe
 from metrics.scoring import VideoScorer
-from metrics.scuts import SceneCuts
 from tests.small_metrics import CLIP
 from tests.unit.test_metrics_video import picture_frames, write
 

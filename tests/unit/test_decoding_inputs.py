@@ -118,7 +118,7 @@ def test_rates_are_stated_or_said_to_be_unknown(name: str, rate: float | None) -
 
 def test_scuts_counts_frames_whatever_their_times() -> None:
     """The rule: scenes of 15 frames, never of half a second, so the same frames at another rate have the same cuts."""
-    from metrics.scuts import SceneCuts
+    from metrics.continuity.scuts import SceneCuts
 
     cuts = []
     for name in ("vfr_cuts.mkv", "cfr_cuts.mkv"):

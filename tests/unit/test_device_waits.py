@@ -14,12 +14,12 @@ from safetensors.torch import save_file
 from baselines.networks.ddim import ddim_sample, respaced_schedule
 from baselines.opensora_plan.continuation import denoise
 from generators.streaming_t2v.method import StreamingT2VRefined
-from metrics.clip import ClipScore
+from metrics.alignment.clip import ClipScore
 from metrics.features.musiq import patch_tokens
 from metrics.features.viclip import Sizes, ViClip
-from metrics.mawe import Mawe
+from metrics.motion.mawe import Mawe
+from metrics.motion.stillness import Stillness
 from metrics.scoring import VideoScorer
-from metrics.stillness import Stillness
 from metrics.vbench.consistency import SubjectConsistency
 from metrics.vbench.dynamic_degree import DynamicDegree
 from metrics.vbench.text import OverallConsistency

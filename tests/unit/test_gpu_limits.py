@@ -5,8 +5,8 @@ import pytest
 import torch
 from transformers import Dinov2Config, Dinov2Model
 
+from metrics.features.buffers import DeviceRows
 from metrics.features.dino import load_dino
-from metrics.features.rows import DeviceRows
 from metrics.flow import raft_streaming
 from metrics.flow.raft import RAFT_MINI, build_raft
 from tests import pretended_gpu as simulation

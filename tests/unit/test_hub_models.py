@@ -27,8 +27,8 @@ import bench
 from bench.cli import main
 from generators.video_files import write_clip
 from metrics import SettingError, WeightsError, score_frames
+from metrics.alignment.clip import ClipScore
 from metrics.api import StyledText
-from metrics.clip import ClipScore
 from metrics.vbench.text import AppearanceStyle
 from tests.hub import Hub, hub_of
 from tests.small_metrics import CLIP

@@ -11,7 +11,7 @@ import pytest
 from bench.errors import ConfigError
 from bench.store.files import read_json, write_json
 from bench.videos.manifest import VideoEntry, read_manifest
-from metrics.natural_order import natural_order
+from metrics.decoding.natural_order import natural_order
 from tests.conftest import handed
 
 ODD = 'a red ball,\nthen a "blue" one\u2028\x85\v\f and 😀'

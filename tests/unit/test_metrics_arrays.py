@@ -17,12 +17,12 @@ from bench.config.profile import load_profile
 from bench.store.ffv1 import VideoWriter
 from generators.weights import resolve_weights
 from metrics import Score, SettingError, VideoError, WeightsError, score, score_frames
+from metrics.alignment.clip import ClipScore
 from metrics.api import AssumedRate, ChangingText
-from metrics.clip import ClipScore
 from metrics.features.base import Feature
 from metrics.features.networks import DinoFeatures, MusiqScores
-from metrics.mawe import Mawe
-from metrics.named import metric_entry_points
+from metrics.motion.mawe import Mawe
+from metrics.registry import metric_entry_points
 from metrics.vbench.dynamic_degree import DynamicDegree
 from tests.conftest import handed
 

@@ -4,19 +4,19 @@ import numpy as np
 import pytest
 import torch
 
+from metrics.aggregation.drift import DRIFTS, why_undefined
+from metrics.alignment.clip import ClipScore
 from metrics.api import AssumedRate, StyledText
-from metrics.clip import ClipScore
-from metrics.drift import DRIFTS, why_undefined
+from metrics.appearance.exposure import Exposure
+from metrics.continuity.seams import Seams
 from metrics.errors import SettingError
-from metrics.exposure import Exposure
 from metrics.features.base import VideoFacts
 from metrics.features.clip import ClipFeatures
 from metrics.features.flow_statistics import FlowStatistics
 from metrics.features.frame_statistics import FrameStatistics
 from metrics.flow.api import FlowPairs
-from metrics.mawe import Mawe
+from metrics.motion.mawe import Mawe
 from metrics.scoring import VideoScorer
-from metrics.seams import Seams
 from metrics.vbench.consistency import BackgroundConsistency, SubjectConsistency
 from metrics.vbench.dynamic_degree import DynamicDegree
 from metrics.vbench.long import BackgroundConsistencyLong, SubjectConsistencyLong

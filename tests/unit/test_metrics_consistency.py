@@ -9,7 +9,7 @@ from safetensors.torch import save_file
 from transformers import Dinov2Config, Dinov2ForImageClassification, Dinov2Model
 
 from generators.weights import resolve_weights
-from metrics.drift import DRIFTS, window_of
+from metrics.aggregation.drift import DRIFTS, window_of
 from metrics.errors import WeightsError
 from metrics.features.base import VideoFacts
 from metrics.features.dino import VisionTransformer, load_dino, position_table, sizes_of

@@ -3,11 +3,11 @@
 import numpy as np
 import pytest
 
-from metrics.clip import ClipScore
-from metrics.drift import DRIFTS, vde, vde_even, window_of
-from metrics.scuts import SceneCuts
-from metrics.seams import Seams
-from metrics.tcuts import TransNetCuts, cut_boundaries
+from metrics.aggregation.drift import DRIFTS, vde, vde_even, window_of
+from metrics.alignment.clip import ClipScore
+from metrics.continuity.scuts import SceneCuts
+from metrics.continuity.seams import Seams
+from metrics.continuity.tcuts import TransNetCuts, cut_boundaries
 
 
 def drift(name, series, fps=10.0):

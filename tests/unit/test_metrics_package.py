@@ -46,7 +46,7 @@ def test_metric_classes_import_without_heavy_libraries():
 def test_kept_features_are_named_without_torch():
     code = (
         "import sys\n"
-        "from metrics.mawe import Mawe\n"
+        "from metrics.motion.mawe import Mawe\n"
         "(flow,) = Mawe(flow='mini', flow_weights='nowhere').features()\n"
         "print('mini' in flow.identity(''), 'torch' in sys.modules)"
     )

@@ -4,11 +4,11 @@ import numpy as np
 import pytest
 import torch
 
-from metrics.drift import DRIFTS
+from metrics.aggregation.drift import DRIFTS
+from metrics.appearance.exposure import Exposure
+from metrics.continuity.repetition import Repetition, SinkCollapse
 from metrics.errors import SettingError
-from metrics.exposure import Exposure
 from metrics.flow.api import FlowPairs
-from metrics.repetition import Repetition, SinkCollapse
 from metrics.scoring import VideoScorer
 from metrics.vbench.flickering import Flickering
 

@@ -7,7 +7,7 @@ import torch
 from metrics import score_frames
 from metrics.flow.raft import RAFT_MINI, build_raft
 from metrics.flow.raft_streaming import RaftFlow
-from metrics.precision import full_float32
+from metrics.runtime.precision import full_float32
 
 BACKENDS = torch.backends
 OWNERS = (

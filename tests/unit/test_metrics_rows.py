@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from metrics.features.rows import FrameRows
+from metrics.features.buffers import FrameRows
 
 
 @pytest.mark.parametrize("step", [1, 7, 50])

@@ -14,20 +14,20 @@ from hypothesis import strategies as st
 from PIL import Image
 from safetensors.torch import save_file
 
+from metrics.alignment.clip import ClipScore
 from metrics.api import Score, mean_or_none, metric
-from metrics.clip import ClipScore
+from metrics.continuity.scuts import SceneCuts
+from metrics.continuity.seams import Seams
 from metrics.errors import SettingError, WeightsError
 from metrics.features.clip import ClipFeatures
 from metrics.features.frame_statistics import FRAME_COLUMNS, FrameStatistics
 from metrics.features.networks import DinoFeatures, MusiqScores
 from metrics.flow.raft import RAFT_MINI, build_raft, save_raft
-from metrics.mawe import Mawe
+from metrics.motion.mawe import Mawe
+from metrics.motion.stillness import Stillness
+from metrics.runtime.weights import read_tensors
 from metrics.scoring import VideoScorer
-from metrics.scuts import SceneCuts
-from metrics.seams import Seams
-from metrics.stillness import Stillness
 from metrics.vbench.flickering import Flickering
-from metrics.weights import read_tensors
 
 TINY_CLIP = {
     "embed_dim": 16,
@@ -201,7 +201,7 @@ def test_one_frame_gives_no_value_but_reasons(everything):
 
 
 def test_one_bad_pair_shows_in_the_parts():
-    from metrics.mawe import _counts, _readings
+    from metrics.motion.mawe import _counts, _readings
 
     pairs = {
         "warp_error": np.float32([4, 4, 0, 0]),

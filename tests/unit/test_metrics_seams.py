@@ -3,14 +3,14 @@
 import numpy as np
 import pytest
 
-from metrics.clip import ClipScore
-from metrics.drift import first_and_last_5s, theil_sen, window_of
+from metrics.aggregation.drift import first_and_last_5s, theil_sen, window_of
+from metrics.alignment.clip import ClipScore
+from metrics.continuity.seam_search import guess_boundaries
+from metrics.continuity.seams import Seams
 from metrics.features.cache import FeatureCache
 from metrics.files import score_file
+from metrics.motion.stillness import Stillness, repetition
 from metrics.scoring import VideoScorer
-from metrics.seam_search import guess_boundaries
-from metrics.seams import Seams
-from metrics.stillness import Stillness, repetition
 from tests.conftest import handed
 
 WITHOUT_CLIP = Seams(flow="dis", size=128, clip_model="")

@@ -9,8 +9,8 @@ import pytest
 import torch
 
 from generators.weights import resolve_weights
+from metrics.alignment.clip import ClipScore
 from metrics.api import ChangingText, StyledText
-from metrics.clip import ClipScore
 from metrics.errors import WeightsError
 from metrics.features import viclip
 from metrics.features.networks import ViClipFeatures

@@ -2,7 +2,7 @@
 
 import pytest
 
-from metrics.totals import Formula, totals
+from metrics.aggregation.totals import Formula, totals
 from metrics.vbench.totals import DIMENSIONS, LONG, SEMANTIC, weighted
 from tests.vbench_totals import final_scores
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from metrics.named import BUILT_IN, GROUPS
-from metrics.vbench_scale import RANGES, final_scale
+from metrics.registry import BUILT_IN, GROUPS
+from metrics.vbench.scale import RANGES, final_scale
 
 
 def test_every_dimension_of_the_group_has_a_range():

@@ -12,13 +12,13 @@ import pytest
 from PIL import Image
 
 import metrics
+from metrics.continuity.scuts import SceneCuts
 from metrics.decoding import DEFAULT_FPS, Probe, probe, read_frames
 from metrics.errors import VideoError
 from metrics.features.cache import FeatureCache, content_hash, default_folder
 from metrics.features.flow_statistics import FlowStatistics
 from metrics.files import score_file
-from metrics.mawe import Mawe
-from metrics.scuts import SceneCuts
+from metrics.motion.mawe import Mawe
 from tests.conftest import handed
 
 

@@ -4,12 +4,12 @@ import numpy as np
 import pytest
 
 from bench.analysis.over_time.windows import WindowReader
+from metrics.alignment.clip import ClipScore
 from metrics.api import ManyVideos
-from metrics.clip import ClipScore
-from metrics.exposure import Exposure
-from metrics.mawe import Mawe
-from metrics.repetition import SinkCollapse
-from metrics.stillness import Stillness
+from metrics.appearance.exposure import Exposure
+from metrics.continuity.repetition import SinkCollapse
+from metrics.motion.mawe import Mawe
+from metrics.motion.stillness import Stillness
 from metrics.vbench.consistency import SubjectConsistency
 from metrics.vbench.flickering import Flickering
 from metrics.vbench.quality import AestheticQuality, ImagingQuality

@@ -19,13 +19,14 @@ from bench.grid.task import Wanted
 from bench.store.cell import Cell
 from bench.store.records import Record
 from generators.weights.locations import torch_checkpoints
-from metrics import availability, score_frames
+from metrics import score_frames
+from metrics.continuity.seams import Seams
 from metrics.errors import WeightsError
 from metrics.features.flow_statistics import DisStatisticsPass, FlowStatisticsPass
 from metrics.flow.estimators import load_estimator
 from metrics.flow.raft import RELEASES, released
-from metrics.seams import Seams
-from metrics.stillness import Stillness
+from metrics.motion.stillness import Stillness
+from metrics.runtime import availability
 
 TEXTURE = np.random.default_rng(0).integers(0, 256, (12, 16, 3), np.uint8).repeat(4, axis=0).repeat(4, axis=1)
 FRAMES = np.stack([np.roll(TEXTURE, shift, axis=1) for shift in (0, 1, 2, 2, 9, 10, 11, 13, 14)])

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from metrics import MetricError, PerFrame, metric, score_frames
-from metrics.drift import DRIFTS, window_of
+from metrics.aggregation.drift import DRIFTS, window_of
 
 
 @metric(name="grey", title="Grey", unit="0..255", better="lower", version="1")

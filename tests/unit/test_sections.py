@@ -23,8 +23,8 @@ from bench.grid.grid import Grid, plan, run_info, run_name
 from bench.store.records import Record
 from bench.videos.prompt_lists import load_prompts
 from generators.api import MethodInfo, Request, TextChange
+from metrics.alignment.clip import ClipScore
 from metrics.api import ChangingText
-from metrics.clip import ClipScore
 from metrics.features.base import VideoFacts
 
 WAN = 'class = "diffusers_video"\npipeline = "WanImageToVideoPipeline"\nweights = "w"\n'

@@ -22,9 +22,9 @@ from bench.validate.pages import Tables, write_pages
 from bench.validate.verdicts import answers
 from generators.mini.faults import STRENGTH_UNITS
 from metrics import BUILT_IN
-from metrics.drift import DRIFTS
-from metrics.scuts import LOOK_AROUND, MIN_SCENE_LEN, SceneCuts
-from metrics.stillness import Stillness
+from metrics.aggregation.drift import DRIFTS
+from metrics.continuity.scuts import LOOK_AROUND, MIN_SCENE_LEN, SceneCuts
+from metrics.motion.stillness import Stillness
 from tests.conftest import REPOSITORY
 from tests.unit.test_validate_ranks import answer_of
 

@@ -18,8 +18,8 @@ from metrics.api import AssumedRate, Metric
 from metrics.errors import WeightsError, networks_for
 from metrics.features.networks import transnet_version
 from metrics.files import ScoredFile, score_file
-from metrics.named import chosen_metrics
-from metrics.stillness import Stillness
+from metrics.motion.stillness import Stillness
+from metrics.registry import chosen_metrics
 
 MEASURED = ("scuts", "exposure", "collapse")
 """Metrics without weights whose series show breaks, beside `stillness` without its flow."""

@@ -25,8 +25,16 @@ import numpy as np
 from bench.analysis.statistics import Array
 from bench.store.external import stated_rate
 from bench.store.records import Record, StoredScore
+from metrics.aggregation.drift import (
+    DRIFTS,
+    PREFIXES,
+    WindowValue,
+    frames_of_5s,
+    segment_starts,
+    theil_sen,
+    window_value,
+)
 from metrics.api import ManyVideos, Metric, Series
-from metrics.drift import DRIFTS, PREFIXES, WindowValue, frames_of_5s, segment_starts, theil_sen, window_value
 from metrics.per_frame import Windowed
 
 LOCAL_FRAMES = 16
@@ -200,7 +208,7 @@ def readings(reader: WindowReader, videos: int, layout: Layout, prefixes: Sequen
 
     "prefix": the first n frames; "sliding": windows of `LOCAL_FRAMES`; "own": all but the shared first chunk; "first",
     "last" and "change": both ends and their difference; "slope": per 100 frames, through the sliding windows;
-    "segment"; and each definition of `metrics.drift.DRIFTS` by its name.
+    "segment"; and each definition of `metrics.aggregation.drift.DRIFTS` by its name.
 
     Args:
         reader: of the metric.

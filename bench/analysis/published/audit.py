@@ -20,7 +20,7 @@ from bench.analysis.published.printed_tables import numbers_of
 from bench.config.messages import some_of
 from bench.config.protocol import Protocol
 from bench.errors import ConfigError
-from metrics.totals import totals
+from metrics.aggregation.totals import totals
 
 WRONG = "does not come out"
 

@@ -25,7 +25,7 @@ from bench.store.external import stated_rate
 from bench.store.records import Record
 from bench.store.run_info import RunInfo
 from bench.videos.known_lists import list_fingerprint
-from metrics.helios import THRESHOLDS
+from metrics.aggregation.helios import THRESHOLDS
 from metrics.vbench.totals import DIMENSIONS
 
 NEAR = 0.02

@@ -23,10 +23,10 @@ from bench.config.profile import load_profile
 from bench.config.prompt import DIMENSION
 from bench.config.protocol import Column, Protocol, protocol_of, read_protocol
 from bench.store.run_info import settings_of_runs
+from metrics.aggregation.drift import DRIFTS
+from metrics.aggregation.helios import THRESHOLDS, rating
+from metrics.aggregation.totals import totals
 from metrics.api import MetricInfo
-from metrics.drift import DRIFTS
-from metrics.helios import THRESHOLDS, rating
-from metrics.totals import totals
 from metrics.vbench.totals import DIMENSIONS
 
 MOVING = "moving"

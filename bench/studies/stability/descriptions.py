@@ -6,9 +6,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 from bench.errors import ConfigError
+from metrics.runtime.weights import load_pretrained
 from metrics.stability.siglip import find_checkpoint
 from metrics.stability.siglip_changes import DESCRIPTIONS
-from metrics.weights import load_pretrained
 
 TEXT_LENGTH = 64
 """SigLIP was trained on texts that are padded to this many tokens."""

@@ -14,12 +14,12 @@ from metrics.decoding import VideoReader
 from metrics.features.base import VideoFacts
 from metrics.features.cache import FeatureCache, KeptFeatures, content_hash
 from metrics.files import score_file
-from metrics.named import chosen_metrics
+from metrics.motion.stillness import Stillness
+from metrics.registry import chosen_metrics
 from metrics.scoring import VideoScorer
 from metrics.stability.degradation import Degradation, VideoChanges
 from metrics.stability.pixel_changes import Curve
 from metrics.stability.stagnation import measure_similarity
-from metrics.stillness import Stillness
 
 BASELINES = ("exposure", "color_drift", "scuts", "flickering", "collapse", "repetition")
 """With `stillness`, the other metrics that need no weights, optical flow, chunk boundaries or reference video."""

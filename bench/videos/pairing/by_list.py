@@ -14,7 +14,7 @@ from bench.videos.lines import is_file
 from bench.videos.names import letters, runs_of
 from bench.videos.pairing.types import BY_LIST, Listing, Pairing, Videos
 from bench.videos.timed_texts import whole_number
-from metrics.decoding.pictures import PICTURES
+from metrics.decoding.images import PICTURES
 
 Key = TypeVar("Key")
 

@@ -12,7 +12,7 @@ from bench.videos.pairing.ambiguity import question
 from bench.videos.pairing.by_list import id_columns
 from bench.videos.pairing.numbers import LARGEST_SAMPLE, NumberField, follows_shared_number, number_fields
 from bench.videos.pairing.types import IN_ORDER, Listing, Pairing, Videos
-from metrics.natural_order import natural_order
+from metrics.decoding.natural_order import natural_order
 
 _TIMESTAMP = re.compile(
     rf"(?<!\d)(?:{DATE}[-_. T]*[0-2]\d[-_.:h]?[0-5]\d(?:[-_.:m]?[0-5]\d)?|1\d{{9}})(?:\.\d+)?(?!\d)"

@@ -21,7 +21,7 @@ from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.execution.fidelity import compare
 from bench.store.records import Record, StoredScore
-from metrics.fidelity import IDENTICAL, NO_REFERENCE, Psnr
+from metrics.reference.fidelity import IDENTICAL, NO_REFERENCE, Psnr
 from tests.tiny_grid import call
 
 TEXTURE = np.random.default_rng(0).integers(0, 200, (32, 48, 3), dtype=np.uint8)

@@ -13,7 +13,7 @@ from bench.execution import reference_phase
 from bench.execution.executors.pool import Pool
 from bench.execution.executors.processes import OneProcess
 from bench.store.ffv1 import VideoWriter
-from metrics.fidelity import Psnr
+from metrics.reference.fidelity import Psnr
 from tests.tiny_grid import call
 
 RIGHT_PARTNER = pytest.approx(10 * np.log10(255**2 / 4))

@@ -15,7 +15,7 @@ from __future__ import annotations
 import numpy as np
 from numpy.typing import NDArray
 
-from metrics.drift import portion
+from metrics.aggregation.drift import portion
 
 SHADES = 6
 """Shades of each channel that a palette tells apart."""

@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
+from metrics.decoding.natural_order import natural_order
 from metrics.decoding.sources import Condition, Picture, refuse_large
 from metrics.errors import VideoError
-from metrics.natural_order import natural_order
 
 if TYPE_CHECKING:
     from PIL.Image import Image

@@ -24,8 +24,8 @@ from typing import Literal
 import numpy as np
 from numpy.typing import NDArray
 
+from metrics.aggregation.helios import eight_frames_at_both_ends
 from metrics.api import Metric, Series
-from metrics.helios import eight_frames_at_both_ends
 
 __all__ = [
     "DRIFTS",

@@ -25,9 +25,9 @@ from numpy.typing import NDArray
 from metrics.api import BESIDE, AssumedRate, Frames, Part, Score, metric
 from metrics.errors import WeightsError
 from metrics.features.base import FrameBuffer, batches
-from metrics.features.rows import FrameRows
+from metrics.features.buffers import FrameRows
 from metrics.per_frame import FRAMES_AT_ONCE, SeriesMean
-from metrics.weights import read_tensors, released_file
+from metrics.runtime.weights import read_tensors, released_file
 
 if TYPE_CHECKING:
     import torch

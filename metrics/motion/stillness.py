@@ -19,11 +19,11 @@ import numpy as np
 from numpy.typing import NDArray
 
 from metrics.api import Part, Score, metric
-from metrics.availability import OMITTED, OptionalPart
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, listed
 from metrics.features.flow_statistics import FlowSettings
 from metrics.features.frame_statistics import FrameStatistics, frame_columns
 from metrics.per_frame import SeriesMean
+from metrics.runtime.availability import OMITTED, OptionalPart
 
 __all__ = [
     "FLOOR_PERCENTILE",

@@ -10,9 +10,9 @@ from functools import lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from metrics.availability import find_torch_checkpoints
 from metrics.errors import WeightsError
-from metrics.quiet import quiet_transformers
+from metrics.runtime.availability import find_torch_checkpoints
+from metrics.runtime.library_logging import quiet_transformers
 
 if TYPE_CHECKING:
     from torch import Tensor, nn

@@ -23,15 +23,15 @@ from typing import ClassVar
 import numpy as np
 from numpy.typing import NDArray
 
+from metrics.alignment.clip import NO_DIRECTION, unit
 from metrics.api import Part, Score, Series, mean_or_none, metric
-from metrics.availability import OMITTED, OptionalPart
-from metrics.clip import NO_DIRECTION, unit
+from metrics.continuity.seam_search import guess_boundaries
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, listed
 from metrics.features.clip import ClipFeatures
 from metrics.features.flow_statistics import FlowSettings
 from metrics.features.frame_statistics import FrameStatistics, frame_columns
 from metrics.flow import NO_FLOW
-from metrics.seam_search import guess_boundaries
+from metrics.runtime.availability import OMITTED, OptionalPart
 
 __all__ = ["FLOORS", "LUMA", "Seams", "Signals", "contrasts", "pair_signals"]
 

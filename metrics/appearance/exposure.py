@@ -18,12 +18,12 @@ from dataclasses import dataclass
 import numpy as np
 from numpy.typing import NDArray
 
+from metrics.aggregation.drift import portion
 from metrics.api import AssumedRate, Part, Score, metric, row_means
-from metrics.colour_course import colour_course
-from metrics.drift import portion
+from metrics.appearance.color_trajectory import colour_course
+from metrics.appearance.directional_change import one_way, palettes
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, listed
 from metrics.features.frame_statistics import DETAIL, EXPOSURE, LUMA, FrameStatistics, frame_columns
-from metrics.one_way import one_way, palettes
 from metrics.per_frame import Columns, Windowed
 
 __all__ = ["COLUMNS", "COUNTED", "DIGITS", "Exposure", "changes"]
@@ -61,7 +61,7 @@ class Exposure(Windowed, FeatureReader):
     Series, one value per frame: `luma`, `saturation`, `clipped_high`, `clipped_low`, `contrast`; and, for the list of
     breaks alone, `brightness`, `warmth` (red minus blue) and `tint` (green minus the mean of both) of the
     `colour_course`, `mean_warmth` and `mean_tint` of the whole picture, `edge_width` in pixels, `noise` in grey levels,
-    and `palette`, how far the colours have gone from the first to the last (`metrics.one_way`).
+    and `palette`, how far the colours have gone from the first to the last (`metrics.appearance.directional_change`).
 
     Source: ours; ends as FramePack (arXiv:2504.12626), equation 7.
     """

@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from types import MappingProxyType
 
-from metrics.named import GROUPS
+from metrics.registry import GROUPS
 from metrics.vbench.totals import DIMENSIONS
 
 __all__ = ["RANGES", "final_scale"]

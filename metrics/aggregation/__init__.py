@@ -1,0 +1,1 @@
+"""Published formulas that combine scores: drift definitions, ratings and totals."""

@@ -1,0 +1,1 @@
+"""Metrics of the alignment between a video and its prompt."""

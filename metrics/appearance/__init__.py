@@ -1,0 +1,1 @@
+"""Metrics of appearance over time: exposure and color drift."""

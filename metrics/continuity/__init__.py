@@ -1,0 +1,1 @@
+"""Metrics of continuity: scene cuts, seams between chunks, and repetition."""

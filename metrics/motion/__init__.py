@@ -1,0 +1,1 @@
+"""Metrics of motion: MAWE, frozen frames, motion drift and chunk discontinuity."""

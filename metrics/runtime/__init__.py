@@ -1,0 +1,1 @@
+"""Support for running pretrained models: availability, weight files, precision and logging."""
