@@ -90,8 +90,8 @@ def run(
         BenchError: an argument, a plugin or the folder is not usable; the class says which.
     """
     from bench.execution.run import execute
-    from bench.grid.options import RunOptions
-    from bench.grid.prepare import prepare_run
+    from bench.planning.options import RunOptions
+    from bench.planning.prepare import prepare_run
 
     options = RunOptions(
         methods=",".join(_words(methods)),
@@ -184,9 +184,9 @@ def score(
     from bench.cli.score import score_videos
     from bench.errors import ConfigError
     from bench.execution.run import Progress
-    from bench.grid.options import ScoreOptions
-    from bench.grid.scoring_settings import scoring_folder
-    from bench.videos.timed_texts import frame_rate, frame_size
+    from bench.inputs.prompt_schedules import frame_rate, frame_size
+    from bench.planning.options import ScoreOptions
+    from bench.planning.scoring_settings import scoring_folder
 
     if frames is not None and frames < 2:
         raise ConfigError(f"frames={frames}: a score needs 2 frames or more")
@@ -352,8 +352,8 @@ def load(*folders: str | Path, methods: Words = "") -> Scores:
 
 def _scores_of(store: Store, summary: RunSummary) -> Scores:
     """Says why anything failed, and returns the scores of a folder."""
+    from bench._system.console import say
     from bench.analysis.scores import load_scores
-    from bench.config.messages import say
 
     for line in summary.remarks():
         say(line)
@@ -379,7 +379,7 @@ def _texts(paths: Sequence[str | Path]) -> list[str]:
 
 
 def _words(names: Words) -> list[str]:
-    from bench.config.messages import words
+    from bench._system.console import words
 
     return words(names) if isinstance(names, str) else [*names]
 

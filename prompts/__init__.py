@@ -1,1 +1,1 @@
-"""Prompt suites that travel with the package: data only, read by `bench.videos.prompt_lists`."""
+"""Prompt suites that travel with the package: data only, read by `bench.inputs.prompt_lists`."""

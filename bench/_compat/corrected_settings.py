@@ -10,10 +10,10 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Any
 
-from bench.config.messages import printable
+from bench._system.console import printable
 from bench.config.profile import Settings
 from bench.config.provenance import release
-from bench.grid.grid import Grid
+from bench.planning.grid import Grid
 from bench.store.store import Store
 
 _SKYREELS: dict[str, tuple[Any, Any]] = {

@@ -14,10 +14,10 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-from bench.config.messages import one_line
+from bench._system.console import one_line
 from bench.config.prompt import Prompt
 from bench.errors import StoreError
-from bench.store.external import size_on_disk
+from bench.store.external_videos import size_on_disk
 from bench.store.files import read_json, visible
 from bench.store.folder import Folder, local_folder
 from bench.store.records import UNNAMED_RELEASES, Record, StoredScore, write_record

@@ -22,7 +22,7 @@ from bench.config.catalog import CLASS, Catalog
 from bench.config.profile import Settings
 from bench.config.settings import identity, keyed_settings
 from bench.errors import CorruptFileError
-from bench.grid.grid import FIRST_CHUNK, Grid, first_chunk_class, run_name, video_keys
+from bench.planning.grid import FIRST_CHUNK, Grid, first_chunk_class, run_name, video_keys
 from bench.store.cell import Cell
 from bench.store.records import UNNAMED_RELEASES
 from bench.store.store import Store

@@ -9,8 +9,8 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
+from bench._system.console import listed_words
 from bench.analysis.results import Results
-from bench.config.messages import listed_words
 from metrics.api import MetricInfo
 
 ADDED_METRICS = ("breaks", "degradation", "stagnation", "stable_time")

@@ -13,15 +13,15 @@ from dataclasses import dataclass, replace
 
 import pandas as pd
 
+from bench._system.console import listed_words
 from bench.analysis.columns import DEGRADATION, GUARD_METRICS, STABLE_TIME, STAGNATION, display_title
 from bench.analysis.comparisons import family, significant
 from bench.analysis.flags import FLOW, FlagKind, computed_by_flow, depends_on_rate, standstill
 from bench.analysis.over_time.windows import metric_of
 from bench.analysis.rows import BLOCKS, MINIATURE, TableRow
 from bench.analysis.significance import SIGNIFICANT, fewest_prompts
-from bench.config.messages import listed_words
-from bench.grid.alike import Make, close, common_make, options_that_make_alike
-from bench.store.external import stated_rate
+from bench.planning.common_format import Make, close, common_make, options_that_make_alike
+from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 from metrics.api import MetricInfo
 from metrics.features.hub_models import HUB

@@ -12,7 +12,7 @@ import pandas as pd
 
 from bench.analysis.over_time.windows import SPANS
 from bench.analysis.results import Results
-from bench.execution.fidelity import refusals
+from bench.execution.reference_scoring import refusals
 from metrics.reference.fidelity import IDENTICAL
 
 FOLLOWS = 25.0

@@ -19,10 +19,10 @@ from typing import Any
 
 import numpy as np
 
-from bench.config.messages import listed_words
+from bench._system.console import listed_words
 from bench.config.settings import STATED_LATER
-from bench.grid.alike import close
-from bench.store.external import ASSUMED_RATE, first_frames, stated_rate
+from bench.planning.common_format import close
+from bench.store.external_videos import ASSUMED_RATE, first_frames, stated_rate
 from bench.store.records import UNNAMED_RELEASES, Record, StoredScore
 from bench.store.run_info import EXTERNAL
 from generators.api import MethodInfo

@@ -8,6 +8,7 @@ from enum import Enum, auto
 
 import pandas as pd
 
+from bench._system.console import listed_words
 from bench.analysis.answer import FROZEN_WINS, MOTION
 from bench.analysis.backticks import without_backticks
 from bench.analysis.columns import display_title
@@ -17,7 +18,6 @@ from bench.analysis.over_time.windows import metric_of, reading_of
 from bench.analysis.rows import TableRow
 from bench.analysis.significance import fewest_prompts, smallest_p
 from bench.analysis.statistics import ENOUGH_CLUSTERS, MIN_CLUSTERS
-from bench.config.messages import listed_words
 from bench.store.records import Record
 from metrics.aggregation.drift import DRIFTS
 from metrics.api import MetricInfo

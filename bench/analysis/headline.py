@@ -11,11 +11,11 @@ from collections.abc import Sequence
 
 import pandas as pd
 
+from bench._system.console import listed_words
 from bench.analysis.columns import DEGRADATION, STABLE_TIME, display_title
 from bench.analysis.comparisons import significant
 from bench.analysis.significance import fewest_prompts
 from bench.analysis.stability import ModelStability, Outcome, VideoStability, is_comparable
-from bench.config.messages import listed_words
 from metrics.api import MetricInfo
 from metrics.stability.kinds import KINDS
 

@@ -94,10 +94,10 @@ class Monitor:
             MetricError: `frames` is not a video.
             BenchError: a setting is invalid, the numbers of prompts and videos differ, or `out` cannot be written.
         """
+        from bench._system.console import words
         from bench.analysis.monitoring.client import score_in_child
         from bench.analysis.monitoring.request import Request
         from bench.analysis.monitoring.writer import register_writer
-        from bench.config.messages import words
         from bench.config.profile import override
         from bench.errors import ConfigError
 

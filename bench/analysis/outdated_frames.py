@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from bench.store.external import is_animated_image, may_be_outdated, outdated_reason, stated_rate
+from bench.store.external_videos import is_animated_image, may_be_outdated, outdated_reason, stated_rate
 from bench.store.records import Record
 from metrics.decoding.rates import same_rate
 from metrics.decoding.revisions import READER_REVISION

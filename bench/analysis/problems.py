@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from bench.analysis.over_time.windows import column_name
 from bench.analysis.report import Report
-from bench.store.external import stated_rate
+from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 from metrics.aggregation.drift import DRIFTS, why_undefined
 

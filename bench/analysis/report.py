@@ -15,6 +15,8 @@ from pathlib import Path, PurePath
 
 import pandas as pd
 
+from bench._system.console import listed_words, say
+from bench._system.garbage_collection import uncollected
 from bench.analysis import answer, fidelity
 from bench.analysis.columns import DEGRADATION, STABILITY_METRICS, STABLE_TIME, table_columns
 from bench.analysis.comparisons import compared
@@ -33,8 +35,6 @@ from bench.analysis.selection import with_columns
 from bench.analysis.sources import Sources
 from bench.analysis.stability import ModelStability, describe_detector, summarize_stability
 from bench.config.catalog import Catalog, find_plugins, was_named
-from bench.config.garbage import uncollected
-from bench.config.messages import listed_words, say
 from bench.errors import ConfigError, PluginError
 from bench.store.run_info import RunInfo
 from metrics.aggregation.drift import DRIFTS

@@ -18,9 +18,9 @@ from bench.analysis.significance import PairedTest
 from bench.analysis.versions import Change, CompareOptions, Margin, VersionComparison, comparison_of
 from bench.config.settings import construct, with_local_weights
 from bench.errors import ConfigError
-from bench.execution.fidelity import compare
+from bench.execution.reference_scoring import compare
+from bench.inputs.references import Identity, match_rows
 from bench.store.records import Record
-from bench.videos.references import Identity, match_rows
 from metrics.api import MetricInfo, Score
 from metrics.reference.fidelity import Fidelity, Lpips, Psnr, Ssim
 

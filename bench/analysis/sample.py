@@ -12,10 +12,10 @@ from collections.abc import Sequence
 from itertools import islice
 from typing import TypeVar
 
+from bench._system.console import listed_words
 from bench.analysis.backticks import without_backticks
 from bench.analysis.report import Report
 from bench.analysis.statistics import is_defined
-from bench.config.messages import listed_words
 from bench.store.records import Record
 
 MOST = 24

@@ -23,6 +23,7 @@ import numpy as np
 import pandas as pd
 from numpy.typing import NDArray
 
+from bench._system.garbage_collection import uncollected
 from bench.analysis.backticks import without_backticks
 from bench.analysis.costs import COSTS
 from bench.analysis.monitor import step_of
@@ -44,9 +45,8 @@ from bench.analysis.over_time.windows import (
 from bench.analysis.sources import Sources, gather
 from bench.analysis.statistics import DECIBELS, Array
 from bench.analysis.videos import EXTRA, seed_type, videos_of
-from bench.config.garbage import uncollected
 from bench.errors import PluginError, wrap_errors
-from bench.grid.grid import content_key
+from bench.planning.grid import content_key
 from bench.store.bundles import open_records
 from bench.store.records import Record, StoredScore, read_record
 from metrics.api import BESIDE, MetricInfo

@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
+from bench._system.console import listed_words
 from bench.analysis.backticks import without_backticks
-from bench.config.messages import listed_words
 from bench.store.records import Record
 
 

@@ -17,6 +17,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TypeVar
 
+from bench._system.console import one_line
 from bench.analysis.backticks import without_backticks
 from bench.analysis.over_time.derived import with_long_dynamics
 from bench.analysis.published.imports import (
@@ -30,15 +31,14 @@ from bench.analysis.published.imports import (
 )
 from bench.analysis.selection import with_rows
 from bench.analysis.variants import with_common_variant
-from bench.config.messages import one_line
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError, StoreError
-from bench.execution.fidelity import without_outdated
+from bench.execution.reference_scoring import without_outdated
+from bench.inputs.known_lists import known_label
 from bench.store.files import is_there
 from bench.store.records import Record
 from bench.store.run_info import RunInfo, column_order, external_method_info, generated_rows, settings_of_runs
 from bench.store.store import Store
-from bench.videos.known_lists import known_label
 from generators.api import Frames
 from metrics.decoding.sources import stored_file
 

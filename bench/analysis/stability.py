@@ -12,7 +12,7 @@ from bench.analysis.columns import DEGRADATION, STABLE_TIME, STAGNATION
 from bench.analysis.results import Results
 from bench.analysis.rows import BLOCKS, TableRow
 from bench.analysis.survival import SurvivalStep, estimate_survival, median_survival
-from bench.store.external import stated_rate
+from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
 from metrics.api import Score
 from metrics.stability.kinds import parse_kinds

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from bench.grid.variants import VARIANT_METRICS
+from bench.planning.variants import VARIANT_METRICS
 from bench.store.records import Record, StoredScore
 from metrics.api import MetricInfo
 from metrics.stability.variants import PIXELS, SIGLIP, pixels_view

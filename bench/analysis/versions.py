@@ -16,6 +16,7 @@ from typing import Any, NamedTuple
 import numpy as np
 import pandas as pd
 
+from bench._system.console import words
 from bench.analysis import sides
 from bench.analysis.added_metrics import ADDED_METRICS, describe_too_few_prompts, drop_unscored, is_added
 from bench.analysis.comparisons import by_place, compared, prompts_of
@@ -44,7 +45,6 @@ from bench.analysis.statistics import (
     level_of,
     mean_defined,
 )
-from bench.config.messages import words
 from bench.errors import ConfigError
 from metrics.api import BESIDE, MetricInfo
 

@@ -14,9 +14,9 @@ from typing import Any, Literal
 
 import pandas as pd
 
+from bench._system.console import printable
 from bench.analysis.costs import COSTS, costs_of, hardware_of, holds_loading
 from bench.analysis.sources import Sources
-from bench.config.messages import printable
 from bench.store.records import LARGEST, Record
 from bench.store.run_info import column_order
 from bench.store.store import Store

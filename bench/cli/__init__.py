@@ -12,10 +12,10 @@ from pathlib import Path
 
 import click
 
+from bench._system.console import say
 from bench.cli import audit, breaks, check, compare, doctor, fetch, judge, report, run, score, validate, verify
 from bench.cli import list as list_
 from bench.config.environment import stay_offline
-from bench.config.messages import say
 from bench.errors import BenchError, ConfigError, require_supported_platform, storage_errors
 
 COMMANDS = (

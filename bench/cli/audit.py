@@ -6,8 +6,8 @@ import sys
 
 import click
 
+from bench._system.console import answer
 from bench.cli.options import PROFILE_HELP
-from bench.config.messages import answer
 from bench.errors import BenchError, ConfigError
 
 

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import click
 
+from bench._system.console import answer, say
 from bench.cli.options import PROFILE_HELP
-from bench.config.messages import answer, say
 
 
 @click.command()
@@ -22,7 +22,7 @@ def breaks(video: Path, prompt: str, seams: str, profile: str) -> None:
     from bench.analysis.headline import describe_video
     from bench.analysis.over_time.single_video import scored_breaks
     from bench.analysis.stability import read_stability
-    from bench.grid.scoring_settings import boundaries
+    from bench.planning.scoring_settings import boundaries
     from bench.rendering.break_tables import breaks_text, not_looked_for
 
     scored, found = scored_breaks(video, prompt, boundaries(seams, None, None), profile)

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import click
 
+from bench._system.console import answer
 from bench.cli.options import PROFILE_HELP, set_option
-from bench.config.messages import answer
 
 
 @click.command()

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import click
 
-from bench.config.messages import words
+from bench._system.console import words
 from bench.errors import BenchError, ConfigError
 
 STANDARD_OUTPUT = "-"
@@ -49,11 +49,11 @@ def compare(
     OLD and NEW are run folders, bundles, or single rows of them: results/ours:svd. Without NEW, says how many prompts
     it takes to show a loss of the size in --margin.
     """
+    from bench._system.console import answer, say
     from bench.analysis.power import power_of
     from bench.analysis.same_videos import compare_videos
     from bench.analysis.sides import open_sides
     from bench.analysis.versions import CompareOptions, compare_versions, margins_of
-    from bench.config.messages import answer, say
     from bench.rendering import version_tables
     from bench.store.files import check_output, replacing
 

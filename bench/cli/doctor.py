@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import click
 
+from bench._system.console import answer
 from bench.cli.options import PROFILE_HELP, plugin_option, set_option
-from bench.config.messages import answer
 
 
 @click.command()

@@ -8,13 +8,13 @@ from pathlib import Path
 from statistics import fmean
 from typing import NamedTuple
 
+from bench._system.console import printable, some_of
 from bench.cli.progress import clock
-from bench.config.messages import printable, some_of
 from bench.execution.executors import describe_workers, idle_gpus
 from bench.execution.executors.scaling import plan_workers
-from bench.grid.prepare import PreparedWork
-from bench.grid.readiness import Machine, lacking, metrics_without_weights
-from bench.grid.task import todo
+from bench.planning.prepare import PreparedWork
+from bench.planning.readiness import Machine, lacking, metrics_without_weights
+from bench.planning.task import todo
 from bench.rendering.plan_table import near
 from bench.rendering.text_table import text_table
 from bench.store.store import Store

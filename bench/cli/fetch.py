@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from bench.config.messages import answer, listed_words, say
+from bench._system.console import answer, listed_words, say
 from bench.errors import BenchError, ConfigError
 
 if TYPE_CHECKING:
@@ -24,9 +24,9 @@ if TYPE_CHECKING:
 def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...]) -> None:
     """Download the released weights of methods or metrics; nothing else here touches the network."""
     from bench.config.degradation_default import record_fetch
+    from bench.config.pretrained_weights import ON_ITS_CARD, fetch_model, models_of
     from bench.config.profile import load_profile
-    from bench.config.released_weights import ON_ITS_CARD, fetch_model, models_of
-    from bench.grid.variants import VARIANT_METRICS
+    from bench.planning.variants import VARIANT_METRICS
     from generators.weights import MissingWeightsError, required_weights, weights_table
     from generators.weights.download import fetch_weights
     from metrics.stability.variants import SIGLIP

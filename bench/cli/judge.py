@@ -7,7 +7,7 @@ from pathlib import Path
 
 import click
 
-from bench.config.messages import answer
+from bench._system.console import answer
 
 
 @click.command()
@@ -24,13 +24,13 @@ def judge(files: tuple[Path, ...], out: tuple[Path, ...], remove: bool) -> None:
 
     Judgements of a page of several runs are kept in the first one.
     """
+    from bench._system.console import printable
     from bench.analysis.judging.judged import judged, judged_lines
     from bench.analysis.judging.judgements import keep_judgements, read_judgements, remove_judgements
     from bench.analysis.report import short_report
     from bench.analysis.results import Results
     from bench.analysis.sources import gather
     from bench.cli.progress import waiting
-    from bench.config.messages import printable
     from bench.rendering import write_report
     from bench.store.store import latest, open_store
 

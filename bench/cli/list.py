@@ -5,8 +5,8 @@ from __future__ import annotations
 import click
 import msgspec
 
+from bench._system.console import answer
 from bench.cli.options import plugin_option
-from bench.config.messages import answer
 
 
 @click.command(name="list")

@@ -6,15 +6,15 @@ import inspect
 import re
 import textwrap
 
+from bench._system.console import listed_words
 from bench.config.catalog import Catalog, Plugin, own_settings
-from bench.config.messages import listed_words
+from bench.config.pretrained_weights import chosen_by_name
 from bench.config.profile import Profile, Run, Settings, load_profile, override, packaged_profiles
 from bench.config.protocol import Asked, protocol_of
-from bench.config.released_weights import chosen_by_name
 from bench.config.settings import resolve_settings, run_settings
 from bench.errors import BenchError
-from bench.grid.readiness import weights_to_get
-from bench.videos.prompt_lists import load_prompts, packaged
+from bench.inputs.prompt_lists import load_prompts, packaged
+from bench.planning.readiness import weights_to_get
 from generators.api import MethodInfo
 from generators.weights import Weights, required_weights
 from metrics.api import MetricInfo

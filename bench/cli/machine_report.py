@@ -10,8 +10,8 @@ from bench.config.catalog import Catalog
 from bench.config.profile import Profile
 from bench.config.provenance import PACKAGES, installed, provenance
 from bench.errors import BenchError
-from bench.grid.grid import metric_settings, plan
-from bench.grid.readiness import Machine, disk_gb, metrics_without_weights, obstacles
+from bench.planning.grid import metric_settings, plan
+from bench.planning.readiness import Machine, disk_gb, metrics_without_weights, obstacles
 from bench.rendering.text_table import text_table
 from generators.weights import Weights, fetch_command, find_weights, weights_table
 from metrics.errors import INSTALL_ALL

@@ -8,7 +8,7 @@ from typing import Any, TypeVar
 
 import click
 
-from bench.config.messages import words
+from bench._system.console import words
 from bench.errors import ConfigError
 from generators.seeds import LARGEST_SEED, parse_seed
 

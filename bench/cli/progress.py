@@ -8,10 +8,10 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
 from typing import TYPE_CHECKING, Any
 
-from bench.config.messages import on_terminal, printable, printable_lines, say
+from bench._system.console import on_terminal, printable, printable_lines, say
 from bench.errors import BenchError
 from bench.execution.run import Progress
-from bench.grid.task import Outcome, Task
+from bench.planning.task import Outcome, Task
 from bench.rendering.plan_table import SCREEN_VIDEOS, near
 
 if TYPE_CHECKING:

@@ -7,8 +7,8 @@ from typing import Any
 
 import click
 
+from bench._system.console import answer
 from bench.cli.options import import_option, or_empty, plugin_option
-from bench.config.messages import answer
 
 
 @click.command()

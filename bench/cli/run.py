@@ -10,6 +10,7 @@ from typing import Any
 
 import click
 
+from bench._system.console import answer, say, words
 from bench.cli.options import (
     METRICS_HELP,
     PARTS,
@@ -21,7 +22,6 @@ from bench.cli.options import (
     stated_seeds,
     under,
 )
-from bench.config.messages import answer, say, words
 
 
 @click.command(cls=GroupedCommand)
@@ -41,8 +41,8 @@ def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, **options: Any) ->
     from bench.cli.dry_run import describe
     from bench.cli.progress import Display
     from bench.execution.run import execute
-    from bench.grid.options import RunOptions
-    from bench.grid.prepare import prepare_run
+    from bench.planning.options import RunOptions
+    from bench.planning.prepare import prepare_run
     from bench.rendering.terminal import run_table
 
     chosen = RunOptions(seeds=stated_seeds(seeds), metrics=words(metrics), **as_overrides(options))

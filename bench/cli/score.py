@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 
 import click
 
+from bench._system.console import answer, on_terminal, say, words
 from bench.cli.options import (
     METRICS_HELP,
     PARTS,
@@ -21,14 +22,13 @@ from bench.cli.options import (
     shared_options,
     under,
 )
-from bench.config.messages import answer, on_terminal, say, words
 
 if TYPE_CHECKING:
     from bench.execution.run import Progress
     from bench.execution.summary import RunSummary
-    from bench.grid.grid import Grid
-    from bench.grid.options import ScoreOptions
-    from bench.grid.prepare import PreparedWork
+    from bench.planning.grid import Grid
+    from bench.planning.options import ScoreOptions
+    from bench.planning.prepare import PreparedWork
     from bench.store.records import Record
     from bench.store.store import Store
     from metrics.api import MetricInfo
@@ -88,11 +88,11 @@ def score(
     """Score videos made elsewhere: files, folders of pictures, globs. They become rows of the folder --out."""
     from bench.cli.dry_run import describe
     from bench.cli.progress import Display
-    from bench.grid.options import ScoreOptions
-    from bench.grid.scoring_settings import boundaries, scoring_folder
+    from bench.inputs.prompt_schedules import frame_rate, frame_size
+    from bench.planning.options import ScoreOptions
+    from bench.planning.scoring_settings import boundaries, scoring_folder
     from bench.rendering.plan_table import pairs_table
     from bench.store.files import check_output
-    from bench.videos.timed_texts import frame_rate, frame_size
 
     width, height = frame_size(size, "--size")
     chosen = ScoreOptions(
@@ -119,14 +119,14 @@ def score(
 def score_videos(options: ScoreOptions, progress: Progress | None) -> tuple[PreparedWork, RunSummary | None]:
     """Scores videos made elsewhere, and says before which prompt each one has; without `progress` it only plans."""
     from bench.analysis.sources import check_imports, keep_imports
-    from bench.execution.external import keep_timing
+    from bench.execution.external_scoring import keep_timing
     from bench.execution.run import execute
-    from bench.grid.prepare import prepare_scoring
+    from bench.inputs.collection import collect
+    from bench.inputs.folders import with_matched_folders
+    from bench.inputs.reference_paths import with_reference
+    from bench.inputs.timing import timing_of
+    from bench.planning.prepare import prepare_scoring
     from bench.rendering.plan_table import SCREEN_VIDEOS, plan_table, reference_summary
-    from bench.videos.collection import collect
-    from bench.videos.folders import with_matched_folders
-    from bench.videos.reference_paths import with_reference
-    from bench.videos.timing import timing_of
 
     named = with_reference(with_matched_folders(options.paths), options.reference)
     videos = collect(named, options.prompts, options.manifest, options.score_prompt, options.names)

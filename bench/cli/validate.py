@@ -6,7 +6,7 @@ from pathlib import Path
 
 import click
 
-from bench.config.messages import answer
+from bench._system.console import answer
 
 
 @click.command()
@@ -14,7 +14,7 @@ from bench.config.messages import answer
 @click.option("--quick", is_flag=True, help="A tenth of the videos, in some ten minutes: too few to quote a number.")
 def validate(out: Path, quick: bool) -> None:
     """Measure the metrics against ground truth, and write a page about each."""
-    from bench.validate import run_validation
+    from bench.validation import run_validation
 
     run_validation(out, quick=quick)
     answer(f"See {out / 'README.md'}")

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import click
 
-from bench.config.messages import answer
+from bench._system.console import answer
 from bench.errors import StoreError
 
 

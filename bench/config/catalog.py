@@ -26,7 +26,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any, Generic, TypeVar
 
-from bench.config.messages import one_line, words
+from bench._system.console import one_line, words
 from bench.config.profile import Profile, Settings, load_profile, packaged_profiles, packaged_sections, typed
 from bench.errors import ConfigError, PluginError, wrap_errors
 from generators.api import NAME_PATTERN, MethodInfo

@@ -15,7 +15,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from functools import lru_cache
 
-from bench.config.messages import composed
+from bench._system.console import composed
 from generators.api import TextChange
 from metrics.api import ChangingText, StyledText
 

@@ -10,7 +10,7 @@ from importlib.metadata import PackageNotFoundError, distribution, version
 from pathlib import Path
 from typing import Any
 
-from bench.config.cores import usable_cores
+from bench._system.resources import usable_cores
 
 PACKAGES = (
     "longvideo-bench",

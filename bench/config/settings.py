@@ -24,9 +24,9 @@ from pathlib import Path
 from typing import Any
 
 from bench.config.catalog import ABOUT, Plugin
+from bench.config.pretrained_weights import from_folder, placed
 from bench.config.profile import Run, Settings, typed
 from bench.config.provenance import installed
-from bench.config.released_weights import from_folder, placed
 from bench.errors import ConfigError, PluginError, wrap_errors
 from generators.weights import MissingWeightsError, resolve_weights
 from metrics._compat.signatures import rename_arguments

@@ -27,7 +27,7 @@ from dataclasses import dataclass
 from itertools import accumulate
 from pathlib import Path
 
-from bench.execution.operations import Count, operations
+from bench.execution.flop_counter import Count, operations
 from bench.store.records import ChunkTime
 from generators.api import ChunkTiming, Frames, TimedFrames
 from generators.load_times import load_times

@@ -12,14 +12,14 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from dataclasses import replace
 
+from bench._system.resources import usable_cores
 from bench.config.catalog import Catalog
-from bench.config.cores import usable_cores
 from bench.execution.executors import open_executor
-from bench.execution.fidelity import NO_PARTNER, PairScorer, reference_identity, refusals, save_scores
-from bench.grid.alike import crop_warning
-from bench.grid.grid import Grid
-from bench.grid.references import ReferencePairs, needs_reference
-from bench.grid.task import Task, Wanted
+from bench.execution.reference_scoring import NO_PARTNER, PairScorer, reference_identity, refusals, save_scores
+from bench.planning.common_format import crop_warning
+from bench.planning.grid import Grid
+from bench.planning.references import ReferencePairs, needs_reference
+from bench.planning.task import Task, Wanted
 from bench.store.cell import Cell
 from bench.store.records import Record, StoredScore
 from bench.store.store import Store

@@ -2,8 +2,8 @@
 
 Example:
     >>> import tempfile
-    >>> from bench.grid.options import RunOptions
-    >>> from bench.grid.prepare import prepare_run
+    >>> from bench.planning.options import RunOptions
+    >>> from bench.planning.prepare import prepare_run
     >>> quick = ["video.num_frames=16", "run.metrics=[]", "first_chunk.num_inference_steps=1"]
     >>> work = prepare_run(RunOptions(methods="still", prompts="1", overrides=quick, out=tempfile.mkdtemp()))
     >>> execute(work).sentence()
@@ -23,10 +23,10 @@ from bench.execution.executors.pool import Pool
 from bench.execution.executors.scaling import open_scaled_pool
 from bench.execution.reference_phase import compare_with_reference
 from bench.execution.summary import RunSummary, summarise
-from bench.grid.grid import Grid, empty_record, run_info
-from bench.grid.prepare import PreparedWork
-from bench.grid.references import needs_reference
-from bench.grid.task import Outcome, Task, rename, skip, todo
+from bench.planning.grid import Grid, empty_record, run_info
+from bench.planning.prepare import PreparedWork
+from bench.planning.references import needs_reference
+from bench.planning.task import Outcome, Task, rename, skip, todo
 from bench.store.cell import Cell
 from bench.store.records import Record, Status
 from bench.store.run_info import merge_run_info

@@ -12,11 +12,11 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from itertools import chain
 
-from bench.config.garbage import uncollected
-from bench.config.messages import listed_words, printable, some_of
-from bench.grid.grid import Grid
-from bench.grid.metric_weights import explain_missing_models
-from bench.grid.task import Outcome
+from bench._system.console import listed_words, printable, some_of
+from bench._system.garbage_collection import uncollected
+from bench.planning.grid import Grid
+from bench.planning.metric_weights import explain_missing_models
+from bench.planning.task import Outcome
 from bench.store.records import Record
 from metrics.runtime.availability import OMITTED
 

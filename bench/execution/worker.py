@@ -16,8 +16,8 @@ from typing import Any
 
 import numpy as np
 
+from bench._system.console import say
 from bench.config.catalog import find_plugins
-from bench.config.messages import say
 from bench.errors import (
     CorruptFileError,
     MethodFailure,
@@ -30,14 +30,14 @@ from bench.errors import (
 )
 from bench.execution.contracts import checked_frames, new_frames
 from bench.execution.cost import Meter, machine_facts
-from bench.execution.external import score_external
-from bench.execution.fidelity import PairScorer
+from bench.execution.external_scoring import score_external
 from bench.execution.isolation import contained, plugin_step, put_back, seed_generators, seed_of
 from bench.execution.methods import KeptMethod, give_memory_back
+from bench.execution.reference_scoring import PairScorer
 from bench.execution.scorer import Scorer
-from bench.grid.grid import FIRST_CHUNK, Grid, empty_record, first_chunk_class
-from bench.grid.readiness import missing_reason
-from bench.grid.task import Outcome, Task, Wanted
+from bench.planning.grid import FIRST_CHUNK, Grid, empty_record, first_chunk_class
+from bench.planning.readiness import missing_reason
+from bench.planning.task import Outcome, Task, Wanted
 from bench.store.cell import Cell
 from bench.store.ffv1 import VideoWriter, read_sound_video
 from bench.store.files import file_digest

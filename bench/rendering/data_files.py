@@ -13,6 +13,7 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 
+from bench._system.garbage_collection import uncollected
 from bench.analysis.costs import COSTS, costs_of
 from bench.analysis.flags import settings_labels
 from bench.analysis.over_time.all_breaks import FIELDS, cuts_of
@@ -22,7 +23,6 @@ from bench.analysis.results import Results
 from bench.analysis.scores import settings_hash
 from bench.analysis.statistics import NO_SUMMARY
 from bench.analysis.summary import PARTS, summaries
-from bench.config.garbage import uncollected
 from bench.config.prompt import Prompt
 from bench.store.records import Record
 from metrics.aggregation.drift import DRIFTS

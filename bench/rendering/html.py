@@ -36,7 +36,7 @@ from bench.rendering.survival_chart import choose_ticks, trace_survival
 from bench.rendering.templates import environment
 from bench.rendering.time_curves import MAX_LINES
 from bench.rendering.viewer import as_script, viewer_data
-from bench.store.external import stated_rate
+from bench.store.external_videos import stated_rate
 
 SCRIPTS = ("tables.js", "players.js", "compare.js", "judge.js")
 """Scripts of the page, in the order in which they run; none is a module, so that they work from disk."""

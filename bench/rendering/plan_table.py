@@ -13,13 +13,13 @@ from collections.abc import Iterator, Sequence
 from pathlib import PurePath
 from textwrap import shorten
 
-from bench.config.messages import printable, some_of
-from bench.grid.grid import Grid
-from bench.grid.references import ReferencePairs
+from bench._system.console import printable, some_of
+from bench.inputs.manifest import VideoEntry
+from bench.planning.grid import Grid
+from bench.planning.references import ReferencePairs
 from bench.rendering.csv_text import printed
 from bench.rendering.text_table import text_table
 from bench.store.cell import Cell
-from bench.videos.manifest import VideoEntry
 from metrics.decoding.sources import absolute
 
 ENDS = 20

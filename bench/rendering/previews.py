@@ -22,9 +22,9 @@ from typing import Any
 
 import numpy as np
 
+from bench._system.console import printable
+from bench._system.resources import usable_cores
 from bench.analysis.sources import Sources, preview_file
-from bench.config.cores import usable_cores
-from bench.config.messages import printable
 from bench.errors import BenchError, StoreError
 from bench.rendering.folder import ReportFolder
 from bench.store.ffv1 import pick_frames

@@ -18,8 +18,8 @@ from dataclasses import replace
 from pathlib import Path, PurePath
 from typing import Any
 
+from bench._system.console import printable
 from bench.analysis.sources import Sources
-from bench.config.messages import printable
 from bench.rendering.latex import tex
 from bench.rendering.templates import markdown_text
 from bench.store.records import Record, StoredScore

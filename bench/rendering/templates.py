@@ -13,6 +13,7 @@ from typing import Any
 from jinja2 import Environment, PackageLoader, StrictUndefined, Template
 from markupsafe import Markup
 
+from bench._system.console import one_line, printable
 from bench.analysis.backticks import split_code, without_backticks
 from bench.analysis.costs import LIVE_COSTS, MAKING_COSTS, UNKNOWN_HARDWARE
 from bench.analysis.over_time.windows import column_name
@@ -21,7 +22,6 @@ from bench.analysis.rows import TableRow
 from bench.analysis.significance import SIGNIFICANT
 from bench.analysis.statistics import NO_SUMMARY, Summary
 from bench.analysis.summary import summaries
-from bench.config.messages import one_line, printable
 from bench.rendering import tables
 from bench.rendering.first_seconds import first_seconds
 from metrics.aggregation.drift import DRIFTS, SEGMENT_SECONDS

@@ -11,7 +11,7 @@ from __future__ import annotations
 import unicodedata
 from collections.abc import Sequence
 
-from bench.config.messages import printable
+from bench._system.console import printable
 
 
 def text_table(rows: Sequence[tuple[str, ...]]) -> str:

@@ -10,13 +10,13 @@ from urllib.parse import quote
 
 import pandas as pd
 
+from bench._system.console import printable_lines
 from bench.analysis.fidelity import fidelity_table
 from bench.analysis.report import Report, ReportOptions, whole_report
 from bench.analysis.sample import sample_videos
 from bench.analysis.scores import tidy
 from bench.analysis.sources import Sources
 from bench.analysis.timelines import summarize_time_windows
-from bench.config.messages import printable_lines
 from bench.rendering import bundle, data_files, latex, protocol, terminal, vbench_files, workbook
 from bench.rendering.contact_sheets import draw_sheets
 from bench.rendering.csv_text import frame_csv

@@ -20,7 +20,8 @@ class ExternalVideo:
     Attributes:
         path: absolute path of a video file or a folder of pictures.
         content: hash of its frames as they are read (`metrics.features.cache.content_hash`); empty where it is missing.
-        sha256, marks: what else was known of its files when they were hashed; see `bench.store.external.HashedFiles`.
+        sha256, marks: what else was known of its files when they were hashed; see
+        `bench.store.external_videos.HashedFiles`.
         num_frames: read only this many frames from the start; None for all.
         seams: first frame of every chunk but the first, empty if unknown; seams after the last frame are ignored.
         extra: further columns of its manifest, as (name, text).

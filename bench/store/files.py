@@ -28,7 +28,7 @@ from typing import Any, ParamSpec, TypeVar
 import msgspec
 from filelock import FileLock, Timeout
 
-from bench.config.messages import say
+from bench._system.console import say
 from bench.config.provenance import release
 from bench.errors import PASSING, ConfigError, CorruptFileError, PassingError, StoreError
 

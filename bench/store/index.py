@@ -15,10 +15,10 @@ from pathlib import Path
 
 import msgspec
 
-from bench.config.garbage import uncollected
+from bench._system.garbage_collection import uncollected
 from bench.config.provenance import release
 from bench.errors import StoreError
-from bench.store.external import SETTLED, HashedFiles, hash_video, marks_of
+from bench.store.external_videos import SETTLED, HashedFiles, hash_video, marks_of
 from bench.store.files import read_bytes, replacing
 from bench.store.folder import FileState, Folder
 from bench.store.records import Record, read_record
@@ -79,7 +79,7 @@ class Index:
         return known[1]
 
     def hash_video(self, path: Path, num_frames: int | None) -> HashedFiles:
-        """Returns what `bench.store.external.hash_video` does, and reads the video only if its files have changed."""
+        """Returns what `bench.store.external_videos.hash_video` does, and reads the video only if its files have changed."""
         name, marks = f"{num_frames} {path}", marks_of(path)
         known = self._content.videos.get(name)
         if known is None or not marks or known.marks != marks:

@@ -14,12 +14,12 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from bench._compat.earlier_scores import EarlierScores, holds_earlier_scores
-from bench.config.garbage import uncollected
-from bench.config.messages import printable
+from bench._system.console import printable
+from bench._system.garbage_collection import uncollected
 from bench.config.provenance import release
 from bench.errors import CorruptFileError, StoreError
 from bench.store.cell import Cell
-from bench.store.external import HashedFiles, checked_external_video
+from bench.store.external_videos import HashedFiles, checked_external_video
 from bench.store.ffv1 import VideoWriter, frames_digest, read_sound_video, read_whole_video
 from bench.store.files import (
     HOW_TO_MAKE,
@@ -222,7 +222,7 @@ class Store:
                     yield record
 
     def hash_video(self, path: Path, num_frames: int | None) -> HashedFiles:
-        """Returns what `bench.store.external.hash_video` does; a video that has not changed is not read again."""
+        """Returns what `bench.store.external_videos.hash_video` does; a video that has not changed is not read again."""
         return self._index.hash_video(path, num_frames)
 
     def keep_index(self) -> None:

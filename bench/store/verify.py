@@ -15,7 +15,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from bench.config.messages import printable
+from bench._system.console import printable
 from bench.errors import CorruptFileError, StoreError
 from bench.store.files import find_file, is_there, visible
 from bench.store.records import read_record

@@ -22,9 +22,9 @@ import pandas as pd
 from bench import load
 from bench.analysis.scores import Scores
 from bench.errors import ConfigError
+from bench.studies.ablation_tables import PLACE, differences, means
+from bench.studies.attribute_accuracy import named_rightly
 from bench.studies.mini_figures import draw_sheet
-from bench.studies.naming import named_rightly
-from bench.studies.tables import PLACE, differences, means
 from generators.api import Frames
 from generators.mini.grammar import parse
 from metrics import read_frames

@@ -25,11 +25,11 @@ from torch.nn.functional import interpolate
 
 from bench.config.profile import load_profile
 from bench.config.prompt import Prompt
-from bench.grid.scoring_settings import metrics_of
+from bench.inputs.prompt_lists import load_prompts
+from bench.planning.scoring_settings import metrics_of
+from bench.studies.ablation_tables import PLACE, differences, means
 from bench.studies.ablations import DOCUMENT
 from bench.studies.mini_figures import draw_sheet
-from bench.studies.tables import PLACE, differences, means
-from bench.videos.prompt_lists import load_prompts
 from generators.api import Frames
 from generators.frames import to_frames, to_tensor
 from generators.mini.grammar import parse

@@ -16,9 +16,9 @@ import numpy as np
 import pandas as pd
 import torch
 
+from bench.studies.attribute_accuracy import named_rightly
 from bench.studies.mini_figures import first_chunks
 from bench.studies.mini_motion import covered, estimate, named_motion
-from bench.studies.naming import named_rightly
 from generators.api import Frames
 from generators.components.loading import load_codec
 from generators.frames import to_frames, to_tensor
@@ -74,7 +74,7 @@ def plan_autoencoder(count: int = 8) -> Iterator[Figure]:
     """Yields what rendered clips of the default prompts keep of themselves in OpenSoraPlan's autoencoder."""
     from baselines.opensora_plan.continuation import load_causal_vae
     from baselines.opensora_plan.training import NUM_FRAMES
-    from bench.videos.prompt_lists import load_prompts
+    from bench.inputs.prompt_lists import load_prompts
 
     vae = load_causal_vae(resolve_weights("mini:opensora_plan") / "vae", "cpu", torch.float32)
     errors, scores = [], []

@@ -24,12 +24,12 @@ from bench.analysis.sources import Sources
 from bench.analysis.versions import CompareOptions, VersionComparison, compare_versions
 from bench.config.catalog import find_plugins
 from bench.config.prompt import Prompt
-from bench.grid.scoring_settings import metrics_of
+from bench.planning.scoring_settings import metrics_of
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import SCHEMA, RunInfo, external_method_info
-from bench.validate.doses import STRENGTHS
-from bench.validate.markdown import markdown_table
-from bench.validate.measuring import on_cores
+from bench.validation.markdown import markdown_table
+from bench.validation.measuring import on_cores
+from bench.validation.severity_sweep import STRENGTHS
 from generators.mini.faults import STRENGTH_UNITS, Fault, FaultyClip, add_noise
 from generators.mini.grammar import caption, random_scene
 from generators.mini.renderer import FPS

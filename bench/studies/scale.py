@@ -24,16 +24,16 @@ import pandas as pd
 
 from bench.analysis.judging.judgements import JUDGEMENT_FORMAT
 from bench.config.prompt import stored_text
-from bench.grid.grid import run_info
-from bench.grid.options import ScoreOptions
-from bench.grid.prepare import prepare_scoring
-from bench.store.external import digest_of
+from bench.inputs.collection import collect
+from bench.planning.grid import run_info
+from bench.planning.options import ScoreOptions
+from bench.planning.prepare import prepare_scoring
+from bench.store.external_videos import digest_of
 from bench.store.records import Record, write_record
 from bench.store.store import Store
 from bench.studies.speed import moving_texture
-from bench.validate.invariances import write_h264
-from bench.validate.markdown import markdown_table
-from bench.videos.collection import collect
+from bench.validation.invariances import write_h264
+from bench.validation.markdown import markdown_table
 
 ROWS, SEEDS = 10, 5
 FRAMES, SIDE = 64, 64

@@ -28,7 +28,7 @@ import numpy as np
 import pandas as pd
 from PIL import Image
 
-from bench.validate.markdown import markdown_table
+from bench.validation.markdown import markdown_table
 from metrics import Frames, read_frames, score
 from metrics.features.frame_statistics import FrameStatistics
 from metrics.flow.resizing import resize_frames
@@ -110,7 +110,7 @@ def compare_steps(num_frames: int, rounds: int) -> pd.DataFrame:
     """Returns the CPU time per frame of each processing step, with one thread, at each of `SIZES`."""
     import torch
 
-    from bench.validate.invariances import write_h264
+    from bench.validation.invariances import write_h264
 
     torch.set_num_threads(1)
     cv2.setNumThreads(1)

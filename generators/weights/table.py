@@ -31,7 +31,7 @@ class Weights(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
         gated: the licence must be accepted on the model page first.
         renamed_from: name of the repository before its owner renamed it; folders that were fetched keep it.
         read_by: Python package that opens it by itself, beside a method's own weights, and from the hub's cache alone.
-        known_as: name by which the settings of metrics choose these weights, see `bench.config.released_weights`.
+        known_as: name by which the settings of metrics choose these weights, see `bench.config.pretrained_weights`.
     """
 
     repository: str

@@ -15,7 +15,7 @@ from bench import load
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.errors import ConfigError
-from bench.grid.grid import plan
+from bench.planning.grid import plan
 from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store
 from generators.api import InitialChunk

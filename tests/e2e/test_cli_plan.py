@@ -11,9 +11,9 @@ from bench.cli import main
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.errors import ConfigError
-from bench.grid.grid import Grid, part_of, plan, shard_of
-from bench.grid.options import RunOptions
-from bench.grid.prepare import prepare_run
+from bench.planning.grid import Grid, part_of, plan, shard_of
+from bench.planning.options import RunOptions
+from bench.planning.prepare import prepare_run
 from bench.store.store import Store
 from generators.api import InitialChunk
 

@@ -24,8 +24,8 @@ from bench.errors import BenchError, ConfigError, StoreError
 from bench.execution.executors.ray import check_node, connect, fits
 from bench.execution.run import execute
 from bench.execution.summary import RunSummary
-from bench.grid.grid import Grid, plan, run_info
-from bench.grid.prepare import PreparedWork
+from bench.planning.grid import Grid, plan, run_info
+from bench.planning.prepare import PreparedWork
 from bench.store.files import file_digest
 from bench.store.store import Store
 from generators.api import InitialChunk

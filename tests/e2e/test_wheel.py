@@ -19,7 +19,7 @@ from pathlib import Path
 import bench
 from bench.analysis.published.table_1 import printed_row
 from bench.config.profile import load_profile
-from bench.videos.prompt_lists import load_prompts
+from bench.inputs.prompt_lists import load_prompts
 from generators.weights import resolve_weights
 print(json.dumps({
     "home": str(Path(bench.__file__).parents[1]),

@@ -5,11 +5,11 @@ import pandas as pd
 import pytest
 import torch
 
-from bench.validate.cuts import PAN_SPEEDS, cut_rows
-from bench.validate.doses import SEAMS, dose_rows
-from bench.validate.flow_error import flow_rows
-from bench.validate.instruments import RAFT, instruments
-from bench.validate.invariances import KINDS, coded, enlarged
+from bench.validation.cuts import PAN_SPEEDS, cut_rows
+from bench.validation.flow_error import flow_rows
+from bench.validation.invariances import KINDS, coded, enlarged
+from bench.validation.metrics_under_test import RAFT, instruments
+from bench.validation.severity_sweep import SEAMS, dose_rows
 from generators.mini.faults import Fault, FaultyClip
 from generators.mini.grammar import parse
 from generators.mini.renderer import FPS, Clip

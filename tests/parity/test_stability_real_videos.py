@@ -6,7 +6,7 @@ import pytest
 
 import metrics
 from bench.studies.stability.labels import SHIPPED_LABELS, read_labels
-from bench.validate.invariances import write_h264
+from bench.validation.invariances import write_h264
 from metrics.decoding import probe
 from metrics.stability.degradation import Degradation
 from metrics.stability.kinds import parse_kinds

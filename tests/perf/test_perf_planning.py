@@ -15,8 +15,8 @@ SCRIPT = """
 import json, sys, time
 from pathlib import Path
 from bench.config.catalog import find_plugins
-from bench.grid.grid import plan, run_info
-from bench.grid.task import todo
+from bench.planning.grid import plan, run_info
+from bench.planning.task import todo
 from bench.config.profile import load_profile
 from bench.store.records import Record, StoredScore
 from bench.config.settings import score_settings

@@ -10,7 +10,7 @@ from bench._compat.corrected_settings import CORRECTIONS, revert_corrections
 from bench._compat.earlier_videos import default_folder, with_earlier_videos
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
-from bench.grid.grid import empty_record, plan, run_info
+from bench.planning.grid import empty_record, plan, run_info
 from bench.store.records import write_record
 from bench.store.run_info import write_info
 from bench.store.store import Store

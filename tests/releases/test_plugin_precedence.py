@@ -11,7 +11,7 @@ from bench import load
 from bench.config.catalog import FIRST_NAMES, find_plugins
 from bench.config.profile import load_profile
 from bench.errors import ConfigError
-from bench.grid.grid import metric_settings, plan
+from bench.planning.grid import metric_settings, plan
 from tests.releases.sample import METHOD, METRIC
 from tests.releases.test_releases import bench
 

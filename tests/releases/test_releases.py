@@ -18,7 +18,7 @@ from bench._compat.earlier_videos import earlier_cell
 from bench.cli import cli
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
-from bench.grid.grid import plan
+from bench.planning.grid import plan
 from tests.releases.sample import COMMANDS, PLUGINS, tables_of
 
 HERE = Path(__file__).parent

@@ -13,7 +13,7 @@ from bench.errors import ConfigError
 from bench.rendering import data_files
 from bench.rendering.csv_text import frame_csv
 from bench.rendering.templates import drift_markdown
-from bench.store.external import ASSUMED_RATE
+from bench.store.external_videos import ASSUMED_RATE
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import SCHEMA, RunInfo
 from generators.api import TextChange

@@ -29,16 +29,16 @@ from bench.analysis.significance import paired_tests, prompts_needed, smallest_p
 from bench.analysis.versions import CompareOptions, compare_versions
 from bench.config.catalog import find_plugins
 from bench.config.prompt import Prompt
-from bench.grid.alike import IRREGULAR, RATE_UNKNOWN
+from bench.planning.common_format import IRREGULAR, RATE_UNKNOWN
 from bench.rendering.csv_text import frame_csv
 from bench.rendering.data_files import table, tidy
 from bench.rendering.latex import latex
 from bench.rendering.templates import markdown
 from bench.rendering.terminal import summary_table
-from bench.store.external import ASSUMED_RATE
+from bench.store.external_videos import ASSUMED_RATE
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import SCHEMA, RunInfo
-from bench.validate.instruments import MEASUREMENTS
+from bench.validation.metrics_under_test import MEASUREMENTS
 from generators.api import MethodInfo
 from metrics.alignment.clip import ClipScore
 from metrics.api import MetricInfo, metric

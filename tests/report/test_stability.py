@@ -15,7 +15,7 @@ from bench.rendering.display import arrange_for_display, find_shared_flags
 from bench.rendering.latex import latex
 from bench.rendering.survival_chart import trace_survival
 from bench.rendering.terminal import summary_table
-from bench.store.external import ASSUMED_RATE, first_frames
+from bench.store.external_videos import ASSUMED_RATE, first_frames
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from metrics.api import MetricInfo

@@ -17,7 +17,7 @@ from bench.rendering.folder import ReportFolder
 from bench.rendering.latex import costs_latex
 from bench.rendering.tables import by_hardware, costly, shown_value
 from bench.rendering.templates import markdown
-from bench.store.external import ASSUMED_RATE
+from bench.store.external_videos import ASSUMED_RATE
 from bench.store.records import ChunkTime, Record, StoredScore
 from bench.store.store import Store
 from tests.report.sample import NUM_FRAMES, PROMPTS, record, row, run_info

@@ -16,8 +16,8 @@ from torch.utils.flop_counter import FlopCounterMode
 from bench.config.provenance import provenance
 from bench.execution.cost import Footprint, Meter
 from bench.execution.executors.processes import MEMORY
+from bench.execution.flop_counter import operations
 from bench.execution.methods import KeptMethod
-from bench.execution.operations import operations
 from generators.load_times import loading_weights
 from generators.pipelines import quiet_libraries
 

@@ -16,8 +16,8 @@ from bench.config.settings import identity
 from bench.errors import ConfigError
 from bench.execution.methods import is_out_of_memory, next_offload
 from bench.execution.worker import Worker
-from bench.grid.grid import Grid, plan
-from bench.grid.task import Task
+from bench.planning.grid import Grid, plan
+from bench.planning.task import Task
 from bench.store.files import read_json
 from bench.store.records import Record
 from bench.store.store import Store

@@ -21,9 +21,9 @@ from bench.config.settings import (
     with_local_weights,
 )
 from bench.errors import ConfigError, PluginError
-from bench.grid.grid import Grid, choose_prompts, content_key, plan, run_name
-from bench.grid.prepare import nothing_new
-from bench.grid.readiness import Machine, obstacles
+from bench.planning.grid import Grid, choose_prompts, content_key, plan, run_name
+from bench.planning.prepare import nothing_new
+from bench.planning.readiness import Machine, obstacles
 from generators.weights import MissingWeightsError, weights_table
 from metrics import GROUPS
 

@@ -9,8 +9,8 @@ from huggingface_hub import constants
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.errors import ConfigError
-from bench.grid.grid import plan
-from bench.grid.readiness import Machine, obstacles
+from bench.planning.grid import plan
+from bench.planning.readiness import Machine, obstacles
 from generators.weights import hub_snapshot, required_weights
 
 LARGE = Machine(gpu_gb=(80.0,), free_gb=1e6)

@@ -24,8 +24,8 @@ from bench.config.catalog import Catalog
 from bench.config.profile import load_profile
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError, CorruptFileError, StoreError
-from bench.grid.grid import Grid
-from bench.grid.task import rename
+from bench.planning.grid import Grid
+from bench.planning.task import rename
 from bench.store.cell import Cell, ExternalVideo
 from bench.store.files import check_output, file_digest, replacing
 from bench.store.folder import LOCAL, ObjectStorage, _state

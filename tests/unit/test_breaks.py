@@ -16,7 +16,7 @@ from bench.rendering import write_report
 from bench.store.ffv1 import VideoWriter
 from bench.store.records import StoredScore
 from bench.store.store import Store
-from bench.validate.breaks import found_in
+from bench.validation.breaks import found_in
 from generators.mini.faults import Fault, FaultyClip, add_noise
 from generators.mini.grammar import parse
 from metrics.api import MetricInfo

@@ -13,8 +13,8 @@ from bench.analysis.over_time.single_video import scored_breaks
 from bench.analysis.over_time.stability import BREAK_KINDS
 from bench.store.records import StoredScore
 from bench.store.store import Store
-from bench.validate.breaks import found_in
-from bench.validate.subject_change import cross_validate
+from bench.validation.breaks import found_in
+from bench.validation.subject_change import cross_validate
 from generators.mini.faults import Fault, FaultyClip
 from generators.mini.grammar import parse
 from metrics.api import Score

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from bench.grid.options import RunOptions
-from bench.grid.prepare import PreparedWork, prepare_run, program_files
+from bench.planning.options import RunOptions
+from bench.planning.prepare import PreparedWork, prepare_run, program_files
 from tests.stores import info, record
 
 PROFILE = """

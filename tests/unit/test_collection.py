@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from bench.errors import ConfigError
-from bench.videos.collection import collect
-from bench.videos.manifest import VideoEntry
+from bench.inputs.collection import collect
+from bench.inputs.manifest import VideoEntry
 
 
 def test_given_videos_take_prompts_that_change_and_a_second_list(tmp_path: Path) -> None:

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from bench.config.cores import available_memory, usable_cores
+from bench._system.resources import available_memory, usable_cores
 from bench.config.profile import load_profile
 from bench.execution.executors import slots
 

@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from bench.grid.alike import Make, options_that_make_alike
+from bench.planning.common_format import Make, options_that_make_alike
 from metrics.decoding import FrameFormat, VideoReader, probe, read_frames
 from metrics.decoding.delays import timeline_of
 from metrics.decoding.headers import count_frames, read_header

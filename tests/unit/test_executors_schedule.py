@@ -19,8 +19,8 @@ from bench.execution.executors.gpus import VISIBLE, gpu_shares, refuse_missing_g
 from bench.execution.executors.pool import Pool, WorkerLost, given_up
 from bench.execution.executors.processes import ending
 from bench.execution.worker import Worker
-from bench.grid.grid import Grid, empty_record, plan, run_info
-from bench.grid.task import Outcome, Task
+from bench.planning.grid import Grid, empty_record, plan, run_info
+from bench.planning.task import Outcome, Task
 from bench.store.cell import Cell
 from bench.store.records import Record, write_record
 from bench.store.store import Store, open_store

@@ -11,7 +11,7 @@ import pytest
 
 import bench
 from bench.cli import main
-from bench.grid.alike import Make, options_that_make_alike
+from bench.planning.common_format import Make, options_that_make_alike
 from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store
 from metrics.decoding import FrameFormat, read_frames

@@ -11,9 +11,9 @@ from urllib.parse import quote
 import pytest
 
 from bench.errors import ConfigError
-from bench.videos.collection import collect
-from bench.videos.folders import with_matched_folders
-from bench.videos.rows import row_titles
+from bench.inputs.collection import collect
+from bench.inputs.folders import with_matched_folders
+from bench.inputs.method_names import row_titles
 
 PROMPTS = [
     "a lantern swings above a wooden bridge while small waves run below it, late evening",

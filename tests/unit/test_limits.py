@@ -16,11 +16,11 @@ from pyarrow import parquet
 
 from bench.cli import main
 from bench.errors import ConfigError
-from bench.videos.manifest import MANIFEST, read_manifest
-from bench.videos.pairing import Listing, Videos, pair
-from bench.videos.prompt_lists import PROMPTS, load_prompts
-from bench.videos.table import LONGEST_TEXT, read_table
-from bench.videos.timed_texts import frame_rate
+from bench.inputs.manifest import MANIFEST, read_manifest
+from bench.inputs.pairing import Listing, Videos, pair
+from bench.inputs.prompt_lists import PROMPTS, load_prompts
+from bench.inputs.prompt_schedules import frame_rate
+from bench.inputs.table_reader import LONGEST_TEXT, read_table
 from metrics.decoding import read_frames, reader, sources
 from metrics.errors import VideoError
 

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from bench.errors import ConfigError
-from bench.videos.collection import collect
-from bench.videos.manifest import VideoEntry
-from bench.videos.prompt_lists import read_prompts
+from bench.inputs.collection import collect
+from bench.inputs.manifest import VideoEntry
+from bench.inputs.prompt_lists import read_prompts
 
 OF = {"x9": "a red fox", "k2": "two kites cross", "b7": "an old man reads", "a1": "waves at night"}
 """Prompts by video, in an order that is not that of the names."""

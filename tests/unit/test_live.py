@@ -16,11 +16,11 @@ from bench.analysis.live import Playback, playback, prompt_latency
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError, CorruptFileError
 from bench.execution.cost import Meter
+from bench.inputs.timing import timing_of
 from bench.store.cell import Cell, ExternalVideo
 from bench.store.ffv1 import VideoWriter
 from bench.store.records import ChunkTime, Record, read_record, write_record
 from bench.store.store import Store
-from bench.videos.timing import timing_of
 from generators.api import TextChange
 
 

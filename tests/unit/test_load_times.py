@@ -17,7 +17,7 @@ import numpy as np
 import generators.load_times as times
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
-from bench.grid.grid import plan
+from bench.planning.grid import plan
 from generators.api import Request, InitialChunk
 
 times.time = types.SimpleNamespace(perf_counter=lambda: float("diffusers.models" in sys.modules))

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from bench.errors import ConfigError
+from bench.inputs.manifest import VideoEntry, read_manifest
 from bench.store.files import read_json, write_json
-from bench.videos.manifest import VideoEntry, read_manifest
 from metrics.decoding.natural_order import natural_order
 from tests.conftest import handed
 

@@ -60,7 +60,7 @@ def test_an_unknown_metric_is_named_with_the_known_ones():
 
 
 def test_a_profile_for_gpus_scores_on_the_processor_where_there_is_none(monkeypatch):
-    from bench.grid.scoring_settings import metrics_of
+    from bench.planning.scoring_settings import metrics_of
 
     for there, device in ((False, "cpu"), (True, "cuda")):
         monkeypatch.setattr("torch.cuda.is_available", lambda there=there: there)

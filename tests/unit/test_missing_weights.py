@@ -12,10 +12,10 @@ from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.config.prompt import Prompt
 from bench.execution.scorer import Scorer
-from bench.grid.grid import metric_settings
-from bench.grid.metric_weights import explain_missing_models
-from bench.grid.readiness import metrics_without_weights
-from bench.grid.task import Wanted
+from bench.planning.grid import metric_settings
+from bench.planning.metric_weights import explain_missing_models
+from bench.planning.readiness import metrics_without_weights
+from bench.planning.task import Wanted
 from bench.store.cell import Cell
 from bench.store.records import Record
 from generators.weights.locations import torch_checkpoints

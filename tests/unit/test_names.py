@@ -14,12 +14,12 @@ from bench.analysis.sources import gather
 from bench.config.profile import load_profile
 from bench.config.prompt import Prompt
 from bench.errors import StoreError
+from bench.inputs.collection import collect
+from bench.inputs.manifest import VideoEntry
+from bench.inputs.method_names import LONGEST, row_name, row_names, row_titles
 from bench.rendering.text_table import text_table
 from bench.store.store import Store, latest
 from bench.store.verify import verify
-from bench.videos.collection import collect
-from bench.videos.manifest import VideoEntry
-from bench.videos.rows import LONGEST, row_name, row_names, row_titles
 from metrics.decoding import probe
 from metrics.decoding.sources import written_path
 from metrics.errors import VideoError

@@ -10,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from bench.errors import ConfigError
-from bench.videos.pairing import Listing, Pairing, Videos, pair
+from bench.inputs.pairing import Listing, Pairing, Videos, pair
 
 Names = Callable[[str, int, int, random.Random], str]
 """Writes the name of a video from its prompt, the line of the list, the sample and chance."""

@@ -16,8 +16,8 @@ from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.config.settings import construct, resolve_settings, run_settings
 from bench.execution.worker import Worker
-from bench.grid.grid import Grid, plan
-from bench.grid.task import Task
+from bench.planning.grid import Grid, plan
+from bench.planning.task import Task
 from bench.store.store import Store
 from generators.api import InitialChunk
 

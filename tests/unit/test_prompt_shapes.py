@@ -10,7 +10,7 @@ import pytest
 
 from bench.config.prompt import prompts_fingerprint
 from bench.errors import ConfigError
-from bench.videos.prompt_lists import load_prompts, read_prompts
+from bench.inputs.prompt_lists import load_prompts, read_prompts
 from generators.api import TextChange
 from tests.conftest import handed
 

@@ -1,4 +1,4 @@
-"""`bench.videos.prompt_lists`: packaged suites, users' files, the paper's list, and malformed files."""
+"""`bench.inputs.prompt_lists`: packaged suites, users' files, the paper's list, and malformed files."""
 
 import json
 from pathlib import Path
@@ -7,8 +7,8 @@ import pytest
 
 from bench.config.prompt import PAPER_LABEL, prompts_fingerprint
 from bench.errors import ConfigError
-from bench.videos import known_lists as module
-from bench.videos.prompt_lists import load_prompts, packaged, read_prompts
+from bench.inputs import known_lists as module
+from bench.inputs.prompt_lists import load_prompts, packaged, read_prompts
 from generators.mini.grammar import caption, parse
 from tests.conftest import handed
 

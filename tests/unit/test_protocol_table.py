@@ -21,12 +21,12 @@ from bench.config.prompt import prompts_fingerprint
 from bench.config.protocol import Asked, packaged_protocols, read_protocol
 from bench.config.settings import score_settings
 from bench.errors import ConfigError
-from bench.grid.grid import metric_settings
+from bench.inputs import known_lists
+from bench.planning.grid import metric_settings
 from bench.rendering import write_report
 from bench.rendering.protocol import terminal_text
 from bench.store.records import ChunkTime, StoredScore
 from bench.store.store import Store
-from bench.videos import known_lists
 from metrics.api import MetricInfo
 from metrics.vbench.long import moving_clips
 from metrics.vbench.totals import DIMENSIONS

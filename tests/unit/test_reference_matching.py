@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from bench.videos.references import Identity, match_references
+from bench.inputs.references import Identity, match_references
 
 
 def row(name, files, prompt="kite", by_position=("seed",)):

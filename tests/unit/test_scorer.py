@@ -15,7 +15,7 @@ from bench.analysis.flags import other_settings
 from bench.config.catalog import Catalog, Plugin, find_plugins
 from bench.config.prompt import Prompt
 from bench.execution.scorer import Scorer
-from bench.grid.task import Wanted
+from bench.planning.task import Wanted
 from bench.store.cell import Cell
 from bench.store.records import Record, StoredScore
 from metrics.api import Score, metric

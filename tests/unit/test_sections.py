@@ -19,9 +19,9 @@ from bench.config.prompt import Prompt
 from bench.config.settings import identity, locations
 from bench.errors import ConfigError, PluginError
 from bench.execution.check import checks_of
-from bench.grid.grid import Grid, plan, run_info, run_name
+from bench.inputs.prompt_lists import load_prompts
+from bench.planning.grid import Grid, plan, run_info, run_name
 from bench.store.records import Record
-from bench.videos.prompt_lists import load_prompts
 from generators.api import MethodInfo, Request, TextChange
 from metrics.alignment.clip import ClipScore
 from metrics.api import ChangingText

@@ -9,7 +9,7 @@ from bench.studies.stability.__main__ import main
 from bench.studies.stability.fitting import cross_validate, fit_calibration, predict
 from bench.studies.stability.labels import SHIPPED_LABELS, Label, read_labels
 from bench.studies.stability.measuring import MeasuredVideo
-from bench.validate.invariances import write_h264
+from bench.validation.invariances import write_h264
 from metrics.features.base import VideoFacts
 from metrics.stability.calibration import load_calibration
 from metrics.stability.degradation import VideoChanges

@@ -99,7 +99,7 @@ def test_an_unchanged_video_is_hashed_once(tmp_path: Path, monkeypatch: pytest.M
     other.write_bytes(b"others")
     for path in (video, other):
         os.utime(path, (0, 0))
-    monkeypatch.setattr("bench.store.external.SETTLED", -1.0)
+    monkeypatch.setattr("bench.store.external_videos.SETTLED", -1.0)
     found = Store(tmp_path).hash_video(video, None)
     store = Store(tmp_path)
     assert store.hash_video(video, None) == found

@@ -12,9 +12,9 @@ import pytest
 
 from bench.errors import ConfigError
 from bench.studies import ablations
+from bench.studies.ablation_tables import PLACE, differences, means
 from bench.studies.ablations import main
-from bench.studies.naming import named_rightly
-from bench.studies.tables import PLACE, differences, means
+from bench.studies.attribute_accuracy import named_rightly
 from generators.mini.grammar import parse
 from generators.mini.renderer import Clip
 from generators.weights import resolve_weights

@@ -9,8 +9,8 @@ import pytest
 import torch
 from diffusers import UNet3DConditionModel
 
+from bench.inputs.prompt_lists import load_prompts
 from bench.studies.blending import draw_slices, psnr, scores_of, steepness, videos_of
-from bench.videos.prompt_lists import load_prompts
 from generators.api import Frames
 from generators.components.loading import load_codec, load_text_encoder
 from generators.mini.grammar import parse

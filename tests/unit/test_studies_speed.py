@@ -7,7 +7,7 @@ import pytest
 import torch
 
 from bench.studies import speed
-from bench.validate.invariances import write_h264
+from bench.validation.invariances import write_h264
 
 
 def test_every_figure_is_printed(monkeypatch, capsys):

@@ -10,7 +10,7 @@ import pytest
 from bench import score
 from bench.config.prompt import Prompt, stored_text
 from bench.errors import ConfigError
-from bench.videos.prompt_lists import load_prompts
+from bench.inputs.prompt_lists import load_prompts
 from metrics.api import StyledText
 from tests.conftest import golden
 

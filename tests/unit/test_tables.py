@@ -1,4 +1,4 @@
-"""`bench.videos.table`: tables as people, editors and spreadsheets save them."""
+"""`bench.inputs.table_reader`: tables as people, editors and spreadsheets save them."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ import pandas as pd
 import pytest
 
 from bench.errors import ConfigError
-from bench.videos.columns import Columns
-from bench.videos.table import read_table
+from bench.inputs.columns import Columns
+from bench.inputs.table_reader import read_table
 
 VIDEOS = Columns("manifest", ("path", "prompt", "method", "seed"), ("path",))
 

@@ -14,8 +14,8 @@ from pathlib import Path
 import pytest
 
 from bench.errors import ConfigError
-from bench.videos.columns import Columns
-from bench.videos.table import read_table
+from bench.inputs.columns import Columns
+from bench.inputs.table_reader import read_table
 
 FIELDS = ("path", "prompt", "method", "seed")
 COLUMNS = Columns("manifest", FIELDS, ("path",))

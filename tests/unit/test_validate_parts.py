@@ -11,15 +11,15 @@ from click.testing import CliRunner
 
 from bench.cli import cli
 from bench.rendering.definitions import definitions
-from bench.validate.cuts import CUT_FRAMES, KINDS, cut_rows, cut_table, random_cuts
-from bench.validate.doses import STRENGTHS, dose, dose_rows
-from bench.validate.figures import draw_dose_figures
-from bench.validate.flow_error import WARPS, flow_table
-from bench.validate.instruments import MEASUREMENTS
-from bench.validate.invariances import change_rows, change_table, coded, enlarged
-from bench.validate.measuring import measured
-from bench.validate.pages import Tables, write_pages
-from bench.validate.verdicts import answers
+from bench.validation.cuts import CUT_FRAMES, KINDS, cut_rows, cut_table, random_cuts
+from bench.validation.figures import draw_dose_figures
+from bench.validation.flow_error import WARPS, flow_table
+from bench.validation.invariances import change_rows, change_table, coded, enlarged
+from bench.validation.measuring import measured
+from bench.validation.metrics_under_test import MEASUREMENTS
+from bench.validation.pages import Tables, write_pages
+from bench.validation.severity_sweep import STRENGTHS, dose, dose_rows
+from bench.validation.verdicts import answers
 from generators.mini.faults import STRENGTH_UNITS
 from metrics import BUILT_IN
 from metrics.aggregation.drift import DRIFTS

@@ -4,8 +4,8 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from bench.validate.instruments import READINGS
-from bench.validate.verdicts import answer
+from bench.validation.metrics_under_test import READINGS
+from bench.validation.verdicts import answer
 
 LOWER, HIGHER = "mawe", "background"
 """Readings of either direction without a smallest change that matters."""

@@ -9,8 +9,8 @@ import pytest
 from PIL import Image, PngImagePlugin
 
 from bench.errors import ConfigError
-from bench.videos.collection import collect
-from bench.videos.comfyui import Generation, parse_graph, read_generation
+from bench.inputs.collection import collect
+from bench.inputs.comfyui import Generation, parse_graph, read_generation
 from tests.tiny_grid import call
 
 PROMPTS = ["a red kite", "a tram in the rain", "an otter"]

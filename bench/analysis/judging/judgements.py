@@ -16,10 +16,10 @@ from typing import Any, Literal
 
 from bench.analysis.judging.bradley_terry import Strength, Wins, strengths
 from bench.errors import ConfigError, StoreError
+from bench.inputs.columns import Columns
+from bench.inputs.table_reader import read_table
 from bench.store.files import check_format, visible, write_json
 from bench.store.records import Record
-from bench.videos.columns import Columns
-from bench.videos.table import read_table
 
 JUDGEMENT_FORMAT = "longvideo-bench judgements 1"
 """First field of an export; another one is another version, and a table has none."""

@@ -21,9 +21,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 from bench import errors
+from bench._system.console import say
 from bench.analysis.monitoring.request import Reply, Request, end_video, write_array
 from bench.config.environment import OUR_PACKAGES, PACKAGE_ROOT, hiding_file
-from bench.config.messages import say
 
 FRAMES_PER_ARRAY = 16
 """Frames that are sent at a time, so that neither process copies a whole video."""

@@ -18,11 +18,11 @@ from bench.analysis.statistics import mean_defined
 from bench.config.environment import stay_offline
 from bench.errors import BenchError
 from bench.execution.run import execute
-from bench.grid.options import ScoreOptions
-from bench.grid.prepare import prepare_scoring
+from bench.inputs.manifest import VideoEntry
+from bench.planning.options import ScoreOptions
+from bench.planning.prepare import prepare_scoring
 from bench.store.ffv1 import VideoWriter
 from bench.store.files import file_digest, locked, make_folders
-from bench.videos.manifest import VideoEntry
 from metrics.arrays import frame_chunks
 from metrics.errors import MetricError, VideoError
 

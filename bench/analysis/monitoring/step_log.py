@@ -17,9 +17,9 @@ import msgspec
 from bench.analysis.monitoring.writer import Writer, is_running
 from bench.config.prompt import Prompt
 from bench.errors import CorruptFileError
+from bench.inputs.manifest import VideoEntry
 from bench.store.files import check_format, read_json, write_json
 from bench.store.store import open_store
-from bench.videos.manifest import VideoEntry
 
 FORMAT = 1
 """Version of `log.json`."""

@@ -14,7 +14,7 @@ import pandas as pd
 
 from bench.analysis.flags import STILLNESS
 from bench.analysis.over_time.breaks import DETECTORS, DRIFTS, Break, find_breaks
-from bench.store.external import stated_rate
+from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 
 FIELDS = [field.name for field in fields(Break)]

@@ -14,12 +14,12 @@ from types import MappingProxyType
 
 import numpy as np
 
+from bench._system.console import listed_words
 from bench.analysis.answer import SYSTEMS_NAMED
 from bench.analysis.over_time.all_breaks import first_breaks
 from bench.analysis.over_time.breaks import DETECTORS, DRIFTS
 from bench.analysis.results import Results
 from bench.analysis.rows import TableRow
-from bench.config.messages import listed_words
 
 MISSED = "missed cut"
 """Stands for a cut of a video in which the detector that counts them for the table sees none."""

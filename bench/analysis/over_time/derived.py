@@ -14,7 +14,7 @@ from statistics import fmean
 
 from bench.analysis.over_time.breaks import find_breaks
 from bench.analysis.over_time.stability import DEGRADATION, STAGNATION, has_degradation
-from bench.store.external import stated_rate
+from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import RunInfo
 from metrics.api import MetricInfo, mean_or_none

@@ -19,7 +19,7 @@ from bench.analysis.statistics import Array
 SUBJECT = "subject_consistency"
 
 MIN_DISTANCE = 0.6
-"""The `final_distance` from which the subject counts as changed. `bench.validate.subject_change` fits it for
+"""The `final_distance` from which the subject counts as changed. `bench.validation.subject_change` fits it for
 DINOv2-small."""
 
 ONSET_FRACTION = 0.75

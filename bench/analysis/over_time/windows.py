@@ -23,7 +23,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from bench.analysis.statistics import Array
-from bench.store.external import stated_rate
+from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
 from metrics.aggregation.drift import (
     DRIFTS,

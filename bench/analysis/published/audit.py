@@ -16,8 +16,8 @@ from typing import NamedTuple
 
 import pandas as pd
 
+from bench._system.console import some_of
 from bench.analysis.published.printed_tables import numbers_of
-from bench.config.messages import some_of
 from bench.config.protocol import Protocol
 from bench.errors import ConfigError
 from metrics.aggregation.totals import totals

@@ -12,19 +12,19 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 
+from bench._system.console import listed_words
 from bench.analysis.costs import hardware_of, holds_loading
 from bench.analysis.over_time.derived import read_from
 from bench.config.catalog import find_plugins
-from bench.config.messages import listed_words
 from bench.config.profile import load_profile, packaged_profiles
 from bench.config.prompt import DIMENSION, Prompt
 from bench.config.protocol import Asked, Protocol
 from bench.config.settings import resolved_identity
-from bench.grid.grid import metric_settings
-from bench.store.external import stated_rate
+from bench.inputs.known_lists import list_fingerprint
+from bench.planning.grid import metric_settings
+from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 from bench.store.run_info import RunInfo
-from bench.videos.known_lists import list_fingerprint
 from metrics.aggregation.helios import THRESHOLDS
 from metrics.vbench.totals import DIMENSIONS
 

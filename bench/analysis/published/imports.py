@@ -19,7 +19,7 @@ from pathlib import Path
 from statistics import fmean
 from typing import Any
 
-from bench.config.messages import one_line
+from bench._system.console import one_line
 from bench.errors import ConfigError, StoreError
 from bench.store.files import read_json, write_json
 from bench.store.records import Record, StoredScore

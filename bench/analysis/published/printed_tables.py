@@ -21,7 +21,7 @@ from pathlib import Path
 import pandas as pd
 
 from bench.errors import ConfigError
-from bench.videos.files import content_of, decoded, sheets_of
+from bench.inputs.file_formats import content_of, decoded, sheets_of
 
 NUMBER = re.compile(
     r"""[~≈<>*†‡§\s]*                               # marks before it

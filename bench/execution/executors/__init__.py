@@ -6,12 +6,12 @@ from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import replace
 
-from bench.config.cores import usable_cores
+from bench._system.resources import usable_cores
 from bench.config.profile import Run
 from bench.execution.executors.gpus import gpu_shares, refuse_missing_gpu, visible_gpus
 from bench.execution.executors.pool import Here, Pool
 from bench.execution.executors.processes import OneProcess
-from bench.grid.grid import Grid
+from bench.planning.grid import Grid
 from bench.store.store import Store
 
 

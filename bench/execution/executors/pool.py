@@ -16,8 +16,8 @@ from typing import Any, Protocol, Self
 
 from bench.errors import BenchError, PassingError, StoreError
 from bench.execution.worker import Worker
-from bench.grid.grid import Grid, empty_record
-from bench.grid.task import Outcome, Task
+from bench.planning.grid import Grid, empty_record
+from bench.planning.task import Outcome, Task
 from bench.store.records import StoredScore
 from bench.store.store import Store
 

@@ -23,8 +23,8 @@ from bench.errors import BenchError
 from bench.execution.executors.gpus import VISIBLE
 from bench.execution.executors.pool import WorkerLost
 from bench.execution.worker import Worker
-from bench.grid.grid import Grid
-from bench.grid.task import Outcome, Task
+from bench.planning.grid import Grid
+from bench.planning.task import Outcome, Task
 from bench.store.store import open_store
 
 PATIENCE = 10.0

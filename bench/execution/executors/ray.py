@@ -26,15 +26,15 @@ from itertools import takewhile
 from pathlib import Path
 from typing import Any
 
-from bench.config.cores import usable_cores
-from bench.config.messages import one_line, say
+from bench._system.console import one_line, say
+from bench._system.resources import usable_cores
 from bench.config.profile import Run
 from bench.config.provenance import installed
 from bench.errors import ConfigError, StoreError
 from bench.execution.executors.pool import Pool, WorkerLost
 from bench.execution.worker import Worker
-from bench.grid.grid import Grid
-from bench.grid.task import Outcome, Task
+from bench.planning.grid import Grid
+from bench.planning.task import Outcome, Task
 from bench.store.store import Store, open_store
 
 PATIENCE = 2.0

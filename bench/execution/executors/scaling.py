@@ -13,13 +13,13 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
 
-from bench.config.cores import available_memory, usable_cores
+from bench._system.resources import available_memory, usable_cores
 from bench.execution.executors import open_executor
 from bench.execution.executors.pool import Pool, WorkerLost
 from bench.execution.executors.processes import Footprint, OneProcess
-from bench.grid.grid import Grid
-from bench.grid.readiness import missing_weights
-from bench.grid.task import Task
+from bench.planning.grid import Grid
+from bench.planning.readiness import missing_weights
+from bench.planning.task import Task
 from bench.store.cell import ExternalVideo
 from bench.store.store import Store
 from metrics.decoding.headers import read_header

@@ -19,7 +19,7 @@ from bench.studies.stability.descriptions import embed_descriptions
 from bench.studies.stability.fitting import cross_validate, fit_calibration, predict
 from bench.studies.stability.labels import SHIPPED_LABELS, Label, read_labels
 from bench.studies.stability.measuring import MeasuredVideo, measure_video, score_baselines
-from bench.validate.markdown import markdown_table
+from bench.validation.markdown import markdown_table
 from metrics.errors import SettingError, VideoError, WeightsError
 from metrics.features.cache import FeatureCache, default_folder
 from metrics.stability.calibration import COEFFICIENTS_FILE, load_calibration

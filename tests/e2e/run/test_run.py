@@ -22,8 +22,8 @@ from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.errors import StoreError
 from bench.execution.worker import Worker
-from bench.grid.grid import plan
-from bench.grid.task import Task
+from bench.planning.grid import plan
+from bench.planning.task import Task
 from bench.store.ffv1 import read_video
 from bench.store.files import file_digest
 from bench.store.store import Store

@@ -49,7 +49,7 @@ def earlier_results(tmp_path, monkeypatch):
     write_webp(tmp_path / "model/a.webp", FROZEN, 125)
     with monkeypatch.context() as patch:
         patch.setattr("metrics.decoding.reader.read_timeline", lambda path: Timeline((1,) * 16, 4.0, 4.0))
-        patch.setattr("bench.execution.external.READER_REVISION", 0)
+        patch.setattr("bench.execution.external_scoring.READER_REVISION", 0)
         assert bench.score("model", "a ball", metrics="stillness", out="old").value.item() == 0
 
 

@@ -12,9 +12,9 @@ import numpy as np
 import pytest
 
 from bench.cli import main
+from bench.inputs.assignment import _distinct_names
 from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store
-from bench.videos.placement import _distinct_names
 from tests.e2e.score.scoring import cells, rows, score, values, write
 
 

@@ -19,7 +19,7 @@ from bench import report, run, score
 from bench.analysis.over_time.derived import yardsticks
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
-from bench.execution.fidelity import compare
+from bench.execution.reference_scoring import compare
 from bench.store.records import Record, StoredScore
 from metrics.reference.fidelity import IDENTICAL, NO_REFERENCE, Psnr
 from tests.tiny_grid import call

@@ -18,7 +18,7 @@ import pytest
 
 from bench.cli import main
 from bench.errors import StoreError
-from bench.store.external import digest_of
+from bench.store.external_videos import digest_of
 from bench.store.store import Store
 from metrics.decoding import frame_files, read_frames
 from metrics.features.cache import content_hash
@@ -33,7 +33,7 @@ def test_a_video_is_hashed_once(here: Path, monkeypatch: pytest.MonkeyPatch, vid
         hashed.append(Path(file.name).name)
         return real(file, name)
 
-    monkeypatch.setattr("bench.store.external.SETTLED", 0.0)  # as if it had been written long ago
+    monkeypatch.setattr("bench.store.external_videos.SETTLED", 0.0)  # as if it had been written long ago
     monkeypatch.setattr(hashlib, "file_digest", digest)
     with pytest.raises(SystemExit):
         main(["score", video, "--metrics", "scuts", "--out", "out", "--executor", "serial"])
@@ -248,7 +248,7 @@ def test_a_dry_run_says_what_would_be_scored_and_changes_nothing(
 def test_a_dry_run_names_the_metrics_whose_weights_are_missing(
     here: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("bench.grid.readiness.find_weights", lambda *_: None)
+    monkeypatch.setattr("bench.planning.readiness.find_weights", lambda *_: None)
     main(["score", "a.mkv", "--metrics", "mawe,scuts,clip", "--dry-run"])
     said = capsys.readouterr().out
     assert "no score by mawe and clip without their weights: run `python -m bench fetch mawe clip`" in said

@@ -12,7 +12,7 @@ import pytest
 
 from bench.cli import main
 from bench.config.catalog import find_plugins
-from bench.execution.external import score_external
+from bench.execution.external_scoring import score_external
 from bench.execution.scorer import Scorer
 from bench.store.cell import ExternalVideo
 from bench.store.store import Store

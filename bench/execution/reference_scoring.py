@@ -1,0 +1,174 @@
+"""Scores a video against its reference video: how far is the changed model from the original one?
+
+Both videos are read from the store. Each score notes which reference video it was computed against, so that it is
+computed again when that video changes. `bench.inputs.references` decides which videos are pairs.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections import Counter
+from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence
+from concurrent.futures import CancelledError
+from contextlib import closing
+from dataclasses import replace
+
+from bench.config.catalog import Catalog
+from bench.config.settings import construct, score_settings, with_local_weights
+from bench.errors import BenchError, MetricFailure, PassingError, traceback_of, wrap_errors
+from bench.execution.contracts import checked_score
+from bench.execution.scorer import MISSING
+from bench.inputs.references import Identity, match_rows
+from bench.planning.grid import Grid
+from bench.planning.task import Outcome, Task
+from bench.store.cell import Cell
+from bench.store.external_videos import stated_rate
+from bench.store.records import Record, StoredScore
+from bench.store.store import Store
+from generators.api import Frames
+from metrics.api import AssumedRate, Score
+from metrics.errors import networks_for
+from metrics.reference.fidelity import Fidelity, Reference
+
+NO_PARTNER = "none"
+"""`StoredScore.reference` of a video for which the reference row has no finished partner."""
+
+
+class PairScorer:
+    """Compares pairs of videos, and keeps the metrics loaded from one pair to the next."""
+
+    def __init__(self, grid: Grid, catalog: Catalog, store: Store) -> None:
+        self._grid = grid
+        self._catalog = catalog
+        self._store = store
+        self._metrics: dict[str, Fidelity] = {}
+        self._skip_reasons: dict[str, str] = {}
+
+    def load(self, names: Iterable[str]) -> None:
+        """Load metrics with their networks. A metric whose weights are missing is skipped later."""
+        for name in set(names) - self._metrics.keys() - self._skip_reasons.keys():
+            try:
+                settings = with_local_weights(name, self._grid.metrics[name], self._grid.profile.run.weights_dir)
+                metric: Fidelity = construct(self._catalog.metrics[name].cls, settings, name)
+                with networks_for(name):
+                    metric.beside(None, 1.0)
+                self._metrics[name] = metric
+            except MISSING as missing:
+                self._skip_reasons[name] = str(missing)
+
+    def run(self, task: Task) -> Outcome:
+        """Compare the pair of a task and store its scores."""
+        record = self._store.find(task.cell)
+        if record is None:
+            return Outcome(task, "failed", "the video's record was deleted while the command ran")
+        self.load(task.stale)
+        save_scores(task.cell, self.score(record, task, threading.Event()), self._store)
+        return Outcome(task, "ok")
+
+    def score(self, record: Record, task: Task, stop: threading.Event) -> dict[str, StoredScore]:
+        """Return the scores of a pair, by loaded metrics. Once `stop` is set, return only those that are finished."""
+        reference = task.reference
+        assert reference is not None
+        scores = {}
+        for name in task.stale:
+            empty = self.empty_score(name, reference_identity(reference))
+            if name in self._skip_reasons:
+                scores[name] = replace(empty, status="skipped", reason=self._skip_reasons[name])
+                continue
+            frames = _until_stopped(self._store.frames(record), stop)
+            try:
+                with wrap_errors(MetricFailure, name, passing=(CancelledError,)):
+                    score = compare(self._metrics[name], (record, frames), (reference, self._store.frames(reference)))
+                    scores[name] = empty.with_score(checked_score(score, name))
+            except CancelledError:
+                break
+            except PassingError:
+                raise
+            except BenchError as error:
+                scores[name] = replace(empty, status="failed", reason=str(error), traceback=traceback_of(error))
+        return scores
+
+    def empty_score(self, name: str, reference: str) -> StoredScore:
+        """Return a score without a value, with the metric's version and settings."""
+        metric = self._catalog.metrics[name]
+        return StoredScore(
+            None,
+            version=metric.info.version,
+            settings=score_settings(metric, self._grid.metrics[name]),
+            profile=self._grid.profile.name,
+            reference=reference,
+        )
+
+
+def _until_stopped(chunks: Generator[Frames, None, None], stop: threading.Event) -> Generator[Frames, None, None]:
+    """Yield chunks of frames, and raise CancelledError once `stop` is set."""
+    with closing(chunks):
+        for chunk in chunks:
+            if stop.is_set():
+                raise CancelledError
+            yield chunk
+
+
+def save_scores(cell: Cell, scores: Mapping[str, StoredScore], store: Store) -> None:
+    """Add scores to the record of a cell."""
+    with store.lock(cell, wait=True):
+        if scores and (record := store.find(cell)) is not None:
+            store.save(replace(record, scores={**record.scores, **scores}))
+
+
+def reference_identity(reference: Record) -> str:
+    """Return `StoredScore.reference` for a score against this video."""
+    revision = f" {reference.reader_revision}" if reference.reader_revision else ""
+    return f"{reference.key} {reference.video_sha256}{revision}"
+
+
+def compare(
+    metric: Fidelity,
+    video: tuple[Record, Generator[Frames, None, None]],
+    reference: tuple[Record, Generator[Frames, None, None]],
+) -> Score:
+    """Returns what a metric says of a video beside its reference, each given as its record and its frames.
+
+    Where they cannot be compared, their frames are not read to the end.
+    """
+    with closing(video[1]) as frames, closing(reference[1]) as others:
+        fps = stated_rate(video[0]) or AssumedRate(video[0].fps)
+        comparison = metric.beside(Reference(others, stated_rate(reference[0]) or None), fps)
+        for chunk in frames:
+            comparison.update(chunk)
+            if comparison.refused:
+                break
+        return comparison.compute()
+
+
+def refusals(records: Iterable[Record], reference: str) -> Iterator[str]:
+    """Yields a sentence for every row and reason why its videos have no fidelity, though they have a reference."""
+    counts = Counter(
+        (record.title, reason)
+        for record in records
+        for reason in {s.reason for s in record.scores.values() if s.reference and s.status == "ok" and s.value is None}
+    )
+    for (title, reason), count in sorted(counts.items()):
+        videos = "1 video is" if count == 1 else f"{count} videos are"
+        yield f"{title}: {videos} not compared with {reference}: {reason}."
+
+
+def without_outdated(records: Sequence[Record], row: str) -> tuple[list[Record], list[str]]:
+    """Remove scores against videos that the reference row has replaced, and return a note for each affected row."""
+    if not row:
+        return list(records), []
+    current = {"", NO_PARTNER, *map(reference_identity, records)}
+    outdated = {record.key for record in records if any(s.reference not in current for s in record.scores.values())}
+    finished = [Identity.of_record(record) for record in records if record.status == "ok"]
+    outdated &= match_rows(finished, row).keys()
+    cleaned = [
+        replace(record, scores={name: score for name, score in record.scores.items() if score.reference in current})
+        if record.key in outdated
+        else record
+        for record in records
+    ]
+    titles = dict.fromkeys(record.title for record in records if record.key in outdated)
+    advice = "give it to `score` or `run` again, with --reference"
+    return cleaned, [
+        f"{title}: scores against videos that {row} has no more are left out; {advice}." for title in titles
+    ]

@@ -1,0 +1,24 @@
+"""Assigns the prompts of a list to the videos of a model.
+
+The first rule that covers all videos decides. File names that can be read in two ways raise an error.
+
+1. The list names the files, or has an id that their names contain (`by_list`).
+2. The names contain the prompts, whole or truncated (`by_text`).
+3. A number in the names counts the prompts or the videos (`by_number`), or each name has words of one prompt only
+   (`by_text`).
+4. There is one video per prompt, and the names define an order (`by_order`).
+
+A pattern such as `--names 'rank{_}-{n}-{seed}_ema'` replaces these rules (`by_pattern`).
+
+Example:
+    >>> names = ("rank1-2-0", "rank0-0-0", "rank1-1-0")
+    >>> pair(Videos("ours", names), Listing("list", ["a cat", "a dog", "an owl"])).texts
+    ('an owl', 'a cat', 'a dog')
+"""
+
+from bench.inputs.pairing.ambiguity import check_batches, question
+from bench.inputs.pairing.by_number import counts_all
+from bench.inputs.pairing.rules import pair
+from bench.inputs.pairing.types import IN_ORDER, Listing, Pairing, Videos
+
+__all__ = ["IN_ORDER", "Listing", "Pairing", "Videos", "check_batches", "counts_all", "pair", "question"]

@@ -1,0 +1,120 @@
+"""Rejects pairings that the names contradict, and tells the user how to state the pairing instead."""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Sequence
+from pathlib import PurePath
+
+from bench._system.console import printable
+from bench.errors import ConfigError
+from bench.inputs.file_names import around_text, runs_of, words_in
+from bench.inputs.folders import refuse_nothing
+from bench.inputs.pairing.numbers import FEW, GENERIC_WORDS, NON_PROMPT_LABELS, SAMPLE_LABELS
+from bench.inputs.pairing.types import BY_LIST, Listing, Pairing, Videos
+
+QUOTED_LENGTH = 40
+"""Characters of a prompt that a message shows."""
+
+
+def question(videos: Videos, listing: Listing, why: str) -> ConfigError:
+    """Return an error that shows the ways that always work: a pattern, the list's order, or file names in the list."""
+    for path in videos.paths:  # A mistyped path is the more likely cause.
+        refuse_nothing(path)
+    name = PurePath(videos.names[0]).name
+    extension = PurePath(videos.paths[0]).suffix if videos.paths else ".mp4"
+    likeliest = max(listing.texts, key=lambda text: len(words_in(name) & words_in(text)))
+    ways = []
+    if pattern := _suggest_pattern(videos.names):
+        legend = "{n} counts the prompts from 1, {n0} from 0, and {_} is anything"
+        ways.append(f"say how names are built: --names {printable(pattern)!r}, where {legend}")
+    if len(videos.names) == len(listing.texts):
+        ways.append("take the order of the list: --names '*'")
+    ways.append(f"write names into the list: {printable(name + extension)}|{printable(likeliest)}")
+    return ConfigError(f"{printable(videos.folder)}: {why}; {'; or '.join(ways)}")
+
+
+def quoted(prompt: str) -> str:
+    """Return the beginning of a prompt in quotes, for a message."""
+    return repr(printable(prompt if len(prompt) <= QUOTED_LENGTH else f"{prompt[:QUOTED_LENGTH]}…"))
+
+
+def check_pairing(videos: Videos, listing: Listing, pairing: Pairing, alternatives: Sequence[Pairing]) -> None:
+    """Raise ConfigError if an alternative gives a video another prompt, or if the names contradict the pairing."""
+    for other in alternatives:
+        for name, text, other_text in zip(videos.names, pairing.texts, other.texts, strict=True):
+            if other_text and text != other_text:
+                both = f"{quoted(text)} by {pairing.by}, and {quoted(other_text)} by {other.by}"
+                raise question(videos, listing, f"{printable(name)!r} can be {both}")
+    if pairing.by != BY_LIST:
+        _check_keywords(videos, listing, pairing)
+        _check_single_model(videos, pairing)
+
+
+def check_batches(pairings: Sequence[tuple[Videos, Pairing]], listing: Listing) -> None:
+    """Raise ConfigError if a name that is a batch number in one folder gets another prompt in another folder.
+
+    A folder that lacks one video of its batches would otherwise be read as prompts and samples.
+    """
+    batched = {
+        name: text
+        for videos, pairing in pairings
+        if pairing.batched
+        for name, text in zip(videos.names, pairing.texts, strict=True)
+    }
+    for videos, pairing in pairings:
+        for name, text in zip(videos.names, pairing.texts, strict=True):
+            if batched.get(name, text) != text:
+                both = f"{quoted(text)} here, and {quoted(batched[name])} in a folder that is numbered in batches"
+                raise question(videos, listing, f"{printable(name)!r} would get {both}")
+
+
+def _check_keywords(videos: Videos, listing: Listing, pairing: Pairing) -> None:
+    """Raise ConfigError if a name has words of the list, but none of the prompt that it would get."""
+    words_of = {text: words_in(text) for text in listing.texts}
+    vocabulary = set[str]().union(*words_of.values())
+    shared = set[str].intersection(*map(words_in, videos.names))
+    # Words in all names are the model's name, unless a few videos may all show the prompt that has these words.
+    names_the_model = len(videos.names) > FEW or bool(shared - vocabulary - GENERIC_WORDS)
+    ignored = shared if names_the_model else GENERIC_WORDS
+    for name, text in zip(videos.names, pairing.texts, strict=True):
+        keywords = (words_in(name) - ignored) & vocabulary
+        if keywords and not keywords & words_of[text]:
+            problem = f"{printable(name)!r} would get {quoted(text)} by {pairing.by}, and says something else"
+            raise question(videos, listing, problem)
+
+
+def _check_single_model(videos: Videos, pairing: Pairing) -> None:
+    """Raise ConfigError if every prompt occurs with several sets of extra words, as in `fox_wan` and `fox_ours`."""
+    prompts_of: dict[str, set[str]] = defaultdict(set)
+    for name, text in zip(videos.names, pairing.texts, strict=True):
+        extra_words = [word for part in around_text(name, text) for word in part if len(word) > 1 and word.isalpha()]
+        prompts_of[" ".join(extra_words)].add(text)
+    prompts = set(pairing.texts)
+    if len(prompts_of) > 1 and len(prompts) > 1 and all(texts == prompts for texts in prompts_of.values()):
+        one, other = sorted(prompts_of, reverse=True)[:2]
+        raise ConfigError(
+            f"names say {printable(one)!r} and {printable(other) or 'nothing'!r} for the same prompts: if these "
+            "are models, give each a folder of its own"
+        )
+
+
+def _suggest_pattern(names: Sequence[str]) -> str:
+    """Return a pattern in which the first suitable number counts the prompts; empty if names differ in their text."""
+    split_names = [re.split(r"(\d+)", name) for name in names]  # Text and numbers alternate.
+    if len(set(map(len, split_names))) > 1:
+        return ""
+    values = [set(column) for column in zip(*split_names, strict=True)]
+    varying = [index for index, column in enumerate(values) if len(column) > 1]
+    if any(index % 2 == 0 for index in varying):
+        return ""
+    parts = split_names[0]
+    labels = {index: "".join(runs_of(parts[index - 1])[-1:]) for index in varying}
+    counter = next((index for index in varying if labels[index] not in NON_PROMPT_LABELS), None)
+    if counter is None:
+        return ""
+    for index in varying:
+        parts[index] = "{seed}" if labels[index] in SAMPLE_LABELS else "{_}"
+    parts[counter] = "{n0}" if any(int(value) == 0 for value in values[counter]) else "{n}"
+    return "".join(parts)

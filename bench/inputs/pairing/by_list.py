@@ -1,0 +1,147 @@
+"""Pairs videos with prompts by the other columns of the list: file names, ids and numbers."""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from itertools import combinations
+from typing import Literal, TypeVar
+
+from bench.inputs.columns import SOURCES
+from bench.inputs.file_names import letters, runs_of
+from bench.inputs.pairing.types import BY_LIST, Listing, Pairing, Videos
+from bench.inputs.prompt_schedules import whole_number
+from bench.inputs.text_prompts import is_file
+from metrics.decoding.images import PICTURES
+
+Key = TypeVar("Key")
+
+ColumnKind = Literal["own", "other", "input"]
+"""What a column names: these videos, the files of another folder, or the inputs that videos were generated from."""
+
+_ID_COLUMN = re.compile(
+    r"(?:id|idx|index|key|line|video|clip|file|scene|shot|#|№|编号|序号|番号|\bn|no|nr|num|number)\.?\Z"
+)
+"""The end of the name of a column that numbers the prompts."""
+
+
+@dataclass(frozen=True)
+class IdColumn:
+    """A column that numbers the prompts.
+
+    Attributes:
+        prompts: the prompt of each number.
+        certain: False if the numbers are the names of files in a folder, which may be other files than the videos.
+    """
+
+    prompts: dict[int, str]
+    certain: bool
+
+
+def by_list(videos: Videos, listing: Listing) -> dict[ColumnKind, list[Pairing]]:
+    """Return the pairings from columns that name videos, by kind. A video that a column omits has an empty prompt.
+
+    Among the columns of one kind, those that match the most parts of the videos' paths are kept.
+    """
+    found: dict[ColumnKind, dict[int, list[Pairing]]] = {
+        "own": defaultdict(list),
+        "other": defaultdict(list),
+        "input": defaultdict(list),
+    }
+    for column, cells in listing.columns():
+        by_files = _by_files(videos, cells, listing.texts)
+        pairing, matched_parts, kind = by_files or (_by_ids(videos, cells, listing.texts), 0, "own")
+        if letters(column) == letters(videos.folder):
+            matched_parts += 1
+            kind = "own"
+        elif _names_inputs(column, cells):
+            kind = "input"
+        if any(pairing.texts):
+            found[kind][matched_parts].append(pairing)
+    return {kind: by_parts[max(by_parts, default=0)] for kind, by_parts in found.items()}
+
+
+def id_columns(listing: Listing) -> Iterator[IdColumn]:
+    """Yield the columns that give each prompt a number."""
+    for column, cells in listing.columns():
+        are_files = all(map(is_file, cells))
+        ids = [whole_number(_stem(cell) if are_files else cell) for cell in cells]
+        if not all(map(str.isdecimal, ids)) or _names_inputs(column, cells):
+            continue
+        prompts = _unique_prompts(zip(map(int, ids), listing.texts, strict=True))
+        is_named_as_id = are_files or not column or _ID_COLUMN.search(column.lower().replace("_", " "))
+        looks_like_ids = max(prompts) > 2 * len(cells)
+        if all(prompts.values()) and (is_named_as_id or looks_like_ids):
+            yield IdColumn(prompts, certain=not are_files or all(len(_suffixes(cell)) == 1 for cell in cells))
+
+
+def _by_files(videos: Videos, cells: Sequence[str], texts: Sequence[str]) -> tuple[Pairing, int, ColumnKind] | None:
+    """Match each video with the listed file that shares the longest end of its path.
+
+    Returns:
+        The pairing, the number of path parts that every match shares, and the column's kind; None if nothing matches.
+    """
+    files = [(_suffixes(cell), text) for cell, text in zip(cells, texts, strict=True) if is_file(cell)]
+    if not files:
+        return None
+    prompt_of = _unique_prompts((suffix, text) for suffixes, text in files for suffix in suffixes)
+    matches = [
+        next((suffix for suffix in _suffixes(path) if suffix in prompt_of), ()) for path in videos.paths or videos.names
+    ]
+    matched = set(matches) - {()}
+    if not matched:
+        return None
+    matched_parts = min(map(len, matched))
+    whole_paths = {suffixes[0] for suffixes, _ in files}
+    kind: ColumnKind = "own" if matched_parts > 1 or matched <= whole_paths else "other"
+    return Pairing(tuple(prompt_of.get(match, "") for match in matches), (), BY_LIST), matched_parts, kind
+
+
+def _by_ids(videos: Videos, cells: Sequence[str], texts: Sequence[str]) -> Pairing:
+    """Match each video with the longest id in its name; a single number after the id is the seed.
+
+    Ids that are plain numbers are left to `by_number`.
+    """
+    ids = (" ".join(runs_of(_stem(cell))) for cell in cells)
+    prompt_of = _unique_prompts(zip(ids, texts, strict=True))
+    if "" in prompt_of or len(prompt_of) < 2 or all(key.replace(" ", "").isdecimal() for key in prompt_of):
+        return Pairing(())
+    prompts = []
+    seeds = []
+    templates = set()
+    for runs in map(runs_of, videos.names):
+        spans = [(a, b) for a, b in combinations(range(len(runs) + 1), 2) if " ".join(runs[a:b]) in prompt_of]
+        start, stop = max(spans, key=lambda span: span[1] - span[0], default=(0, 0))
+        trailing_numbers = [run for run in runs[stop:] if run.isdecimal()]
+        prompts.append(prompt_of.get(" ".join(runs[start:stop]), ""))
+        seeds.append(trailing_numbers[0] if len(trailing_numbers) == 1 else "")
+        templates.add(tuple("#" if run.isdecimal() else run for run in (*runs[:start], "", *runs[stop:])))
+    if len(templates) > 1:  # `clip` and `clip (3)` are not two samples of the id `clip`.
+        return Pairing(())
+    return Pairing(tuple(prompts), tuple(seeds) if all(seeds) else (), BY_LIST)
+
+
+def _unique_prompts(pairs: Iterable[tuple[Key, str]]) -> dict[Key, str]:
+    """Return the prompt of each key. A key with several prompts gets an empty one."""
+    found: dict[Key, str] = {}
+    for key, text in pairs:
+        found[key] = text if found.get(key, text) == text else ""
+    return found
+
+
+def _names_inputs(column: str, cells: Sequence[str]) -> bool:
+    """Return whether a column lists conditioning images, source videos or references."""
+    return bool(set(runs_of(column)) & SOURCES) or any(cell.lower().endswith(tuple(PICTURES)) for cell in cells)
+
+
+def _suffixes(path: str) -> list[tuple[str, ...]]:
+    """Return the parts of a path without its file extension, then the same with fewer and fewer folders."""
+    *folders, name = [part for part in re.split(r"[/\\]+", path) if part not in ("", ".")] or [""]
+    stem = re.sub(r"\.[A-Za-z]\w{1,4}\Z", "", name)
+    return [(*folders[start:], stem) for start in range(len(folders) + 1)]
+
+
+def _stem(path: str) -> str:
+    return _suffixes(path)[-1][0]

@@ -1,0 +1,201 @@
+"""Pairs videos with prompts by a number in their names: `3-0_ema`, `prompt_3/0`, `ComfyUI_00008_`."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from bench.inputs.file_names import runs_of
+from bench.inputs.pairing.by_list import id_columns
+from bench.inputs.pairing.numbers import (
+    BATCH_LABELS,
+    FEW,
+    GENERIC_WORDS,
+    JOB_LABELS,
+    NumberField,
+    follows_shared_number,
+    number_fields,
+    read_seeds,
+)
+from bench.inputs.pairing.types import Listing, Pairing, Videos
+
+Runs = Sequence[str]
+"""The words and numbers of one name."""
+
+
+def by_number(videos: Videos, listing: Listing) -> Iterator[Pairing]:
+    """Yield each pairing in which a number in the names counts the prompts, or counts the videos."""
+    names = [runs_of(name) for name in videos.names]
+    fields = _batches_as_prompts(number_fields(names, videos.names[0]))
+    if batched := _by_batches(names, fields, listing):
+        yield batched
+        return
+    if _restarts_per_job(names, fields):
+        return
+    candidates = _prompt_candidates(fields)
+    yield from _by_prompt_number(candidates, fields, names, listing)
+    if len(candidates) == 1:
+        yield from _by_running_number(candidates[0].values, listing.each_once())
+
+
+def counts_all(videos: Videos, listing: Listing) -> bool:
+    """Return whether a number in the names counts the whole list."""
+    return any(pairing.whole for pairing in by_number(videos, listing))
+
+
+def _batches_as_prompts(fields: list[NumberField]) -> list[NumberField]:
+    """Drop labels such as `batch` if no other number can count the prompts, as in `batch_3_seed42`."""
+    if any(field.varies and field.may_count_prompts for field in fields):
+        return fields
+    return [replace(field, label="") if field.label in BATCH_LABELS and field.varies else field for field in fields]
+
+
+def _restarts_per_job(names: Sequence[Runs], fields: Sequence[NumberField]) -> bool:
+    """Return whether some names differ only in the number of a job, as `gpu0_1` and `gpu1_1` do."""
+    job_positions = {field.position for field in fields if field.label in JOB_LABELS}
+    without_jobs = {tuple(run for index, run in enumerate(name) if index not in job_positions) for name in names}
+    return len(without_jobs) < len(names)
+
+
+def _prompt_candidates(fields: Sequence[NumberField]) -> list[NumberField]:
+    """Return the most likely numbers of the prompt, in the order of the name."""
+    possible = [field for field in fields if field.may_count_prompts]
+    labeled = [field for field in possible if field.is_prompt_number]
+    varying = [field for field in possible if field.varies]
+    not_samples = [field for field in varying if field.label != "sample"]
+    return labeled or not_samples or varying or possible[:1]
+
+
+def _by_prompt_number(
+    candidates: Sequence[NumberField], fields: Sequence[NumberField], names: Sequence[Runs], listing: Listing
+) -> list[Pairing]:
+    """Return the pairings in which one of the candidates is the number of the prompt.
+
+    Generators write the prompt's number before the sample's, so the first candidate that fits the list is taken. A
+    later one competes with it if only the later one has leading zeros, as in `0/003`.
+    """
+    fitting = []
+    for field in candidates:
+        pairings = list(_pairings_of(field, fields, listing))
+        if pairings or max(field.values) <= len(listing.texts):
+            fitting.append((field, pairings))
+    if not fitting:
+        return []
+    (field, pairings), *later = fitting
+    rivals = [pairing for other, found in later if other.padded and not field.padded for pairing in found]
+    complete = [pairing for pairing in (*pairings, *rivals) if pairing.whole]
+    if follows_shared_number(field, fields):
+        # With a short list, `3_0` to `3_4` may be five samples of prompt 3.
+        return complete if len(listing.texts) > FEW else []
+    if _others_count_samples(field, fields, names, len(listing.texts)):
+        return complete or pairings
+    return complete
+
+
+def _others_count_samples(
+    field: NumberField, fields: Sequence[NumberField], names: Sequence[Runs], num_prompts: int
+) -> bool:
+    """Return whether the other numbers count samples, so that `field` may cover only a part of the list."""
+    others = [other for other in fields if other is not field and other.varies]
+    unlabeled = [other for other in others if other.may_count_prompts and other.label != "sample"]
+    if any(other.has_gaps for other in unlabeled):
+        return False
+    if len(names) != num_prompts:
+        return True
+    # One video per prompt suggests a complete run, numbered in batches or per job. Accept only clear counterevidence.
+    if unlabeled and len(names[0]) == 2 and not field.padded:
+        return False  # `0_0` to `2_1` may be six prompts in batches of two.
+    for other in unlabeled:
+        is_full_grid = other.num_distinct * field.num_distinct == num_prompts
+        if not is_full_grid or other.num_distinct > field.num_distinct:
+            return False
+    jobs = [other.values for other in others if other.label in JOB_LABELS]
+    prompts_with_jobs = set(zip(field.values, *jobs, strict=True))
+    return len(prompts_with_jobs) == field.num_distinct  # No two jobs use the same number.
+
+
+def _pairings_of(field: NumberField, fields: Sequence[NumberField], listing: Listing) -> Iterator[Pairing]:
+    """Yield a pairing for each numbering of the list that has all values of a field."""
+    samples = Counter(field.values)
+    trailing = [other for other in fields if other.position > field.position]
+    for description, prompt_of in _numberings(listing, field):
+        texts = tuple(prompt_of.get(value, "") for value in field.values)
+        if all(texts):
+            whole = len(samples) == len(prompt_of) and len(set(samples.values())) == 1
+            yield Pairing(
+                texts, read_seeds(fields, trailing, texts), f"the number in their names, {description}", whole
+            )
+
+
+def _numberings(listing: Listing, field: NumberField) -> Iterator[tuple[str, dict[int, str]]]:
+    """Yield each plausible way to number the list, as a description and the prompt of each number.
+
+    The list's own ids come first. Otherwise its lines, or its distinct prompts if it has one line per seed, are counted
+    from 0 or from 1.
+    """
+    sequences = list(dict.fromkeys([tuple(listing.each_once()), tuple(listing.texts)]))
+    line_numberings = [dict(enumerate(texts, start=first)) for texts in sequences for first in (0, 1)]
+    columns = list(id_columns(listing))
+    custom = [column for column in columns if column.prompts not in line_numberings]
+    for column in custom:
+        yield "as in the list", column.prompts
+
+    values = set(field.values)
+    lengths = {len(texts) for texts in sequences}
+    if min(values) > 1 and (_may_be_model_version(field) or max(values) not in lengths):
+        return  # Numbers that skip the start of the list must at least reach its end.
+    certain_ids = [column.prompts.keys() for column in custom if column.certain]
+    if certain_ids and (len(values) not in lengths or any(values <= ids for ids in certain_ids)):
+        return  # If the list has ids, line numbers apply only where they cover it and the ids do not fit.
+
+    names_count_seeds = len(values) < len(field.values) and max(values) < len(sequences[0])
+    if names_count_seeds:
+        sequences = sequences[:1]
+    stated_starts = {min(column.prompts) for column in columns if column not in custom}
+    starts = [min(values)] if min(values) in stated_starts else [0, 1]
+    for first in starts:
+        for texts in sequences:
+            yield f"from {first}", dict(enumerate(texts, start=first))
+
+
+def _may_be_model_version(field: NumberField) -> bool:
+    """Return whether a small number follows an unknown word, as in `pika_2`."""
+    has_unknown_label = bool(field.label) and not field.is_prompt_number and field.label not in GENERIC_WORDS
+    return has_unknown_label and not field.padded and max(field.values) <= FEW
+
+
+def _by_running_number(values: Sequence[int], prompts: Sequence[str]) -> Iterator[Pairing]:
+    """Yield the pairing of consecutively numbered videos, with several samples of each prompt in a row."""
+    per_prompt, remainder = divmod(len(values), len(prompts))
+    first = min(values)
+    is_consecutive = first <= 1 and sorted(values) == list(range(first, first + len(values)))
+    if is_consecutive and per_prompt > 1 and not remainder:
+        texts = tuple(prompts[(value - first) // per_prompt] for value in values)
+        seeds = tuple(str((value - first) % per_prompt) for value in values)
+        rule = f"the number in their names, from {first}, {per_prompt} in a row for each prompt"
+        yield Pairing(texts, seeds, rule, by_position=True)
+
+
+def _by_batches(names: Sequence[Runs], fields: Sequence[NumberField], listing: Listing) -> Pairing | None:
+    """Return the pairing of names that are a batch and an index in it: `0_0` to `2_1` for ten prompts, four per batch.
+
+    The last batch must be partial and the list longer than `FEW`. Otherwise the names may equally be prompts and
+    samples of an unfinished run.
+    """
+    num_prompts = len(listing.texts)
+    if len(fields) != 2 or any(len(name) != 2 for name in names) or not FEW < num_prompts == len(names):
+        return None
+    if len(set(listing.texts)) < num_prompts or any(id_columns(listing)):
+        return None
+    batch, index = fields
+    first_batch = min(batch.values)
+    first_index = min(index.values)
+    size = max(index.values) - first_index + 1
+    if batch.padded or max(first_batch, first_index) > 1 or size > num_prompts // 2 or num_prompts % size == 0:
+        return None
+    lines = [(b - first_batch) * size + i - first_index for b, i in zip(batch.values, index.values, strict=True)]
+    if sorted(lines) != list(range(num_prompts)):
+        return None
+    texts = tuple(listing.texts[line] for line in lines)
+    return Pairing(texts, (), f"the number in their names, {size} in a batch", batched=True)

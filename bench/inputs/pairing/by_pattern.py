@@ -1,0 +1,70 @@
+"""Reads prompts and seeds from file names by the pattern that the user gives with `--names`."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from pathlib import PurePath
+
+from bench._system.console import printable
+from bench.errors import ConfigError
+from bench.inputs.file_names import held_texts
+from bench.inputs.pairing.types import Listing, Pairing, Videos
+
+_PLACEHOLDER = re.compile(r"\{(\w+)\}")
+
+_REGEX_OF = {
+    "n": r"(?P<n>\d+)",
+    "n0": r"(?P<n0>\d+)",
+    "seed": r"(?P<seed>\d+)",
+    "prompt": "(?P<prompt>.+)",
+    "_": ".*?",
+}
+
+
+def by_pattern(videos: Videos, listing: Listing, pattern: str) -> Pairing:
+    """Return the prompts and seeds that the placeholders of a pattern stand for.
+
+    Raises:
+        ConfigError: the pattern is invalid, does not fit a name, or refers to a prompt that the list lacks.
+    """
+    if not {"n", "n0", "prompt"} & set(_PLACEHOLDER.findall(pattern)):
+        raise _invalid(pattern)
+    fields = [read_fields(name, pattern) for name in videos.names]
+    texts = [_prompt(values, listing.texts, name) for values, name in zip(fields, videos.names, strict=True)]
+    return Pairing(tuple(texts), tuple(values.get("seed", "") for values in fields), "--names")
+
+
+def read_fields(name: str, pattern: str) -> dict[str, str]:
+    """Return the value of each placeholder in a name, or in its last part.
+
+    Raises:
+        ConfigError: the pattern is invalid or does not fit the name.
+    """
+    parts = _PLACEHOLDER.split(pattern)  # Literal text and placeholders alternate.
+    named = [placeholder for placeholder in parts[1::2] if placeholder != "_"]
+    if len(_REGEX_OF.keys() & named) < len(named):
+        raise _invalid(pattern)
+    regex = "".join(_REGEX_OF[part] if index % 2 else re.escape(part) for index, part in enumerate(parts))
+    match = re.fullmatch(regex, name) or re.fullmatch(regex, PurePath(name).name)
+    if match is None:
+        raise ConfigError(f"--names {pattern} does not fit {printable(name)!r}")
+    return match.groupdict()
+
+
+def _invalid(pattern: str) -> ConfigError:
+    return ConfigError(f"--names {pattern}: write {{n}}, {{n0}} or {{prompt}}, and {{seed}} or {{_}} for the rest")
+
+
+def _prompt(fields: Mapping[str, str], texts: Sequence[str], name: str) -> str:
+    if "prompt" in fields:
+        (candidates,) = held_texts([fields["prompt"]], texts)
+        if len(candidates) != 1:
+            count = len(candidates) or "no"
+            raise ConfigError(f"--names: {printable(fields['prompt'])!r} begins {count} prompts of the list")
+        return candidates.pop()
+    first = 0 if "n0" in fields else 1
+    number = int(fields["n0"] if "n0" in fields else fields["n"])
+    if not 0 <= number - first < len(texts):
+        raise ConfigError(f"--names: {printable(name)!r} says number {number}, of {len(texts)} prompts")
+    return texts[number - first]

@@ -1,0 +1,65 @@
+"""Pairs videos with the prompts that their names contain, whole, truncated or as keywords."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+
+from bench._system.console import printable
+from bench.inputs.file_names import around_text, held_texts, words_in
+from bench.inputs.pairing.ambiguity import question, quoted
+from bench.inputs.pairing.by_number import by_number
+from bench.inputs.pairing.numbers import number_fields, read_seeds
+from bench.inputs.pairing.types import Listing, Pairing, Videos
+
+
+def by_text(videos: Videos, listing: Listing) -> Iterator[Pairing]:
+    """Yield the pairing of names that all contain a prompt or its beginning.
+
+    Raises:
+        ConfigError: a name fits several prompts, and no number in the names decides between them.
+    """
+    candidates = held_texts(videos.names, listing.texts)
+    if not all(candidates):
+        return
+    # Unless some names are unambiguous, their number may just count the samples of one prompt.
+    if any(len(texts) == 1 for texts in candidates) and any(len(texts) > 1 for texts in candidates):
+        candidates = _narrow_by_number(candidates, videos, listing)
+    for name, texts in zip(videos.names, candidates, strict=True):
+        if len(texts) > 1:
+            both = " and of ".join(map(quoted, sorted(texts, key=listing.texts.index)[:2]))
+            raise question(videos, listing, f"{printable(name)!r} can be a video of {both}, which begin alike")
+    prompts = tuple(next(iter(texts)) for texts in candidates)
+    surroundings = [around_text(name, text) for name, text in zip(videos.names, prompts, strict=True)]
+    leading = number_fields([before for before, _ in surroundings])
+    trailing = number_fields([after for _, after in surroundings])
+    yield Pairing(prompts, read_seeds([*leading, *trailing], trailing, prompts), "the prompts in their names")
+
+
+def _narrow_by_number(candidates: list[set[str]], videos: Videos, listing: Listing) -> list[set[str]]:
+    """Keep the candidates of each name that a numbering selects, among numberings that agree with all names."""
+    consistent = [
+        pairing.texts
+        for pairing in by_number(videos, listing)
+        if all(text in allowed for text, allowed in zip(pairing.texts, candidates, strict=True))
+    ]
+    return [set(texts) for texts in zip(*consistent, strict=True)] or candidates
+
+
+def by_keywords(videos: Videos, listing: Listing) -> Iterator[Pairing]:
+    """Yield the pairing of names such as `fox` and `kites`, whose words occur in one prompt each.
+
+    A word may match by chance, so every prompt must get the same number of videos.
+    """
+    words_of = {text: words_in(text) for text in listing.texts}
+    vocabulary = set[str]().union(*words_of.values())
+    prompts = []
+    for name in videos.names:
+        keywords = words_in(name) & vocabulary
+        fitting = [text for text, words in words_of.items() if keywords and keywords <= words]
+        if len(fitting) != 1:
+            return
+        prompts.append(fitting[0])
+    counts = Counter(prompts)
+    if len({counts[text] for text in words_of}) == 1:
+        yield Pairing(tuple(prompts), (), "the words in their names")

@@ -1,0 +1,133 @@
+"""Finds the numbers in file names, and tells from the word before each number what it counts."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from bench.inputs.file_names import PROMPT_LABELS
+
+SAMPLE_LABELS = frozenset({"attempt", "seed", "take", "trial", "try", "variant", "variation", "version"})
+"""Words that precede the number of a sample."""
+
+BATCH_LABELS = frozenset({"batch", "chunk", "group", "set"})
+"""Words that precede the number of a part of the list. A part is one prompt if no other number counts the prompts."""
+
+JOB_LABELS = BATCH_LABELS | {
+    *("cfg", "checkpoint", "ckpt", "cuda", "device", "epoch", "gpu", "iter", "iteration", "job", "node", "part"),
+    *("proc", "process", "rank", "shard", "step", "steps", "worker"),
+}
+"""Words that precede the number of a machine, a setting or a part of the list."""
+
+NON_PROMPT_LABELS = SAMPLE_LABELS | JOB_LABELS
+"""Words that precede a number that does not count prompts."""
+
+GENERIC_WORDS = frozenset({"clip", "movie", "output", "result", "sample", "video"})
+"""Words that names contain regardless of their prompt."""
+
+FEW = 8
+"""Up to this many videos may all be samples of one prompt, and up to this many numbers may fit a list by chance."""
+
+LARGEST_SAMPLE = 9999
+"""A larger number without a label is a timestamp, not the number of a sample."""
+
+_STANDALONE_NUMBER = re.compile(r"(?<![^\W_])\d+(?![^\W_])")
+
+
+@dataclass(frozen=True)
+class NumberField:
+    """The number at one position of every name.
+
+    Attributes:
+        position: its index among the words and numbers of a name.
+        label: the word before it; empty if there is none.
+        values: one per name.
+        padded: whether it has leading zeros.
+        standalone: whether no letter touches it, unlike the numbers in `t2v` and `480p`.
+    """
+
+    position: int
+    label: str
+    values: tuple[int, ...]
+    padded: bool
+    standalone: bool
+
+    @property
+    def num_distinct(self) -> int:
+        """The number of different values."""
+        return len(set(self.values))
+
+    @property
+    def varies(self) -> bool:
+        """Whether the names differ in this number."""
+        return self.num_distinct > 1
+
+    @property
+    def has_gaps(self) -> bool:
+        """Whether a number between the lowest and the highest value is missing."""
+        return max(self.values) - min(self.values) >= self.num_distinct
+
+    @property
+    def may_count_prompts(self) -> bool:
+        """Whether the label allows this to be the number of a prompt."""
+        return self.label not in NON_PROMPT_LABELS
+
+    @property
+    def is_prompt_number(self) -> bool:
+        """Whether the label says that this is the number of a prompt."""
+        return self.label in PROMPT_LABELS
+
+
+def number_fields(names: Sequence[Sequence[str]], first_name: str = "") -> list[NumberField]:
+    """Return the integers that all names have at the same position, up to the first word in which names differ.
+
+    Args:
+        names: the words and numbers of each name, as `bench.inputs.file_names.runs_of` returns them.
+        first_name: the first name as it is written, which shows the numbers that stand alone.
+    """
+    standalone = set(_STANDALONE_NUMBER.findall(first_name))
+    fields = []
+    label = ""
+    for position, runs in enumerate(zip(*names, strict=False)):
+        if all(run.isdecimal() for run in runs):
+            padded = any(len(run) > 1 and run.startswith("0") for run in runs)
+            fields.append(NumberField(position, label, tuple(map(int, runs)), padded, runs[0] in standalone))
+            label = ""
+        elif len(set(runs)) > 1:
+            break
+        else:
+            label = runs[0]
+    return fields
+
+
+def follows_shared_number(field: NumberField, fields: Sequence[NumberField]) -> bool:
+    """Return whether a varying number follows one that all names share, as in `3_0` and `3_1`.
+
+    The shared number may then be the prompt, and the varying one its samples.
+    """
+    earlier = [other for other in fields if other.position < field.position and other.may_count_prompts]
+    return field.varies and any(other.standalone and not other.varies for other in earlier)
+
+
+def read_seeds(fields: Sequence[NumberField], trailing: Sequence[NumberField], texts: Sequence[str]) -> tuple[str, ...]:
+    """Return the seed of each video: the number that is labeled as one, or else the number after the prompt.
+
+    The result is empty unless the seeds tell apart the videos of every prompt.
+
+    Args:
+        fields: all numbers in the names.
+        trailing: the numbers after the prompt or its number.
+        texts: the prompt of each video.
+    """
+    labeled = [field for field in fields if field.label in SAMPLE_LABELS]
+    unlabeled = [field for field in trailing if field.may_count_prompts]
+    unlabeled = [field for field in unlabeled if field.varies] or unlabeled
+    candidates = labeled if len(labeled) == 1 else unlabeled
+    if len(candidates) != 1:
+        return ()
+    values = candidates[0].values
+    is_timestamp = not labeled and max(values) > LARGEST_SAMPLE
+    if is_timestamp or len(set(zip(texts, values, strict=True))) < len(texts):
+        return ()
+    return tuple(map(str, values))

@@ -1,0 +1,47 @@
+"""Detects manifest columns that may tell models apart, but that are not read as `method`."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Sequence
+
+from bench._system.console import listed_words, printable, some_of
+from bench.config.prompt import comparable
+from bench.inputs.manifest import VideoEntry
+from bench.inputs.text_prompts import is_file
+
+
+def differing_columns(videos: Sequence[VideoEntry]) -> list[str]:
+    """Return the extra columns in which videos differ, except those that only repeat a path, a prompt or a seed."""
+    values: dict[str, set[str]] = defaultdict(set)
+    columns = dict.fromkeys(column for video in videos for column, _ in video.extra)
+    for video in videos:
+        cells = dict(video.extra)
+        for column in columns:
+            cell = cells.get(column, "").strip()
+            is_repeated = is_file(cell) or cell in (video.prompt, video.score_prompt)
+            values[column].add("" if is_repeated else cell)
+    return [column for column in columns if len(values[column]) > 1]
+
+
+def merged_models_warning(videos: Sequence[VideoEntry], manifest: str) -> str:
+    """Return a warning if videos of one row and prompt differ in an extra column; empty otherwise."""
+    groups: dict[tuple[str, str], list[VideoEntry]] = defaultdict(list)
+    for video in videos:
+        if video.prompt:
+            groups[video.method, comparable(video.prompt)].append(video)
+    samples = [group for group in groups.values() if len(group) > 1]
+    columns = dict.fromkeys(column for group in samples for column in differing_columns(group))
+    sampled = [video for group in samples for video in group]
+    values = {column: list(dict.fromkeys(dict(video.extra).get(column, "") for video in sampled)) for column in columns}
+    # Model names recur from prompt to prompt. Ids and run times do not, so they are named only for lack of others.
+    suspects = [column for column in columns if len(values[column]) <= max(map(len, samples))]
+    if not suspects and not all(video.seed for video in sampled):
+        suspects = list(columns)
+    if not suspects:
+        return ""
+    described = [f"{column!r} ({some_of([printable(value) for value in values[column]], 3)})" for column in suspects]
+    return (
+        f"{printable(manifest)}: videos with the same prompt differ in the column {listed_words(described)}, but are "
+        "averaged as samples of one model. If a column names the model, rename it to `method`"
+    )

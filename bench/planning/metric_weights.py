@@ -1,0 +1,75 @@
+"""Works out which scores this machine cannot compute for lack of pretrained models, and how to get the models."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+
+from bench._system.console import listed_words
+from bench.config.catalog import Plugin
+from bench.config.profile import Settings
+from bench.config.settings import construct, with_local_weights
+from bench.planning.readiness import missing_weights
+from generators.weights import MissingWeightsError, Weights, fetch_command, required_weights
+from metrics.api import MetricInfo
+from metrics.errors import FULL_INSTALLATION
+from metrics.runtime.availability import HasOptionalPart, is_torch_installed
+
+
+def can_compute_optional_part(metric: Plugin[MetricInfo], settings: Settings, weights_dir: str) -> bool:
+    """Returns whether a metric has an optional part and would compute it on this machine."""
+    if not hasattr(metric.cls, "optional_part"):
+        return False
+    name = metric.info.name
+    try:
+        instance = construct(metric.cls, with_local_weights(name, settings, weights_dir), name)
+    except MissingWeightsError:
+        return False
+    return isinstance(instance, HasOptionalPart) and not instance.omits_optional_part()
+
+
+def explain_missing_models(
+    metrics: Mapping[str, Settings], weights_dir: str, skipped: Collection[str], omitted: Mapping[str, str]
+) -> tuple[str, list[str]]:
+    """Summarizes the scores that one command would make available.
+
+    Args:
+        metrics: The settings of every metric of the run.
+        weights_dir: The value of `--weights-dir`.
+        skipped: The metrics that were skipped.
+        omitted: The optional part that was omitted, by metric.
+
+    Returns:
+        A note for the user, which is empty if there is nothing to download, and the skipped metrics that it covers.
+        Metrics that were skipped for another reason, such as a wrong path, need their own message.
+    """
+    has_torch = is_torch_installed()
+    incomplete = [name for name in metrics if name in skipped or name in omitted]
+    downloads = {name: _find_downloads(name, metrics[name], weights_dir) for name in incomplete}
+    covered = [name for name in incomplete if downloads[name] or (required_weights(name) and not has_torch)]
+    if not covered:
+        return "", []
+
+    whole = [name for name in covered if name in skipped]
+    parts = [f"the {omitted[name]} of {name}" for name in covered if name not in skipped]
+    commands = [] if has_torch else [FULL_INSTALLATION]
+    if to_fetch := _choose_fetch_arguments(downloads):
+        commands.append(fetch_command(to_fetch, weights_dir))
+    cause = "pretrained weights are missing" if has_torch else "the light installation has no torch"
+    where = "" if has_torch else " in a clone"
+    return f"skipped {listed_words(whole + parts)}: {cause}. Run `{' && '.join(commands)}`{where}.", whole
+
+
+def _find_downloads(name: str, settings: Settings, weights_dir: str) -> list[Weights]:
+    """Returns the missing weights of a metric; none unless `fetch NAME` provides all of them."""
+    entries = [missing.entry for _, missing in missing_weights(name, settings, weights_dir)]
+    fetchable = [entry for entry in entries if entry is not None and name in entry.methods]
+    return fetchable if len(fetchable) == len(entries) else []
+
+
+def _choose_fetch_arguments(downloads: Mapping[str, Sequence[Weights]]) -> list[str]:
+    """Returns the metrics to name in a `fetch` command, leaving out those whose weights an earlier one provides."""
+    names: list[str] = []
+    for name, entries in downloads.items():
+        if any(set(names).isdisjoint(entry.methods) for entry in entries):
+            names.append(name)
+    return names

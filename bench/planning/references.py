@@ -1,0 +1,63 @@
+"""Plans the comparison with a reference row: which videos are pairs, and which shard handles each pair."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+
+from bench.config.catalog import Catalog
+from bench.config.profile import Settings
+from bench.inputs.references import Identity, match_rows
+from bench.planning.grid import Grid
+from bench.store.cell import Cell, ExternalVideo
+from bench.store.records import Record
+from bench.store.store import Store
+from metrics.api import BESIDE
+
+
+@dataclass(frozen=True)
+class ReferencePairs:
+    """The pairs of a grid.
+
+    Attributes:
+        row: the name of the reference row; empty if the command compares nothing.
+        partners: the reference video for the key of each cell that has one.
+    """
+
+    row: str = ""
+    partners: Mapping[str, Cell] = field(default_factory=dict)
+
+
+def needs_reference(catalog: Catalog, metrics: Mapping[str, Settings]) -> dict[str, Settings]:
+    """Return the metrics that compare a video with a reference."""
+    return {name: settings for name, settings in metrics.items() if catalog.metrics[name].info.reads == BESIDE}
+
+
+def plan_pairs(grid: Grid, catalog: Catalog, store: Store) -> ReferencePairs:
+    """Match the videos of a grid with its reference row, which an earlier command may have stored."""
+    row = grid.reference
+    if not row or not needs_reference(catalog, grid.metrics):
+        return ReferencePairs()
+    stored = [] if row in grid.methods else [record for record in store.outlines() if record.method == row]
+    identities = [*map(Identity.of_cell, grid.cells), *map(Identity.of_record, stored)]
+    cells = {cell.key: cell for cell in (*grid.cells, *map(_cell_of, stored))}
+    return ReferencePairs(row, {key: cells[partner] for key, partner in match_rows(identities, row).items()})
+
+
+def shard_with_pairs(grid: Grid, shard: tuple[int, int], pairs: ReferencePairs) -> Grid:
+    """Return one shard of a grid with at least one pair. A reference and all its partners are in the same shard."""
+    number, num_shards = shard
+    references = dict.fromkeys(reference.key for reference in pairs.partners.values())
+    num_shards = min(num_shards, len(references))  # A shard with unpaired videos alone would have nothing to compare.
+    groups = {key: index for index, key in enumerate(references)}
+    cells = []
+    for cell in grid.cells:
+        group = groups.setdefault(pairs.partners.get(cell.key, cell).key, len(groups))
+        if group % num_shards == number - 1:
+            cells.append(cell)
+    return replace(grid, cells=tuple(cells))
+
+
+def _cell_of(record: Record) -> Cell:
+    external = ExternalVideo(record.source) if record.source else None
+    return Cell(record.key, record.method, record.prompt, record.seed, start_key="", external=external)

@@ -1,0 +1,127 @@
+"""Choose the variant (`pixels` or SigLIP) with which `degradation` and `stable_time` are scored.
+
+The first rule that applies decides:
+
+1. The command sets the model with `--set`, or its profile names a model other than `pixels`.
+2. The results folder already uses a variant.
+3. The profile names `pixels`, as `gate` and `mini` do.
+4. The command is `score`, and the user has run `fetch degradation`: SigLIP.
+5. Otherwise `pixels`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from importlib.util import find_spec
+
+import msgspec
+
+from bench._system.console import say
+from bench.config.catalog import Catalog
+from bench.config.degradation_default import read_fetched_dir
+from bench.config.profile import Profile
+from bench.errors import ConfigError
+from bench.store.run_info import RunInfo
+from generators.weights import MissingWeightsError, resolve_weights
+from metrics.registry import BUILT_IN
+from metrics.stability.variants import PIXELS, SIGLIP
+
+VARIANT_METRICS = ("degradation", "stable_time")
+"""The metrics that have variants. They always use the same one."""
+
+
+def select_variant(
+    profile: Profile, catalog: Catalog, run: RunInfo | None, overrides: Sequence[str], *, use_fetched: bool = False
+) -> Profile:
+    """Return the profile with the same `model` for all metrics that have variants.
+
+    Args:
+        profile: The profile of the command, with its overrides applied.
+        catalog: The available metrics. A plugin that replaces one of these metrics keeps its own settings.
+        run: The run that is already in the results folder, or None.
+        overrides: The `--set` options of the command.
+        use_fetched: Whether `fetch degradation` changes the default. True only for `score`.
+
+    Raises:
+        ConfigError: The overrides set different models for the two metrics.
+    """
+    origins = {name: plugin.origin for name, plugin in catalog.metrics.items()}
+    names = [name for name in VARIANT_METRICS if origins.get(name) == BUILT_IN[name]]
+    profile = _without_pixels_setting(profile, [name for name in VARIANT_METRICS if name not in names])
+    if not set(names) & set(catalog.choose_metrics(profile.run.metrics)):
+        return profile
+    model = _requested_model(profile, names, overrides) or _folder_model(run, names) or _profile_model(profile, names)
+    if not model:
+        model = SIGLIP if use_fetched and _can_use_fetched(profile) else PIXELS
+    if model == SIGLIP:
+        model = _locate_siglip(profile)
+    sections = {name: {**profile.metrics.get(name, {}), "model": model} for name in names}
+    devices = [section["device"] for section in sections.values() if "device" in section]
+    if devices:  # with equal settings, both metrics share one pass through the network
+        sections = {name: {**section, "device": devices[0]} for name, section in sections.items()}
+    return msgspec.structs.replace(profile, metrics={**profile.metrics, **sections})
+
+
+def _without_pixels_setting(profile: Profile, plugins: Sequence[str]) -> Profile:
+    """Remove the `model = "pixels"` of packaged profiles from the sections of metrics that plugins replace."""
+    sections = dict(profile.metrics)
+    for name in plugins:
+        if _profile_model(profile, [name]) == PIXELS:
+            sections[name] = {key: value for key, value in sections[name].items() if key != "model"}
+    return msgspec.structs.replace(profile, metrics=sections)
+
+
+def _profile_model(profile: Profile, names: Sequence[str]) -> object:
+    return next((profile.metrics[name]["model"] for name in names if "model" in profile.metrics.get(name, {})), "")
+
+
+def _requested_model(profile: Profile, names: Sequence[str], overrides: Sequence[str]) -> object:
+    """Return the model that takes precedence over the folder's, or an empty string."""
+    keys = {override.partition("=")[0].strip() for override in overrides}
+    overridden = [name for name in names if keys & {f"metrics.{name}.model", f"metrics.{name}"}]
+    if len({str(_profile_model(profile, [name])) for name in overridden} - {""}) > 1:
+        raise ConfigError("degradation and stable_time always use the same model. Set only metrics.degradation.model.")
+    if requested := _profile_model(profile, overridden):
+        return requested
+    stated = _profile_model(profile, names)
+    return "" if stated == PIXELS else stated
+
+
+def _folder_model(run: RunInfo | None, names: Sequence[str]) -> object:
+    """Return the model that a folder was scored with, or an empty string."""
+    if run is None:
+        return ""
+    sections = run.settings.get("metrics", {})
+    used = [metric.name for metric in run.metrics if metric.name in names]
+    return next((sections[name]["model"] for name in used if "model" in sections.get(name, {})), "")
+
+
+def _can_use_fetched(profile: Profile) -> bool:
+    """Return whether SigLIP was fetched and can run here. Print a note if it was fetched but cannot."""
+    fetched_dir = read_fetched_dir()
+    if fetched_dir is None:
+        return False
+    if any(find_spec(package) is None for package in ("torch", "transformers")):
+        say("note: degradation uses the pixels variant, because SigLIP needs PyTorch and transformers.")
+        return False
+    if not any(_find_siglip(directory) for directory in (profile.run.weights_dir, fetched_dir)):
+        say(
+            "note: degradation uses the pixels variant, because the fetched SigLIP weights are gone. "
+            "Run `python -m bench fetch degradation` to download them again."
+        )
+        return False
+    return True
+
+
+def _locate_siglip(profile: Profile) -> str:
+    """Return the hub name of SigLIP, or its path if it is only in the directory that `fetch --weights-dir` used."""
+    if _find_siglip(profile.run.weights_dir):
+        return SIGLIP
+    return _find_siglip(read_fetched_dir() or "") or SIGLIP
+
+
+def _find_siglip(weights_dir: str) -> str:
+    try:
+        return str(resolve_weights(SIGLIP, weights_dir))
+    except MissingWeightsError:
+        return ""

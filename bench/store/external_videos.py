@@ -1,0 +1,146 @@
+"""Videos made elsewhere, which stay where they are: are their bytes those that were scored?"""
+
+from __future__ import annotations
+
+import hashlib
+import time
+from dataclasses import dataclass
+from pathlib import Path
+
+from bench._system.console import printable
+from bench.errors import CorruptFileError, StoreError, raise_if_passing
+from bench.store.files import file_digest, find_file
+from bench.store.records import Record
+from metrics.decoding import DEFAULT_FPS, frame_files
+from metrics.decoding.rates import DELAY_STEPS, with_rounding
+from metrics.decoding.revisions import READER_REVISION, change_since_first_revision
+from metrics.decoding.sources import stored_file
+from metrics.errors import VideoError
+from metrics.features.cache import content_hash, content_name, file_hashes
+
+
+@dataclass(frozen=True)
+class HashedFiles:
+    """The bytes of a video that was hashed.
+
+    Attributes:
+        content: of its frames as they are read (`metrics.features.cache.content_hash`).
+        sha256: of a video file; of a folder of pictures, a hash of these and of their order.
+        marks: sizes, times and numbers of its files then; empty where they are unknown, or were written a moment
+            before: they could change again without another time.
+    """
+
+    content: str
+    sha256: str
+    marks: str
+
+
+def size_on_disk(path: Path) -> int:
+    """Returns the bytes of a video file, or of the pictures in a folder."""
+    return sum(file.stat().st_size for file in _files_of(path))
+
+
+def _files_of(path: Path) -> list[Path]:
+    return frame_files(path) if path.is_dir() else [stored_file(path)]
+
+
+def first_frames(count: int) -> str:
+    """Returns the remark in tables on a video that was read no further than `count` frames."""
+    return f"first {count} frames"
+
+
+ASSUMED_RATE = f"{DEFAULT_FPS:g} frames a second assumed"
+"""Remark in tables on a video that states no frame rate."""
+
+
+def stated_rate(record: Record) -> float:
+    """Return the frame rate of a scored video, or 0 if its file states none.
+
+    The rate of an animated image is a `RoundedRate`, so that `same_rate` allows for its rounded delays.
+    """
+    if ASSUMED_RATE in record.flags:
+        return 0.0
+    return record.fps if _is_resampled(record) else with_rounding(record.fps, _delay_step(record))
+
+
+def may_be_outdated(record: Record) -> bool:
+    """Return whether an earlier release may have read other frames from this video. The file is not opened."""
+    if record.status != "ok" or not record.source or record.reader_revision >= READER_REVISION:
+        return False
+    return _is_resampled(record) or is_animated_image(record)
+
+
+def outdated_reason(record: Record, path: Path) -> str | None:
+    """Return a clause that says why a record's scores are of other frames than the reader yields now.
+
+    Returns:
+        The clause, "" if the frames are the same, or None if the scored video is no longer at `path`.
+    """
+    if not may_be_outdated(record):
+        return ""
+    try:
+        if size_on_disk(path) != record.video_bytes:
+            return None
+        return change_since_first_revision(path, record.wanted)
+    except (VideoError, OSError) as error:
+        raise_if_passing(error)
+        return str(error) if isinstance(error, VideoError) and error.reason == "too-long" else None
+
+
+def is_animated_image(record: Record) -> bool:
+    """Return whether a video is a GIF, WebP or APNG, judging by its file extension."""
+    return _delay_step(record) > 0
+
+
+def _is_resampled(record: Record) -> bool:
+    return record.wanted is not None and record.wanted.rate > 0
+
+
+def _delay_step(record: Record) -> float:
+    """Return the precision of the frame delays if the video is an animated image, otherwise 0."""
+    return DELAY_STEPS.get(record.source.rpartition(".")[2].lower(), 0.0)
+
+
+def digest_of(path: Path) -> str:
+    """Returns the SHA-256 of a video file, or a hash of the pictures in a folder and of their order."""
+    return file_digest(path) if path.is_file() else content_hash(path)
+
+
+SETTLED = 2.0
+"""Seconds after which a file that changes again has another time: some file systems count in whole seconds."""
+
+
+def hash_video(path: Path, num_frames: int | None) -> HashedFiles:
+    """Returns what is known of the bytes of a video, which are read once."""
+    marks = marks_of(path)
+    hashes = file_hashes(path)
+    sha256 = hashes[0].hex() if path.is_file() else content_name(hashes, None)
+    return HashedFiles(content_name(hashes, num_frames), sha256, marks)
+
+
+def marks_of(path: Path) -> str:
+    """Returns what shows whether the files of a video have changed, as one line; see `HashedFiles`."""
+    try:
+        found = [file.stat() for file in _files_of(path)]
+    except OSError:  # whoever reads it next says so
+        return ""
+    if time.time() - max(max(status.st_mtime, status.st_ctime) for status in found) < SETTLED:
+        return ""
+    marks = [(status.st_size, status.st_mtime_ns, status.st_ctime_ns, status.st_ino) for status in found]
+    return hashlib.sha256(repr(marks).encode()).hexdigest()
+
+
+def checked_external_video(record: Record) -> Path:
+    """Returns the path of an external video after comparing its SHA-256 with the one in its record."""
+    path, name = Path(record.source), printable(record.source)
+    if find_file(stored_file(path)) is None:
+        raise CorruptFileError(f"{name}: the video has moved or is gone; give its new path to `score`")
+    if not record.video_sha256:  # scored by a release that did not note which file it was
+        return path
+    try:
+        same = size_on_disk(path) == record.video_bytes and digest_of(path) == record.video_sha256
+    except (VideoError, OSError) as error:
+        raise StoreError(f"{name}: the video cannot be read any more: {error}") from error
+    if not same:
+        raise CorruptFileError(f"{name}: the video has changed since it was scored; give it to `score` again")
+    return path

@@ -1,0 +1,36 @@
+"""Markdown for the cards and the studies: tables of pandas, and pages from the texts in `templates/`."""
+
+from __future__ import annotations
+
+import re
+
+import pandas as pd
+from jinja2 import Environment, PackageLoader, StrictUndefined
+
+
+def markdown_table(table: pd.DataFrame, form: str = "g") -> str:
+    """Returns a table with its index as the first column; `form` formats fractions, and what is missing stays empty.
+
+    Example:
+        >>> print(markdown_table(pd.DataFrame({"cuts": [2], "recall": [0.5]}, ["pan"]).rename_axis("video"), ".0%"))
+        | video | cuts | recall |
+        |---|---|---|
+        | pan | 2 | 50% |
+    """
+    cells = table.map(lambda cell: format(cell, form if isinstance(cell, float) else ""), na_action="ignore").fillna("")
+    rows = [(table.index.name or "", *table.columns), *cells.itertuples()]
+    head, *body = (f"| {' | '.join(map(str, row))} |" for row in rows)
+    return "\n".join([head, "|---" * len(rows[0]) + "|", *body])
+
+
+def page(template: str, **values: object) -> str:
+    """Returns the text of a template, with one empty line between its parts where it leaves some out."""
+    templates = Environment(
+        autoescape=False,  # noqa: S701 - Markdown of our own texts
+        loader=PackageLoader("bench.validation", "templates"),
+        undefined=StrictUndefined,
+        trim_blocks=True,
+        lstrip_blocks=True,
+    )
+    text = templates.get_template(f"{template}.md.j2").render(values, table=markdown_table)
+    return re.sub(r"\n{3,}", "\n\n", text).strip() + "\n"
