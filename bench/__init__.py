@@ -21,12 +21,12 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal
 
-from bench.analysis.monitor import Monitor
+from bench.monitoring.monitor import Monitor
 from generators._compat import install as _install_deprecated_names
 
 if TYPE_CHECKING:
+    from bench.analysis.regression.gate import VersionComparison
     from bench.analysis.scores import Scores
-    from bench.analysis.versions import VersionComparison
     from bench.execution.summary import RunSummary
     from bench.store.store import Store
 
@@ -264,7 +264,7 @@ def report(
     Raises:
         BenchError: a run cannot be read, there is no such row, or the report cannot be written.
     """
-    from bench.analysis.report import ReportOptions
+    from bench.analysis.leaderboard.report import ReportOptions
     from bench.rendering import write_report
     from bench.store.bundles import open_runs
 
@@ -314,9 +314,9 @@ def compare(
     Raises:
         BenchError: a run cannot be read, has no such row or metric, or no video pairs.
     """
-    from bench.analysis.same_videos import compare_videos
-    from bench.analysis.sides import open_sides
-    from bench.analysis.versions import CompareOptions, compare_versions, margins_of
+    from bench.analysis.regression.frame_diff import compare_videos
+    from bench.analysis.regression.gate import CompareOptions, compare_versions, margins_of
+    from bench.analysis.regression.runs import open_sides
 
     stated = margin if isinstance(margin, str) else ",".join(f"{name}={size}" for name, size in margin.items())
     options = CompareOptions(

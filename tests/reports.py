@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from bench.analysis.report import Report, short_report
+from bench.analysis.leaderboard.report import Report, short_report
 from bench.analysis.results import Results
 from bench.analysis.sources import Sources
 from bench.store.store import Store

@@ -10,9 +10,9 @@ from collections.abc import Iterator, Sequence
 
 import numpy as np
 
-from bench.analysis.over_time.bent_lines import ENDING, bent_line
-from bench.analysis.over_time.findings import Finding, Kind, SeriesByMetric, read_series
-from bench.analysis.over_time.trends import (
+from bench.analysis.temporal.changepoint import ENDING, bent_line
+from bench.analysis.temporal.findings import Finding, Kind, SeriesByMetric, read_series
+from bench.analysis.temporal.trends import (
     MIN_FRAMES,
     TEXT_GAUGE,
     Gauge,

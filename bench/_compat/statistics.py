@@ -9,7 +9,7 @@ from statistics import NormalDist
 
 import numpy as np
 
-from bench.analysis.significance import ROUNDING, PairedTest, paired_tests
+from bench.analysis.stats.significance import ROUNDING, PairedTest, paired_tests
 
 ScoresByVideo = Mapping[tuple[str, int], float | None]
 """Scores by prompt and seed."""

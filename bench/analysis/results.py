@@ -16,12 +16,12 @@ from typing import Any
 
 import pandas as pd
 
-from bench.analysis.over_time.all_breaks import all_breaks
+from bench.analysis.dataframes.seeds import paired_by_name, with_paired_seeds
+from bench.analysis.dataframes.summary import summarised
+from bench.analysis.dataframes.videos import videos_of
 from bench.analysis.scores import scores_of
-from bench.analysis.seeds import paired_by_name, with_paired_seeds
 from bench.analysis.sources import Sources
-from bench.analysis.summary import summarised
-from bench.analysis.videos import videos_of
+from bench.analysis.temporal.breaks_table import all_breaks
 from bench.store.records import Record
 from generators.api import MethodInfo
 
@@ -35,7 +35,8 @@ class Results:
         method_infos: what methods say of themselves where run.json does not know it.
 
     Attributes:
-        records: with the seeds by which rows are paired (`bench.analysis.seeds`); `videos` has the stored ones.
+        records: with the seeds by which rows are paired (`bench.analysis.dataframes.seeds`); `videos` has the stored
+            ones.
     """
 
     def __init__(

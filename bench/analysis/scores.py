@@ -1,7 +1,7 @@
 """The frame `scores`: one row per video, metric and stretch of frames; and `load`, the scores of whole videos.
 
 Columns: video (position of its record), prompt (number of its text), place (number of its text and seed, by which
-methods are paired), method, metric, reading (see `bench.analysis.over_time.windows.readings`; "video" is the score of
+methods are paired), method, metric, reading (see `bench.analysis.temporal.windows.readings`; "video" is the score of
 the whole video), window (number within the reading), start, stop and value (NaN where undefined).
 
 Example:
@@ -24,10 +24,12 @@ import pandas as pd
 from numpy.typing import NDArray
 
 from bench._system.garbage_collection import uncollected
-from bench.analysis.backticks import without_backticks
-from bench.analysis.costs import COSTS
-from bench.analysis.monitor import step_of
-from bench.analysis.over_time.windows import (
+from bench.analysis.dataframes.costs import COSTS
+from bench.analysis.dataframes.videos import EXTRA, seed_type, videos_of
+from bench.analysis.leaderboard.inline_code import without_backticks
+from bench.analysis.sources import Sources, gather
+from bench.analysis.stats.intervals import DECIBELS, Array
+from bench.analysis.temporal.windows import (
     DIFFERENCES,
     READINGS,
     VBENCH,
@@ -42,10 +44,8 @@ from bench.analysis.over_time.windows import (
     readings,
     with_settings_of,
 )
-from bench.analysis.sources import Sources, gather
-from bench.analysis.statistics import DECIBELS, Array
-from bench.analysis.videos import EXTRA, seed_type, videos_of
 from bench.errors import PluginError, wrap_errors
+from bench.monitoring.monitor import step_of
 from bench.planning.grid import content_key
 from bench.store.bundles import open_records
 from bench.store.records import Record, StoredScore, read_record
@@ -236,7 +236,8 @@ class Scores(pd.DataFrame):  # type: ignore[misc]
     """One row per video and metric: who made it, of which prompt and seed, and the score.
 
     Columns: method, title, prompt_id, prompt, seed, metric, value (NaN where undefined), status and reason (why there
-    is no value), frames and fps (none of a video that failed), the cost columns (`bench.analysis.costs.COSTS`),
+    is no value), frames and fps (none of a video that failed), the cost columns
+    (`bench.analysis.dataframes.costs.COSTS`),
     settings_hash (equal where a metric's version and settings are), video (path), record (path of its JSON),
     score_prompt (the text that scored, where it is not the prompt), hardware (that the costs are of), `extra.NAME` for
     further columns of a manifest, and where rows are steps of a training, step as a number.

@@ -18,9 +18,8 @@ from pathlib import Path
 from typing import TypeVar
 
 from bench._system.console import one_line
-from bench.analysis.backticks import without_backticks
-from bench.analysis.over_time.derived import with_long_dynamics
-from bench.analysis.published.imports import (
+from bench.analysis.leaderboard.inline_code import without_backticks
+from bench.analysis.protocols.imports import (
     Imported,
     check_scale,
     keep_results,
@@ -30,6 +29,7 @@ from bench.analysis.published.imports import (
     place,
 )
 from bench.analysis.selection import with_rows
+from bench.analysis.temporal.derived_scores import with_long_dynamics
 from bench.analysis.variants import with_common_variant
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError, StoreError

@@ -22,8 +22,8 @@ def audit(table: str, profile: str, named: tuple[str, ...]) -> None:
 
     TABLE is a file with CSV, Markdown or LaTeX, or - for what is pasted or piped in.
     """
-    from bench.analysis.published import audit as auditing
-    from bench.analysis.published.printed_tables import read_cells
+    from bench.analysis.protocols import audit as auditing
+    from bench.analysis.protocols.printed_tables import read_cells
     from bench.config.profile import load_profile
     from bench.config.protocol import packaged_protocols, protocol_of
     from bench.rendering.text_table import text_table

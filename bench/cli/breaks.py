@@ -19,9 +19,9 @@ from bench.cli.options import PROFILE_HELP
 @click.option("--profile", default="", help=f"Gives the settings of the metrics. {PROFILE_HELP} Default: their own.")
 def breaks(video: Path, prompt: str, seams: str, profile: str) -> None:
     """Show how long a VIDEO holds up, and where it degrades, stagnates or jumps."""
-    from bench.analysis.headline import describe_video
-    from bench.analysis.over_time.single_video import scored_breaks
-    from bench.analysis.stability import read_stability
+    from bench.analysis.leaderboard.headline import describe_video
+    from bench.analysis.temporal.single_video import scored_breaks
+    from bench.analysis.temporal.stability import read_stability
     from bench.planning.scoring_settings import boundaries
     from bench.rendering.break_tables import breaks_text, not_looked_for
 

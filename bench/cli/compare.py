@@ -50,10 +50,10 @@ def compare(
     it takes to show a loss of the size in --margin.
     """
     from bench._system.console import answer, say
-    from bench.analysis.power import power_of
-    from bench.analysis.same_videos import compare_videos
-    from bench.analysis.sides import open_sides
-    from bench.analysis.versions import CompareOptions, compare_versions, margins_of
+    from bench.analysis.regression.frame_diff import compare_videos
+    from bench.analysis.regression.gate import CompareOptions, compare_versions, margins_of
+    from bench.analysis.regression.power import power_of
+    from bench.analysis.regression.runs import open_sides
     from bench.rendering import version_tables
     from bench.store.files import check_output, replacing
 

@@ -25,9 +25,9 @@ def judge(files: tuple[Path, ...], out: tuple[Path, ...], remove: bool) -> None:
     Judgements of a page of several runs are kept in the first one.
     """
     from bench._system.console import printable
-    from bench.analysis.judging.judged import judged, judged_lines
-    from bench.analysis.judging.judgements import keep_judgements, read_judgements, remove_judgements
-    from bench.analysis.report import short_report
+    from bench.analysis.human_eval.agreement import judged, judged_lines
+    from bench.analysis.human_eval.judgements import keep_judgements, read_judgements, remove_judgements
+    from bench.analysis.leaderboard.report import short_report
     from bench.analysis.results import Results
     from bench.analysis.sources import gather
     from bench.cli.progress import waiting

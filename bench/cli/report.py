@@ -35,7 +35,7 @@ from bench.cli.options import import_option, or_empty, plugin_option
 @click.option("--quiet", is_flag=True, help="Print only the path of the page, not the table.")
 def report(runs: tuple[str, ...], out: str | None, quiet: bool, **chosen: Any) -> None:
     """Write tables, curves, frames and one page that shows them all; several RUNS share one table."""
-    from bench.analysis.report import ReportOptions
+    from bench.analysis.leaderboard.report import ReportOptions
     from bench.cli.progress import waiting
     from bench.rendering import write_report
     from bench.rendering.terminal import TERMINAL_TABLE

@@ -174,7 +174,7 @@ def _print_results(records: Sequence[Record], metrics: Sequence[MetricInfo], sto
 
 def _conclude(grid: Grid, store: Store, summary: RunSummary, json_path: Path | None) -> NoReturn:
     """Prints the scores, writes them as JSON where asked, and ends the process."""
-    from bench.analysis.stability import describe_detector
+    from bench.analysis.temporal.stability import describe_detector
     from bench.rendering import scores_table
 
     for line in summary.remarks():

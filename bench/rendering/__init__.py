@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 from bench.errors import ConfigError, StoreError
 
 if TYPE_CHECKING:
-    from bench.analysis.report import ReportOptions
+    from bench.analysis.leaderboard.report import ReportOptions
     from bench.analysis.sources import Sources
     from bench.store.store import Store
 
@@ -37,7 +37,7 @@ def write_report(
         ConfigError: there is no such row, column or drift, or the bundle cannot be written there.
         StoreError: the store cannot be read, or the report cannot be written.
     """
-    from bench.analysis.report import ReportOptions
+    from bench.analysis.leaderboard.report import ReportOptions
     from bench.analysis.sources import gather
     from bench.rendering.workbook import check_workbook
     from bench.rendering.write import write

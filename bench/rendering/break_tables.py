@@ -9,8 +9,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from bench.analysis.columns import DEGRADATION
-from bench.analysis.over_time.breaks import DRIFTS, GAUGES, KINDS, USUAL, Break
+from bench.analysis.leaderboard.columns import DEGRADATION
+from bench.analysis.temporal.breaks import DRIFTS, GAUGES, KINDS, USUAL, Break
 from bench.rendering.text_table import text_table
 
 

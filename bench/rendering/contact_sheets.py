@@ -9,7 +9,7 @@ from urllib.parse import quote
 
 import numpy as np
 
-from bench.analysis.report import Report
+from bench.analysis.leaderboard.report import Report
 from bench.rendering.figures import can_draw, empty_figure, house_style, literal
 from bench.rendering.folder import ReportFolder
 from bench.rendering.previews import STRIP_HEIGHT, Preview, Previews

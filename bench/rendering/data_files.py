@@ -14,15 +14,15 @@ import numpy as np
 import pandas as pd
 
 from bench._system.garbage_collection import uncollected
-from bench.analysis.costs import COSTS, costs_of
-from bench.analysis.flags import settings_labels
-from bench.analysis.over_time.all_breaks import FIELDS, cuts_of
-from bench.analysis.over_time.windows import column_name, metric_of
-from bench.analysis.report import Report
+from bench.analysis.dataframes.costs import COSTS, costs_of
+from bench.analysis.dataframes.summary import PARTS, summaries
+from bench.analysis.leaderboard.flags import settings_labels
+from bench.analysis.leaderboard.report import Report
 from bench.analysis.results import Results
 from bench.analysis.scores import settings_hash
-from bench.analysis.statistics import NO_SUMMARY
-from bench.analysis.summary import PARTS, summaries
+from bench.analysis.stats.intervals import NO_SUMMARY
+from bench.analysis.temporal.breaks_table import FIELDS, cuts_of
+from bench.analysis.temporal.windows import column_name, metric_of
 from bench.config.prompt import Prompt
 from bench.store.records import Record
 from metrics.aggregation.drift import DRIFTS

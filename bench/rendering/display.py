@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from bench.analysis.columns import GUARD_METRICS, STABILITY_METRICS, STABLE_TIME, display_title
-from bench.analysis.flags import Flag
-from bench.analysis.report import Report
-from bench.analysis.rows import BLOCKS, TableRow
+from bench.analysis.leaderboard.columns import GUARD_METRICS, STABILITY_METRICS, STABLE_TIME, display_title
+from bench.analysis.leaderboard.flags import Flag
+from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.rows import BLOCKS, TableRow
 
 
 def arrange_for_display(report: Report) -> Report:

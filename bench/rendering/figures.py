@@ -22,12 +22,12 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from bench._system.console import one_line
-from bench.analysis.columns import STABILITY_METRICS, STABLE_TIME
-from bench.analysis.costs import watched
-from bench.analysis.over_time.windows import LOCAL_FRAMES, LOCAL_STEP
-from bench.analysis.published.table_1 import TABLE_1
-from bench.analysis.report import Report
-from bench.analysis.rows import TableRow
+from bench.analysis.dataframes.costs import watched
+from bench.analysis.leaderboard.columns import STABILITY_METRICS, STABLE_TIME
+from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.rows import TableRow
+from bench.analysis.protocols.table_1 import TABLE_1
+from bench.analysis.temporal.windows import LOCAL_FRAMES, LOCAL_STEP
 from bench.rendering.folder import ReportFolder
 from bench.rendering.tables import head, is_identical
 from bench.store.records import Record

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from bench.analysis.report import Report
-from bench.analysis.rows import TableRow
-from bench.analysis.stability import VideoStability, read_record_stability
+from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.rows import TableRow
+from bench.analysis.temporal.stability import VideoStability, read_record_stability
 from bench.config.prompt import Prompt
 from bench.rendering.previews import Preview, Previews, frames_over_time
 from bench.store.records import Record

@@ -13,16 +13,16 @@ from importlib import resources
 
 from markupsafe import Markup, escape
 
-from bench.analysis.backticks import split_code
-from bench.analysis.columns import STABLE_TIME
-from bench.analysis.comparisons import significant
-from bench.analysis.footnotes import FAR_MEDIAN, NOT_COMPARED, OWN_START, TIED, brackets
-from bench.analysis.headline import count_videos, describe_outcome, format_length, name_kinds
-from bench.analysis.judging.judged import judged
-from bench.analysis.over_time.all_breaks import kinds_of_breaks
-from bench.analysis.over_time.breaks import KINDS
-from bench.analysis.problems import problems
-from bench.analysis.report import Report
+from bench.analysis.dataframes.comparisons import significant
+from bench.analysis.dataframes.problems import problems
+from bench.analysis.human_eval.agreement import judged
+from bench.analysis.leaderboard.columns import STABLE_TIME
+from bench.analysis.leaderboard.footnotes import FAR_MEDIAN, NOT_COMPARED, OWN_START, TIED, brackets
+from bench.analysis.leaderboard.headline import count_videos, describe_outcome, format_length, name_kinds
+from bench.analysis.leaderboard.inline_code import split_code
+from bench.analysis.leaderboard.report import Report
+from bench.analysis.temporal.breaks import KINDS
+from bench.analysis.temporal.breaks_table import kinds_of_breaks
 from bench.rendering import protocol, tables
 from bench.rendering.break_tables import amount
 from bench.rendering.definitions import definitions

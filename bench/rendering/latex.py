@@ -13,10 +13,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from bench._system.console import one_line, printable
-from bench.analysis.costs import LIVE_COSTS, MAKING_COSTS, UNKNOWN_HARDWARE
-from bench.analysis.footnotes import NOT_COMPARED, OWN_START, TIED, NoteKind
-from bench.analysis.report import Report
-from bench.analysis.rows import TableRow
+from bench.analysis.dataframes.costs import LIVE_COSTS, MAKING_COSTS, UNKNOWN_HARDWARE
+from bench.analysis.leaderboard.footnotes import NOT_COMPARED, OWN_START, TIED, NoteKind
+from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.rows import TableRow
 from bench.rendering.display import find_shared_flags
 from bench.rendering.first_seconds import CAPTION, first_seconds
 from bench.rendering.tables import (

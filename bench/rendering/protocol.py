@@ -16,7 +16,7 @@ from itertools import groupby
 import pandas as pd
 
 from bench._system.console import listed_words
-from bench.analysis.published.protocol_table import MEASURED, ProtocolRow, ProtocolTable
+from bench.analysis.protocols.protocol_table import MEASURED, ProtocolRow, ProtocolTable
 from bench.rendering.latex import TexTable, tex, tex_tables
 from bench.rendering.tables import ARROWS
 from bench.rendering.templates import markdown_template

@@ -16,10 +16,10 @@ from textwrap import shorten
 from typing import Any
 
 from bench._system.console import listed_words
-from bench.analysis.over_time.windows import VIDEO
+from bench.analysis.dataframes.summary import summaries, summarised
 from bench.analysis.scores import scores_of
-from bench.analysis.statistics import NO_SUMMARY, is_defined
-from bench.analysis.summary import summaries, summarised
+from bench.analysis.stats.intervals import NO_SUMMARY, is_defined
+from bench.analysis.temporal.windows import VIDEO
 from bench.config.provenance import release
 from bench.rendering.csv_text import printed
 from bench.rendering.plan_table import ENDS, PROMPT_WIDTH, near

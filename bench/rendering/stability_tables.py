@@ -6,10 +6,10 @@ from dataclasses import asdict, fields, replace
 
 import pandas as pd
 
-from bench.analysis.columns import STABILITY_METRICS, STABLE_TIME
-from bench.analysis.report import Report
-from bench.analysis.stability import ModelStability
-from bench.analysis.survival import SurvivalStep
+from bench.analysis.leaderboard.columns import STABILITY_METRICS, STABLE_TIME
+from bench.analysis.leaderboard.report import Report
+from bench.analysis.stats.survival import SurvivalStep
+from bench.analysis.temporal.stability import ModelStability
 from bench.rendering import latex
 from bench.rendering.display import arrange_for_display
 

@@ -8,9 +8,9 @@ from dataclasses import dataclass
 from itertools import pairwise
 from typing import TYPE_CHECKING
 
-from bench.analysis.report import Report
-from bench.analysis.stability import ModelStability
-from bench.analysis.survival import SurvivalStep
+from bench.analysis.leaderboard.report import Report
+from bench.analysis.stats.survival import SurvivalStep
+from bench.analysis.temporal.stability import ModelStability
 from bench.rendering.figures import Picture, empty_figure, house_style, label_row, look, saved
 from bench.rendering.folder import ReportFolder
 

@@ -13,11 +13,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import groupby
 
-from bench.analysis.costs import COSTS
-from bench.analysis.footnotes import NOT_COMPARED, OWN_START, TIED
-from bench.analysis.published.table_1 import TABLE_1
-from bench.analysis.rows import Block, TableRow
-from bench.analysis.statistics import DECIBELS, Summary
+from bench.analysis.dataframes.costs import COSTS
+from bench.analysis.leaderboard.footnotes import NOT_COMPARED, OWN_START, TIED
+from bench.analysis.leaderboard.rows import Block, TableRow
+from bench.analysis.protocols.table_1 import TABLE_1
+from bench.analysis.stats.intervals import DECIBELS, Summary
 from metrics.api import MetricInfo
 from metrics.reference.fidelity import IDENTICAL
 

@@ -14,14 +14,14 @@ from jinja2 import Environment, PackageLoader, StrictUndefined, Template
 from markupsafe import Markup
 
 from bench._system.console import one_line, printable
-from bench.analysis.backticks import split_code, without_backticks
-from bench.analysis.costs import LIVE_COSTS, MAKING_COSTS, UNKNOWN_HARDWARE
-from bench.analysis.over_time.windows import column_name
-from bench.analysis.report import Report
-from bench.analysis.rows import TableRow
-from bench.analysis.significance import SIGNIFICANT
-from bench.analysis.statistics import NO_SUMMARY, Summary
-from bench.analysis.summary import summaries
+from bench.analysis.dataframes.costs import LIVE_COSTS, MAKING_COSTS, UNKNOWN_HARDWARE
+from bench.analysis.dataframes.summary import summaries
+from bench.analysis.leaderboard.inline_code import split_code, without_backticks
+from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.rows import TableRow
+from bench.analysis.stats.intervals import NO_SUMMARY, Summary
+from bench.analysis.stats.significance import SIGNIFICANT
+from bench.analysis.temporal.windows import column_name
 from bench.rendering import tables
 from bench.rendering.first_seconds import first_seconds
 from metrics.aggregation.drift import DRIFTS, SEGMENT_SECONDS

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from bench.analysis.headline import describe_outcome, name_kinds
-from bench.analysis.report import Report, short_report
+from bench.analysis.leaderboard.headline import describe_outcome, name_kinds
+from bench.analysis.leaderboard.report import Report, short_report
+from bench.analysis.leaderboard.rows import TableRow
 from bench.analysis.results import Results
-from bench.analysis.rows import TableRow
 from bench.analysis.sources import gather
 from bench.rendering.display import arrange_for_display
 from bench.rendering.tables import REFERENCE_TITLES, head, score_cell

@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from bench.analysis.columns import DEGRADATION, STAGNATION
-from bench.analysis.report import Report
+from bench.analysis.leaderboard.columns import DEGRADATION, STAGNATION
+from bench.analysis.leaderboard.report import Report
 from bench.rendering.figures import (
     WIDTH,
     Lines,
@@ -45,7 +45,7 @@ def draw_time_curves(report: Report, windows: pd.DataFrame, folder: ReportFolder
 
     Args:
         report: Gives the models and metrics.
-        windows: The result of `bench.analysis.timelines.summarize_time_windows`.
+        windows: The result of `bench.analysis.temporal.timelines.summarize_time_windows`.
         folder: The report's folder.
     """
     by_metric = group_lines(report, windows)

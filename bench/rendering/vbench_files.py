@@ -11,8 +11,8 @@ from __future__ import annotations
 import json
 
 from bench._system.console import say
-from bench.analysis.published.protocol_table import protocol_row
-from bench.analysis.report import Report
+from bench.analysis.leaderboard.report import Report
+from bench.analysis.protocols.protocol_table import protocol_row
 from bench.analysis.results import Results
 from bench.config.profile import load_profile
 from bench.config.protocol import protocol_of

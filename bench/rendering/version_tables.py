@@ -13,9 +13,9 @@ from typing import Any
 from xml.etree import ElementTree
 
 from bench._system.console import listed_words, printable
-from bench.analysis.power import Power
-from bench.analysis.significance import SIGNIFICANT
-from bench.analysis.versions import Verdict, VersionComparison
+from bench.analysis.regression.gate import Verdict, VersionComparison
+from bench.analysis.regression.power import Power
+from bench.analysis.stats.significance import SIGNIFICANT
 from bench.rendering.tables import ARROWS, head, shown_value
 from bench.rendering.templates import markdown_text
 from bench.rendering.text_table import text_table

@@ -12,9 +12,9 @@ import math
 from collections.abc import Collection, Mapping
 from typing import Any
 
-from bench.analysis.columns import STABLE_TIME
-from bench.analysis.over_time.windows import LOCAL_FRAMES
-from bench.analysis.report import Report
+from bench.analysis.leaderboard.columns import STABLE_TIME
+from bench.analysis.leaderboard.report import Report
+from bench.analysis.temporal.windows import LOCAL_FRAMES
 from bench.config.prompt import Prompt
 from bench.rendering.figures import look
 from bench.rendering.filmstrips import index_prompts

@@ -11,12 +11,12 @@ from urllib.parse import quote
 import pandas as pd
 
 from bench._system.console import printable_lines
-from bench.analysis.fidelity import fidelity_table
-from bench.analysis.report import Report, ReportOptions, whole_report
-from bench.analysis.sample import sample_videos
+from bench.analysis.leaderboard.fidelity import fidelity_table
+from bench.analysis.leaderboard.preview_selection import sample_videos
+from bench.analysis.leaderboard.report import Report, ReportOptions, whole_report
 from bench.analysis.scores import tidy
 from bench.analysis.sources import Sources
-from bench.analysis.timelines import summarize_time_windows
+from bench.analysis.temporal.timelines import summarize_time_windows
 from bench.rendering import bundle, data_files, latex, protocol, terminal, vbench_files, workbook
 from bench.rendering.contact_sheets import draw_sheets
 from bench.rendering.csv_text import frame_csv

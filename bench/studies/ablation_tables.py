@@ -13,8 +13,8 @@ from __future__ import annotations
 import numpy as np
 import pandas as pd
 
-from bench.analysis.significance import SIGNIFICANT, PairedTest, paired_tests
-from bench.analysis.statistics import summarise
+from bench.analysis.stats.intervals import summarise
+from bench.analysis.stats.significance import SIGNIFICANT, PairedTest, paired_tests
 from bench.validation.markdown import markdown_table
 
 PLACE = ["method", "prompt_id", "seed"]

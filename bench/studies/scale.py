@@ -22,7 +22,7 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 
-from bench.analysis.judging.judgements import JUDGEMENT_FORMAT
+from bench.analysis.human_eval.judgements import JUDGEMENT_FORMAT
 from bench.config.prompt import stored_text
 from bench.inputs.collection import collect
 from bench.planning.grid import run_info

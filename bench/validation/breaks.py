@@ -16,12 +16,12 @@ import pandas as pd
 
 from bench._compat import drift_rules
 from bench._compat.drift_rules import GAUGES
-from bench.analysis.over_time import breaks as rule
-from bench.analysis.over_time import subject_change, trends
-from bench.analysis.over_time.breaks import KINDS, Break, Kind, breaks_of
-from bench.analysis.over_time.findings import NEIGHBORHOOD
-from bench.analysis.over_time.sampled_subject import SubjectAtAGlance
-from bench.analysis.over_time.single_video import MEASURED, scored_breaks
+from bench.analysis.temporal import breaks as rule
+from bench.analysis.temporal import subject_change, trends
+from bench.analysis.temporal.breaks import KINDS, Break, Kind, breaks_of
+from bench.analysis.temporal.findings import NEIGHBORHOOD
+from bench.analysis.temporal.sampled_subject import SubjectAtAGlance
+from bench.analysis.temporal.single_video import MEASURED, scored_breaks
 from bench.errors import ConfigError
 from bench.store.bundles import open_records
 from bench.validation.markdown import page

@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from types import MappingProxyType
 
-from bench.analysis.over_time.breaks import Kind
+from bench.analysis.temporal.breaks import Kind
 
 JUMPS: Mapping[str, tuple[int, ...]] = MappingProxyType(
     {

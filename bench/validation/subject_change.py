@@ -20,10 +20,10 @@ import pandas as pd
 from numpy.typing import NDArray
 
 from bench._compat.drift_rules import find_one_way_change
-from bench.analysis.over_time.sampled_subject import interpolate_series
-from bench.analysis.over_time.single_video import SUBJECT_WEIGHTS
-from bench.analysis.over_time.subject_change import SUBJECT, final_distance
-from bench.analysis.statistics import Array
+from bench.analysis.stats.intervals import Array
+from bench.analysis.temporal.sampled_subject import interpolate_series
+from bench.analysis.temporal.single_video import SUBJECT_WEIGHTS
+from bench.analysis.temporal.subject_change import SUBJECT, final_distance
 from bench.validation.markdown import markdown_table
 from generators.weights import resolve_weights
 from metrics.appearance.directional_change import one_way

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from bench.analysis.published.table_1 import printed_row
+from bench.analysis.protocols.table_1 import printed_row
 from bench.cli import main
 from bench.config.catalog import find_plugins
 

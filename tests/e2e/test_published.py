@@ -3,9 +3,9 @@
 import numpy as np
 import pytest
 
-from bench.analysis.comparisons import by_place, significant
+from bench.analysis.dataframes.comparisons import by_place, significant
 from bench.analysis.sources import gather
-from bench.analysis.statistics import summarise_rows
+from bench.analysis.stats.intervals import summarise_rows
 from bench.rendering.templates import markdown
 from bench.store.bundles import unpack
 from bench.studies.readme import short_table

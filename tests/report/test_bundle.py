@@ -15,15 +15,15 @@ import pandas as pd
 import pytest
 
 from bench import load
-from bench.analysis.judging.bradley_terry import agreement, fit_strengths, strengths
-from bench.analysis.judging.judgements import (
+from bench.analysis.human_eval.bradley_terry import agreement, fit_strengths, strengths
+from bench.analysis.human_eval.judgements import (
     JUDGEMENT_FORMAT,
     judged_strengths,
     keep_judgements,
     kept_judgements,
     read_judgements,
 )
-from bench.analysis.report import ReportOptions
+from bench.analysis.leaderboard.report import ReportOptions
 from bench.cli import main
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError, StoreError

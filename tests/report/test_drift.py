@@ -5,9 +5,9 @@ from dataclasses import replace
 
 import pytest
 
-from bench.analysis.over_time.all_breaks import cuts_notes, cuts_of
-from bench.analysis.over_time.windows import column_name
-from bench.analysis.problems import problems
+from bench.analysis.dataframes.problems import problems
+from bench.analysis.temporal.breaks_table import cuts_notes, cuts_of
+from bench.analysis.temporal.windows import column_name
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.rendering import data_files

@@ -16,11 +16,11 @@ import pyarrow.parquet as pq
 import pytest
 
 from bench import load
-from bench.analysis.flags import Flag
-from bench.analysis.footnotes import Note, NoteKind, footnotes
-from bench.analysis.published.protocol_table import ProtocolRow, ProtocolTable
-from bench.analysis.report import Report
-from bench.analysis.statistics import Summary
+from bench.analysis.leaderboard.flags import Flag
+from bench.analysis.leaderboard.footnotes import Note, NoteKind, footnotes
+from bench.analysis.leaderboard.report import Report
+from bench.analysis.protocols.protocol_table import ProtocolRow, ProtocolTable
+from bench.analysis.stats.intervals import Summary
 from bench.config.protocol import packaged_protocols
 from bench.rendering import protocol
 from bench.rendering.csv_text import frame_csv

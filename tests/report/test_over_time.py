@@ -10,8 +10,8 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from bench.analysis.over_time.windows import prefix_lengths
-from bench.analysis.report import Report, ReportOptions
+from bench.analysis.leaderboard.report import Report, ReportOptions
+from bench.analysis.temporal.windows import prefix_lengths
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.rendering import write_report

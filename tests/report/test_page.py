@@ -14,8 +14,8 @@ from pathlib import Path
 import numpy as np
 from PIL import Image
 
-from bench.analysis.problems import problems
-from bench.analysis.report import ReportOptions
+from bench.analysis.dataframes.problems import problems
+from bench.analysis.leaderboard.report import ReportOptions
 from bench.config.prompt import Prompt
 from bench.rendering import write_report
 from bench.rendering.contact_sheets import MARGIN, TEXT_WIDTH

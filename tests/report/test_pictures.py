@@ -9,7 +9,7 @@ from pathlib import Path
 
 import matplotlib as mpl
 
-from bench.analysis.report import Report
+from bench.analysis.leaderboard.report import Report
 from bench.rendering import write_report
 from bench.rendering.figures import add_legend, empty_figure, house_style, saved
 from bench.rendering.folder import ReportFolder

@@ -13,20 +13,20 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from bench.analysis.answer import caveats, headline, standing
-from bench.analysis.comparisons import family
-from bench.analysis.footnotes import NOT_COMPARED
-from bench.analysis.judging.judged import judged
-from bench.analysis.judging.judgements import FOLDER, JUDGEMENT_FORMAT
-from bench.analysis.over_time.all_breaks import kinds_of_breaks
-from bench.analysis.over_time.broken_videos import sentences
-from bench.analysis.report import Report
+from bench.analysis.dataframes.comparisons import family
+from bench.analysis.human_eval.agreement import judged
+from bench.analysis.human_eval.judgements import FOLDER, JUDGEMENT_FORMAT
+from bench.analysis.leaderboard.footnotes import NOT_COMPARED
+from bench.analysis.leaderboard.ranking import caveats, headline, standing
+from bench.analysis.leaderboard.report import Report
+from bench.analysis.leaderboard.rows import TableRow
+from bench.analysis.regression.gate import CompareOptions, compare_versions
+from bench.analysis.regression.runs import as_sides
 from bench.analysis.results import Results
-from bench.analysis.rows import TableRow
 from bench.analysis.selection import with_rows
-from bench.analysis.sides import as_sides
-from bench.analysis.significance import paired_tests, prompts_needed, smallest_p
-from bench.analysis.versions import CompareOptions, compare_versions
+from bench.analysis.stats.significance import paired_tests, prompts_needed, smallest_p
+from bench.analysis.temporal.breaks_summary import sentences
+from bench.analysis.temporal.breaks_table import kinds_of_breaks
 from bench.config.catalog import find_plugins
 from bench.config.prompt import Prompt
 from bench.planning.common_format import IRREGULAR, RATE_UNKNOWN

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from bench.analysis.report import Report, ReportOptions
-from bench.analysis.rows import TableRow
+from bench.analysis.leaderboard.report import Report, ReportOptions
+from bench.analysis.leaderboard.rows import TableRow
 from bench.analysis.sources import gather
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError

@@ -7,9 +7,9 @@ from dataclasses import replace
 
 import pytest
 
-from bench.analysis.flags import Flag, FlagKind
-from bench.analysis.report import ReportOptions, whole_report
-from bench.analysis.timelines import summarize_time_windows
+from bench.analysis.leaderboard.flags import Flag, FlagKind
+from bench.analysis.leaderboard.report import ReportOptions, whole_report
+from bench.analysis.temporal.timelines import summarize_time_windows
 from bench.rendering import write_report
 from bench.rendering.display import arrange_for_display, find_shared_flags
 from bench.rendering.latex import latex

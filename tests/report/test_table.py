@@ -8,9 +8,9 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from bench.analysis.flags import unlike_most
-from bench.analysis.problems import problems
-from bench.analysis.report import Report
+from bench.analysis.dataframes.problems import problems
+from bench.analysis.leaderboard.flags import unlike_most
+from bench.analysis.leaderboard.report import Report
 from bench.rendering import write_report
 from bench.rendering.figures import draw_figures
 from bench.rendering.folder import ReportFolder

@@ -6,8 +6,8 @@ from collections import Counter
 import pandas as pd
 import pytest
 
-from bench.analysis.published.audit import WRONG, audit, by_column
-from bench.analysis.published.printed_tables import printed_cells, read_cells
+from bench.analysis.protocols.audit import WRONG, audit, by_column
+from bench.analysis.protocols.printed_tables import printed_cells, read_cells
 from bench.cli import main
 from bench.config.protocol import packaged_protocols
 from bench.errors import ConfigError

@@ -10,8 +10,8 @@ import numpy as np
 import pytest
 from huggingface_hub import constants
 
-from bench.analysis.over_time.breaks import Break, breaks_of
-from bench.analysis.over_time.single_video import scored_breaks
+from bench.analysis.temporal.breaks import Break, breaks_of
+from bench.analysis.temporal.single_video import scored_breaks
 from bench.rendering import write_report
 from bench.store.ffv1 import VideoWriter
 from bench.store.records import StoredScore

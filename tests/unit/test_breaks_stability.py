@@ -7,10 +7,10 @@ import pandas as pd
 import pytest
 
 from bench import compare
-from bench.analysis.over_time.breaks import find_breaks
-from bench.analysis.over_time.sampled_subject import MAX_SAMPLES, SubjectAtAGlance
-from bench.analysis.over_time.single_video import scored_breaks
-from bench.analysis.over_time.stability import BREAK_KINDS
+from bench.analysis.temporal.breaks import find_breaks
+from bench.analysis.temporal.onset_breaks import BREAK_KINDS
+from bench.analysis.temporal.sampled_subject import MAX_SAMPLES, SubjectAtAGlance
+from bench.analysis.temporal.single_video import scored_breaks
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from bench.validation.breaks import found_in

@@ -11,8 +11,8 @@ import numpy as np
 import pytest
 
 from bench import score
-from bench.analysis.costs import LIVE_COSTS, costs_of, hardware_of, watched
-from bench.analysis.live import Playback, playback, prompt_latency
+from bench.analysis.dataframes.costs import LIVE_COSTS, costs_of, hardware_of, watched
+from bench.analysis.dataframes.latency import Playback, playback, prompt_latency
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError, CorruptFileError
 from bench.execution.cost import Meter

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from bench.analysis.over_time.windows import WindowReader
+from bench.analysis.temporal.windows import WindowReader
 from metrics.alignment.clip import ClipScore
 from metrics.api import ManyVideos
 from metrics.appearance.exposure import Exposure

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from PIL import Image
 
-from bench.analysis.judging.judgements import keep_judgements, kept_judgements
+from bench.analysis.human_eval.judgements import keep_judgements, kept_judgements
 from bench.analysis.sources import gather
 from bench.config.profile import load_profile
 from bench.config.prompt import Prompt

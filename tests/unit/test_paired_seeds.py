@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import Path
 
+from bench.analysis.dataframes.seeds import paired_seeds, with_paired_seeds
 from bench.analysis.scores import load_scores
-from bench.analysis.seeds import paired_seeds, with_paired_seeds
 from bench.analysis.sources import gather
 from bench.store.records import Record
 from tests.reports import report_of

@@ -10,10 +10,10 @@ from typing import Any
 
 import pytest
 
-from bench.analysis.published.deviations import _all_videos, _settings, _videos
-from bench.analysis.published.imports import keep_results, load_results
-from bench.analysis.published.protocol_table import ProtocolTable
-from bench.analysis.report import ReportOptions, whole_report
+from bench.analysis.leaderboard.report import ReportOptions, whole_report
+from bench.analysis.protocols.deviations import _all_videos, _settings, _videos
+from bench.analysis.protocols.imports import keep_results, load_results
+from bench.analysis.protocols.protocol_table import ProtocolTable
 from bench.analysis.sources import gather
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile

@@ -12,8 +12,8 @@ from click.testing import CliRunner
 
 import bench.store.records
 from bench import load
-from bench.analysis.report import ReportOptions
-from bench.analysis.sample import MOST, best_middle_worst
+from bench.analysis.leaderboard.preview_selection import MOST, best_middle_worst
+from bench.analysis.leaderboard.report import ReportOptions
 from bench.cli import cli
 from bench.config.prompt import Prompt
 from bench.rendering import write_report

@@ -12,7 +12,7 @@ import numpy as np
 import pytest
 
 from baselines.autoregressive import continue_video
-from bench.analysis.flags import flags_of
+from bench.analysis.leaderboard.flags import flags_of
 from bench.config.catalog import find_plugins, own_settings
 from bench.config.profile import Profile, load_profile
 from bench.config.prompt import Prompt

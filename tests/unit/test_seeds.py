@@ -9,7 +9,7 @@ import pandas as pd
 import pytest
 
 from bench import load
-from bench.analysis.videos import seed_type
+from bench.analysis.dataframes.videos import seed_type
 from bench.errors import CorruptFileError
 from bench.rendering import write_report
 from bench.store.records import Record, write_record

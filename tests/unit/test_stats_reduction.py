@@ -1,4 +1,4 @@
-"""`bench.analysis.statistics`: means that lose nothing, intervals that cover, tests that count exactly."""
+"""`bench.analysis.stats.intervals`: means that lose nothing, intervals that cover, tests that count exactly."""
 
 from itertools import product
 
@@ -7,8 +7,7 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from bench.analysis.significance import EXACT_UP_TO, holm, paired_tests, sign_flip_p
-from bench.analysis.statistics import (
+from bench.analysis.stats.intervals import (
     MIN_CLUSTERS,
     _resample_counts,
     bootstrap_intervals,
@@ -18,6 +17,7 @@ from bench.analysis.statistics import (
     summarise,
     summarise_rows,
 )
+from bench.analysis.stats.significance import EXACT_UP_TO, holm, paired_tests, sign_flip_p
 
 finite = st.floats(-1e6, 1e6)
 

@@ -7,9 +7,9 @@ from dataclasses import replace
 
 import pytest
 
-from bench.analysis.monitoring.step_log import NewVideo, StepLog
-from bench.analysis.monitoring.writer import Writer, is_running, register_writer
 from bench.errors import ConfigError
+from bench.monitoring.step_log import NewVideo, StepLog
+from bench.monitoring.writer import Writer, is_running, register_writer
 
 
 @pytest.fixture
@@ -56,7 +56,7 @@ def test_processes_that_overlapped_add_up(log):
 
 def test_a_process_that_still_runs_keeps_its_videos(log, monkeypatch):
     add(log, new_process("one"), "a")
-    monkeypatch.setattr("bench.analysis.monitoring.step_log.is_running", lambda out, name: name == "one")
+    monkeypatch.setattr("bench.monitoring.step_log.is_running", lambda out, name: name == "one")
     add(log, new_process("other"), "b")
     assert stored(log) == ["a", "b"]
 
@@ -89,7 +89,7 @@ def test_the_rank_comes_from_the_environment(tmp_path, monkeypatch):
 
 def test_a_writer_counts_as_running_until_it_is_killed(tmp_path):
     script = (
-        "import pathlib, sys; from bench.analysis.monitoring.writer import register_writer\n"
+        "import pathlib, sys; from bench.monitoring.writer import register_writer\n"
         "print(register_writer(pathlib.Path(sys.argv[1])).id, flush=True); input()"
     )
     command = [sys.executable, "-c", script, tmp_path]

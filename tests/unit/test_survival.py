@@ -5,7 +5,7 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
-from bench.analysis.survival import estimate_survival, median_survival
+from bench.analysis.stats.survival import estimate_survival, median_survival
 
 
 def test_a_video_that_ends_early_counts_only_until_its_end():

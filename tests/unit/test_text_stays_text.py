@@ -12,7 +12,7 @@ import pandas as pd
 import pytest
 
 from bench import load
-from bench.analysis.report import ReportOptions
+from bench.analysis.leaderboard.report import ReportOptions
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.rendering import write_report

@@ -13,10 +13,10 @@ import numpy as np
 import pytest
 
 from bench import compare
-from bench.analysis.power import LOSSES, power_of
-from bench.analysis.sides import NO_BREAKS, open_sides
-from bench.analysis.significance import paired_tests, smallest_change
-from bench.analysis.versions import CompareOptions
+from bench.analysis.regression.gate import CompareOptions
+from bench.analysis.regression.power import LOSSES, power_of
+from bench.analysis.regression.runs import NO_BREAKS, open_sides
+from bench.analysis.stats.significance import paired_tests, smallest_change
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.rendering.version_tables import version_answer, version_junit, version_markdown, version_sentences

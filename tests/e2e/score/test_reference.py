@@ -16,7 +16,7 @@ from PIL import Image
 
 import bench
 from bench import report, run, score
-from bench.analysis.over_time.derived import yardsticks
+from bench.analysis.temporal.derived_scores import yardsticks
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.execution.reference_scoring import compare

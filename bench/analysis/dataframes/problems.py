@@ -1,0 +1,34 @@
+"""Videos and scores without a result, and why."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from bench.analysis.leaderboard.report import Report
+from bench.analysis.temporal.windows import column_name
+from bench.store.external_videos import stated_rate
+from bench.store.records import Record
+from metrics.aggregation.drift import DRIFTS, why_undefined
+
+
+def problems(report: Report) -> dict[tuple[str, str, str, str], list[str]]:
+    """Returns the prompts without a result by method, what is missing ("video" or a column), status and reason."""
+    found: dict[tuple[str, str, str, str], list[str]] = {}
+    for record in report.results.sources.records:
+        prompt = f"{record.prompt.id}, seed {record.seed}" if record.seed else record.prompt.id
+        for what, status, reason in _missing(record, report):
+            found.setdefault((record.method, what, status, reason), []).append(prompt)
+    return found
+
+
+def _missing(record: Record, report: Report) -> Iterator[tuple[str, str, str]]:
+    if record.status != "ok":
+        yield "video", record.status, record.reason
+        return
+    values, reading = report.values[record.key], report.reading
+    for name, score in record.scores.items():
+        if score.value is None:
+            yield name, "undefined" if score.status == "ok" else score.status, score.reason
+        if reading in DRIFTS and values.get(column := column_name(name, reading), 0.0) is None:
+            why = why_undefined(DRIFTS[reading], record.num_frames, stated_rate(record))
+            yield column, "undefined", f"{name} has no drift by {reading}: {why}"

@@ -1,0 +1,1 @@
+"""The results table of a report: rows, columns, ranking, headline and notes."""

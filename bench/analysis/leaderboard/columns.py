@@ -1,0 +1,92 @@
+"""The columns of the table: metrics, or what another reading says of them."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from bench.analysis.protocols.table_1 import TABLE_1
+from bench.analysis.results import Results
+from bench.analysis.temporal.windows import VBENCH, VIDEO, column_name, metric_of
+from bench.errors import ConfigError
+from metrics.aggregation.drift import DRIFTS
+from metrics.api import MetricInfo
+from metrics.vbench.scale import RANGES
+
+STABLE_TIME, DEGRADATION, STAGNATION = "stable_time", "degradation", "stagnation"
+
+STABILITY_METRICS = (STABLE_TIME, DEGRADATION, STAGNATION)
+"""The metrics that say how long a model lasts, in the order in which tables show them."""
+
+GUARD_METRICS = frozenset({"stillness", STAGNATION, "motion_drift"})
+"""Metrics that only expose a failure. A video that dissolves into noise scores perfectly, so nobody wins on them."""
+
+DISPLAY_TITLES = {
+    (STABLE_TIME, "Stable time (pixels)"): "Stable time",  # The variant is named once, below the table.
+    (STABLE_TIME, "Stable time (SigLIP)"): "Stable time",
+    (DEGRADATION, "Degradation (pixels)"): "Degradation",
+    (DEGRADATION, "Degradation (SigLIP)"): "Degradation",
+    ("collapse", "Collapse"): "Return to start",
+    ("stillness", "Still"): "Frozen frames",
+    ("exposure", "Exposure"): "Exposure change",
+    ("repetition", "Repeats"): "Repetition",
+    ("seams", "Seams"): "Jump at seams",
+    ("color_drift", "Colours kept"): "Colors kept",
+    ("dynamic_degree", "Dynamic"): "Dynamic degree",
+    ("flickering", "Flickering"): "Flicker-free",
+    ("aesthetic_quality", "Aesthetic"): "Aesthetic quality",
+    ("imaging_quality", "Imaging"): "Imaging quality",
+    ("subject_consistency", "Subject"): "Subject consistency",
+    ("subject_consistency_long", "Subject (long)"): "Subject consistency (long)",
+    ("background_consistency", "Background"): "Background consistency",
+    ("background_consistency_long", "Background (long)"): "Background consistency (long)",
+    ("overall_consistency", "Overall"): "Overall consistency",
+}
+"""Titles that say what is measured, by metric name and stored title. A title chosen by the user is not in here."""
+
+
+def display_title(column: MetricInfo) -> str:
+    """Return a column's title for the page and the terminal. Data files keep the stored title.
+
+    Example:
+        >>> display_title(MetricInfo("stillness@std_2s", "Still, std_2s", "%", "lower", "1"))
+        'Frozen frames, std_2s'
+    """
+    title, comma, reading = column.title.partition(", ")
+    return DISPLAY_TITLES.get((metric_of(column.name), title), title) + comma + reading
+
+
+def table_columns(results: Results, reading: str) -> tuple[MetricInfo, ...]:
+    """Returns the columns, each with the name, title and unit of a metric; of scores, the published ones first.
+
+    Args:
+        results: of the run.
+        reading: "video" for scores, "vbench" for its final scale, or a name in `DRIFTS`.
+
+    Raises:
+        ConfigError: the run has nothing of this reading.
+    """
+    metrics = results.info.metrics
+    if reading == VIDEO:
+        return tuple(sorted(metrics, key=lambda m: TABLE_1.index(m.name) if m.name in TABLE_1 else len(TABLE_1)))
+    if reading == VBENCH:
+        if scaled := [_on_vbenchs_scale(metric) for metric in metrics if metric.name in RANGES]:
+            return tuple(scaled)
+        raise ConfigError(f"--scale vbench: the run has none of {', '.join(RANGES)}; score it with --metrics vbench")
+    if reading not in DRIFTS:
+        raise ConfigError(f"--drift {reading!r}: there are {', '.join(DRIFTS)}")
+    read = {*results.scores["metric"][results.scores["reading"] == reading]}
+    return tuple(
+        MetricInfo(column_name(m.name, reading), f"{m.title}, {reading}", m.unit, DRIFTS[reading].better, m.version)
+        for m in metrics
+        if m.name in read
+    )
+
+
+def _on_vbenchs_scale(metric: MetricInfo) -> MetricInfo:
+    return replace(
+        metric,
+        name=column_name(metric.name, VBENCH),
+        title=f"{metric.title}, VBench scale",
+        unit="0..1",
+        definition=f"{metric.title} on VBench's final scale: (x - lowest) / (highest - lowest).",
+    )

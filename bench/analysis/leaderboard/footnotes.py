@@ -1,0 +1,149 @@
+"""The notes under the table: what a reader needs to trust its numbers, and to read its marks."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from enum import Enum, auto
+
+import pandas as pd
+
+from bench._system.console import listed_words
+from bench.analysis.dataframes.comparisons import family
+from bench.analysis.leaderboard.columns import display_title
+from bench.analysis.leaderboard.flags import settings_labels
+from bench.analysis.leaderboard.inline_code import without_backticks
+from bench.analysis.leaderboard.ranking import FROZEN_WINS, MOTION
+from bench.analysis.leaderboard.rows import TableRow
+from bench.analysis.stats.intervals import ENOUGH_CLUSTERS, MIN_CLUSTERS
+from bench.analysis.stats.significance import fewest_prompts, smallest_p
+from bench.analysis.temporal.windows import metric_of, reading_of
+from bench.store.records import Record
+from metrics.aggregation.drift import DRIFTS
+from metrics.api import MetricInfo
+
+OWN_START, TIED, NOT_COMPARED = "†", "≈", "≠"
+"""Marks of a row that makes its own first frames, of a score without a significant difference to the best of its
+column, and of one that is not compared with those of the other rows."""
+
+FAR_MEDIAN = "the median is shown where a few videos dominate the mean"
+"""Explains the median beside some means. See `bench.analysis.stats.intervals.Summary.rests_on_few`."""
+
+
+class NoteKind(Enum):
+    """What a note is about. Code tests the kind of a note, never its wording."""
+
+    OWN_START = auto()
+    INTERVALS = auto()
+    NO_INTERVALS = auto()
+    MEDIAN = auto()
+    NOT_COMPARED = auto()
+    TESTS = auto()
+    STATIC_VIDEOS = auto()
+    SETTINGS = auto()
+    FLAG = auto()
+    OTHER = auto()
+
+
+@dataclass(frozen=True)
+class Note:
+    """A sentence or two under the table. Text between backticks is code."""
+
+    kind: NoteKind
+    text: str
+
+
+def brackets(rows: Sequence[TableRow], records: Sequence[Record]) -> str:
+    """Returns what the intervals of a table are, and whether too few prompts are behind some; empty without any."""
+    bracketed = [row.method for row in rows if any(score.low is not None for score in row.scores.values())]
+    prompts = [len({r.prompt_key for r in records if r.method == method and r.status == "ok"}) for method in bracketed]
+    if not prompts:
+        return ""
+    narrow = f", too narrow with {min(prompts)} prompts" if min(prompts) < ENOUGH_CLUSTERS else ""
+    return f"95% bootstrap confidence intervals over prompts{narrow}"
+
+
+def footnotes(
+    rows: Sequence[TableRow], columns: Sequence[MetricInfo], comparisons: pd.DataFrame, records: Sequence[Record]
+) -> Iterator[Note]:
+    """Yield the notes under the table, in reading order."""
+    rows = [replace(row, title=without_backticks(row.title)) for row in rows]
+    yield from _explain_marks(rows, records)
+    if len(comparisons):
+        yield Note(NoteKind.TESTS, _tests(comparisons))
+    yield from (Note(NoteKind.STATIC_VIDEOS, text) for text in _standstill(columns))
+    yield from _explain_settings(rows, columns, records)
+    yield from _explain_flags(rows)
+
+
+def _explain_marks(rows: Sequence[TableRow], records: Sequence[Record]) -> Iterator[Note]:
+    if own := [row.title for row in rows if row.own_start]:
+        verb, auxiliary = ("makes its", "does") if len(own) == 1 else ("make their", "do")
+        text = f"{OWN_START} {listed_words(own)} {verb} own first frames and {auxiliary} not continue the shared ones."
+        yield Note(NoteKind.OWN_START, text)
+    if meaning := brackets(rows, records):
+        yield Note(NoteKind.INTERVALS, f"Brackets: {meaning}.")
+    else:
+        yield Note(NoteKind.NO_INTERVALS, f"Confidence intervals need {MIN_CLUSTERS} prompts with different values.")
+    if any(score.rests_on_few for row in rows for score in row.scores.values()):
+        yield Note(NoteKind.MEDIAN, f"{FAR_MEDIAN.capitalize()}: the two differ by more than half of the mean.")
+    if excluded := [
+        row.title
+        for row in rows
+        if any(score.mean is not None and not row.stands_beside(column) for column, score in row.scores.items())
+    ]:
+        reason = "their prompts, video formats or settings differ"
+        text = f"{NOT_COMPARED}: not compared with the other models ({listed_words(excluded)}): {reason}."
+        yield Note(NoteKind.NOT_COMPARED, text)
+
+
+def _explain_settings(
+    rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record]
+) -> Iterator[Note]:
+    for column in columns:
+        labels = settings_labels(records, metric_of(column.name))
+        if len(labels) < 2:
+            continue
+        others = [row.title for row in rows if not row.is_comparable(column.name)]
+        verb = "is" if len(others) == 1 else "are"
+        excluded = f"; on it, {listed_words(others)} {verb} not compared" if others else ""
+        title = without_backticks(display_title(column))
+        text = f"{title} was computed with {len(labels)} different settings ({' | '.join(labels)}){excluded}."
+        yield Note(NoteKind.SETTINGS, text)
+
+
+def _explain_flags(rows: Sequence[TableRow]) -> Iterator[Note]:
+    """Yield one note for each distinct flag, with the models that have it."""
+    flagged: dict[str, list[str]] = {}
+    for row in rows:
+        for flag in row.flags:
+            flagged.setdefault(flag.sentence, []).append(row.title)
+    for sentence, titles in flagged.items():
+        subject = titles[0] if len(titles) == 1 else f"{listed_words(titles)}, each"
+        if len(titles) == len(rows) > 2:
+            subject = "Every model"
+        yield Note(NoteKind.FLAG, f"{subject}: {sentence}")
+
+
+def _tests(comparisons: pd.DataFrame) -> str:
+    prompts, (tests, of) = int(comparisons["prompts"].max()), family(comparisons)
+    corrected = f", Holm-corrected over the {tests} {of}" if tests > 1 else ""
+    test = f"paired sign-flip test over prompts{corrected}"
+    note = f"{TIED}: no significant difference from the best model in the column ({test})."
+    if prompts >= (needed := fewest_prompts(tests)):
+        return note
+    return (
+        f"{note} With {prompts} prompt{'s' * (prompts != 1)} no difference can be significant: the smallest possible "
+        f"uncorrected p is {smallest_p(prompts, tests):.2g}, and {tests} tests need {needed} prompts."
+    )
+
+
+def _standstill(columns: Sequence[MetricInfo]) -> Iterator[str]:
+    """Yields a warning about columns on which a frozen video scores best."""
+    drifts = [column for column in columns if reading_of(column.name) in DRIFTS]
+    won = [without_backticks(display_title(c)) for c in columns if metric_of(c.name) in FROZEN_WINS or c in drifts]
+    motion = [without_backticks(display_title(c)) for c in columns if metric_of(c.name) in MOTION and c not in drifts]
+    beside = listed_words(motion) or f"`{MOTION[0]}` or `{MOTION[1]}`, which this table does not show"
+    if won:
+        them = "it" if len(won) == 1 else "them"
+        yield f"A frozen video scores best on {listed_words(won)}: read {them} beside {beside}."

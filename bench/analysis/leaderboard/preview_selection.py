@@ -1,0 +1,62 @@
+"""Chooses the videos that a report shows: all of a small run, and of a large one a few of each row by a fixed rule.
+
+Example:
+    >>> best_middle_worst(["a", "b", "c", "d", "e", "f", "g"], 1)
+    ['a', 'd', 'g']
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from itertools import islice
+from typing import TypeVar
+
+from bench._system.console import listed_words
+from bench.analysis.leaderboard.inline_code import without_backticks
+from bench.analysis.leaderboard.report import Report
+from bench.analysis.stats.intervals import is_defined
+from bench.store.records import Record
+
+MOST = 24
+"""Videos of a row that are shown."""
+
+EACH, SHARED = 2, 5
+"""Of them, those at each end and in the middle, and those of prompts that the rows share."""
+
+T = TypeVar("T")
+
+
+def sample_videos(report: Report, *, every: bool = False) -> tuple[frozenset[str], str]:
+    """Returns the keys of the videos to show, and how they were chosen, in a sentence; none where all are shown.
+
+    Of a row with more than `MOST`, only videos that are there are chosen, unless there is none.
+    """
+    records: Sequence[Record] = report.results.records
+    counts = Counter(record.method for record in records)
+    if every or max(counts.values(), default=0) <= MOST:
+        return frozenset(record.key for record in records), ""
+    if seen := report.results.sources.seen:
+        records = [record for record in records if record.key in seen or counts[record.method] <= MOST]
+    first_seeds: dict[str, int] = {}
+    for record in records:
+        first_seeds.setdefault(record.prompt_key, record.seed)
+    shared = dict(islice(first_seeds.items(), SHARED))
+    keys = {r.key for r in records if counts[r.method] <= MOST or shared.get(r.prompt_key) == r.seed}
+    parts = [f"those of the first {len(shared)} prompts"]
+    if ranking := next((column for column in report.columns if column.better != "neither"), None):
+        for method in counts:
+            own = [record.key for record in records if record.method == method and record.status == "ok"]
+            scored = [(value, key) for key in own if is_defined(value := report.values[key].get(ranking.name))]
+            ordered = [key for _, key in sorted(scored, reverse=ranking.better == "higher")]
+            keys.update(best_middle_worst(ordered, EACH))
+        parts = [*(f"the {EACH} {place}" for place in ("best", "middle", "worst")), *parts]
+        parts[2] += f" by {without_backticks(ranking.title)}"
+    rule = f"Of a row with more than {MOST} videos the page shows {listed_words(parts)}."
+    return frozenset(keys), f"{rule} `python -m bench report --all-videos` shows every one."
+
+
+def best_middle_worst(ordered: Sequence[T], each: int) -> list[T]:
+    """Returns so many items from the beginning, from the middle and from the end; an item may be there twice."""
+    middle = max(0, (len(ordered) - each) // 2)
+    return [*ordered[:each], *ordered[middle : middle + each], *ordered[-each:]]

@@ -1,0 +1,1 @@
+"""Comparison of two versions of a model, and the regression gate."""

@@ -1,0 +1,464 @@
+"""Compares two versions of a model: is the new one worse, by how much, and could these prompts have shown it?
+
+Example:
+    >>> margins_of("mawe=5%,clip=0.5")
+    {'mawe': Margin(size=5.0, relative=True), 'clip': Margin(size=0.5, relative=False)}
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from itertools import chain
+from typing import Any, NamedTuple
+
+import numpy as np
+import pandas as pd
+
+from bench._system.console import words
+from bench.analysis.dataframes.comparisons import by_place, compared, prompts_of
+from bench.analysis.leaderboard.flags import still_flag
+from bench.analysis.regression import runs as sides
+from bench.analysis.regression.added_metrics import ADDED_METRICS, describe_too_few_prompts, drop_unscored, is_added
+from bench.analysis.regression.metric_comparison import Margin, MarginTest, MetricComparison, Verdict
+from bench.analysis.regression.runs import NEW, OLD
+from bench.analysis.results import Results
+from bench.analysis.sources import Sources
+from bench.analysis.stats.intervals import (
+    DECIBELS,
+    DECIBELS_PER_SHARE,
+    Array,
+    bootstrap_intervals,
+    cluster_codes,
+    errors_of,
+    level_of,
+    mean_defined,
+)
+from bench.analysis.stats.significance import (
+    SIGNIFICANT,
+    PairedTest,
+    fewest_prompts,
+    paired_tests,
+    per_prompt,
+    prompts_needed,
+    smallest_change,
+)
+from bench.analysis.temporal.derived_scores import BLUR, NOISE, PICTURE
+from bench.errors import ConfigError
+from metrics.api import BESIDE, MetricInfo
+
+__all__ = [
+    "Change",
+    "CompareOptions",
+    "Margin",
+    "MarginTest",
+    "MetricComparison",
+    "Verdict",
+    "VersionComparison",
+    "compare_versions",
+    "margins_of",
+]
+
+SEEN = {PICTURE: 0.4, NOISE.name: 0.25, BLUR.name: 0.1}
+"""Smallest loss that counts, in the metric's unit: nobody sees less, and coding a video again may cost as much."""
+
+SEEN_IF_BUILT_IN = {"degradation": 0.2, "stagnation": 5.0, "stable_time": 0.5}
+"""Like `SEEN`, but not for plugins of these names. Smaller losses are below what these metrics can resolve."""
+
+NO_GAIN = frozenset({NOISE.name, BLUR.name})
+"""Faults of which less is no gain by itself: compression takes noise out, too."""
+
+
+def margins_of(text: str, option: str = "--margin") -> dict[str, Margin]:
+    """Returns the margins in a text such as "mawe=5%,clip=0.5" by metric.
+
+    Raises:
+        ConfigError: one is no number above 0.
+    """
+    margins = {}
+    for word in words(text):
+        name, _, amount = (part.strip() for part in word.partition("="))
+        relative = amount.endswith("%")
+        try:
+            size = float(amount.removesuffix("%"))
+        except ValueError:
+            size = math.nan
+        if not name or not 0 < size < math.inf:
+            raise ConfigError(f"{option} {word!r}: write METRIC=NUMBER or METRIC=PERCENT%, above 0, such as mawe=5%")
+        margins[name] = Margin(size, relative)
+    return margins
+
+
+@dataclass(frozen=True, kw_only=True)
+class CompareOptions:
+    """What `compare` is asked for: `bench.compare` describes it."""
+
+    metrics: Sequence[str] = ()
+    margins: Mapping[str, Margin] = field(default_factory=dict)
+    fail_if_worse: bool | None = None
+    allow_missing: bool = False
+
+    @property
+    def named(self) -> tuple[str, ...]:
+        """The metrics that were asked for, with a margin or without."""
+        return tuple(dict.fromkeys((*self.metrics, *self.margins)))
+
+    def decides(self, metric: str) -> bool:
+        """Returns whether the gate looks at a metric."""
+        return metric in self.margins or (not self.margins if self.fail_if_worse is None else self.fail_if_worse)
+
+
+class Change(NamedTuple):
+    """A row of `VersionComparison.table`: one metric, over the videos for which both versions have a value.
+
+    Attributes:
+        old, new: means.
+        difference, low, high, p, p_holm: the paired test of new minus old.
+        smallest: difference that these prompts would probably have shown.
+        margin: in the metric's unit.
+        failures: why the gate fails on this metric.
+        lacks: why scores cannot be compared or are missing.
+        interval: How `low` and `high` were computed. "sign-flip" is the interval that agrees with `p_holm`. Where that
+            interval is unbounded or a single point, "bootstrap" is the uncorrected 95 % percentile interval, which is
+            too narrow below ten prompts and decides nothing. Empty if there is no interval.
+    """
+
+    metric: str
+    verdict: Verdict
+    old: float | None
+    new: float | None
+    difference: float | None = None
+    low: float | None = None
+    high: float | None = None
+    p: float | None = None
+    p_holm: float | None = None
+    smallest: float | None = None
+    prompts: int = 0
+    videos: int = 0
+    margin: float | None = None
+    margin_kept: bool | None = None
+    failures: tuple[str, ...] = ()
+    lacks: tuple[str, ...] = ()
+    title: str = ""
+    unit: str = ""
+    better: str = ""
+    interval: str = ""
+
+
+@dataclass(frozen=True)
+class VersionComparison:
+    """Two versions of a model on the same prompts and seeds.
+
+    Attributes:
+        old: name of the old version.
+        new: name of the new one.
+        table: a `Change` per metric.
+        pairs: videos that both have.
+        prompts: of these videos.
+        only_old: videos that only the old version has.
+        only_new: videos that only the new one has.
+        notes: sentences about what is damaged or left out.
+        metrics: The rows of `table` as objects, with the full tests.
+    """
+
+    old: str
+    new: str
+    table: pd.DataFrame
+    pairs: int
+    prompts: int
+    only_old: int
+    only_new: int
+    notes: tuple[str, ...] = ()
+    metrics: tuple[MetricComparison, ...] = field(default=(), repr=False)
+
+    @property
+    def rows(self) -> list[Any]:
+        """The rows of the table as named tuples, with None where there is no value."""
+        return [row._replace(failures=tuple(row.failures)) for row in _rows(self.table)]
+
+    @property
+    def failures(self) -> dict[str, tuple[str, ...]]:
+        """Why the gate fails, by metric; empty if it passes."""
+        return {row.metric: row.failures for row in self.rows if row.failures}
+
+    @property
+    def passed(self) -> bool:
+        """Whether the gate passes: nothing is visibly worse, every margin is kept, and no score is missing."""
+        return not self.failures
+
+
+def compare_versions(versions: Sources, options: CompareOptions) -> VersionComparison:
+    """Returns what changed from one version to the next, metric by metric; `sides.open_sides` gives both.
+
+    Raises:
+        ConfigError: no video pairs, or a metric is unknown or ranks nothing.
+    """
+    results = Results(sides.with_derived(versions))
+    sides.pairs(results)  # raises if the versions have no video in common
+    selected, notes = drop_unscored(results, chosen_metrics(results, options), options.named)
+    if not selected:
+        raise ConfigError(" ".join(("The two versions have no ranking metric in common.", *notes)))
+    standstill = _standstill(results)
+    comparisons = _compare_metrics(results, selected, options, still=bool(standstill))
+    if _is_undecidable(comparisons):
+        fewer = _compare_decidable_subset(results, selected, options, still=bool(standstill))
+        if fewer:
+            kept = [comparison.metric for comparison in fewer]
+            dropped = [metric for metric in selected if metric not in kept]
+            prompts = max(comparison.test.n for comparison in comparisons)
+            notes.append(describe_too_few_prompts(dropped, prompts, fewest_prompts(_count_tests(comparisons))))
+            comparisons = fewer
+    if standstill:
+        notes.append(standstill)
+    return comparison_of(results, [_table_row(one) for one in comparisons], notes, comparisons)
+
+
+def _compare_decidable_subset(
+    results: Results, metrics: Sequence[MetricInfo], options: CompareOptions, *, still: bool
+) -> list[MetricComparison]:
+    """Compare the established metrics and as many added ones as the number of prompts allows.
+
+    Returns an empty list if leaving out added metrics does not make the comparison decidable.
+    """
+    optional = [metric for metric in metrics if is_added(metric) and metric.name not in options.named]
+    kept = [metric for metric in metrics if metric not in optional]
+    if not optional or not kept:
+        return []
+    best = _compare_metrics(results, kept, options, still=still)
+    if _is_undecidable(best):
+        return []
+    for candidate in sorted(optional, key=lambda metric: ADDED_METRICS.index(metric.name)):
+        extended = [metric for metric in metrics if metric in kept or metric == candidate]
+        comparisons = _compare_metrics(results, extended, options, still=still)
+        if not _is_undecidable(comparisons):
+            kept = extended
+            best = comparisons
+    return best
+
+
+def _count_tests(comparisons: Sequence[MetricComparison]) -> int:
+    return max(1, sum(comparison.test.n > 0 for comparison in comparisons))
+
+
+def _is_undecidable(comparisons: Sequence[MetricComparison]) -> bool:
+    """Return whether some metric has too few prompts to show any loss after the Holm correction."""
+    num_tests = _count_tests(comparisons)
+    return any(_has_too_few_prompts(comparison, num_tests) for comparison in comparisons)
+
+
+def _has_too_few_prompts(comparison: MetricComparison, num_tests: int) -> bool:
+    if comparison.margin is not None or comparison.verdict in ("equal", "not compared", "worse"):
+        return False
+    return comparison.test.n < fewest_prompts(num_tests)
+
+
+def _compare_metrics(
+    results: Results, metrics: Sequence[MetricInfo], options: CompareOptions, *, still: bool
+) -> list[MetricComparison]:
+    """Test metrics as one Holm family, and decide on which of them the gate fails."""
+    paired = [*chain(*zip(*sides.pairs(results), strict=True))]
+    obstacles = {metric.name: sides.obstacle(paired, metric.name) for metric in metrics}
+    tested = compared({name: () if why else (NEW, OLD) for name, why in obstacles.items()}, metrics, results.scores)
+    tests = {
+        row.metric: PairedTest(row.difference, row.low, row.high, row.p, row.prompts, row.exact, row.std, row.p_holm)
+        for row in _rows(tested)
+    }
+    num_tests = max(1, sum(test.n > 0 for test in tests.values()))
+    tolerate_missing = options.allow_missing and bool(tested["prompts"].any())
+    comparisons = []
+    for metric in metrics:
+        test = tests.get(metric.name, PairedTest(None, None, None, None, 0, exact=True))
+        comparison = _compare_metric(results, metric, test, num_tests, options.margins.get(metric.name), still=still)
+        comparison = replace(comparison, obstacle=obstacles[metric.name])
+        lacks = () if tolerate_missing and not comparison.obstacle else comparison.lacks
+        failures = (*lacks, *comparison.failures) if options.decides(metric.name) else ()
+        comparisons.append(replace(comparison, failures=failures))
+    return comparisons
+
+
+def _compare_metric(
+    results: Results, metric: MetricInfo, test: PairedTest, num_tests: int, margin: Margin | None, *, still: bool
+) -> MetricComparison:
+    """Complete the paired test of one metric with means, verdict and margin test."""
+    values = by_place(results.scores, metric.name, sides.SIDES)
+    prompts = prompts_of(results.scores)
+    old, new = np.where(np.isfinite(values).all(axis=0) & (test.n > 0), values, np.nan)
+    comparison = MetricComparison(
+        metric,
+        old=_mean(metric, old, prompts),
+        new=_mean(metric, new, prompts),
+        videos=int(np.isfinite(old).sum()),
+        test=test if metric.unit == DECIBELS else _with_fallback_interval(test, new - old, prompts),
+        p=test.p_holm,
+        smallest=_smallest(metric, test, num_tests),
+        missing=sides.gaps(results, metric.name),
+        verdict=_verdict(metric, test, still),
+    )
+    if margin and (limit := margin.of(comparison.old or 0.0)):  # a percentage of a mean of 0 is no margin
+        margin_test, failure = _test_margin(metric, old, new, prompts, margin, limit)
+        return replace(comparison, margin=margin_test, failures=(failure,) if failure else ())
+    if comparison.verdict == "worse":
+        return replace(comparison, failures=(comparison.worse_by,))
+    if _has_too_few_prompts(comparison, num_tests):
+        failure = f"{test.n} prompts cannot show a loss, however large: it takes {fewest_prompts(num_tests)}"
+        return replace(comparison, failures=(failure,))
+    return comparison
+
+
+def _with_fallback_interval(test: PairedTest, differences: Array, prompts: Sequence[int]) -> PairedTest:
+    """Add a bootstrap interval to a test that has no sign-flip interval. See `Change.interval`."""
+    if test.low is not None or not test.n:
+        return test
+    (means,) = per_prompt(differences[None], cluster_codes(prompts))
+    ((low, high),) = bootstrap_intervals(means[np.isfinite(means)][None], np.arange(test.n))
+    return replace(test, low=low, high=high, bootstrapped=True)
+
+
+def _table_row(comparison: MetricComparison) -> Change:
+    test = comparison.test
+    margin = comparison.margin
+    interval = "bootstrap" if test.bootstrapped else "sign-flip"
+    return Change(
+        comparison.metric.name,
+        comparison.verdict,
+        old=comparison.old,
+        new=comparison.new,
+        difference=test.difference,
+        low=test.low,
+        high=test.high,
+        p=test.p,
+        p_holm=comparison.p,
+        smallest=comparison.smallest,
+        prompts=test.n,
+        videos=comparison.videos,
+        margin=margin.size if margin else None,
+        margin_kept=margin.shown if margin else None,
+        failures=comparison.failures,
+        lacks=comparison.lacks,
+        title=comparison.metric.title,
+        unit=comparison.metric.unit,
+        better=comparison.metric.better,
+        interval="" if test.low is None else interval,
+    )
+
+
+def comparison_of(
+    results: Results, changes: Sequence[Change], notes: Sequence[str], metrics: Sequence[MetricComparison] = ()
+) -> VersionComparison:
+    """Assemble the comparison of two versions from its table rows, and count the videos behind it."""
+    pairs = sides.pairs(results)
+    table = pd.DataFrame(changes)
+    table["failures"] = [list(change.failures) for change in changes]
+    return VersionComparison(
+        sides.title(results, OLD),
+        sides.title(results, NEW),
+        table,
+        pairs=len(pairs),
+        prompts=len({old.prompt_key for old, _ in pairs}),
+        only_old=len(sides.videos(results, OLD)) - len(pairs),
+        only_new=len(sides.videos(results, NEW)) - len(pairs),
+        notes=tuple(dict.fromkeys((*results.sources.notes, *results.notes, *notes))),
+        metrics=tuple(metrics),
+    )
+
+
+def chosen_metrics(results: Results, options: CompareOptions) -> list[MetricInfo]:
+    """Returns the metrics to compare.
+
+    By default these are all that rank in the old run, so that none gets lost on the way, but those that are undefined
+    for every video of both: seams where nobody declared any. The reference row has no distance from itself to lose.
+    """
+    known = {metric.name: metric for metric in results.info.metrics}
+    scored = {name for record in results.finished(OLD) for name in record.scores}
+    ranking = [
+        name
+        for name, metric in known.items()
+        if metric.better != "neither" and not sides.undefined_throughout(results, name)
+        if metric.reads != BESIDE or name in scored
+    ]
+    chosen = list(dict.fromkeys((*(options.metrics or ranking), *options.margins)))
+    for name in chosen:
+        if name not in known:
+            raise ConfigError(f"no metric {name!r} in either run: there are {', '.join(known) or 'none'}")
+        if known[name].better == "neither":
+            raise ConfigError(f"{name} is a diagnosis that ranks nothing: neither direction is worse")
+    if not chosen:
+        old = sides.title(results, OLD)
+        raise ConfigError(
+            f"{old} has no metric that ranks and has a value, so nothing can be worse; score it with some"
+        )
+    return [known[name] for name in chosen]
+
+
+def _rows(table: pd.DataFrame) -> list[Any]:
+    return list(table.astype(object).where(table.notna(), None).itertuples(index=False))
+
+
+def _standstill(results: Results) -> str:
+    """Returns a note if the new version is better in nothing, since so many of its videos stand still."""
+    flag = still_flag(results.finished(NEW))
+    if flag is None or not flag.unranked:
+        return ""
+    new = sides.title(results, NEW)
+    return f"{new}: {flag.unranked}. It counts as better in nothing: a picture that stands still has few faults."
+
+
+def _verdict(metric: MetricInfo, test: PairedTest, still: bool) -> Verdict:
+    """Returns the new version in words; `still` says that its videos stand still."""
+    if test.difference is None:
+        return "not compared"
+    if not test.difference and not test.std:
+        return "equal"
+    if test.p_holm is None or test.p_holm >= SIGNIFICANT:
+        return "no difference shown"
+    loss = test.difference if metric.better == "lower" else -test.difference
+    if loss > 0:
+        thresholds = SEEN_IF_BUILT_IN if is_added(metric) else SEEN
+        return "worse" if loss >= thresholds.get(metric.name, 0.0) else "not worse"
+    return "not worse" if still or metric.name in NO_GAIN else "better"
+
+
+def _mean(metric: MetricInfo, values: Array, prompts: Sequence[int]) -> float | None:
+    """Returns the mean over prompts of one value per video; in decibels, that of the errors behind them."""
+    is_level = metric.unit == DECIBELS
+    (means,) = per_prompt((errors_of(values) if is_level else values)[None], cluster_codes(prompts))
+    mean = mean_defined(means.tolist())
+    return level_of(mean) if is_level else mean
+
+
+def _smallest(metric: MetricInfo, test: PairedTest, number: int) -> float | None:
+    """Returns the smallest difference that a test would probably show; in decibels, that of so much more error."""
+    smallest = smallest_change(test.std, test.n, number)
+    if smallest is None or metric.unit != DECIBELS:
+        return smallest
+    return 10 * math.log10(1 + smallest / DECIBELS_PER_SHARE)
+
+
+def _test_margin(
+    metric: MetricInfo, old: Array, new: Array, prompts: Sequence[int], margin: Margin, limit: float
+) -> tuple[MarginTest, str]:
+    """Test whether the loss is smaller than a margin, which is `limit` in the metric's unit.
+
+    All margins must hold at once, so their tests need no correction for multiple comparisons.
+
+    Returns:
+        The test, and why it fails the gate (empty if it does not).
+
+    Source: Berger (1982), Multiparameter hypothesis testing and acceptance sampling, Technometrics 24(4).
+    """
+    first, second = (new, old + limit) if metric.better == "lower" else (old - limit, new)
+    (excess,) = paired_tests(first[None], second[None], prompts, [metric.unit == DECIBELS])  # loss minus margin
+    if excess.difference is None or excess.p is None:
+        return MarginTest(margin, limit, shown=False, prompts=None), ""
+    allowed = f"{limit:.3g} ({margin})" if margin.relative else f"{limit:.3g}"
+    if excess.difference >= 0:
+        failure = f"worse by {excess.difference + limit:.3g}, and the margin allows less than {allowed}"
+        return MarginTest(margin, limit, shown=False, prompts=None), failure
+    needed = prompts_needed(excess.difference, excess.std, 1)
+    if excess.p < SIGNIFICANT:
+        return MarginTest(margin, limit, shown=True, prompts=needed), ""
+    failure = f"a loss of {allowed} or more is not ruled out"
+    if needed is not None:
+        failure += f": that would take about {max(needed, excess.n + 1)} prompts, and there are {excess.n}"
+    return MarginTest(margin, limit, shown=False, prompts=needed), failure

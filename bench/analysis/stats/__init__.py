@@ -1,0 +1,1 @@
+"""Statistics: confidence intervals, paired significance tests and survival curves."""

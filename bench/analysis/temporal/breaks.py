@@ -1,0 +1,282 @@
+"""Find the moments at which a video gets worse, from its stored scores.
+
+Jumps (cuts, flashes, seams, loops) stand out from the differences between neighboring frames. Drifts of the image
+(color, exposure, sharpness, noise, structure) start at the onset that the `degradation` metric reports. Drift away from
+the prompt and a change of the subject are read from the series of `clip` and `subject_consistency`.
+
+Example: a video that stands still from its twentieth frame on.
+    >>> series = {"difference": [5.0] * 20 + [0.0] * 20, "frozen": [0.0] * 20 + [1.0] * 20}
+    >>> [found.kind for found in breaks_of({"stillness": series}, fps=10.0)]
+    ['freeze']
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from types import MappingProxyType
+
+import numpy as np
+from numpy.typing import NDArray
+
+from bench._compat.drift_rules import GAUGES, find_drifts
+from bench.analysis.stats.intervals import Array
+from bench.analysis.temporal.findings import ASSUMED_FPS, NEIGHBORHOOD, Finding, Kind, SeriesByMetric, read_series
+from bench.analysis.temporal.onset_breaks import (
+    DEGRADATION,
+    STAGNATION,
+    find_degradation,
+    find_stagnation,
+    has_degradation,
+)
+from bench.analysis.temporal.subject_change import find_subject_change
+from bench.analysis.temporal.trends import TEXT_GAUGE, find_trend
+from metrics.stability.variants import ScoreLike
+
+__all__ = ["DETECTORS", "DRIFTS", "GAUGES", "KINDS", "USUAL", "Break", "Kind", "breaks_of", "find_breaks"]
+
+DETECTORS = ("scuts", "tcuts")
+"""Names of the metrics that find cuts."""
+
+KINDS: Mapping[Kind, str] = MappingProxyType(
+    {
+        "cut": "another picture from one frame to the next",
+        "seam": "a jump where two chunks were joined",
+        "loop": "a jump back to the beginning",
+        "freeze": "the picture stands still",
+        "colour": "the colours drift",
+        "exposure": "the brightness drifts",
+        "sharpness": "the picture loses contrast and detail",
+        "noise": "the picture becomes noisy",
+        "text": "the picture leaves its text",
+        "identity": "the subject becomes another one",
+        "flash": "contrast or brightness jumps within the same scene",
+        "structure": "objects lose their shape",
+        "stagnation": "the video stops making progress",
+    }
+)
+"""Kinds of breaks in words."""
+
+
+@dataclass(frozen=True)
+class Break:
+    """One moment at which a video gets worse.
+
+    Attributes:
+        frame: first frame of it.
+        seconds: its time; None where the video states no rate.
+        kind: a key of `KINDS`.
+        certainty: 0.5 at the threshold, towards 1 far beyond it.
+        metric: name of the metric whose series shows it.
+        size: by how much, in `unit`.
+        unit: of the size.
+    """
+
+    frame: int
+    seconds: float | None
+    kind: Kind
+    certainty: float
+    metric: str
+    size: float
+    unit: str
+
+
+DRIFTS: frozenset[Kind] = frozenset({"colour", "exposure", "sharpness", "noise", "structure", "text", "identity"})
+"""Kinds of breaks that go on once they have begun."""
+
+USUAL = "× the usual difference"
+"""Unit of a cut: how much more the picture changes than around it."""
+
+JUMP = 2.0
+"""Least difference of two frames that is a jump, as a multiple of the usual difference around it: the hue of a detector
+of cuts may wrap while hardly any pixel moves."""
+
+ALONE = 1.5
+"""The same as a multiple of the largest difference around it, where no detector sees a cut: a quick movement lasts for
+several frames, a jump for one."""
+
+CODED = 5.0
+"""Grey levels by which such a jump exceeds all differences around it, too: a key frame of a coded video may renew the
+picture by less."""
+
+LOOP_JUMP = 1.5
+"""Least multiple of the usual difference where the video is back at its beginning: a quick swing passes it, too, but
+smoothly."""
+
+SEAM_CONTRAST = 1.5
+"""Contrast of a declared seam that shows; see `metrics.seams`."""
+
+FLOOR = 1.0
+"""Grey levels added to both sides of such a ratio: below it nothing is visible."""
+
+FLASH_CORRELATION = 0.9
+"""The correlation between two thumbnails from which they show the same scene in the same pose."""
+
+FLASH_CONTRAST = 0.1
+"""The smallest relative change of contrast that makes a flash."""
+
+FLASH_LUMA = 0.04
+"""The smallest change of mean brightness that makes a flash, as a fraction of the range."""
+
+FROZEN_SECONDS = 0.4
+"""Shortest standstill that counts."""
+
+RETURNED = 0.5
+"""Share of the largest distance from the first frame that a jump back to the beginning takes back at once."""
+
+NEAR = 0.25
+"""Share of that distance up to which it is back."""
+
+LEAST_WAY = 5.0
+"""Grey levels of root mean square difference below which a video has not left its beginning."""
+
+
+def find_breaks(scores: Mapping[str, ScoreLike], fps: float, seams: Sequence[int] = ()) -> list[Break]:
+    """Return the breaks of a video, the most certain first.
+
+    Args:
+        scores: The scores of the video by metric. Without `degradation`, drifts are found as in `breaks_of`.
+        fps: The frame rate, or 0 if it is unknown.
+        seams: The declared first frames of chunks.
+    """
+    series = {name: score.series for name, score in scores.items()}
+    if not has_degradation(scores):
+        return breaks_of(series, fps, seams)
+    jumps = list(_jumps(series, seams))
+    found = [*jumps, *_freezes(series, fps), *find_degradation(scores[DEGRADATION])]
+    if text := find_trend(TEXT_GAUGE, series, fps, sorted(jump.frame for jump in jumps)):
+        found.append(text)
+    found += find_subject_change(series)
+    last_frozen = max((one.frame + one.size for one in found if one.kind == "freeze"), default=0)
+    is_frozen_at_end = last_frozen > len(series.get("stillness", {}).get("frozen", ()))
+    if not is_frozen_at_end:  # a final freeze is the same event as the stagnation
+        found += find_stagnation(scores.get(STAGNATION))
+    return _to_breaks(found, fps)
+
+
+def breaks_of(series: SeriesByMetric, fps: float, seams: Sequence[int] = ()) -> list[Break]:
+    """Return the breaks of a video that has no `degradation` score, the most certain first.
+
+    Drifts are found by the rules of release 0.2.0. Prefer `find_breaks`, which falls back to this function.
+
+    Args:
+        series: The stored series by metric and name.
+        fps: The frame rate, or 0 if it is unknown.
+        seams: The declared first frames of chunks.
+    """
+    jumps = list(_jumps(series, seams))
+    drifts = find_drifts(series, fps, sorted(jump.frame for jump in jumps))
+    return _to_breaks([*jumps, *_freezes(series, fps), *drifts], fps)
+
+
+def _to_breaks(findings: Sequence[Finding], fps: float) -> list[Break]:
+    breaks = [
+        Break(frame, frame / fps if fps else None, kind, 1 - 0.5 / max(1.0, evidence), metric, size, unit)
+        for frame, kind, evidence, metric, size, unit in findings
+    ]
+    return sorted(breaks, key=lambda one: (-one.certainty, one.frame))
+
+
+def _jumps(series: SeriesByMetric, seams: Sequence[int]) -> Iterator[Finding]:
+    """Yields every jump between two frames: back to the beginning, at a seam, or to another picture.
+
+    Where nobody measured how much the picture changes, the detectors' cuts are taken as they are.
+    """
+    found = {int(cut): name for name in DETECTORS for cut in series.get(name, {}).get("cuts", ()) if cut is not None}
+    difference = read_series(series, "stillness", "difference")
+    if difference is None:
+        difference = read_series(series, "flickering", "difference")
+    if difference is None:
+        yield from (Finding(cut, "cut", 1.0, name, 1.0, "cut") for cut, name in found.items() if cut - 1 not in found)
+        return
+    around = _around(difference)
+    ratios, largest = (difference + FLOOR) / (_medians(around) + FLOOR), np.fmax.reduce(around, axis=1)
+    alone = difference >= np.maximum(ALONE * largest, largest + CODED)
+    is_tonal = _find_tonal_changes(series, len(difference))
+    flashes = _find_flashes(difference, around, is_tonal)
+    back = _returns(read_series(series, "collapse", "distance"))
+    declared = series.get("seams", {})
+    contrasts = dict(zip(declared.get("seam", ()), declared.get("contrast", ()), strict=True))
+    for frame, ratio in enumerate(ratios.tolist(), start=1):
+        contrast = contrasts.get(frame) or 0.0
+        if frame in back and ratio >= LOOP_JUMP:
+            yield Finding(frame, "loop", back[frame] / RETURNED, "collapse", 100 * back[frame], "% of the way back")
+        elif contrast >= SEAM_CONTRAST:
+            yield Finding(frame, "seam", contrast / SEAM_CONTRAST, "seams", contrast, "× inside of chunks")
+        elif frame - 1 in flashes and is_tonal[frame - 1]:
+            continue  # the flash fades
+        elif ratio >= JUMP and frame in flashes and frame not in seams:
+            yield Finding(frame, "flash", ratio / JUMP, "stillness", ratio, USUAL)
+        elif ratio >= JUMP and (alone[frame - 1] or _is_seen(frame, found, ratios)):
+            kind: Kind = "seam" if frame in seams else "flash" if is_tonal[frame - 1] else "cut"
+            yield Finding(frame, kind, ratio / JUMP, "stillness", ratio, USUAL)
+
+
+def _find_tonal_changes(series: SeriesByMetric, num_pairs: int) -> NDArray[np.bool_]:
+    """Return for each frame pair whether contrast or brightness changes while the layout of the image stays the same.
+
+    All are false for records that lack the series.
+    """
+    correlation = read_series(series, "stillness", "correlation")
+    luma = read_series(series, "exposure", "luma")
+    contrast = read_series(series, "exposure", "contrast")
+    if correlation is None or luma is None or contrast is None or len(luma) != num_pairs + 1:
+        return np.zeros(num_pairs, bool)
+    changes_contrast = np.abs(np.diff(contrast)) > FLASH_CONTRAST * np.minimum(contrast[1:], contrast[:-1])
+    changes_luma = np.abs(np.diff(luma)) > FLASH_LUMA
+    is_tonal: NDArray[np.bool_] = (correlation >= FLASH_CORRELATION) & (changes_contrast | changes_luma)
+    return is_tonal
+
+
+def _find_flashes(difference: Array, around: Array, is_tonal: NDArray[np.bool_]) -> set[int]:
+    """Return the frames at which a tonal change stands out from its surroundings.
+
+    The next frame pair is not part of the surroundings, because a flash that lasts one frame has a second jump there.
+    """
+    largest = np.fmax.reduce(np.delete(around, NEIGHBORHOOD + 1, axis=1), axis=1)
+    stands_out = difference >= np.maximum(ALONE * largest, largest + CODED)
+    return {int(pair) + 1 for pair in np.flatnonzero(stands_out & is_tonal)}
+
+
+def _is_seen(frame: int, cuts: Collection[int], ratios: Array) -> bool:
+    """Returns whether detectors see a cut at a frame, or next to it where the picture changes less."""
+    near = any(abs(cut - frame) <= 1 for cut in cuts)
+    return near and ratios[frame - 1] == ratios[max(0, frame - 3) : frame + 2].max()
+
+
+def _around(difference: Array) -> Array:
+    """Return a window of differences around each frame pair, with NaN for the pair itself and beyond the ends."""
+    padded = np.pad(difference, NEIGHBORHOOD, constant_values=np.nan)
+    around = np.lib.stride_tricks.sliding_window_view(padded, 2 * NEIGHBORHOOD + 1).copy()
+    around[:, NEIGHBORHOOD] = np.nan
+    return around
+
+
+def _medians(rows: Array) -> Array:
+    """Returns the median of the defined values of each row, as `np.nanmedian` does in ten times the time."""
+    ordered, known = np.sort(rows, axis=1), np.count_nonzero(~np.isnan(rows), axis=1)
+    places = np.stack([(known - 1) // 2, known // 2], axis=1)  # undefined values stand last
+    medians: Array = np.take_along_axis(ordered, places, axis=1).mean(axis=1)
+    return medians
+
+
+def _returns(distance: Array | None) -> dict[int, float]:
+    """Returns the frames at which a video jumps back to its first frame, each with the share of the way it goes."""
+    if distance is None or len(distance) < 2:
+        return {}
+    farthest = np.maximum(np.maximum.accumulate(np.nan_to_num(distance))[:-1], LEAST_WAY)
+    falls = (distance[:-1] - distance[1:]) / farthest
+    home = distance[1:] <= NEAR * farthest
+    return {int(pair) + 1: float(falls[pair]) for pair in np.flatnonzero((falls >= RETURNED) & home)}
+
+
+def _freezes(series: SeriesByMetric, fps: float) -> Iterator[Finding]:
+    """Yields the beginning of every standstill of a video that moved before."""
+    frozen = read_series(series, "stillness", "frozen")
+    if frozen is None:
+        return
+    least = max(3, round(FROZEN_SECONDS * (fps or ASSUMED_FPS)))
+    edges = np.flatnonzero(np.diff(np.concatenate([[0.0], frozen, [0.0]])))
+    for start, stop in zip(edges[::2].tolist(), edges[1::2].tolist(), strict=True):
+        if start and stop - start >= least and not frozen[max(0, start - NEIGHBORHOOD) : start].mean() > 0.5:
+            yield Finding(start + 1, "freeze", (stop - start) / least, "stillness", float(stop - start), "frames")

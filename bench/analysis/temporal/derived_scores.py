@@ -1,0 +1,154 @@
+"""Columns that are read from the stored series of others, without looking at a video again.
+
+Example:
+    >>> with_long_dynamics(info, records)[1][0].scores["dynamic_degree_long"].value   # doctest: +SKIP
+    0.5333333333333333
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from statistics import fmean
+
+from bench.analysis.temporal.breaks import find_breaks
+from bench.analysis.temporal.onset_breaks import DEGRADATION, STAGNATION, has_degradation
+from bench.store.external_videos import stated_rate
+from bench.store.records import Record, StoredScore
+from bench.store.run_info import RunInfo
+from metrics.api import MetricInfo, mean_or_none
+from metrics.vbench.long import moving_clips
+
+SHORT = "dynamic_degree"
+"""The metric whose series tells which clips move."""
+
+LONG = MetricInfo(
+    "dynamic_degree_long",
+    "Dynamic (long)",
+    "share of clips",
+    "higher",
+    "1",
+    "Share of two-second clips that VBench calls dynamic, as VBench-Long counts.",
+)
+"""The column that VBench-Long's dynamic degree is."""
+
+
+PICTURE = "exposure"
+"""The metric whose series tell how noisy and how sharp the frames are."""
+
+NOISE = MetricInfo(
+    "noise", "Noise", "grey levels", "lower", "1", "Standard deviation of the noise where the picture is calm."
+)
+BLUR = MetricInfo("blur", "Blur", "pixels", "lower", "1", "How wide the edges are.")
+
+PICTURE_SERIES = {NOISE: "noise", BLUR: "edge_width"}
+"""Columns that are means of a series of `PICTURE`."""
+
+
+BREAKS = MetricInfo(
+    "breaks",
+    "Breaks",
+    "a video",
+    "lower",
+    "1",
+    "How many cuts, loops, standstills and drifts a video has.",
+)
+BREAKS_FROM = ("scuts", "stillness", "exposure", "collapse")
+"""Metrics whose series show breaks, and need neither weights nor optical flow."""
+
+
+YARDSTICKS = {
+    "color_drift": ("neighbours", 1.0, "Colours kept from one frame to the next, which is the noise of that column"),
+    "motion_drift": ("first_moves", 100.0, "Videos that move at first, as only these can lose their motion"),
+}
+"""By metric: the part of its scores without which it misleads, its factor to percent, and what it is."""
+
+
+def yardsticks(records: Sequence[Record]) -> Iterator[str]:
+    """Yields a sentence with the mean of every row for each metric of `YARDSTICKS` that has values."""
+    for metric, (part, factor, words) in YARDSTICKS.items():
+        by_row = defaultdict[str, list[float]](list)
+        for record in records:
+            if metric in record.scores and isinstance(value := record.scores[metric].parts.get(part), int | float):
+                by_row[record.title].append(factor * value)
+        if by_row:
+            yield f"{words}: {', '.join(f'{title} {fmean(own):.0f} %' for title, own in by_row.items())}."
+
+
+def read_from(metric: str) -> str:
+    """Returns the metric whose scores a column is read from: itself, unless the column is derived."""
+    return SHORT if metric == LONG.name else metric
+
+
+def with_long_dynamics(info: RunInfo, records: Sequence[Record]) -> tuple[RunInfo, tuple[Record, ...]]:
+    """Returns a run with VBench-Long's dynamic degree behind VBench's; as it is where no video has several clips."""
+    names = [metric.name for metric in info.metrics]
+    found = tuple(_with_share(record) for record in records)
+    if SHORT not in names or LONG.name in names or all(LONG.name not in record.scores for record in found):
+        return info, tuple(records)
+    place = names.index(SHORT) + 1
+    return replace(info, metrics=(*info.metrics[:place], LONG, *info.metrics[place:])), found
+
+
+def _with_share(record: Record) -> Record:
+    score, rate = record.scores.get(SHORT), stated_rate(record)
+    if record.status != "ok" or score is None or not score.series or not rate:
+        return record
+    moving, clips = moving_clips(score.series, record.num_frames, rate)
+    if clips < 2:
+        return record
+    share = StoredScore(moving / clips, {"moving": moving, "clips": clips}, {}, LONG.version, settings=score.settings)
+    return replace(record, scores={**record.scores, LONG.name: share})
+
+
+def can_detect_flashes(records: Sequence[Record]) -> bool:
+    """Return whether every `stillness` score has the series that tells flashes from cuts."""
+    scores = [record.scores["stillness"] for record in records if "stillness" in record.scores]
+    return all("correlation" in score.series for score in scores)
+
+
+def shared_break_metrics(records: Sequence[Record]) -> tuple[str, ...]:
+    """Return the metrics from which the breaks of all finished videos can be counted by the same rules."""
+    finished = [record.scores for record in records if record.status == "ok"]
+    if not all(map(has_degradation, finished)):
+        return BREAKS_FROM
+    if not all(STAGNATION in scores and scores[STAGNATION].value is not None for scores in finished):
+        return (*BREAKS_FROM, DEGRADATION)
+    return (*BREAKS_FROM, DEGRADATION, STAGNATION)
+
+
+def with_breaks(record: Record, metrics: Sequence[str] = BREAKS_FROM, *, flashes: bool = True) -> Record:
+    """Add the number of breaks that `metrics` show as a score. Return the record unchanged if one has no series.
+
+    With `flashes=False`, jumps are found as in records that lack the series for flashes.
+    """
+    scores = {name: record.scores[name] for name in metrics if name in record.scores}
+    if record.status != "ok" or len(scores) < len(metrics) or not all(score.series for score in scores.values()):
+        return record
+    if not flashes:
+        series = {name: values for name, values in scores["stillness"].series.items() if name != "correlation"}
+        scores["stillness"] = replace(scores["stillness"], series=series)
+    found = find_breaks(scores, stated_rate(record), record.seams)
+    count = StoredScore(
+        float(len(found)),
+        dict(Counter[str](one.kind for one in found)),
+        {},
+        BREAKS.version,
+        profile=record.scores[PICTURE].profile,
+    )
+    return replace(record, scores={**record.scores, BREAKS.name: count})
+
+
+def with_noise_and_blur(record: Record) -> Record:
+    """Returns a video with scores for noise and blur; as it is where `PICTURE` keeps no series for them."""
+    score = record.scores.get(PICTURE)
+    if score is None or any(not score.series.get(name) for name in PICTURE_SERIES.values()):
+        return record
+    means = {
+        metric.name: StoredScore(
+            mean_or_none(score.series[name]), version=metric.version, settings=score.settings, profile=score.profile
+        )
+        for metric, name in PICTURE_SERIES.items()
+    }
+    return replace(record, scores={**record.scores, **means})

@@ -1,0 +1,61 @@
+"""Types that the detectors of breaks share."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Literal, NamedTuple
+
+import numpy as np
+
+from bench.analysis.stats.intervals import Array
+
+Kind = Literal[
+    "cut",
+    "seam",
+    "loop",
+    "freeze",
+    "colour",
+    "exposure",
+    "sharpness",
+    "noise",
+    "text",
+    "identity",
+    "flash",
+    "structure",
+    "stagnation",
+]
+
+SeriesByMetric = Mapping[str, Mapping[str, Sequence[float | None]]]
+"""The stored series of a video, by metric and series name."""
+
+ASSUMED_FPS = 10.0
+"""The frame rate that the detectors assume for a video without one."""
+
+NEIGHBORHOOD = 8
+"""The number of frames on either side of a jump that count as its surroundings."""
+
+
+class Finding(NamedTuple):
+    """A break as a detector reports it.
+
+    Attributes:
+        frame: The first affected frame.
+        kind: The kind of break.
+        evidence: The measured effect divided by the detector's threshold.
+        metric: The metric whose score shows the break.
+        size: The size of the effect, in `unit`.
+        unit: The unit of `size`.
+    """
+
+    frame: int
+    kind: Kind
+    evidence: float
+    metric: str
+    size: float
+    unit: str
+
+
+def read_series(series: SeriesByMetric, metric: str, name: str) -> Array | None:
+    """Return a stored series as an array with NaN for undefined values, or None if it is missing or empty."""
+    values = series.get(metric, {}).get(name)
+    return np.array(values, dtype=np.float64) if values else None

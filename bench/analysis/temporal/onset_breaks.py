@@ -1,0 +1,55 @@
+"""Turn the onsets that `degradation` and `stagnation` report into breaks."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from types import MappingProxyType
+
+from bench.analysis.temporal.findings import Finding, Kind
+from metrics.stability.kinds import parse_kinds
+from metrics.stability.severity import CLEAR
+from metrics.stability.variants import ScoreLike
+
+DEGRADATION = "degradation"
+STAGNATION = "stagnation"
+
+BREAK_KINDS: Mapping[str, Kind] = MappingProxyType(
+    {
+        "oversaturation": "colour",
+        "color_cast": "colour",
+        "darkening": "exposure",
+        "washing_out": "exposure",
+        "blur": "sharpness",
+        "noise": "noise",
+        "loss_of_structure": "structure",
+    }
+)
+"""The kind of break for each kind of degradation."""
+
+MIN_STAGNANT_PERCENT = 100 / 3
+"""The part of a video that a final stagnant stretch covers at least."""
+
+
+def has_degradation(scores: Mapping[str, ScoreLike]) -> bool:
+    """Return whether a video has a value from the built-in `degradation` metric."""
+    score = scores.get(DEGRADATION)
+    return score is not None and score.value is not None and {"variant", "onset_frame", "kinds"} <= score.parts.keys()
+
+
+def find_degradation(score: ScoreLike) -> Iterator[Finding]:
+    """Yield a finding at the onset of degradation for each kind of break that it involves, the strongest first."""
+    onset = score.parts["onset_frame"]
+    if onset is None or score.value is None:
+        return
+    named = parse_kinds(str(score.parts["kinds"]))
+    for kind in dict.fromkeys(BREAK_KINDS.get(name, "structure") for name in named):
+        yield Finding(int(onset), kind, score.value / CLEAR, DEGRADATION, score.value, "on a scale of 0 to 3")
+
+
+def find_stagnation(score: ScoreLike | None) -> Iterator[Finding]:
+    """Yield where a video stops making progress until its end. A video that is static from the start has no break."""
+    if score is None or score.value is None or "stagnant" not in score.series:
+        return
+    if onset := score.parts.get("onset_frame"):
+        evidence = score.value / MIN_STAGNANT_PERCENT
+        yield Finding(int(onset), "stagnation", evidence, STAGNATION, score.value, "% of the video")

@@ -1,0 +1,49 @@
+"""Detect that the main subject of a video becomes another one or vanishes, from the series of `subject_consistency`.
+
+Example:
+    >>> similarity = [0.9] * 59 + [0.1] * 40
+    >>> [found.frame for found in find_subject_change({"subject_consistency": {"first": similarity}})]
+    [60]
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import numpy as np
+
+from bench.analysis.stats.intervals import Array
+from bench.analysis.temporal.findings import Finding, SeriesByMetric, read_series
+from bench.analysis.temporal.trends import MIN_FRAMES
+
+SUBJECT = "subject_consistency"
+
+MIN_DISTANCE = 0.6
+"""The `final_distance` from which the subject counts as changed. `bench.validation.subject_change` fits it for
+DINOv2-small."""
+
+ONSET_FRACTION = 0.75
+"""The fraction of the final distance that marks the onset. Ordinary motion often reaches half of it."""
+
+
+def final_distance(similarity: Array) -> float:
+    """Return the median cosine distance to the first frame over the last quarter of a video."""
+    return 1 - float(np.median(similarity[-max(1, len(similarity) // 4) :]))
+
+
+def find_subject_change(series: SeriesByMetric) -> Iterator[Finding]:
+    """Yield a finding if the video ends far from its first frame. A subject that leaves and returns is no change.
+
+    The change starts at the first frame from which the distance stays above `ONSET_FRACTION` of its final value.
+    """
+    similarity = read_series(series, SUBJECT, "first")
+    if similarity is None or len(similarity) < MIN_FRAMES or not np.isfinite(similarity).all():
+        return
+    distance = final_distance(similarity)
+    if distance < MIN_DISTANCE:
+        return
+    before_end = similarity[: -(len(similarity) // 8)]  # a return in the very last frames does not move the onset
+    close = np.flatnonzero(1 - before_end < ONSET_FRACTION * distance)
+    first_far = int(close[-1]) + 1 if len(close) else 0
+    frame = first_far + 1  # the series starts with the second frame
+    yield Finding(frame, "identity", distance / MIN_DISTANCE, SUBJECT, -100 * distance, "% cosine")

@@ -1,0 +1,54 @@
+"""Mean scores per time window, in seconds, so that videos of different frame rates share one axis."""
+
+from __future__ import annotations
+
+import math
+
+import numpy as np
+import pandas as pd
+
+from bench.analysis.dataframes.summary import PARTS, summarised
+from bench.analysis.leaderboard.columns import STABLE_TIME
+from bench.analysis.results import Results
+
+MAX_WINDOWS = 40
+"""Windows in the longest video, at most."""
+
+WINDOW_SECONDS = (0.5, 1.0, 2.0, 5.0, 10.0, 30.0)
+"""Round window lengths. Videos too long for the last one get whole minutes."""
+
+COLUMNS = ("metric", "method", "start_seconds", "stop_seconds", *PARTS)
+
+
+def choose_window_seconds(length: float) -> float:
+    """Return the shortest round window that divides a video of `length` seconds into at most `MAX_WINDOWS`.
+
+    Example:
+        >>> choose_window_seconds(15.0), choose_window_seconds(60.0), choose_window_seconds(3600.0)
+        (0.5, 2.0, 120.0)
+    """
+    shortest = length / MAX_WINDOWS
+    return next((seconds for seconds in WINDOW_SECONDS if seconds >= shortest), 60.0 * math.ceil(shortest / 60))
+
+
+def summarize_time_windows(results: Results) -> pd.DataFrame:
+    """Return one row per metric, model and time window, with the columns `COLUMNS`.
+
+    A video's value in a time window is the mean of the sliding windows whose middle lies in it. `stable_time` is left
+    out: within a window, it is only the window's length.
+    """
+    scores = results.scores
+    sliding = scores[(scores["reading"] == "sliding") & (scores["metric"] != STABLE_TIME)]
+    if sliding.empty:
+        return pd.DataFrame(columns=[*COLUMNS])
+    rates = np.array([record.fps for record in results.records])
+    middles = (sliding["start"] + sliding["stop"]).to_numpy() / 2 / rates[sliding["video"].to_numpy()]
+    width = choose_window_seconds(float(middles.max()))
+    binned = sliding.assign(window=(middles // width).astype(np.int32))
+    groups = binned.groupby(["metric", "method", "video", "prompt", "window"], observed=True)
+    per_video = groups["value"].mean().reset_index()
+    # Sliding windows are too many for confidence intervals, but time windows are few, as segments are.
+    reading = pd.Categorical(["segment"] * len(per_video), dtype=scores["reading"].dtype)
+    summary = summarised(per_video.assign(reading=reading, start=0, stop=0), results.info.metrics)
+    timed = summary.assign(start_seconds=summary["window"] * width, stop_seconds=(summary["window"] + 1) * width)
+    return timed[[*COLUMNS]]

@@ -1,0 +1,118 @@
+"""Detect where a per-frame series leaves its level and keeps moving in one direction."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Literal
+
+import numpy as np
+import pandas as pd
+
+from bench.analysis.stats.intervals import Array
+from bench.analysis.temporal.changepoint import ENDING, LASTING, bent_line, change_from, explained_by_a_step
+from bench.analysis.temporal.findings import ASSUMED_FPS, NEIGHBORHOOD, Finding, Kind, SeriesByMetric, read_series
+
+MIN_FRAMES = 24
+"""Shorter videos have no trends, because a single movement can fill them."""
+
+MIN_EXPLAINED = 0.75
+"""The fraction of a series' variance that the fitted bent line must explain."""
+
+MIN_CONFIRMED = 0.6
+"""The fraction of a trend that must also appear in a second view of the video, such as the series with its jumps."""
+
+MANY_JUMPS = 5
+"""With this many jumps, their steps stay in the series: removing so many would create or hide a trend."""
+
+STEADY_SECONDS = 5.0
+"""In shorter videos, the threshold of a gauge grows in proportion, because one movement looks like a slow trend."""
+
+
+@dataclass(frozen=True)
+class Gauge:
+    """A series in which a trend indicates a break.
+
+    Attributes:
+        kind: The kind of break.
+        metric: The metric that stores the series.
+        series: The name of the series.
+        least: The smallest change that counts in a video of `STEADY_SECONDS` or more.
+        scale: The factor that converts the series to `unit`.
+        unit: The unit of the change.
+        worse: The sign of a harmful change, or 0 if both directions count.
+        relative: Whether to measure the change in doublings instead of differences.
+        mean: For a series that accumulates errors from frame to frame, the name of a series that must confirm it.
+        unless: The name of a more informative series that replaces this one where it is stored.
+        saturates: Whether the series soon levels off, as the edge width of a completely blurred image does.
+        gradual: Whether to ignore a change that a single step explains better, such as a dissolve.
+        within_scene: Whether to ignore a trend that starts at a jump.
+    """
+
+    kind: Kind
+    metric: str
+    series: str
+    least: float
+    scale: float
+    unit: str
+    worse: Literal[-1, 0, 1] = 0
+    relative: bool = False
+    mean: str = ""
+    unless: str = ""
+    saturates: bool = False
+    gradual: bool = False
+    within_scene: bool = False
+
+
+TEXT_GAUGE = Gauge("text", "clip", "cosine", 10.0, 100, "CLIP points", worse=-1)
+"""The similarity of each frame to the prompt."""
+
+
+def find_trend(gauge: Gauge, series: SeriesByMetric, fps: float, jumps: Sequence[int]) -> Finding | None:
+    """Return where the series of a gauge starts to drift, or None if it does not."""
+    stored = read_series(series, gauge.metric, gauge.series)
+    if stored is None or len(stored) < MIN_FRAMES or not np.isfinite(stored).all():
+        return None
+    values = np.log2(stored) if gauge.relative else gauge.scale * stored
+    level = _suppress_jumps(values, jumps)
+    onset, change, explained = bent_line(level, ENDING if gauge.saturates or len(jumps) >= MANY_JUMPS else LASTING)
+    threshold = gauge.least * max(1.0, STEADY_SECONDS * (fps or ASSUMED_FPS) / len(values))
+    if abs(change) < threshold or explained < MIN_EXPLAINED or change * gauge.worse < 0:
+        return None
+    if is_reset_by_jumps(onset, change, values, jumps) or (gauge.within_scene and is_near_jump(onset, jumps)):
+        return None
+    if gauge.gradual and explained < explained_by_a_step(level):
+        return None
+    mean = read_series(series, gauge.metric, gauge.mean)
+    if mean is not None and change_from(onset, _suppress_jumps(gauge.scale * mean, jumps)) / change < MIN_CONFIRMED:
+        return None
+    return Finding(onset, gauge.kind, abs(change) / threshold, gauge.metric, change, gauge.unit)
+
+
+def is_near_jump(frame: int, jumps: Sequence[int]) -> bool:
+    """Return whether a frame is in the surroundings of a jump."""
+    return any(abs(frame - jump) <= NEIGHBORHOOD for jump in jumps)
+
+
+def is_reset_by_jumps(onset: int, change: float, values: Array, jumps: Sequence[int]) -> bool:
+    """Return whether a trend exists only because the steps at several jumps were removed.
+
+    If every chunk loses a little and the next chunk starts afresh, removing the steps makes these losses add up.
+    """
+    return len(jumps) > 1 and change_from(onset, values) / change < MIN_CONFIRMED
+
+
+def remove_steps(values: Array, jumps: Sequence[int]) -> Array:
+    """Shift a series after each jump so that it continues at its previous level. One outlier at a jump is ignored."""
+    level = values.copy()
+    for frame in jumps:
+        if 0 < frame < len(level):
+            level[frame:] -= np.median(level[frame : frame + 3]) - np.median(level[max(0, frame - 3) : frame])
+    return level
+
+
+def _suppress_jumps(values: Array, jumps: Sequence[int]) -> Array:
+    """Remove the steps at a few jumps. With many jumps, return the running median over a twelfth of the series."""
+    if len(jumps) < MANY_JUMPS:
+        return remove_steps(values, jumps)
+    return np.asarray(pd.Series(values).rolling(len(values) // 12 | 1, min_periods=1, center=True).median())

@@ -1,0 +1,109 @@
+"""Runs one call of `Monitor.log` in a child process.
+
+A separate process has its own modules, random number generators and GPU memory. Scoring therefore cannot change the
+training run, and the training repository may use package names such as `metrics`.
+"""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import sys
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
+from dataclasses import asdict
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import IO, Any
+
+import msgspec
+import numpy as np
+from numpy.typing import NDArray
+
+from bench import errors
+from bench._system.console import say
+from bench.config.environment import OUR_PACKAGES, PACKAGE_ROOT, hiding_file
+from bench.monitoring.request import Reply, Request, end_video, write_array
+
+FRAMES_PER_ARRAY = 16
+"""Frames that are sent at a time, so that neither process copies a whole video."""
+
+_BOOTSTRAP = f"""
+import sys
+root, reply, *training_path = sys.argv[1:]
+sys.path.insert(0, root)
+import bench, {", ".join(OUR_PACKAGES)}
+del sys.path[0]
+sys.path += [folder for folder in training_path if folder not in sys.path]
+from bench.monitoring.scoring import serve
+serve(reply)
+"""
+"""Imports our packages first. The search path of the training process follows, for classes that a profile names."""
+
+
+def score_in_child(request: Request, videos: Sequence[Iterable[object]]) -> dict[str, float]:
+    """Store and score videos in a child process, and return the mean scores of their step.
+
+    Raises:
+        BenchError: the child process raised it, or ended without a reply.
+        MetricError: the child process raised it. See `_rebuild_error`.
+    """
+    with TemporaryDirectory(prefix="longvideo-bench-monitor-") as folder:
+        reply_path = Path(folder, "reply.json")
+        output_path = Path(folder, "output.txt")
+        command = [sys.executable, "-P", "-c", _BOOTSTRAP, str(PACKAGE_ROOT), str(reply_path), *map(str, sys.path)]
+        with output_path.open("wb") as output:
+            child = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=output, stderr=output)  # noqa: S603
+        assert child.stdin is not None
+        try:
+            with suppress(BrokenPipeError):  # The child stopped reading; its reply says why.
+                _send(child.stdin, request, videos)
+            child.wait()
+        finally:
+            child.kill()
+            child.communicate()
+        if printed := output_path.read_text(errors="replace").rstrip():
+            say(printed)
+        if not reply_path.exists():
+            raise errors.BenchError(
+                f"step {request.step}: the scoring process ended with exit code {child.returncode} (-9 usually means "
+                "out of memory). See its output above, and log the step again."
+            )
+        reply = msgspec.json.decode(reply_path.read_bytes(), type=Reply)
+    if reply.error:
+        raise _rebuild_error(reply)
+    return reply.means
+
+
+def _send(stream: IO[bytes], request: Request, videos: Sequence[Iterable[object]]) -> None:
+    stream.write(json.dumps(asdict(request)).encode() + b"\n")
+    for video in videos:
+        for array in _arrays(video):
+            write_array(stream, array)
+        end_video(stream)
+    stream.flush()
+
+
+def _arrays(video: Iterable[object]) -> Iterator[NDArray[Any]]:
+    """Yield a video as small arrays. The scoring process checks their dtype and shape."""
+    for part in [video] if isinstance(video, np.ndarray) else video:
+        if not isinstance(part, np.ndarray) or part.dtype.hasobject:
+            message = f"frames must be uint8 NumPy arrays, got {type(part).__name__}: convert them with np.asarray"
+            raise _rebuild_error(Reply(error="VideoError", arguments=("not-frames", message)))
+        if part.ndim == 4 and part.shape[-1] == 3:
+            yield from (part[start : start + FRAMES_PER_ARRAY] for start in range(0, len(part), FRAMES_PER_ARRAY))
+        else:
+            yield part
+
+
+def _rebuild_error(reply: Reply) -> Exception:
+    """Return the error that a reply names. A MetricError becomes a ConfigError if `metrics` is the user's package."""
+    error_class: type[Exception] | None = getattr(errors, reply.error, None)
+    if error_class is not None:
+        return error_class(*reply.arguments)
+    if hiding_file("metrics"):
+        return errors.ConfigError(reply.arguments[-1])
+    import metrics.errors
+
+    metric_error: Exception = getattr(metrics.errors, reply.error)(*reply.arguments)
+    return metric_error

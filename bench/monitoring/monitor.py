@@ -1,0 +1,156 @@
+"""Scores what a model makes while it trains: each step is a row of one folder, which `report` shows.
+
+Example:
+    >>> from bench import Monitor
+    >>> monitor = Monitor(out="results/train", metrics=["scuts", "stillness"])    # doctest: +SKIP
+    >>> monitor.log(100, frames, prompt="a red ball")                             # doctest: +SKIP
+    {'scuts': 0.0, 'stillness': 4.2}
+"""
+
+from __future__ import annotations
+
+import re
+import sys
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from generators.api import Frames
+
+VIDEO = 4
+"""Dimensions of an array that is a whole video: T, H, W, 3."""
+
+
+def row_of_step(step: int) -> str:
+    """Returns the name of the row with the videos of a training step."""
+    return f"step_{step:07d}"
+
+
+def step_of(row: str) -> int | None:
+    """Returns the step that the name of a row states, such as `step_500`; None if it is another row.
+
+    Example:
+        >>> step_of(row_of_step(500)), step_of("svd")
+        (500, None)
+    """
+    found = re.fullmatch(r"step_(\d+)", row)
+    return int(found[1]) if found else None
+
+
+@dataclass(frozen=True)
+class Monitor:
+    """Stores and scores the videos of a training run.
+
+    Each call of `log` scores in a child process that ends before the call returns. The training process keeps its
+    random state and its GPU memory, and it may have its own module named `metrics`.
+
+    Attributes:
+        out: the results folder. Later calls and later monitors add to it.
+        profile: a packaged profile or a .toml file with the settings of the metrics.
+        metrics: metric names, as a list or separated by commas; empty for the profile's metrics.
+        fps: the frame rate of the videos.
+        device: the torch device for the metrics; "cuda" is the current device of the training process.
+        set: settings of the profile by dotted name.
+    """
+
+    out: str | Path = "results/train"
+    profile: str | Path = "paper"
+    metrics: str | Sequence[str] = ()
+    fps: float = 8.0
+    device: str = "cpu"
+    set: Mapping[str, object] = field(default_factory=dict)
+
+    def __post_init__(self) -> None:
+        from bench.errors import require_supported_platform
+
+        require_supported_platform()
+
+    def log(
+        self,
+        step: int,
+        frames: Frames | Iterable[Frames],
+        prompt: str | Sequence[str] = "",
+        seed: int | None = None,
+    ) -> dict[str, float]:
+        """Add videos to a step, and return the step's mean score per metric, for TensorBoard or Weights & Biases.
+
+        The calls of one process, of concurrent processes and of different ranks add up. Identical frames with the same
+        prompt count once, so a padded sampler does not shift the mean. A resumed training run replaces the videos that
+        an earlier, ended process of the same rank logged for the same step and prompt.
+
+        A metric that is undefined for all videos is left out of the result.
+
+        Args:
+            step: the training step, which names the row in the results.
+            frames: one video, uint8 RGB [T, H, W, 3], or several as a list or as one array [N, T, H, W, 3]. A rank
+                without videos may pass an empty list.
+            prompt: the prompt of all videos, or a list with one prompt per video.
+            seed: the seed of each prompt's first video; further videos count up from it. A video replaces the one
+                with the same prompt and seed. If None, the videos get the next free seeds.
+
+        Raises:
+            MetricError: `frames` is not a video.
+            BenchError: a setting is invalid, the numbers of prompts and videos differ, or `out` cannot be written.
+        """
+        from bench._system.console import words
+        from bench.config.profile import override
+        from bench.errors import ConfigError
+        from bench.monitoring.client import score_in_child
+        from bench.monitoring.request import Request
+        from bench.monitoring.writer import register_writer
+
+        videos = videos_of(frames)
+        prompts = [prompt] * len(videos) if isinstance(prompt, str) else list(prompt)
+        if step < 0:
+            raise ConfigError(f"step must be at least 0, got {step}")
+        if len(videos) != len(prompts):
+            raise ConfigError(
+                f"step {step}: {len(videos)} videos and {len(prompts)} prompts; pass one prompt per video"
+            )
+        request = Request(
+            out=str(self.out),
+            profile=str(self.profile),
+            metrics=words(self.metrics) if isinstance(self.metrics, str) else list(self.metrics),
+            fps=float(self.fps),
+            device=_resolve_device(str(self.device)),
+            overrides=[override(name, value) for name, value in {"run.executor": "serial", **self.set}.items()],
+            step=int(step),
+            prompts=prompts,
+            seed=None if seed is None else int(seed),
+            writer=register_writer(Path(self.out)),
+        )
+        return score_in_child(request, videos)
+
+
+def _resolve_device(device: str) -> str:
+    """Return "cuda" with the index that this process selected, which a child process would not inherit."""
+    torch = sys.modules.get("torch")
+    if device == "cuda" and torch is not None and torch.cuda.is_initialized():
+        return f"cuda:{torch.cuda.current_device()}"
+    return device
+
+
+def videos_of(frames: Frames | Iterable[Frames]) -> list[Iterable[Frames]]:
+    """Returns the videos that somebody logs: a list of videos holds several, a list or an iterator of frames is one.
+
+    Example:
+        >>> import numpy as np
+        >>> video = np.zeros((8, 32, 32, 3), np.uint8)
+        >>> [len(videos_of(given)) for given in (video, [video, video], np.stack([video] * 3), list(video))]
+        [1, 2, 3, 1]
+        >>> videos_of([])
+        []
+    """
+    import numpy as np  # `import bench` answers at once without it
+
+    if isinstance(frames, np.ndarray):
+        return list(frames) if frames.ndim > VIDEO or frames.shape == (0,) else [frames]
+    if isinstance(frames, Sequence) and not frames:
+        return []
+    if isinstance(frames, Sequence) and any(
+        isinstance(part, Sequence) or getattr(part, "ndim", 0) == VIDEO for part in frames
+    ):
+        return list(frames)
+    return [frames]

@@ -1,0 +1,94 @@
+"""The scoring process of `Monitor`: stores the videos that it receives, and scores their step."""
+
+from __future__ import annotations
+
+import json
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import IO
+
+import msgspec
+
+from bench.analysis.stats.intervals import mean_defined
+from bench.config.environment import stay_offline
+from bench.errors import BenchError
+from bench.execution.run import execute
+from bench.inputs.manifest import VideoEntry
+from bench.monitoring.monitor import row_of_step
+from bench.monitoring.request import Reply, Request, read_video
+from bench.monitoring.step_log import NewVideo, StepLog
+from bench.planning.options import ScoreOptions
+from bench.planning.prepare import prepare_scoring
+from bench.store.ffv1 import VideoWriter
+from bench.store.files import file_digest, locked, make_folders
+from metrics.arrays import frame_chunks
+from metrics.errors import MetricError, VideoError
+
+
+def serve(reply_path: str) -> None:
+    """Answer the request on standard input."""
+    stay_offline()
+    stream = sys.stdin.buffer
+    request = msgspec.convert(json.loads(stream.readline()), Request)
+    try:
+        reply = Reply(_log(request, stream))
+    except (BenchError, MetricError) as error:
+        reply = _error_reply(error)
+    Path(reply_path).write_bytes(msgspec.json.encode(reply))
+
+
+def _error_reply(error: BenchError | MetricError) -> Reply:
+    """Return a reply that names the closest public class of an error."""
+    public = next(cls for cls in type(error).__mro__ if cls.__module__ in ("bench.errors", "metrics.errors"))
+    arguments = (error.reason, str(error)) if isinstance(error, VideoError) else (str(error),)
+    return Reply(error=public.__name__, arguments=arguments)
+
+
+def _log(request: Request, stream: IO[bytes]) -> dict[str, float]:
+    log = StepLog(Path(request.out), row_of_step(request.step))
+    make_folders(log.folder)
+    with TemporaryDirectory(dir=log.folder, prefix=".new-") as folder:
+        new_videos = [
+            _receive(stream, Path(folder, f"{number}.mkv"), prompt, request.fps)
+            for number, prompt in enumerate(request.prompts)
+        ]
+        with locked(log.lock_path, wait=True):
+            log.add(new_videos, request.seed, request.writer)
+            videos = log.videos()
+    # Ranks score in parallel. The second pass reuses those scores and writes the final list of videos.
+    _score(request, videos)
+    with locked(log.lock_path, wait=True):
+        return _score(request, log.videos())
+
+
+def _receive(stream: IO[bytes], path: Path, prompt: str, fps: float) -> NewVideo:
+    """Write the next video of the stream to a lossless file."""
+    with VideoWriter(path, fps) as video:
+        for chunk in frame_chunks(read_video(stream)):
+            video.write(chunk)
+    return NewVideo(path, prompt, file_digest(path))
+
+
+def _score(request: Request, videos: Sequence[VideoEntry]) -> dict[str, float]:
+    """Make `videos` the row of the step, compute the missing scores, and return the mean of each metric."""
+    if not videos:
+        return {}
+    options = ScoreOptions(
+        title=f"step {request.step}",
+        out=request.out,
+        profile=request.profile,
+        overrides=request.overrides,
+        device=request.device,
+        metrics=request.metrics,
+        cache=False,
+    )
+    work = prepare_scoring(videos, options)
+    execute(work)
+    records = [record for cell in work.grid.cells if (record := work.store.outline(cell)) is not None]
+    means = {
+        name: mean_defined([record.scores[name].value for record in records if name in record.scores])
+        for name in work.grid.metrics
+    }
+    return {name: mean for name, mean in means.items() if mean is not None}

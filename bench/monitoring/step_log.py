@@ -1,0 +1,138 @@
+"""Keeps track of which videos count for a training step, and of which process logged them.
+
+The videos of a step are stored in `logged/<row>/`, together with `log.json`, which has one entry per logged video.
+"""
+
+from __future__ import annotations
+
+import itertools
+import time
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from dataclasses import asdict, dataclass, replace
+from pathlib import Path
+
+import msgspec
+
+from bench.config.prompt import Prompt
+from bench.errors import CorruptFileError
+from bench.inputs.manifest import VideoEntry
+from bench.monitoring.writer import Writer, is_running
+from bench.store.files import check_format, read_json, write_json
+from bench.store.store import open_store
+
+FORMAT = 1
+"""Version of `log.json`."""
+
+
+@dataclass(frozen=True)
+class NewVideo:
+    """A video in a temporary file, with the SHA-256 of that file. Identical frames give identical files."""
+
+    path: Path
+    prompt: str
+    sha256: str
+
+
+@dataclass(frozen=True)
+class LogEntry:
+    """One process's claim to one video. Several entries share a seed, and a file, if their frames are identical.
+
+    Attributes:
+        explicit_seed: whether the caller chose the seed.
+        writer: the process that logged the video; None if a release without `log.json` stored it.
+        logged: Unix time of the call.
+    """
+
+    prompt: str
+    seed: int
+    sha256: str
+    explicit_seed: bool = False
+    writer: Writer | None = None
+    logged: float = 0.0
+
+    @property
+    def file_name(self) -> str:
+        """The name of the video in the step's folder."""
+        return f"{_prompt_hash(self.prompt)}-{self.seed}.mkv"
+
+
+class StepLog:
+    """The videos of one step. The caller holds the lock `lock_path` while it reads or changes them."""
+
+    def __init__(self, out: Path, row: str) -> None:
+        self._out = out
+        self._row = row
+        self.folder = (out / "logged" / row).absolute()
+        self.lock_path = self.folder / ".lock"
+        self._path = self.folder / "log.json"
+
+    def videos(self) -> list[VideoEntry]:
+        """Return the videos that count for the step, each once."""
+        entries = {entry.file_name: entry for entry in self._read()}
+        return [
+            VideoEntry(str(self.folder / name), entry.prompt, self._row, str(entry.seed))
+            for name, entry in entries.items()
+        ]
+
+    def add(self, videos: Sequence[NewVideo], first_seed: int | None, writer: Writer) -> None:
+        """Move new videos into the step, and delete the videos that they replace. See `Monitor.log` for the rules."""
+        before = self._read()
+        prompts = {_prompt_hash(video.prompt) for video in videos}
+        entries = [
+            entry
+            for entry in before
+            if _prompt_hash(entry.prompt) not in prompts or not self._is_superseded(entry, first_seed, writer)
+        ]
+        samples = Counter[str]()
+        for video in videos:
+            prompt = _prompt_hash(video.prompt)
+            siblings = [entry for entry in entries if _prompt_hash(entry.prompt) == prompt]
+            seed = _free_seed(siblings) if first_seed is None else first_seed + samples[prompt]
+            samples[prompt] += 1
+            new = LogEntry(video.prompt, seed, video.sha256, first_seed is not None, writer, time.time())
+            entries = [entry for entry in entries if entry.file_name != new.file_name or entry.sha256 == new.sha256]
+            identical = next((entry for entry in siblings if entry.sha256 == new.sha256), None)
+            if identical is not None:
+                new = replace(new, seed=identical.seed)
+            video.path.replace(self.folder / new.file_name)
+            entries.append(new)
+        write_json(self._path, {"format": FORMAT, "entries": [asdict(entry) for entry in entries]})
+        for name in {entry.file_name for entry in before} - {entry.file_name for entry in entries}:
+            (self.folder / name).unlink(missing_ok=True)
+
+    def _is_superseded(self, entry: LogEntry, first_seed: int | None, writer: Writer) -> bool:
+        """Return whether an entry is from an earlier, ended process that `writer` resumes."""
+        if entry.explicit_seed and first_seed is not None:
+            return False  # One process per seed is a sweep, not a restart. Equal seeds replace each other in `add`.
+        if entry.writer is None:
+            return first_seed is None
+        if entry.writer.id == writer.id or entry.writer.rank != writer.rank:
+            return False
+        return entry.logged < writer.started and not is_running(self._out, entry.writer.id)
+
+    def _read(self) -> list[LogEntry]:
+        if not self._path.exists():
+            return self._entries_from_records()
+        content = read_json(self._path)
+        check_format(self._path, content, FORMAT)
+        try:
+            return msgspec.convert(content.get("entries"), list[LogEntry])
+        except msgspec.ValidationError as error:
+            raise CorruptFileError(f"{self._path} is corrupt ({error}): delete it and log the step again") from error
+
+    def _entries_from_records(self) -> list[LogEntry]:
+        """Return the entries of a step that an earlier release logged."""
+        records = open_store(str(self._out)).of_rows([self._row])
+        entries = [LogEntry(record.prompt.text, record.seed, record.video_sha256) for record in records]
+        latest = {entry.file_name: entry for entry in entries}
+        return [entry for name, entry in latest.items() if (self.folder / name).exists()]
+
+
+def _prompt_hash(prompt: str) -> str:
+    return Prompt("", prompt).text_hash
+
+
+def _free_seed(entries: Iterable[LogEntry]) -> int:
+    taken = {entry.seed for entry in entries}
+    return next(seed for seed in itertools.count() if seed not in taken)
