@@ -265,7 +265,7 @@ def report(
         BenchError: a run cannot be read, there is no such row, or the report cannot be written.
     """
     from bench.analysis.leaderboard.report import ReportOptions
-    from bench.rendering import write_report
+    from bench.reporting import write_report
     from bench.store.bundles import open_runs
 
     options = ReportOptions(

@@ -46,7 +46,7 @@ V = TypeVar("V")
 
 
 PREVIEW_CODING = "1"
-"""Version of how `bench.rendering.previews` codes; part of every preview's name."""
+"""Version of how `bench.reporting.html.previews` codes; part of every preview's name."""
 
 
 STORED_LABELS = {"of the videos": "the videos' own prompts"}

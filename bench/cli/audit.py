@@ -26,7 +26,7 @@ def audit(table: str, profile: str, named: tuple[str, ...]) -> None:
     from bench.analysis.protocols.printed_tables import read_cells
     from bench.config.profile import load_profile
     from bench.config.protocol import packaged_protocols, protocol_of
-    from bench.rendering.text_table import text_table
+    from bench.reporting.terminal.text_table import text_table
 
     protocol, profiles = protocol_of(load_profile(profile)), ", ".join(packaged_protocols())
     if protocol is None:

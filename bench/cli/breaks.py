@@ -23,7 +23,7 @@ def breaks(video: Path, prompt: str, seams: str, profile: str) -> None:
     from bench.analysis.temporal.single_video import scored_breaks
     from bench.analysis.temporal.stability import read_stability
     from bench.planning.scoring_settings import boundaries
-    from bench.rendering.break_tables import breaks_text, not_looked_for
+    from bench.reporting.tables.breaks import breaks_text, not_looked_for
 
     scored, found = scored_breaks(video, prompt, boundaries(seams, None, None), profile)
     fps = scored.probe.fps if scored.probe.fps_known else 0.0

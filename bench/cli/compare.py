@@ -54,7 +54,7 @@ def compare(
     from bench.analysis.regression.gate import CompareOptions, compare_versions, margins_of
     from bench.analysis.regression.power import power_of
     from bench.analysis.regression.runs import open_sides
-    from bench.rendering import version_tables
+    from bench.reporting.tables import comparison as version_tables
     from bench.store.files import check_output, replacing
 
     margins = margins_of(margin)

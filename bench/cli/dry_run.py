@@ -15,8 +15,8 @@ from bench.execution.executors.scaling import plan_workers
 from bench.planning.prepare import PreparedWork
 from bench.planning.readiness import Machine, lacking, metrics_without_weights
 from bench.planning.task import todo
-from bench.rendering.plan_table import near
-from bench.rendering.text_table import text_table
+from bench.reporting.terminal.plan_table import near
+from bench.reporting.terminal.text_table import text_table
 from bench.store.store import Store
 
 MISSING_NAMED = 5

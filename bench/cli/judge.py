@@ -31,7 +31,7 @@ def judge(files: tuple[Path, ...], out: tuple[Path, ...], remove: bool) -> None:
     from bench.analysis.results import Results
     from bench.analysis.sources import gather
     from bench.cli.progress import waiting
-    from bench.rendering import write_report
+    from bench.reporting import write_report
     from bench.store.store import latest, open_store
 
     stores = [open_store(str(folder)) for folder in out or (latest(Path("results")),)]

@@ -19,7 +19,7 @@ def list_(what: str, name: str, plugins: tuple[str, ...], profile: str) -> None:
     from bench.cli import listing
     from bench.config.catalog import find_plugins
     from bench.config.profile import load_profile, packaged_sections
-    from bench.rendering.text_table import text_table
+    from bench.reporting.terminal.text_table import text_table
 
     def methods() -> listing.Rows:
         chosen = load_profile(profile or "mini")

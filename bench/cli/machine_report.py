@@ -12,7 +12,7 @@ from bench.config.provenance import PACKAGES, installed, provenance
 from bench.errors import BenchError
 from bench.planning.grid import metric_settings, plan
 from bench.planning.readiness import Machine, disk_gb, metrics_without_weights, obstacles
-from bench.rendering.text_table import text_table
+from bench.reporting.terminal.text_table import text_table
 from generators.weights import Weights, fetch_command, find_weights, weights_table
 from metrics.errors import INSTALL_ALL
 

@@ -12,7 +12,7 @@ from bench._system.console import on_terminal, printable, printable_lines, say
 from bench.errors import BenchError
 from bench.execution.run import Progress
 from bench.planning.task import Outcome, Task
-from bench.rendering.plan_table import SCREEN_VIDEOS, near
+from bench.reporting.terminal.plan_table import SCREEN_VIDEOS, near
 
 if TYPE_CHECKING:
     from rich.progress import Progress as Bar

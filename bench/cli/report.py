@@ -37,8 +37,8 @@ def report(runs: tuple[str, ...], out: str | None, quiet: bool, **chosen: Any) -
     """Write tables, curves, frames and one page that shows them all; several RUNS share one table."""
     from bench.analysis.leaderboard.report import ReportOptions
     from bench.cli.progress import waiting
-    from bench.rendering import write_report
-    from bench.rendering.terminal import TERMINAL_TABLE
+    from bench.reporting import write_report
+    from bench.reporting.terminal.summary import TERMINAL_TABLE
     from bench.store.bundles import open_runs
 
     folder, options = Path(out) if runs and out else None, ReportOptions(**chosen)

@@ -43,7 +43,7 @@ def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, **options: Any) ->
     from bench.execution.run import execute
     from bench.planning.options import RunOptions
     from bench.planning.prepare import prepare_run
-    from bench.rendering.terminal import run_table
+    from bench.reporting.terminal.summary import run_table
 
     chosen = RunOptions(seeds=stated_seeds(seeds), metrics=words(metrics), **as_overrides(options))
     work = prepare_run(chosen)

@@ -91,7 +91,7 @@ def score(
     from bench.inputs.prompt_schedules import frame_rate, frame_size
     from bench.planning.options import ScoreOptions
     from bench.planning.scoring_settings import boundaries, scoring_folder
-    from bench.rendering.plan_table import pairs_table
+    from bench.reporting.terminal.plan_table import pairs_table
     from bench.store.files import check_output
 
     width, height = frame_size(size, "--size")
@@ -126,7 +126,7 @@ def score_videos(options: ScoreOptions, progress: Progress | None) -> tuple[Prep
     from bench.inputs.reference_paths import with_reference
     from bench.inputs.timing import timing_of
     from bench.planning.prepare import prepare_scoring
-    from bench.rendering.plan_table import SCREEN_VIDEOS, plan_table, reference_summary
+    from bench.reporting.terminal.plan_table import SCREEN_VIDEOS, plan_table, reference_summary
 
     named = with_reference(with_matched_folders(options.paths), options.reference)
     videos = collect(named, options.prompts, options.manifest, options.score_prompt, options.names)
@@ -155,8 +155,8 @@ def _found(grid: Grid, store: Store) -> Iterator[Record]:
 
 def _print_results(records: Sequence[Record], metrics: Sequence[MetricInfo], store: Store, summary: RunSummary) -> None:
     """Print the tables and the next step. A terminal gets the per-video table only if it fits on a screen."""
-    from bench.rendering import scores_table
-    from bench.rendering.plan_table import SCREEN_VIDEOS
+    from bench.reporting.terminal import scores_table
+    from bench.reporting.terminal.plan_table import SCREEN_VIDEOS
     from bench.store.files import write_text
 
     next_step = f"{store}: {summary.sentence()}. Next: python -m bench report --out {shlex.quote(str(store))}"
@@ -175,7 +175,7 @@ def _print_results(records: Sequence[Record], metrics: Sequence[MetricInfo], sto
 def _conclude(grid: Grid, store: Store, summary: RunSummary, json_path: Path | None) -> NoReturn:
     """Prints the scores, writes them as JSON where asked, and ends the process."""
     from bench.analysis.temporal.stability import describe_detector
-    from bench.rendering import scores_table
+    from bench.reporting.terminal import scores_table
 
     for line in summary.remarks():
         say(line)

@@ -12,7 +12,7 @@ from pathlib import Path
 import pandas as pd
 from matplotlib.figure import Figure
 
-from bench.rendering.figures import house_style
+from bench.reporting.figures.plots import house_style
 
 FRAMES = (120, 140, 160, 180, 200, 220)
 

@@ -14,10 +14,10 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from bench.analysis.sources import Sources, gather
-from bench.rendering.bundle import content, zipped
-from bench.rendering.folder import ReportFolder
-from bench.rendering.previews import make_previews
-from bench.rendering.shareable import shortener
+from bench.reporting.export.bundle import content, zipped
+from bench.reporting.export.redact_paths import shortener
+from bench.reporting.folder import ReportFolder
+from bench.reporting.html.previews import make_previews
 from bench.store.records import Record, StoredScore
 from bench.store.store import open_store
 

@@ -9,7 +9,7 @@ import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from bench.rendering.figures import COLOURS, LOG_FROM, MARKERS, empty_figure, house_style
+from bench.reporting.figures.plots import COLOURS, LOG_FROM, MARKERS, empty_figure, house_style
 from bench.validation.metrics_under_test import MEASUREMENTS, READINGS
 from bench.validation.severity_sweep import STRENGTHS
 from generators.mini.faults import STRENGTH_UNITS

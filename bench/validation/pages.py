@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 import pandas as pd
 
 from bench.config.provenance import installed
-from bench.rendering.definitions import definitions
+from bench.reporting.definitions import definitions
 from bench.validation import verdicts
 from bench.validation.cuts import CUT_FRAMES, KINDS, MOST_CUTS
 from bench.validation.figures import drawn_readings

@@ -13,7 +13,7 @@ import pytest
 
 from bench.analysis.leaderboard.report import ReportOptions
 from bench.config.prompt import Prompt
-from bench.rendering import write_report
+from bench.reporting import write_report
 from bench.store.ffv1 import VideoWriter
 from bench.store.files import file_digest
 from bench.store.records import Record, StoredScore

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from bench.analysis.leaderboard.report import ReportOptions
-from bench.rendering import write_report
+from bench.reporting import write_report
 from bench.store.store import Store
 from tests.browser.conftest import AXE, FPS, FRAMES, METHODS, PROMPTS, missing, opened
 

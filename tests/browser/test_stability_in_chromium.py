@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from bench.rendering import write_report
+from bench.reporting import write_report
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from tests.browser.conftest import AXE, missing, opened

@@ -6,7 +6,7 @@ import pytest
 from bench.analysis.dataframes.comparisons import by_place, significant
 from bench.analysis.sources import gather
 from bench.analysis.stats.intervals import summarise_rows
-from bench.rendering.templates import markdown
+from bench.reporting.templates import markdown
 from bench.store.bundles import unpack
 from bench.studies.readme import short_table
 from tests.conftest import REPOSITORY

@@ -9,7 +9,7 @@ import pytest
 
 from bench.analysis.leaderboard.report import Report
 from bench.config.catalog import find_plugins
-from bench.rendering import write_report
+from bench.reporting import write_report
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from tests.report.sample import NUM_FRAMES, PLUGIN, PROMPTS, film, record, run_info

@@ -27,10 +27,10 @@ from bench.analysis.leaderboard.report import ReportOptions
 from bench.cli import main
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError, StoreError
-from bench.rendering import write_report
-from bench.rendering.folder import LISTING
-from bench.rendering.previews import PREVIEW_GROUP, encode_preview, preview_size
-from bench.rendering.viewer import as_script
+from bench.reporting import write_report
+from bench.reporting.folder import LISTING
+from bench.reporting.html.page_data import as_script
+from bench.reporting.html.previews import PREVIEW_GROUP, encode_preview, preview_size
 from bench.store.bundles import unpack
 from bench.store.ffv1 import VideoWriter
 from bench.store.files import file_digest

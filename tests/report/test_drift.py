@@ -10,9 +10,9 @@ from bench.analysis.temporal.breaks_table import cuts_notes, cuts_of
 from bench.analysis.temporal.windows import column_name
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
-from bench.rendering import data_files
-from bench.rendering.csv_text import frame_csv
-from bench.rendering.templates import drift_markdown
+from bench.reporting.export import data_files
+from bench.reporting.export.csv_text import frame_csv
+from bench.reporting.templates import drift_markdown
 from bench.store.external_videos import ASSUMED_RATE
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import SCHEMA, RunInfo

@@ -22,12 +22,12 @@ from bench.analysis.leaderboard.report import Report
 from bench.analysis.protocols.protocol_table import ProtocolRow, ProtocolTable
 from bench.analysis.stats.intervals import Summary
 from bench.config.protocol import packaged_protocols
-from bench.rendering import protocol
-from bench.rendering.csv_text import frame_csv
-from bench.rendering.data_files import video_scores
-from bench.rendering.html import code_as_html
-from bench.rendering.latex import TexTable, costs_latex, latex, tex, tex_tables
-from bench.rendering.templates import markdown
+from bench.reporting.export.csv_text import frame_csv
+from bench.reporting.export.data_files import video_scores
+from bench.reporting.html.page import code_as_html
+from bench.reporting.tables import protocol
+from bench.reporting.tables.latex import TexTable, costs_latex, latex, tex, tex_tables
+from bench.reporting.templates import markdown
 from bench.store.store import Store
 from metrics.api import MetricInfo
 from tests.report.sample import NUM_FRAMES, PROMPTS, read_csv, record, row, run_info

@@ -14,8 +14,8 @@ from bench.analysis.leaderboard.report import Report, ReportOptions
 from bench.analysis.temporal.windows import prefix_lengths
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
-from bench.rendering import write_report
-from bench.rendering.figures import (
+from bench.reporting import write_report
+from bench.reporting.figures.plots import (
     COLOURS,
     MARKERS,
     _plot_means,
@@ -23,7 +23,7 @@ from bench.rendering.figures import (
     draw_figures,
     empty_figure,
 )
-from bench.rendering.folder import ReportFolder
+from bench.reporting.folder import ReportFolder
 from bench.store.records import Record, StoredScore
 from bench.store.store import Store
 from metrics.aggregation.drift import PREFIXES

@@ -17,11 +17,11 @@ from PIL import Image
 from bench.analysis.dataframes.problems import problems
 from bench.analysis.leaderboard.report import ReportOptions
 from bench.config.prompt import Prompt
-from bench.rendering import write_report
-from bench.rendering.contact_sheets import MARGIN, TEXT_WIDTH
-from bench.rendering.figures import can_draw, empty_figure, literal
-from bench.rendering.latex import tex
-from bench.rendering.previews import GAP, STRIP_HEIGHT, frames_over_time
+from bench.reporting import write_report
+from bench.reporting.figures.contact_sheets import MARGIN, TEXT_WIDTH
+from bench.reporting.figures.plots import can_draw, empty_figure, literal
+from bench.reporting.html.previews import GAP, STRIP_HEIGHT, frames_over_time
+from bench.reporting.tables.latex import tex
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from tests.report.sample import NUM_FRAMES, PROMPTS, record, run_info

@@ -10,10 +10,10 @@ from pathlib import Path
 import matplotlib as mpl
 
 from bench.analysis.leaderboard.report import Report
-from bench.rendering import write_report
-from bench.rendering.figures import add_legend, empty_figure, house_style, saved
-from bench.rendering.folder import ReportFolder
-from bench.rendering.write import with_picture_titles
+from bench.reporting import write_report
+from bench.reporting.figures.plots import add_legend, empty_figure, house_style, saved
+from bench.reporting.folder import ReportFolder
+from bench.reporting.write import with_picture_titles
 from bench.store.store import Store
 
 

@@ -30,11 +30,11 @@ from bench.analysis.temporal.breaks_table import kinds_of_breaks
 from bench.config.catalog import find_plugins
 from bench.config.prompt import Prompt
 from bench.planning.common_format import IRREGULAR, RATE_UNKNOWN
-from bench.rendering.csv_text import frame_csv
-from bench.rendering.data_files import table, tidy
-from bench.rendering.latex import latex
-from bench.rendering.templates import markdown
-from bench.rendering.terminal import summary_table
+from bench.reporting.export.csv_text import frame_csv
+from bench.reporting.export.data_files import table, tidy
+from bench.reporting.tables.latex import latex
+from bench.reporting.templates import markdown
+from bench.reporting.terminal.summary import summary_table
 from bench.store.external_videos import ASSUMED_RATE
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import SCHEMA, RunInfo

@@ -14,7 +14,7 @@ from bench.analysis.leaderboard.rows import TableRow
 from bench.analysis.sources import gather
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
-from bench.rendering import write_report
+from bench.reporting import write_report
 from bench.store.bundles import unpack
 from bench.store.files import file_digest
 from bench.store.records import StoredScore

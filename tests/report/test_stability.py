@@ -10,11 +10,11 @@ import pytest
 from bench.analysis.leaderboard.flags import Flag, FlagKind
 from bench.analysis.leaderboard.report import ReportOptions, whole_report
 from bench.analysis.temporal.timelines import summarize_time_windows
-from bench.rendering import write_report
-from bench.rendering.display import arrange_for_display, find_shared_flags
-from bench.rendering.latex import latex
-from bench.rendering.survival_chart import trace_survival
-from bench.rendering.terminal import summary_table
+from bench.reporting import write_report
+from bench.reporting.figures.survival_chart import trace_survival
+from bench.reporting.tables.display import arrange_for_display, find_shared_flags
+from bench.reporting.tables.latex import latex
+from bench.reporting.terminal.summary import summary_table
 from bench.store.external_videos import ASSUMED_RATE, first_frames
 from bench.store.records import StoredScore
 from bench.store.store import Store

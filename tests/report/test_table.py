@@ -11,12 +11,12 @@ import pytest
 from bench.analysis.dataframes.problems import problems
 from bench.analysis.leaderboard.flags import unlike_most
 from bench.analysis.leaderboard.report import Report
-from bench.rendering import write_report
-from bench.rendering.figures import draw_figures
-from bench.rendering.folder import ReportFolder
-from bench.rendering.latex import costs_latex
-from bench.rendering.tables import by_hardware, costly, shown_value
-from bench.rendering.templates import markdown
+from bench.reporting import write_report
+from bench.reporting.figures.plots import draw_figures
+from bench.reporting.folder import ReportFolder
+from bench.reporting.tables.formatting import by_hardware, costly, shown_value
+from bench.reporting.tables.latex import costs_latex
+from bench.reporting.templates import markdown
 from bench.store.external_videos import ASSUMED_RATE
 from bench.store.records import ChunkTime, Record, StoredScore
 from bench.store.store import Store

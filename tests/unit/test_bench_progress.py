@@ -9,7 +9,7 @@ from bench.cli.progress import Display, waiting
 from bench.config.prompt import Prompt
 from bench.execution.summary import RunSummary
 from bench.planning.task import Outcome, Task
-from bench.rendering.scores_table import without_weights
+from bench.reporting.terminal.scores_table import without_weights
 from bench.store.cell import Cell
 from bench.store.records import Record, StoredScore
 

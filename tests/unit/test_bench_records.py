@@ -20,8 +20,8 @@ from hypothesis import strategies as st
 
 from bench.config.prompt import Prompt
 from bench.errors import StoreError
-from bench.rendering.csv_text import frame_csv
-from bench.rendering.data_files import summary_table, table
+from bench.reporting.export.csv_text import frame_csv
+from bench.reporting.export.data_files import summary_table, table
 from bench.store.records import Record, StoredScore, read_record, write_record
 from bench.store.run_info import SCHEMA, RunInfo
 from bench.store.store import Store

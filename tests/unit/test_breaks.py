@@ -12,7 +12,7 @@ from huggingface_hub import constants
 
 from bench.analysis.temporal.breaks import Break, breaks_of
 from bench.analysis.temporal.single_video import scored_breaks
-from bench.rendering import write_report
+from bench.reporting import write_report
 from bench.store.ffv1 import VideoWriter
 from bench.store.records import StoredScore
 from bench.store.store import Store

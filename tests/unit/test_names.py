@@ -17,7 +17,7 @@ from bench.errors import StoreError
 from bench.inputs.collection import collect
 from bench.inputs.manifest import VideoEntry
 from bench.inputs.method_names import LONGEST, row_name, row_names, row_titles
-from bench.rendering.text_table import text_table
+from bench.reporting.terminal.text_table import text_table
 from bench.store.store import Store, latest
 from bench.store.verify import verify
 from metrics.decoding import probe

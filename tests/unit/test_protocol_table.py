@@ -23,8 +23,8 @@ from bench.config.settings import score_settings
 from bench.errors import ConfigError
 from bench.inputs import known_lists
 from bench.planning.grid import metric_settings
-from bench.rendering import write_report
-from bench.rendering.protocol import terminal_text
+from bench.reporting import write_report
+from bench.reporting.tables.protocol import terminal_text
 from bench.store.records import ChunkTime, StoredScore
 from bench.store.store import Store
 from metrics.api import MetricInfo

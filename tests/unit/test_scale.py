@@ -16,7 +16,7 @@ from bench.analysis.leaderboard.preview_selection import MOST, best_middle_worst
 from bench.analysis.leaderboard.report import ReportOptions
 from bench.cli import cli
 from bench.config.prompt import Prompt
-from bench.rendering import write_report
+from bench.reporting import write_report
 from bench.store.files import file_digest
 from bench.store.store import Store
 from tests.stores import film, info, run

@@ -11,7 +11,7 @@ import pytest
 from bench import load
 from bench.analysis.dataframes.videos import seed_type
 from bench.errors import CorruptFileError
-from bench.rendering import write_report
+from bench.reporting import write_report
 from bench.store.records import Record, write_record
 from bench.store.store import Store
 from generators.seeds import LARGEST_SEED, parse_seed

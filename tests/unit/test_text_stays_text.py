@@ -15,9 +15,9 @@ from bench import load
 from bench.analysis.leaderboard.report import ReportOptions
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
-from bench.rendering import write_report
-from bench.rendering.csv_text import frame_csv, printed
-from bench.rendering.templates import markdown_text
+from bench.reporting import write_report
+from bench.reporting.export.csv_text import frame_csv, printed
+from bench.reporting.templates import markdown_text
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from tests.report.test_ranking import data_of

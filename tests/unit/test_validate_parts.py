@@ -10,7 +10,7 @@ import pytest
 from click.testing import CliRunner
 
 from bench.cli import cli
-from bench.rendering.definitions import definitions
+from bench.reporting.definitions import definitions
 from bench.validation.cuts import CUT_FRAMES, KINDS, cut_rows, cut_table, random_cuts
 from bench.validation.figures import draw_dose_figures
 from bench.validation.flow_error import WARPS, flow_table

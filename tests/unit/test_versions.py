@@ -19,7 +19,7 @@ from bench.analysis.regression.runs import NO_BREAKS, open_sides
 from bench.analysis.stats.significance import paired_tests, smallest_change
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
-from bench.rendering.version_tables import version_answer, version_junit, version_markdown, version_sentences
+from bench.reporting.tables.comparison import version_answer, version_junit, version_markdown, version_sentences
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from bench.studies.regression_gate import SOUND, Task, compared, scored

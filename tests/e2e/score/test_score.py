@@ -202,7 +202,7 @@ def test_results_that_cannot_be_written_as_json_are_printed_all_the_same(
     def full(*_: object) -> None:
         raise StoreError("all.json: cannot be written (No space left on device)")
 
-    monkeypatch.setattr("bench.rendering.scores_table.write_results", full)
+    monkeypatch.setattr("bench.reporting.terminal.scores_table.write_results", full)
     score("a.mkv", code=4)
     said = capsys.readouterr()
     assert "a.mkv" in said.out

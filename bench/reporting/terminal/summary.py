@@ -9,9 +9,9 @@ from bench.analysis.leaderboard.report import Report, short_report
 from bench.analysis.leaderboard.rows import TableRow
 from bench.analysis.results import Results
 from bench.analysis.sources import gather
-from bench.rendering.display import arrange_for_display
-from bench.rendering.tables import REFERENCE_TITLES, head, score_cell
-from bench.rendering.text_table import text_table
+from bench.reporting.tables.display import arrange_for_display
+from bench.reporting.tables.formatting import REFERENCE_TITLES, head, score_cell
+from bench.reporting.terminal.text_table import text_table
 from bench.store.store import Store
 from metrics.api import MetricInfo
 from metrics.registry import BUILT_IN

@@ -37,5 +37,5 @@ class Definition:
 
 def definitions() -> dict[str, Definition]:
     """Returns the definitions of all metrics by name, in the order of the table."""
-    text = resources.files("bench.rendering").joinpath("definitions.toml").read_text(encoding="utf-8")
+    text = resources.files("bench.reporting").joinpath("definitions.toml").read_text(encoding="utf-8")
     return {name: Definition(**fields) for name, fields in tomllib.loads(text).items()}

@@ -39,8 +39,8 @@ def write_report(
     """
     from bench.analysis.leaderboard.report import ReportOptions
     from bench.analysis.sources import gather
-    from bench.rendering.workbook import check_workbook
-    from bench.rendering.write import write
+    from bench.reporting.export.workbook import check_workbook
+    from bench.reporting.write import write
     from bench.store.files import check_output
 
     options = options or ReportOptions()

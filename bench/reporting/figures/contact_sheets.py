@@ -10,9 +10,9 @@ from urllib.parse import quote
 import numpy as np
 
 from bench.analysis.leaderboard.report import Report
-from bench.rendering.figures import can_draw, empty_figure, house_style, literal
-from bench.rendering.folder import ReportFolder
-from bench.rendering.previews import STRIP_HEIGHT, Preview, Previews
+from bench.reporting.figures.plots import can_draw, empty_figure, house_style, literal
+from bench.reporting.folder import ReportFolder
+from bench.reporting.html.previews import STRIP_HEIGHT, Preview, Previews
 from bench.store.records import Record
 
 if TYPE_CHECKING:

@@ -16,9 +16,9 @@ from bench._system.console import listed_words, printable
 from bench.analysis.regression.gate import Verdict, VersionComparison
 from bench.analysis.regression.power import Power
 from bench.analysis.stats.significance import SIGNIFICANT
-from bench.rendering.tables import ARROWS, head, shown_value
-from bench.rendering.templates import markdown_text
-from bench.rendering.text_table import text_table
+from bench.reporting.tables.formatting import ARROWS, head, shown_value
+from bench.reporting.templates import markdown_text
+from bench.reporting.terminal.text_table import text_table
 
 HEADS = ("metric", "old", "new", "difference", "95 % interval", "p", "detectable from", "new is")
 """Heads of the columns; "detectable from" is the smallest difference that these prompts would probably show."""

@@ -28,8 +28,8 @@ from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.rows import TableRow
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.temporal.windows import LOCAL_FRAMES, LOCAL_STEP
-from bench.rendering.folder import ReportFolder
-from bench.rendering.tables import head, is_identical
+from bench.reporting.folder import ReportFolder
+from bench.reporting.tables.formatting import head, is_identical
 from bench.store.records import Record
 from metrics.api import MetricInfo
 

@@ -16,10 +16,10 @@ from bench.analysis.leaderboard.columns import STABLE_TIME
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.temporal.windows import LOCAL_FRAMES
 from bench.config.prompt import Prompt
-from bench.rendering.figures import look
-from bench.rendering.filmstrips import index_prompts
-from bench.rendering.previews import Previews
-from bench.rendering.tables import is_identical, name
+from bench.reporting.figures.plots import look
+from bench.reporting.html.filmstrips import index_prompts
+from bench.reporting.html.previews import Previews
+from bench.reporting.tables.formatting import is_identical, name
 from bench.store.records import Record
 
 MOST_POINTS = 120

@@ -23,19 +23,20 @@ from bench.analysis.leaderboard.inline_code import split_code
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.temporal.breaks import KINDS
 from bench.analysis.temporal.breaks_table import kinds_of_breaks
-from bench.rendering import protocol, tables
-from bench.rendering.break_tables import amount
-from bench.rendering.definitions import definitions
-from bench.rendering.display import find_shared_flags
-from bench.rendering.figures import Picture, look
-from bench.rendering.filmstrips import FilmstripGroup, build_filmstrips
-from bench.rendering.first_seconds import CAPTION, first_seconds
-from bench.rendering.previews import Previews
-from bench.rendering.stability_tables import find_lower_bounds
-from bench.rendering.survival_chart import choose_ticks, trace_survival
-from bench.rendering.templates import environment
-from bench.rendering.time_curves import MAX_LINES
-from bench.rendering.viewer import as_script, viewer_data
+from bench.reporting.definitions import definitions
+from bench.reporting.figures.plots import Picture, look
+from bench.reporting.figures.survival_chart import choose_ticks, trace_survival
+from bench.reporting.figures.time_curves import MAX_LINES
+from bench.reporting.html.filmstrips import FilmstripGroup, build_filmstrips
+from bench.reporting.html.page_data import as_script, viewer_data
+from bench.reporting.html.previews import Previews
+from bench.reporting.tables import formatting as tables
+from bench.reporting.tables import protocol
+from bench.reporting.tables.breaks import amount
+from bench.reporting.tables.display import find_shared_flags
+from bench.reporting.tables.first_seconds import CAPTION, first_seconds
+from bench.reporting.tables.stability import find_lower_bounds
+from bench.reporting.templates import environment
 from bench.store.external_videos import stated_rate
 
 SCRIPTS = ("tables.js", "players.js", "compare.js", "judge.js")
@@ -61,7 +62,7 @@ def page(
     """Return the page.
 
     Args:
-        report: Arranged by `bench.rendering.display.arrange_for_display`.
+        report: Arranged by `bench.reporting.tables.display.arrange_for_display`.
         figures: by name, in the folder of the page.
         previews: of the videos that it shows, likewise.
         sample: keys of these videos, and how they were chosen.
@@ -196,4 +197,4 @@ def _in_words(time: str) -> str:
 
 
 def _text(file: str) -> str:
-    return resources.files("bench.rendering").joinpath("page", file).read_text(encoding="utf-8")
+    return resources.files("bench.reporting").joinpath("page", file).read_text(encoding="utf-8")

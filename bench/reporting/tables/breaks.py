@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 
 from bench.analysis.leaderboard.columns import DEGRADATION
 from bench.analysis.temporal.breaks import DRIFTS, GAUGES, KINDS, USUAL, Break
-from bench.rendering.text_table import text_table
+from bench.reporting.terminal.text_table import text_table
 
 
 def breaks_text(found: Sequence[Break]) -> str:

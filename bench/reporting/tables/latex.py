@@ -17,9 +17,9 @@ from bench.analysis.dataframes.costs import LIVE_COSTS, MAKING_COSTS, UNKNOWN_HA
 from bench.analysis.leaderboard.footnotes import NOT_COMPARED, OWN_START, TIED, NoteKind
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.rows import TableRow
-from bench.rendering.display import find_shared_flags
-from bench.rendering.first_seconds import CAPTION, first_seconds
-from bench.rendering.tables import (
+from bench.reporting.tables.display import find_shared_flags
+from bench.reporting.tables.first_seconds import CAPTION, first_seconds
+from bench.reporting.tables.formatting import (
     BLOCK_TITLES,
     Cell,
     blocks,
@@ -31,7 +31,7 @@ from bench.rendering.tables import (
     score_cell,
     shown_cost,
 )
-from bench.rendering.templates import environment
+from bench.reporting.templates import environment
 from metrics.api import MetricInfo
 
 MOST_WITH_INTERVALS = 24

@@ -26,7 +26,7 @@ from bench._system.console import printable
 from bench._system.resources import usable_cores
 from bench.analysis.sources import Sources, preview_file
 from bench.errors import BenchError, StoreError
-from bench.rendering.folder import ReportFolder
+from bench.reporting.folder import ReportFolder
 from bench.store.ffv1 import pick_frames
 from bench.store.records import Record
 from generators.api import Frames

@@ -8,7 +8,7 @@ from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.rows import TableRow
 from bench.analysis.temporal.stability import VideoStability, read_record_stability
 from bench.config.prompt import Prompt
-from bench.rendering.previews import Preview, Previews, frames_over_time
+from bench.reporting.html.previews import Preview, Previews, frames_over_time
 from bench.store.records import Record
 
 JUMP_KINDS = frozenset({"cut", "seam", "loop", "flash"})

@@ -17,10 +17,10 @@ import pandas as pd
 
 from bench._system.console import listed_words
 from bench.analysis.protocols.protocol_table import MEASURED, ProtocolRow, ProtocolTable
-from bench.rendering.latex import TexTable, tex, tex_tables
-from bench.rendering.tables import ARROWS
-from bench.rendering.templates import markdown_template
-from bench.rendering.text_table import text_table
+from bench.reporting.tables.formatting import ARROWS
+from bench.reporting.tables.latex import TexTable, tex, tex_tables
+from bench.reporting.templates import markdown_template
+from bench.reporting.terminal.text_table import text_table
 
 NONE = "–"
 """What stands where there is no value."""

@@ -17,8 +17,8 @@ from bench._system.console import printable, some_of
 from bench.inputs.manifest import VideoEntry
 from bench.planning.grid import Grid
 from bench.planning.references import ReferencePairs
-from bench.rendering.csv_text import printed
-from bench.rendering.text_table import text_table
+from bench.reporting.export.csv_text import printed
+from bench.reporting.terminal.text_table import text_table
 from bench.store.cell import Cell
 from metrics.decoding.sources import absolute
 

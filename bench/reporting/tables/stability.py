@@ -10,8 +10,8 @@ from bench.analysis.leaderboard.columns import STABILITY_METRICS, STABLE_TIME
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.stats.survival import SurvivalStep
 from bench.analysis.temporal.stability import ModelStability
-from bench.rendering import latex
-from bench.rendering.display import arrange_for_display
+from bench.reporting.tables import latex
+from bench.reporting.tables.display import arrange_for_display
 
 
 def tabulate_survival(report: Report) -> pd.DataFrame:

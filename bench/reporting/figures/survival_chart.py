@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.stats.survival import SurvivalStep
 from bench.analysis.temporal.stability import ModelStability
-from bench.rendering.figures import Picture, empty_figure, house_style, label_row, look, saved
-from bench.rendering.folder import ReportFolder
+from bench.reporting.figures.plots import Picture, empty_figure, house_style, label_row, look, saved
+from bench.reporting.folder import ReportFolder
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes

@@ -13,7 +13,7 @@ from pathlib import Path
 import pandas as pd
 
 from bench.errors import ConfigError
-from bench.rendering.csv_text import FORMULA, printed
+from bench.reporting.export.csv_text import FORMULA, printed
 
 WORKBOOK = "tables.xlsx"
 """File name of the workbook in the folder of a report."""

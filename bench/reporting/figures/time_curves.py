@@ -8,7 +8,7 @@ import numpy as np
 
 from bench.analysis.leaderboard.columns import DEGRADATION, STAGNATION
 from bench.analysis.leaderboard.report import Report
-from bench.rendering.figures import (
+from bench.reporting.figures.plots import (
     WIDTH,
     Lines,
     Picture,
@@ -22,9 +22,9 @@ from bench.rendering.figures import (
     saved,
     use_log_scale_if_wide,
 )
-from bench.rendering.folder import ReportFolder
-from bench.rendering.survival_chart import MAX_BANDS
-from bench.rendering.tables import head
+from bench.reporting.figures.survival_chart import MAX_BANDS
+from bench.reporting.folder import ReportFolder
+from bench.reporting.tables.formatting import head
 from metrics.api import MetricInfo
 
 if TYPE_CHECKING:

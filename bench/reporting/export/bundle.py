@@ -20,8 +20,8 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from bench.analysis.sources import Sources
-from bench.rendering.folder import ReportFolder
-from bench.rendering.shareable import shortener
+from bench.reporting.export.redact_paths import shortener
+from bench.reporting.folder import ReportFolder
 from bench.store.bundles import BUNDLE_FORMAT
 from bench.store.files import finite, replacing, visible
 from bench.store.records import Record

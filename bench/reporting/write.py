@@ -17,21 +17,23 @@ from bench.analysis.leaderboard.report import Report, ReportOptions, whole_repor
 from bench.analysis.scores import tidy
 from bench.analysis.sources import Sources
 from bench.analysis.temporal.timelines import summarize_time_windows
-from bench.rendering import bundle, data_files, latex, protocol, terminal, vbench_files, workbook
-from bench.rendering.contact_sheets import draw_sheets
-from bench.rendering.csv_text import frame_csv
-from bench.rendering.display import arrange_for_display
-from bench.rendering.figures import draw_figures
-from bench.rendering.first_seconds import first_seconds
-from bench.rendering.folder import ReportFolder
-from bench.rendering.html import page
-from bench.rendering.previews import make_previews
-from bench.rendering.stability_tables import format_stability_latex, tabulate_survival
-from bench.rendering.survival_chart import draw_survival
-from bench.rendering.templates import drift_markdown, markdown
-from bench.rendering.text_table import text_table
-from bench.rendering.time_curves import DATA_FILE as TIME_WINDOWS_FILE
-from bench.rendering.time_curves import draw_time_curves
+from bench.reporting.export import bundle, data_files, vbench_files, workbook
+from bench.reporting.export.csv_text import frame_csv
+from bench.reporting.figures.contact_sheets import draw_sheets
+from bench.reporting.figures.plots import draw_figures
+from bench.reporting.figures.survival_chart import draw_survival
+from bench.reporting.figures.time_curves import DATA_FILE as TIME_WINDOWS_FILE
+from bench.reporting.figures.time_curves import draw_time_curves
+from bench.reporting.folder import ReportFolder
+from bench.reporting.html.page import page
+from bench.reporting.html.previews import make_previews
+from bench.reporting.tables import latex, protocol
+from bench.reporting.tables.display import arrange_for_display
+from bench.reporting.tables.first_seconds import first_seconds
+from bench.reporting.tables.stability import format_stability_latex, tabulate_survival
+from bench.reporting.templates import drift_markdown, markdown
+from bench.reporting.terminal import summary as terminal
+from bench.reporting.terminal.text_table import text_table
 from bench.store.files import is_there
 
 SHEETS = {"Table 1": "table1.csv", "Scores": "scores.csv", "Tests": "comparisons.csv", "Videos": "videos.csv"}
@@ -39,7 +41,7 @@ SHEETS = {"Table 1": "table1.csv", "Scores": "scores.csv", "Tests": "comparisons
 
 
 def write(sources: Sources, path: Path, options: ReportOptions) -> Path:
-    """Returns the path of the page it wrote into the folder `path`; see `bench.rendering.write_report`."""
+    """Returns the path of the page it wrote into the folder `path`; see `bench.reporting.write_report`."""
     report, folder = whole_report(sources, options), ReportFolder(path)
     frames = tables(report, sources)
     texts = {name: frame_csv(frame) for name, frame in frames.items()} | pages_of_text(report)

@@ -20,8 +20,8 @@ from typing import Any
 
 from bench._system.console import printable
 from bench.analysis.sources import Sources
-from bench.rendering.latex import tex
-from bench.rendering.templates import markdown_text
+from bench.reporting.tables.latex import tex
+from bench.reporting.templates import markdown_text
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import RunInfo
 
@@ -133,7 +133,7 @@ def shortener(sources: Sources) -> Shortener:
     files |= set(map(PurePath, sources.info.plugins))
     said = [(r.reason, r.lost, r.extra, [(s.reason, s.settings) for s in r.scores.values()]) for r in sources.records]
     named = set(_folders([sources.info.settings, sources.info.provenance, *said]))
-    installed = {Path(__file__).resolve().parents[2], Path(sys.prefix)}
+    installed = {Path(__file__).resolve().parents[3], Path(sys.prefix)}
     home = os.path.expanduser("~")  # noqa: PTH111 - Path.home raises for a user without one; "~" is left then
     return Shortener(
         {*runs, *(file.parent for file in files), *named, *installed, Path(home), Path.cwd()},

@@ -22,8 +22,8 @@ from bench.analysis.leaderboard.rows import TableRow
 from bench.analysis.stats.intervals import NO_SUMMARY, Summary
 from bench.analysis.stats.significance import SIGNIFICANT
 from bench.analysis.temporal.windows import column_name
-from bench.rendering import tables
-from bench.rendering.first_seconds import first_seconds
+from bench.reporting.tables import formatting as tables
+from bench.reporting.tables.first_seconds import first_seconds
 from metrics.aggregation.drift import DRIFTS, SEGMENT_SECONDS
 from metrics.api import MetricInfo
 
@@ -39,7 +39,7 @@ def environment(*, autoescape: bool, **options: Any) -> Environment:
     """Returns an environment whose templates know the functions that show numbers; `options` are those of Jinja."""
     made = Environment(
         autoescape=autoescape,  # noqa: S701 - Markdown and LaTeX have filters of their own
-        loader=PackageLoader("bench.rendering", "page"),
+        loader=PackageLoader("bench.reporting", "page"),
         undefined=StrictUndefined,
         trim_blocks=True,
         lstrip_blocks=True,
@@ -120,6 +120,6 @@ def drift_markdown(report: Report) -> str:
 
 
 def shown_mean(summary: Summary | None, row: TableRow, unit: str = "") -> str:
-    """Returns a mean of a row with what stands beside it; `unit` as for `bench.rendering.tables.shown_value`."""
+    """Returns a mean of a row with what stands beside it; `unit` as for `bench.reporting.tables.formatting.shown_value`."""
     cell = tables.mean_cell(summary or NO_SUMMARY, row.ok, unit)
     return f"{cell.number} {cell.beside}".strip()

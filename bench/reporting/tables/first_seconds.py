@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from bench.analysis.leaderboard.fidelity import fidelity_table
 from bench.analysis.leaderboard.report import Report
-from bench.rendering.tables import shown_value
+from bench.reporting.tables.formatting import shown_value
 
 CAPTION = "Distance from the reference in the first seconds, from the mean error over videos"
 

@@ -21,10 +21,10 @@ from bench.analysis.scores import scores_of
 from bench.analysis.stats.intervals import NO_SUMMARY, is_defined
 from bench.analysis.temporal.windows import VIDEO
 from bench.config.provenance import release
-from bench.rendering.csv_text import printed
-from bench.rendering.plan_table import ENDS, PROMPT_WIDTH, near
-from bench.rendering.tables import is_identical
-from bench.rendering.text_table import text_table
+from bench.reporting.export.csv_text import printed
+from bench.reporting.tables.formatting import is_identical
+from bench.reporting.terminal.plan_table import ENDS, PROMPT_WIDTH, near
+from bench.reporting.terminal.text_table import text_table
 from bench.store.files import write_json
 from bench.store.records import Record
 from metrics.api import MetricInfo

@@ -1,0 +1,1 @@
+"""Files for other programs: CSV, Parquet, workbooks, VBench results and bundles."""

@@ -1,0 +1,1 @@
+"""The HTML page of a report, with its video previews and filmstrips."""

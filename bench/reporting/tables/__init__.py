@@ -1,0 +1,1 @@
+"""Table layouts that the page, the terminal, Markdown and LaTeX share."""
