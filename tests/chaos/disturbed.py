@@ -18,7 +18,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from bench.store.store import Store
-from tests.tiny_grid import arguments, call
+from tests.support.tiny_grid import arguments, call
 
 
 def finished(folder: str) -> dict[str, int]:

@@ -6,7 +6,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from tests.tiny_grid import arguments, environment
+from tests.support.tiny_grid import arguments, environment
 
 
 def words(*options: str, methods: str, out: str = "out") -> list[str]:

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from bench.store.files import file_digest
-from tests.tiny_grid import BRIGHTNESS, WALK
+from tests.support.tiny_grid import BRIGHTNESS, WALK
 
 FALLS = '''
 @method(name="falls", title="Falls", paper="", licence="none", continues_start=True, group="faults")

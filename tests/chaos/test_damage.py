@@ -21,7 +21,7 @@ import pytest
 from bench.store.ffv1 import read_whole_video
 from tests.chaos.conftest import Extent
 from tests.chaos.storm import image, litter, plugin
-from tests.tiny_grid import arguments, call, lay_out, lay_starts
+from tests.support.tiny_grid import arguments, call, lay_out, lay_starts
 
 pytestmark = [pytest.mark.chaos, pytest.mark.usefixtures("blank_figures")]
 

@@ -20,7 +20,7 @@ from tests.chaos.conftest import Extent
 from tests.chaos.disturbed import hurried, options
 from tests.chaos.faulty_bucket import faulty_server
 from tests.chaos.storm import image, litter, plugin
-from tests.tiny_grid import BRIGHTNESS, WALK, arguments, call, environment, lay_out, lay_starts
+from tests.support.tiny_grid import BRIGHTNESS, WALK, arguments, call, environment, lay_out, lay_starts
 
 pytestmark = pytest.mark.chaos
 
@@ -86,7 +86,7 @@ class Hoards:
 HURRIED = """
 import sys
 from tests.chaos.disturbed import hurried
-from tests.tiny_grid import call
+from tests.support.tiny_grid import call
 with hurried():
     sys.exit(call(*sys.argv[1:]))
 """

@@ -9,7 +9,7 @@ import pytest
 from bench.store.store import Store
 from tests.chaos.grid import run, words
 from tests.chaos.hostile import METHODS, METRICS, plugin
-from tests.tiny_grid import arguments, call, lay_out, lay_starts, videos
+from tests.support.tiny_grid import arguments, call, lay_out, lay_starts, videos
 
 pytestmark = pytest.mark.chaos
 

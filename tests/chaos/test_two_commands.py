@@ -13,7 +13,7 @@ import pytest
 from bench.store.store import Store
 from tests.chaos.grid import run, words
 from tests.chaos.storm import image, litter, plugin
-from tests.tiny_grid import arguments, call, environment, lay_out, lay_starts
+from tests.support.tiny_grid import arguments, call, environment, lay_out, lay_starts
 
 pytestmark = pytest.mark.chaos
 

@@ -19,7 +19,7 @@ from baselines.adapters.diffusers_pipeline.method import DiffusersVideo
 from baselines.adapters.diffusers_pipeline.pipeline_specs import PIPELINE_SPECS
 from generators.api import Frames, InitialChunk, Request, TextChange
 from generators.weights import MissingWeightsError
-from tests import tiny_modern
+from tests.support import tiny_modern
 
 pytestmark = pytest.mark.filterwarnings("ignore")  # of diffusers and transformers, about tiny configurations
 

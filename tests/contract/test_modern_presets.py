@@ -1,4 +1,4 @@
-"""Every preset of the profile `modern`: settings, weights, precision; `tests/rehearsal` makes a video of each."""
+"""Every preset of the profile `modern`: settings, weights, precision; `tests/mock_hub` makes a video of each."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from bench.execution.check import sample_start
 from generators.api import Request
 from generators.pipelines import compile_blocks
 from generators.weights import required_weights
-from tests import tiny_modern
+from tests.support import tiny_modern
 
 pytestmark = [pytest.mark.filterwarnings("ignore"), pytest.mark.slow]
 

@@ -25,7 +25,7 @@ from bench.execution.cost import Meter
 from bench.store.store import Store
 from generators.api import ChunkTiming, InitialChunk, Request, TextChange, TimedFrames
 from tests.conftest import REPOSITORY
-from tests.tiny_grid import BRIGHTNESS, arguments, call, lay_out, lay_starts
+from tests.support.tiny_grid import BRIGHTNESS, arguments, call, lay_out, lay_starts
 
 TOY = """
 import json, os, sys, time

@@ -19,7 +19,7 @@ from bench.planning.grid import plan
 from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store
 from generators.api import InitialChunk
-from tests.tiny_grid import BRIGHTNESS, PROFILE, call, lay_out
+from tests.support.tiny_grid import BRIGHTNESS, PROFILE, call, lay_out
 
 pytestmark = pytest.mark.usefixtures("blank_figures")
 

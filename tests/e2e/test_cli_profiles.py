@@ -11,8 +11,8 @@ from bench.analysis.leaderboard.report import Report
 from bench.analysis.sources import gather
 from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store
-from tests.reports import report_of
-from tests.tiny_grid import BRIGHTNESS, call
+from tests.support.reports import report_of
+from tests.support.tiny_grid import BRIGHTNESS, call
 
 pytestmark = pytest.mark.usefixtures("blank_figures")
 

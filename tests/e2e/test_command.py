@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.tiny_grid import BRIGHTNESS
+from tests.support.tiny_grid import BRIGHTNESS
 
 ROOT = Path(__file__).resolve().parents[2]
 SCRIPT = "import sys; sys.argv[0] = 'longvideo-bench'; from bench.cli import main; main()"

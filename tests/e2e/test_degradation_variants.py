@@ -12,8 +12,8 @@ from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store
 from generators.weights import required_weights
 from metrics.stability.variants import PIXELS, SIGLIP
-from tests.hub import Hub, hub_of
-from tests.tiny_grid import call
+from tests.support.hub import Hub, hub_of
+from tests.support.tiny_grid import call
 
 STABILITY = ["degradation", "stagnation", "stable_time"]
 SERIAL = {"executor": "serial", "cache": False}

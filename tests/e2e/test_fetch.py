@@ -26,8 +26,8 @@ from generators.api import InitialChunk, Request
 from generators.weights import MissingWeightsError, Weights, find_weights, required_weights, resolve_weights
 from generators.weights.download import fetch_weights
 from generators.weights.locations import hub_snapshot
-from tests.hub import COMMIT, Hub, hub_of
-from tests.rehearsal.table1 import table1_files
+from tests.mock_hub.table1 import table1_files
+from tests.support.hub import COMMIT, Hub, hub_of
 
 (SVD,) = required_weights("svd")
 (CLIP,), (FLOW,) = required_weights("clip"), required_weights("mawe")

@@ -12,7 +12,7 @@ import pytest
 from baselines.adapters.program.command import Command
 from bench.cli import main
 from bench.config.catalog import own_settings
-from tests import tiny_modern
+from tests.support import tiny_modern
 
 ROOT = Path(__file__).resolve().parents[2]
 GUIDE = (ROOT / "docs" / "adding-a-method.md").read_text(encoding="utf-8")

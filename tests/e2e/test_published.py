@@ -10,7 +10,7 @@ from bench.reporting.templates import markdown
 from bench.store.bundles import unpack
 from bench.studies.readme import short_table
 from tests.conftest import REPOSITORY
-from tests.reports import report_of
+from tests.support.reports import report_of
 
 BUNDLE = REPOSITORY / "results/published/mini-50.zip"
 

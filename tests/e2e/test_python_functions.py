@@ -15,7 +15,7 @@ from PIL import Image
 import bench
 from bench import load, report, run, score
 from bench.errors import BenchError, ConfigError
-from tests.tiny_grid import BRIGHTNESS, WALK, arguments, call, environment, lay_out, lay_starts, videos
+from tests.support.tiny_grid import BRIGHTNESS, WALK, arguments, call, environment, lay_out, lay_starts, videos
 
 CHOICES = {"profile": "tiny.toml", "prompts": "p.txt", "plugins": ["plugin.py"], "metrics": ["brightness"]}
 

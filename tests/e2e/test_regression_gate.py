@@ -18,7 +18,7 @@ from generators.mini.faults import Fault, FaultyClip
 from generators.mini.grammar import SHAPES, random_scene
 from metrics import read_frames
 from tests.conftest import REPOSITORY
-from tests.tiny_grid import environment
+from tests.support.tiny_grid import environment
 
 JOB = yaml.safe_load(
     re.findall(r"```yaml\n(.*?)```", (REPOSITORY / "docs/regression-gate.md").read_text("utf-8"), re.S)[0]

@@ -15,7 +15,7 @@ from bench.planning.grid import plan
 from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store, open_store
 from generators.api import InitialChunk
-from tests.tiny_grid import call
+from tests.support.tiny_grid import call
 
 GRID = ["--methods", "still,pan", "--prompts", "1", "--frames", "20", "--set", "run.metrics=['scuts']"]
 GRID += ["--set", "video.height=32", "--set", "video.width=32"]

@@ -22,11 +22,11 @@ from metrics.api import Metric, StyledText
 from metrics.features.amt import AmtS
 from metrics.scoring import VideoScorer
 from metrics.vbench.smoothness import MotionSmoothness
-from tests import tiny_modern
 from tests.contract.test_methods_registered import quick_profile, settings_of, video_of
 from tests.contract.test_modern_presets import SECTIONS, TINY, scaled
-from tests.pretended_gpu import some_gpu
-from tests.small_metrics import RAFT, small_metrics
+from tests.support import tiny_modern
+from tests.support.fake_cuda import some_gpu
+from tests.support.small_metrics import RAFT, small_metrics
 
 pytestmark = pytest.mark.filterwarnings("ignore")  # of diffusers and transformers, about tiny configurations
 

@@ -12,7 +12,7 @@ from metrics.stability.degradation import Degradation
 from metrics.stability.kinds import parse_kinds
 from metrics.stability.stagnation import Stagnation
 from tests.conftest import handed
-from tests.synthetic_scenes import score_frames
+from tests.support.synthetic_scenes import score_frames
 
 REAL = handed("real")
 LABELS = {label.path: label for label in read_labels(SHIPPED_LABELS)}

@@ -6,7 +6,7 @@ import pytest
 
 from metrics.vbench.totals import DIMENSIONS, QUALITY, SEMANTIC
 from tests.conftest import golden
-from tests.vbench_totals import final_scores
+from tests.support.vbench_totals import final_scores
 
 CASES = json.loads(golden("vbench", "final_scores.json", travels=False).read_text("utf-8"))["cases"]
 

@@ -13,7 +13,7 @@ from bench.reporting import write_report
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from tests.report.sample import NUM_FRAMES, PLUGIN, PROMPTS, film, record, run_info
-from tests.reports import report_of
+from tests.support.reports import report_of
 
 
 @pytest.fixture(scope="module")

@@ -11,7 +11,7 @@ from metrics.stability.degradation import Degradation
 from metrics.stability.stable_time import StableTime
 from metrics.stability.stagnation import Stagnation
 from tests.report.sample import FPS, NUM_FRAMES, record, run_info
-from tests.reports import report_of
+from tests.support.reports import report_of
 
 STABILITY_COLUMNS = (Degradation.info, Stagnation.info, StableTime.info)
 

@@ -21,7 +21,7 @@ from metrics.aggregation.drift import DRIFTS
 from metrics.alignment.clip import ClipScore
 from metrics.vbench.consistency import SubjectConsistency
 from metrics.vbench.dynamic_degree import DynamicDegree
-from tests.reports import report_of
+from tests.support.reports import report_of
 
 PROMPTS = tuple(Prompt(f"p{i}", f"prompt {i}") for i in range(4))
 METHODS = ("steady", "falling")

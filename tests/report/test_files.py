@@ -31,7 +31,7 @@ from bench.reporting.templates import markdown
 from bench.store.store import Store
 from metrics.api import MetricInfo
 from tests.report.sample import NUM_FRAMES, PROMPTS, read_csv, record, row, run_info
-from tests.reports import report_of
+from tests.support.reports import report_of
 
 
 def test_a_return_in_a_text_does_not_end_a_row_of_the_videos_file() -> None:

@@ -28,7 +28,7 @@ from bench.store.records import Record, StoredScore
 from bench.store.store import Store
 from metrics.aggregation.drift import PREFIXES
 from tests.report.sample import NUM_FRAMES, PLUGIN, PROMPTS, read_csv, record, run_info
-from tests.reports import report_of
+from tests.support.reports import report_of
 
 
 def test_seam_profile_averages_each_seam_over_videos() -> None:

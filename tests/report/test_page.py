@@ -25,7 +25,7 @@ from bench.reporting.tables.latex import tex
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from tests.report.sample import NUM_FRAMES, PROMPTS, record, run_info
-from tests.reports import report_of
+from tests.support.reports import report_of
 
 
 def test_what_lacks_a_result_for_one_reason_is_one_line_of_the_page() -> None:

@@ -43,7 +43,7 @@ from generators.api import MethodInfo
 from metrics.alignment.clip import ClipScore
 from metrics.api import MetricInfo, metric
 from tests.conftest import REPOSITORY
-from tests.reports import report_of, sources_of
+from tests.support.reports import report_of, sources_of
 
 MAWE = MetricInfo("mawe", "MAWE", "px", "lower", "1")
 CLIP = MetricInfo("clip", "CLIP", "%", "higher", "1")

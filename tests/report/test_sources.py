@@ -23,8 +23,8 @@ from bench.store.store import Store
 from generators.api import TextChange
 from metrics.api import MetricInfo
 from metrics.features.cache import content_hash
-from tests.reports import report_of
-from tests.stores import PROMPTS, WOBBLE, film, info, record, run
+from tests.support.reports import report_of
+from tests.support.stores import PROMPTS, WOBBLE, film, info, record, run
 
 pytestmark = pytest.mark.usefixtures("blank_figures")
 

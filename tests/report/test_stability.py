@@ -23,7 +23,7 @@ from metrics.decoding.sources import IRREGULAR_STEPS
 from metrics.stability.degradation import Degradation
 from tests.report.sample import NUM_FRAMES, film, read_csv
 from tests.report.stable_runs import stability_report, stability_run, stability_scores
-from tests.reports import report_of, sources_of
+from tests.support.reports import report_of, sources_of
 
 HOLDS, STAGNATES = stability_scores(), stability_scores(stagnation=4.0)
 VIDEOS = {

@@ -21,7 +21,7 @@ from bench.store.external_videos import ASSUMED_RATE
 from bench.store.records import ChunkTime, Record, StoredScore
 from bench.store.store import Store
 from tests.report.sample import NUM_FRAMES, PROMPTS, record, row, run_info
-from tests.reports import report_of
+from tests.support.reports import report_of
 
 
 def test_means_leave_out_undefined_values_and_count_them(data: Report) -> None:

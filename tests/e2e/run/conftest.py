@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.run.faulty import PLUGIN
-from tests.tiny_grid import lay_out
+from tests.support.tiny_grid import lay_out
 
 
 @pytest.fixture

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from bench.store.store import Store
-from tests.tiny_grid import BRIGHTNESS, WALK, arguments, call, lay_starts
+from tests.support.tiny_grid import BRIGHTNESS, WALK, arguments, call, lay_starts
 
 PLUGIN = (
     WALK

@@ -11,7 +11,7 @@ import pytest
 
 from bench.store.store import Store
 from tests.e2e.run.faulty import command, scores
-from tests.tiny_grid import arguments, call, lay_starts, videos
+from tests.support.tiny_grid import arguments, call, lay_starts, videos
 
 pytestmark = pytest.mark.usefixtures("blank_figures")
 

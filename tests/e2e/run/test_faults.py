@@ -9,7 +9,7 @@ import pytest
 
 from bench.store.store import Store
 from tests.e2e.run.faulty import command
-from tests.tiny_grid import arguments, call, videos
+from tests.support.tiny_grid import arguments, call, videos
 
 
 @pytest.mark.parametrize(

@@ -28,7 +28,7 @@ from bench.store.ffv1 import read_video
 from bench.store.files import file_digest
 from bench.store.store import Store
 from tests.e2e.run.faulty import PLUGIN, command, scores
-from tests.tiny_grid import BRIGHTNESS, arguments, call, environment, lay_starts, videos
+from tests.support.tiny_grid import BRIGHTNESS, arguments, call, environment, lay_starts, videos
 
 BARS = '''
 from dataclasses import dataclass

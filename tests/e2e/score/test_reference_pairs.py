@@ -14,7 +14,7 @@ from bench.execution.executors.pool import Pool
 from bench.execution.executors.processes import OneProcess
 from bench.store.ffv1 import VideoWriter
 from metrics.reference.fidelity import Psnr
-from tests.tiny_grid import call
+from tests.support.tiny_grid import call
 
 RIGHT_PARTNER = pytest.approx(10 * np.log10(255**2 / 4))
 """PSNR of a video that is its reference plus 2 gray levels."""

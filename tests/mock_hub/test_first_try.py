@@ -1,0 +1,181 @@
+"""The first try of a user with released weights, in small: `fetch`, `doctor`, then `run` or `score`.
+
+The hub is on this machine. It holds every repository of the table of weights as its owners released it, with networks
+of the same classes in small. Each test begins with an empty cache.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import ExitStack
+from pathlib import Path
+
+import diffusers
+import numpy as np
+import pytest
+import torch
+from click.testing import CliRunner
+from huggingface_hub import constants, snapshot_download
+from transformers import AutoTokenizer
+
+from bench.cli import cli
+from bench.config.catalog import find_plugins
+from bench.config.profile import load_profile
+from bench.store.records import Record
+from bench.store.store import Store
+from generators.video_files import write_clip
+from generators.weights import weights_table
+from metrics.decoding import read_frames
+from metrics.registry import GROUPS
+from tests.mock_hub.pipelines import checker_files, layouts, pipeline_files
+from tests.mock_hub.scorers import SCORERS, small_scorers
+from tests.mock_hub.table1 import REPOSITORIES, Files, small_sizes, table1_files
+from tests.support import tiny_modern
+from tests.support.hub import Hub, hub_of
+
+pytestmark = [pytest.mark.filterwarnings("ignore"), pytest.mark.slow]
+
+SMALL = str(Path(__file__).with_name("small.toml"))
+CATALOG = find_plugins().with_sections(load_profile(SMALL).methods)
+CHECKER = [entry.repository for entry in weights_table() if entry.read_by]
+READERS = sorted({name for entry in weights_table() for name in entry.methods} - {"first_chunk"})
+UNRELEASED = "streaming_opensora"
+ABLATIONS = CATALOG.choose_methods("ablations")
+"""Their networks are miniature ones alone, and go with the miniature base."""
+METHODS = [name for name in READERS if name in CATALOG.methods and name not in (UNRELEASED, *ABLATIONS)]
+COMMAND = "breaks"
+METRICS = [name for name in READERS if name not in (*CATALOG.methods, COMMAND)]
+
+
+FIDELITY = ("fidelity", *GROUPS["fidelity"])
+"""Metrics that compare a video with another one."""
+
+
+class Released(dict[str, Files]):
+    """The repositories of the hub, each made when it is first asked for."""
+
+    def __init__(self, folder: Path) -> None:
+        super().__init__()
+        self._folder = folder
+
+    def get(self, name: str, default: object = None) -> Files | None:  # type: ignore[override]
+        if name not in self and name in {entry.repository for entry in weights_table()}:
+            self[name] = self._made(name)
+        return super().get(name)
+
+    def _made(self, name: str) -> Files:
+        if name in layouts():
+            return pipeline_files(name, self._folder)
+        if name in CHECKER:
+            return checker_files(name, self._folder)
+        return table1_files(name) if name in REPOSITORIES else SCORERS[name]()
+
+
+class CosmosSafetyChecker(tiny_modern.CosmosSafetyChecker):
+    """Looks for its files where that of cosmos_guardrail 0.3 does."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        faces = "face_blur_filter/Resnet50_Final.pth"
+        for pattern, file in (("blocklist", "blocklist/custom/words"), (faces, faces)):
+            assert Path(snapshot_download("nvidia/Cosmos-1.0-Guardrail", allow_patterns=[pattern]), file).is_file()
+        assert AutoTokenizer.from_pretrained("Qwen/Qwen3Guard-Gen-0.6B")("word").input_ids
+
+
+@pytest.fixture(scope="module")
+def released(tmp_path_factory: pytest.TempPathFactory) -> Released:
+    return Released(tmp_path_factory.mktemp("tiny"))
+
+
+@pytest.fixture(scope="module")
+def results(tmp_path_factory: pytest.TempPathFactory) -> str:
+    """Returns the folder of one run, so that its first chunk is drawn once."""
+    return str(tmp_path_factory.mktemp("results") / "run")
+
+
+@pytest.fixture
+def hub(released: Released, tmp_path: Path) -> Iterator[Hub]:
+    with hub_of(Hub(released), tmp_path / "home") as hub, ExitStack() as stack:
+        patch = stack.enter_context(pytest.MonkeyPatch.context())
+        small_sizes(patch)
+        small_scorers(patch)
+        patch.setattr(
+            "generators.weights.download.verify_checksums", lambda path, entry: None
+        )  # small files have other hashes
+        patch.setattr("baselines.adapters.diffusers_pipeline.method.move_to_device", tiny_modern.offload)
+        (tmp_path / "cosmos_guardrail.py").touch()
+        patch.syspath_prepend(tmp_path)
+        for pipeline in (diffusers.Cosmos2VideoToWorldPipeline, diffusers.Cosmos2_5_PredictBasePipeline):
+            stack.enter_context(tiny_modern.permissive(pipeline, CosmosSafetyChecker))
+        yield hub
+
+
+def bench(*arguments: str, code: int = 0) -> str:
+    result = CliRunner().invoke(cli, arguments)
+    assert result.exit_code == code, result.output + repr(result.exception)
+    return result.output
+
+
+def record_of(results: str, method: str) -> Record:
+    (record,) = [record for record in Store(results).records() if record.method == method]
+    return record
+
+
+@pytest.mark.parametrize("name", METHODS)
+def test_a_method_makes_a_video_of_what_was_fetched(
+    name: str, hub: Hub, results: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    bench("fetch", "first_chunk", name)
+    asked = len(hub.sent)
+    monkeypatch.setattr(constants, "HF_HUB_OFFLINE", True)
+    assert f"{name}: can run here" in bench("doctor", name, "--profile", SMALL)
+    bench("run", "--profile", SMALL, "--methods", name, "--out", results)
+    record = record_of(results, name)
+    assert (record.status, record.reason) == ("ok", "")
+    frames = np.concatenate(list(read_frames(Store(results).path / "cells" / name / f"{record.key}.mkv")))
+    assert frames.shape == (40, 64, 64, 3)
+    assert frames[16:].std() > 0
+    assert len(hub.sent) == asked, "only `fetch` asks the hub"
+
+
+def test_a_method_whose_weights_nobody_released_says_so(hub: Hub, results: str) -> None:
+    bench("fetch", "first_chunk")  # and nothing for the method: it would be in vain
+    said = bench("doctor", UNRELEASED, "--profile", SMALL)
+    bench("run", "--profile", SMALL, "--methods", UNRELEASED, "--out", results, code=1)
+    record = record_of(results, UNRELEASED)
+    assert record.status == "skipped"
+    assert record.reason.startswith("nobody has released")
+    assert record.reason in said
+
+
+@pytest.mark.parametrize("name", METRICS)
+def test_a_metric_scores_a_video_with_what_was_fetched(
+    name: str, hub: Hub, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    bench("fetch", name)
+    monkeypatch.setattr(constants, "HF_HUB_OFFLINE", True)
+    noise = np.random.default_rng(0).integers(0, 256, (16, 128, 128, 3))
+    write_clip(tmp_path / "video.mp4", noise.astype(np.uint8), 8)
+    (tmp_path / "reference").mkdir()
+    write_clip(tmp_path / "reference" / "video.mp4", (noise // 2).astype(np.uint8), 8)
+    beside = ["--reference", str(tmp_path / "reference")] if name in FIDELITY else []
+    (tmp_path / "texts.jsonl").write_text('{"prompt": "a red ball", "style": "Van Gogh style"}\n')
+    torch.save(torch.nn.Linear(768, 1).state_dict(), tmp_path / "head.pth")  # no hub has it
+    bench(
+        "score", str(tmp_path / "video.mp4"), "--prompts", str(tmp_path / "texts.jsonl"), "--metrics", name,
+        "--profile", SMALL, "--out", str(tmp_path / "run"), "--chunk", "8", "--no-cache",
+        "--set", f"metrics.aesthetic_quality.head={tmp_path / 'head.pth'}", *beside,
+    )  # fmt: skip
+    (record,) = (r for r in Store(str(tmp_path / "run")).records() if Path(r.source) == tmp_path / "video.mp4")
+    assert record.scores
+    assert {metric: score.reason for metric, score in record.scores.items() if score.value is None} == {}
+
+
+def test_the_list_of_breaks_looks_for_another_subject_with_what_was_fetched(
+    hub: Hub, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    write_clip(tmp_path / "video.mp4", np.full((16, 128, 128, 3), 90, np.uint8), 8)
+    assert f"fetch {COMMAND}" in bench(COMMAND, str(tmp_path / "video.mp4"))
+    bench("fetch", COMMAND)
+    monkeypatch.setattr(constants, "HF_HUB_OFFLINE", True)
+    assert f"fetch {COMMAND}" not in bench(COMMAND, str(tmp_path / "video.mp4"))

@@ -1,0 +1,229 @@
+"""The list of breaks: planted faults at their frames, and nothing where nothing breaks."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+
+import numpy as np
+import pytest
+from huggingface_hub import constants
+
+from bench.analysis.temporal.breaks import Break, breaks_of
+from bench.analysis.temporal.single_video import scored_breaks
+from bench.reporting import write_report
+from bench.store.ffv1 import VideoWriter
+from bench.store.records import StoredScore
+from bench.store.store import Store
+from bench.validation.breaks import found_in
+from generators.mini.faults import Fault, FaultyClip, add_noise
+from generators.mini.grammar import parse
+from metrics.api import MetricInfo
+from tests.support.stores import PROMPTS, info, record
+from tests.support.tiny_grid import call
+
+SCENE = parse("a red circle bouncing up and down on grass, the camera pans left")
+
+
+def frames_of(fault: Fault, frames: int = 64) -> np.ndarray:
+    return FaultyClip(SCENE, 5, fault, frames).render(0, frames)
+
+
+def kinds(found: Sequence[Break]) -> dict[str, int]:
+    return {one.kind: one.frame for one in reversed(found)}
+
+
+@pytest.mark.parametrize(
+    ("fault", "kind", "frame"),
+    [
+        (Fault("cut", 1.0, at=40), "cut", 40),
+        (Fault("freeze", 12.0, at=30), "freeze", 30),
+        (Fault("loop", 0.25), "loop", 48),
+        (Fault("drift", 32.0, at=16), "colour", 16),
+        (Fault("exposure", 32.0, at=16), "exposure", 16),
+        (Fault("blur", 1.0, at=16), "sharpness", 29),  # less than a third of a pixel changes no pixel
+        (Fault("freeze", 0.0), "", 0),
+    ],
+    ids=lambda value: value.kind if isinstance(value, Fault) else "",
+)
+def test_a_planted_fault_is_found_at_its_frame(fault: Fault, kind: str, frame: int) -> None:
+    found = kinds(found_in(frames_of(fault), ""))
+    assert bool(found) == bool(kind)
+    assert not kind or abs(found[kind] - frame) <= 5
+
+
+def test_a_picture_that_is_soon_blurred_completely_is_found_where_that_began() -> None:
+    """The width of its edges grows no further, and the line that was fitted began too early."""
+    found = kinds(found_in(frames_of(Fault("blur", 4.0, at=16)), ""))
+    assert abs(found["sharpness"] - 19) <= 4
+
+
+def test_noise_that_grows_is_found() -> None:
+    growing = 4 * np.clip((np.arange(64) - 15) / 48, 0, 1)
+    assert abs(kinds(found_in(add_noise(frames_of(Fault("freeze", 0.0)), growing, 5), ""))["noise"] - 16) <= 5
+
+
+def test_a_subject_that_slowly_becomes_another_one_is_found_where_that_began() -> None:
+    scene = parse("a striped purple square standing still on sand, the camera pans left")
+    sound, other = (FaultyClip(scene, 5, Fault("identity", share, at=16), 64).render(0, 64) for share in (0.0, 0.6))
+    assert abs(kinds(found_in(other, "a square"))["identity"] - 16) <= 4
+    assert "identity" not in kinds(found_in(sound, "a square"))
+
+
+def test_what_moves_in_a_short_video_is_no_drift() -> None:
+    """In three seconds a zoom changes the contrast as much as a fault would: one movement fills the video."""
+    scene = parse("a blue square standing still and a red cross spinning on snow, the camera zooms in and out")
+    frames = FaultyClip(scene, 5, Fault("freeze", 0.0), 240).render(0, 240)
+    assert [found for start in range(0, 240, 24) for found in found_in(frames[start : start + 24], "")] == []
+
+
+def test_a_hue_that_wraps_is_no_cut() -> None:
+    moving = [5.0 + 0.5 * (pair % 3) for pair in range(60)]
+    series = {"stillness": {"difference": moving, "frozen": [0.0] * 60}, "scuts": {"cuts": [30.0]}}
+    assert breaks_of(series, 10.0) == []
+    moving[29] = 20.0
+    (found,) = breaks_of(series, 10.0)
+    assert (found.kind, found.frame, found.seconds) == ("cut", 30, 3.0)
+
+
+def test_a_jump_of_a_lively_video_is_found_where_no_detector_sees_it() -> None:
+    """Chunk by chunk, a panda on a swing jumped five times by three times the usual difference."""
+    moving = [10.0 + 4 * np.sin(pair / 3) for pair in range(60)]
+    moving[29] = 32.0
+    assert kinds(breaks_of({"stillness": {"difference": moving}}, 8.0)) == {"cut": 30}
+
+
+@pytest.mark.parametrize(
+    "difference",
+    [
+        [6.0 if pair % 3 == 0 else 0.0 for pair in range(60)],
+        [4.0 if pair % 12 == 11 else 0.0 for pair in range(60)],
+        [5.0] * 28 + [18.0, 30.0, 22.0] + [5.0] * 29,
+    ],
+    ids=["every picture three times", "key frames of a coded video", "a quick movement"],
+)
+def test_what_changes_a_picture_without_a_jump_is_no_cut(difference: list[float]) -> None:
+    assert breaks_of({"stillness": {"difference": difference}}, 24.0) == []
+
+
+def test_a_cut_is_no_drift_where_only_a_detector_saw_it() -> None:
+    """Without the frames' differences a step in brightness was called a drift that began long before."""
+    series = {"scuts": {"cuts": [30.0]}, "exposure": {"luma": [0.3] * 30 + [0.6] * 30}}
+    assert kinds(breaks_of(series, 10.0)) == {"cut": 30}
+
+
+@pytest.mark.parametrize(("afresh", "drifts"), [(True, False), (False, True)])
+def test_what_every_chunk_loses_is_a_drift_only_if_the_next_one_goes_on_from_there(afresh: bool, drifts: bool) -> None:
+    frames, seams = np.arange(240), range(16, 240, 16)
+    cosine = 0.9 - 0.003 * (frames % 16 if afresh else frames)
+    difference = [30.0 if frame in seams else 2.0 for frame in frames[1:]]
+    found = breaks_of({"clip": {"cosine": cosine.tolist()}, "stillness": {"difference": difference}}, 10.0, seams)
+    assert "seam" in kinds(found)
+    assert ("text" in kinds(found)) == drifts
+
+
+@pytest.mark.parametrize("lost", [0.0, 0.6])
+def test_a_text_that_is_lost_at_the_seams_of_a_long_video_is_found_where_that_began(lost: float) -> None:
+    """Every chunk has a level of its own, and the steps between them were taken out with the drift in them."""
+    seams, chunks = range(16, 1200, 16), np.arange(1200) // 16
+    cosine = 0.9 - lost * np.clip((chunks - 10) / 15, 0, 1) + np.random.default_rng(0).normal(0, 0.08, 75)[chunks]
+    difference = [30.0 if frame in seams else 2.0 for frame in range(1, 1200)]
+    found = kinds(breaks_of({"clip": {"cosine": cosine.tolist()}, "stillness": {"difference": difference}}, 10.0))
+    assert found.get("text") == (pytest.approx(176, abs=32) if lost else None)
+
+
+def test_a_weak_drift_shows_where_the_camera_moves() -> None:
+    scene = parse("a red circle sliding left and right at sea, the camera pans left")
+    sound, brighter = (
+        FaultyClip(scene, 5, Fault("exposure", grey_levels, at=16), 64).render(0, 64) for grey_levels in (0.0, 8.0)
+    )
+    assert kinds(found_in(sound, "")) == {}
+    assert abs(kinds(found_in(brighter, ""))["exposure"] - 16) <= 5
+
+
+def test_a_camera_that_finds_a_brighter_place_is_no_drift() -> None:
+    y, x = np.mgrid[:64, :256]
+    place = 80 + 0.25 * x + 30 * np.sin(x / 11) * np.cos(y / 9)
+    levels = np.stack([place[:, 2 * at : 2 * at + 128] for at in range(60)])
+    assert levels[-1].mean() > levels[0].mean() + 25
+    assert kinds(found_in(np.repeat(levels[..., None], 3, axis=3).astype(np.uint8), "")) == {}
+
+
+@pytest.mark.parametrize(("share", "found"), [(0.5, {}), (0.7, {"exposure": 20})])
+def test_brightness_drifts_only_where_most_of_it_shows_in_the_whole_picture(
+    share: float, found: dict[str, int]
+) -> None:
+    """A ride through a forest seemed to grow twice as bright as its pictures did."""
+    grown = np.maximum(0, np.arange(60) - 19) * 0.002
+    series = {"brightness": (0.4 + grown).tolist(), "luma": (0.4 + share * grown).tolist()}
+    assert kinds(breaks_of({"exposure": series}, 10.0)) == found
+
+
+def test_scores_from_before_the_background_was_measured_show_drifts() -> None:
+    level = [0.4] * 20 + [0.4 + 0.002 * frame for frame in range(1, 41)]
+    assert kinds(breaks_of({"exposure": {"luma": level}}, 10.0)) == {"exposure": 20}
+
+
+@pytest.mark.parametrize(("jump", "kind"), [(5.0, ""), (10.0, "loop")])
+def test_a_swing_through_the_first_picture_is_no_loop(jump: float, kind: str) -> None:
+    difference, distance = [5.0] * 59, [0.0] + [20.0] * 59
+    difference[39], distance[40] = jump, 0.0
+    series = {"stillness": {"difference": difference, "frozen": [0.0] * 59}, "collapse": {"distance": distance}}
+    assert kinds(breaks_of(series, 10.0)) == ({kind: 40} if kind else {})
+
+
+def test_a_jump_at_a_declared_seam_is_a_seam() -> None:
+    series = {
+        "stillness": {"difference": [5.0] * 60, "frozen": [0.0] * 60},
+        "seams": {"seam": [16.0, 32.0], "contrast": [1.1, 3.0]},
+    }
+    assert kinds(breaks_of(series, 0.0, (16, 32))) == {"seam": 32}
+    assert breaks_of(series, 0.0, (16, 32))[0].seconds is None
+
+
+@pytest.mark.parametrize("series", [{}, {"stillness": {}}, {"stillness": {"difference": [], "frozen": []}}])
+def test_scores_without_series_have_no_breaks(series: dict[str, dict[str, list[float | None]]]) -> None:
+    assert breaks_of(series, 10.0) == []
+
+
+def test_a_report_lists_breaks_with_links_and_says_them_in_its_answer(tmp_path: Path) -> None:
+    still = MetricInfo("stillness", "Still", "%", "lower", "1")
+    store = Store(tmp_path / "run")
+    store.open(replace(info("run", ("ours",), frames=60), metrics=(still,)))
+    for prompt in PROMPTS:
+        difference = [5.0] * 59
+        difference[29] = 60.0
+        score = StoredScore(0.0, {}, {"difference": difference, "frozen": [0.0] * 59}, "2")
+        store.save(replace(record("ours", prompt, 0.0, 60), scores={"stillness": score}))
+    page = write_report(store)
+    assert "Ours: all 3 videos have cuts." in page.read_text("utf-8")
+    rows = (page.parent / "breaks.csv").read_text("utf-8").splitlines()
+    assert rows[1].startswith("ours,fox,0,30,3.75,cut,")
+    assert rows[1].endswith(f".mkv,{PROMPTS[0].text}")  # a file and a text that people know
+    assert len(rows) == 4
+
+
+def test_another_subject_is_found_at_a_few_glances(tmp_path: Path) -> None:
+    with VideoWriter(tmp_path / "clip.mkv", 16.0) as video:
+        video.write(frames_of(Fault("identity", 1.0, at=16)))
+    scored, _ = scored_breaks(tmp_path / "clip.mkv", profile="mini")
+    # The toy encoder's distances stay below the threshold for DINOv2, so only the earlier rule detects the change.
+    assert "identity" in kinds(breaks_of({name: score.series for name, score in scored.scores.items()}, 16.0))
+    assert len(scored.scores["subject_consistency"].series["first"]) == 63
+    assert "identity" not in kinds(scored_breaks(tmp_path / "clip.mkv", networks=False)[1])
+
+
+def test_the_command_prints_the_breaks_of_a_file(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with VideoWriter(tmp_path / "clip.mkv", 10.0) as video:
+        video.write(frames_of(Fault("cut", 1.0, at=40)))
+    monkeypatch.setattr(constants, "HF_HUB_CACHE", str(tmp_path / "hub"))
+    assert call("breaks", str(tmp_path / "clip.mkv")) == 0
+    told = capsys.readouterr()
+    assert ["4.0", "s", "40", "cut"] in [line.split()[:4] for line in told.out.splitlines()]
+    assert "Not checked: whether the subject becomes another one" in told.err
+    assert "fetch breaks" in told.err
+    assert "--prompt" in told.err
+    assert call("breaks", str(tmp_path / "none.mkv")) == 2

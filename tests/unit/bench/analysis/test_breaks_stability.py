@@ -1,0 +1,153 @@
+"""Breaks from `degradation` and `stagnation`, flashes, and changes of the subject."""
+
+from dataclasses import replace
+
+import numpy as np
+import pandas as pd
+import pytest
+
+from bench import compare
+from bench.analysis.temporal.breaks import find_breaks
+from bench.analysis.temporal.onset_breaks import BREAK_KINDS
+from bench.analysis.temporal.sampled_subject import MAX_SAMPLES, SubjectAtAGlance
+from bench.analysis.temporal.single_video import scored_breaks
+from bench.store.records import StoredScore
+from bench.store.store import Store
+from bench.validation.breaks import found_in
+from bench.validation.subject_change import cross_validate
+from generators.mini.faults import Fault, FaultyClip
+from generators.mini.grammar import parse
+from metrics.api import Score
+from metrics.stability.kinds import KINDS
+from tests.conftest import handed
+from tests.support.stores import PROMPTS, info, record
+
+SCENE = parse("a red circle bouncing up and down on grass, the camera pans left")
+BRIGHTENING = StoredScore(1.0, series={"luma": [0.4] * 20 + [0.4 + 0.002 * frame for frame in range(1, 41)]})
+"""An `exposure` score in which the rules of release 0.2.0 find a drift."""
+
+
+def degradation(onset=None, kinds=""):
+    parts = {"variant": "pixels", "onset_frame": onset, "kinds": kinds}
+    return StoredScore(0.2 if onset is None else 2.5, parts, {"frame": [0.0], "severity": [0.0]})
+
+
+def stagnation(onset):
+    return StoredScore(50.0, {"onset_frame": onset}, {"frame": [0.0], "stagnant": [1.0]})
+
+
+def events(breaks):
+    return [(one.kind, one.frame) for one in breaks]
+
+
+@pytest.fixture(scope="module")
+def clean():
+    return FaultyClip(SCENE, 5, Fault("freeze", 0.0), 64).render(0, 64)
+
+
+def test_degradation_replaces_the_earlier_drift_rules():
+    assert events(find_breaks({"exposure": BRIGHTENING}, 10.0)) == [("exposure", 20)]
+    assert find_breaks({"exposure": BRIGHTENING, "degradation": degradation()}, 10.0) == []
+    scores = {"exposure": BRIGHTENING, "degradation": degradation(35, "blur,oversaturation,color_cast")}
+    assert events(find_breaks(scores, 10.0)) == [("sharpness", 35), ("colour", 35)]
+    assert set(BREAK_KINDS) == set(KINDS)
+
+
+@pytest.mark.parametrize("score", [StoredScore(None, status="failed"), StoredScore(0.5)], ids=["failed", "plugin"])
+def test_an_unusable_degradation_score_keeps_the_earlier_rules(score):
+    assert events(find_breaks({"exposure": BRIGHTENING, "degradation": score}, 10.0)) == [("exposure", 20)]
+
+
+def test_stagnation_is_a_break_unless_the_video_never_moved_or_froze():
+    scores = {"degradation": degradation(), "stagnation": stagnation(30)}
+    assert events(find_breaks(scores, 10.0)) == [("stagnation", 30)]
+    assert find_breaks({**scores, "stagnation": stagnation(0)}, 10.0) == []
+    frozen = StoredScore(50.0, series={"frozen": [0.0] * 29 + [1.0] * 30})
+    assert events(find_breaks({**scores, "stillness": frozen}, 10.0)) == [("freeze", 30)]
+
+
+def test_compare_counts_breaks_by_the_same_rules_on_both_sides(tmp_path):
+    moving = StoredScore(0.0, series={"difference": [5.0] * 59, "frozen": [0.0] * 59})
+    scores = {
+        "scuts": StoredScore(0.0, series={"cuts": []}),
+        "stillness": moving,
+        "exposure": BRIGHTENING,
+        "collapse": StoredScore(0.0, series={"distance": [0.0] * 60}),
+    }
+    for name, added in (("earlier", {}), ("current", {"degradation": degradation()})):
+        store = Store(tmp_path / name)
+        store.open(info(name, ("ours",), frames=60))
+        for prompt in PROMPTS:
+            video = record("ours", prompt, 0.0, 60)
+            store.save(replace(video, scores={**video.scores, **scores, **added}))
+    (mixed,) = compare(tmp_path / "earlier", tmp_path / "current", "breaks").rows
+    assert (mixed.old, mixed.new) == (1, 1)
+    (current,) = compare(tmp_path / "current", tmp_path / "current", "breaks").rows
+    assert (current.old, current.new) == (0, 0)
+
+
+@pytest.mark.parametrize("length", [1, 24], ids=["one frame", "until the end"])
+@pytest.mark.parametrize(("gain", "offset"), [(1.8, 0), (1.0, 45)], ids=["contrast", "brightness"])
+def test_a_change_of_tone_in_the_same_scene_is_one_flash(clean, length, gain, offset):
+    frames = clean.copy()
+    changed = (frames[40 : 40 + length] - clean[40].mean()) * gain + clean[40].mean() + offset
+    frames[40 : 40 + length] = changed.clip(0, 255)
+    assert [event for event in events(found_in(frames, "")) if event[0] in ("cut", "flash")] == [("flash", 40)]
+
+
+def test_another_scene_is_still_a_cut():
+    frames = FaultyClip(SCENE, 5, Fault("cut", 1.0, at=40), 64).render(0, 64)
+    assert ("cut", 40) in events(found_in(frames, ""))
+
+
+def test_the_flash_in_a_real_video_is_not_a_cut():
+    _, breaks = scored_breaks(handed("real", "videos", "memrope", "longlive", "freckles.mp4"), networks=False)
+    assert [event for event in events(breaks) if event[0] in ("cut", "flash")] == [("flash", 477)]
+
+
+@pytest.mark.parametrize(
+    ("similarity", "expected"),
+    [
+        ([0.9] * 59 + [0.1] * 40, [("identity", 60)]),
+        (np.linspace(1.0, 0.6, 99).tolist(), []),
+        ([0.9] * 30 + [0.1] * 30 + [0.9] * 39, []),
+    ],
+    ids=["another subject", "slow camera motion", "the subject returns"],
+)
+def test_the_subject_changes_only_if_the_video_ends_far_from_its_start(similarity, expected):
+    scores = {"degradation": degradation(), "subject_consistency": StoredScore(0.5, series={"first": similarity})}
+    assert events(find_breaks(scores, 10.0)) == expected
+
+
+class FrameNumbers:
+    """A stand-in for a network, whose series is each frame's pixel value plus one."""
+
+    def begin(self, prompt, fps):
+        self.seen = []
+        return self
+
+    def update(self, frames):
+        self.seen += [1.0 + frame[0, 0, 0] for frame in frames]
+
+    def compute(self):
+        return Score(0.0, series={"first": self.seen[1:]})
+
+
+@pytest.mark.parametrize("num_frames", [2, 24, 25, 250])
+def test_the_subject_network_sees_few_frames_however_the_video_is_chunked(num_frames):
+    frames = np.broadcast_to(np.arange(num_frames, dtype=np.uint8)[:, None, None, None], (num_frames, 4, 4, 3))
+    seen = []
+    for chunk in (7, num_frames):
+        network = FrameNumbers()
+        accumulator = SubjectAtAGlance(network).begin("", 10.0)
+        for start in range(0, num_frames, chunk):
+            accumulator.update(frames[start : start + chunk])
+        assert accumulator.compute().series["first"] == list(range(2, num_frames + 1))
+        seen.append(network.seen)
+    assert seen[0] == seen[1]
+    assert len(seen[0]) <= MAX_SAMPLES + 1
+
+
+def test_a_threshold_is_never_fitted_on_the_source_that_it_judges():
+    videos = pd.DataFrame({"source": ["a", "a", "b", "b"], "changed": False, "distance": [0.1, 0.2, 0.7, 0.8]})
+    assert cross_validate(videos).tolist() == [False, False, True, True]

@@ -1,0 +1,385 @@
+"""Two versions of a model: what is worse, what is missing, and what a few prompts cannot show."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from pathlib import Path
+from xml.etree import ElementTree
+
+import numpy as np
+import pytest
+
+from bench import compare
+from bench.analysis.regression.gate import CompareOptions
+from bench.analysis.regression.power import LOSSES, power_of
+from bench.analysis.regression.runs import NO_BREAKS, open_sides
+from bench.analysis.stats.significance import paired_tests, smallest_change
+from bench.config.prompt import Prompt
+from bench.errors import ConfigError
+from bench.reporting.tables.comparison import version_answer, version_junit, version_markdown, version_sentences
+from bench.store.records import StoredScore
+from bench.store.store import Store
+from bench.studies.regression_gate import SOUND, Task, compared, scored
+from tests.support.reports import report_of
+from tests.support.stores import info, record
+from tests.support.tiny_grid import call
+
+pytestmark = pytest.mark.usefixtures("blank_figures")
+
+PROMPTS = tuple(Prompt(f"p{number}", f"prompt {number}") for number in range(12))
+SPREAD = np.random.default_rng(31).permutation(np.linspace(-1.5, 1.5, 12))
+
+
+def rows(
+    folder: Path,
+    values: Mapping[str, Sequence[float | None]],
+    lost: int = -1,
+    scale: float = 1.0,
+    frames: int = 24,
+    seed: int = 0,
+) -> Path:
+    """Writes a run with a row per name and a video per value; that of the prompt `lost` has failed."""
+    store = Store(folder)
+    prompts = PROMPTS[: len(next(iter(values.values())))]
+    store.open(replace(info(folder.name, tuple(values), prompts=prompts, frames=frames), seeds=(seed,)))
+    for row, scores in values.items():
+        for number, (prompt, value) in enumerate(zip(prompts, scores, strict=True)):
+            made = record(row, prompt, value or 0.0, frames, seed=seed)
+            if number == lost:
+                store.save(replace(made, status="failed", reason="out of memory", num_frames=0, scores={}))
+                continue
+            reason = "" if value is not None else "nothing moves"
+            score = replace(made.scores["wobble"], value=value, reason=reason, settings={"scale": scale})
+            store.save(replace(made, scores={"wobble": score}))
+    return folder
+
+
+@pytest.fixture
+def old(tmp_path: Path) -> Path:
+    return rows(tmp_path / "old", {"ours": (10 + SPREAD).tolist()})
+
+
+def test_a_loss_fails_the_gate_and_a_gain_passes(old: Path, tmp_path: Path) -> None:
+    worse = rows(tmp_path / "worse", {"ours": (12 + SPREAD[::-1]).tolist()})
+    found = compare(old, worse)
+    (metric,) = found.rows
+    assert (metric.verdict, metric.videos, metric.prompts) == ("worse", 12, 12)
+    assert metric.new - metric.old == pytest.approx(metric.difference) == pytest.approx(2.0)
+    assert not found.passed
+    assert compare(worse, old).rows[0].verdict == "better"
+    assert compare(worse, old).passed
+    assert call("compare", str(old), str(worse)) == 0
+    assert call("compare", str(old), str(worse), "--fail-if-worse") == 1
+    assert call("compare", str(worse), str(old), "--fail-if-worse") == 0
+
+
+def test_rows_of_one_folder_are_named_behind_a_colon(tmp_path: Path) -> None:
+    run = rows(tmp_path / "run", {"a": (10 + SPREAD).tolist(), "b": (12 + SPREAD).tolist()})
+    assert compare(f"{run}:a", f"{run}:b").rows[0].verdict == "worse"
+    assert compare(f"{run}:A", f"{run}:a").rows[0].verdict == "equal"  # by title, too
+    alone = rows(tmp_path / "alone", {"b": (10 + SPREAD).tolist()})
+    assert compare(alone, run).rows[0].verdict == "worse"  # the row of the same name
+    for words, said in (((run, run), "has the rows a, b"), ((f"{run}:c", alone), "only a, b")):
+        with pytest.raises(ConfigError, match=said):
+            compare(*words)
+
+
+def test_a_lost_video_is_no_better_mean(old: Path, tmp_path: Path) -> None:
+    new = rows(tmp_path / "new", {"ours": (10 + SPREAD).tolist()}, lost=int(np.argmax(SPREAD)))
+    found = compare(old, new)
+    assert found.rows[0].old == found.rows[0].new  # both means are over the pairs
+    assert "1 × video failed (out of memory)" in found.failures["wobble"][0]
+    assert call("compare", str(old), str(new), "--fail-if-worse") == 1
+    assert call("compare", str(old), str(new), "--fail-if-worse", "--allow-missing") == 0
+
+
+def test_a_frozen_video_does_not_drop_out_unseen(old: Path, tmp_path: Path) -> None:
+    values: list[float | None] = (10 + SPREAD).tolist()
+    frozen = rows(tmp_path / "frozen", {"ours": [None, *values[1:]]})
+    assert "1 × undefined (nothing moves)" in compare(old, frozen).failures["wobble"][0]
+    assert compare(frozen, frozen).passed  # undefined on both sides is no gap
+    blank = rows(tmp_path / "blank", {"ours": [None] * 12})
+    with pytest.raises(ConfigError, match="no metric that ranks"):
+        compare(blank, blank)
+
+
+def test_decibels_are_compared_as_in_a_report(tmp_path: Path) -> None:
+    values = {"old": [30.0, 32.0] * 6, "new": [200.0, 20.0] * 6}
+    run = rows(tmp_path / "run", values)
+    store = Store(run)
+    decibels = replace(store.info().metrics[0], unit="dB", better="higher")
+    store.open(replace(store.info(), metrics=(decibels,)))
+    (metric,) = compare(f"{run}:old", f"{run}:new").rows
+    report = report_of(Store(run).info(), Store(run).records())
+    means = {row.method: row.scores["wobble"].mean for row in report.rows}
+    (test,) = report.comparisons.itertuples()
+    assert (metric.old, metric.new) == (pytest.approx(means["old"]), pytest.approx(means["new"]))
+    assert metric.new == pytest.approx(23.01, abs=0.01)  # half of the errors of 20 dB
+    assert (metric.difference, metric.p) == (pytest.approx(-test.difference), test.p)
+    for limit, kept in ((5, False), (20, True)):
+        assert compare(f"{run}:old", f"{run}:new", margin={"wobble": limit}).passed == kept
+
+
+def test_videos_that_stand_still_are_better_in_nothing_whatever_was_scored(old: Path, tmp_path: Path) -> None:
+    for name, looks, verdict in (("moving", [0.5, 0.6] * 12, "better"), ("frozen", [0.5] * 24, "not worse")):
+        new = rows(tmp_path / name, {"ours": (8 + SPREAD).tolist()})
+        picture = StoredScore(1.0, series=dict.fromkeys(("luma", "saturation", "contrast"), looks), version="1")
+        for made in Store(new).records():
+            Store(new).save(replace(made, scores={**made.scores, "exposure": picture}))
+        found = compare(old, new)
+        assert found.rows[0].verdict == verdict
+        assert ("all 12 videos are frozen" in " ".join(found.notes)) == (name == "frozen")
+
+
+def test_the_answer_comes_first_and_each_reason_once(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    old, new = (
+        rows(tmp_path / name, {"ours": (mean + SPREAD).tolist()}) for name, mean in (("before", 10), ("after", 12))
+    )
+    for folder in (old, new):
+        store = Store(folder)
+        about, lacking = store.info(), StoredScore(None, status="skipped", reason="no weights here")
+        further = [replace(about.metrics[0], name=name, title=name.title()) for name in ("warp", "glow")]
+        store.open(replace(about, metrics=(*about.metrics, *further)))
+        for made in store.survey()[0]:
+            store.save(replace(made, scores={**made.scores, "warp": lacking, "glow": lacking}))
+    answer = f"{new} is worse on Wobble; not compared on Warp and Glow."
+    assert call("compare", str(old), str(new)) == 0
+    told = capsys.readouterr().out
+    assert told.startswith(f"{answer}\n")
+    assert told.count("no weights here") == 1
+    assert "FAILS" not in told
+    assert call("compare", str(old), str(new), "--markdown", "-") == 0
+    assert "FAILS" not in "".join(capsys.readouterr())
+    assert call("compare", str(old), str(new), "--fail-if-worse") == 1
+    told = capsys.readouterr().out
+    assert told.startswith(f"FAILS: {answer}\n")
+    assert told.count("no weights here") == 1
+    assert call("compare", str(old), str(old), "--margin", "wobble=5%") == 0
+    assert capsys.readouterr().out.startswith(f"PASSES: {old} is equal on Wobble; ")
+
+
+def test_a_loss_beyond_the_margin_is_said_plainly(old: Path, tmp_path: Path) -> None:
+    worse = rows(tmp_path / "worse", {"ours": (12 + SPREAD).tolist()})
+    (failure,) = compare(old, worse, margin={"wobble": "5%"}).failures["wobble"]
+    assert failure == "worse by 2, and the margin allows less than 0.5 (5 %)"
+
+
+def test_where_no_run_is_both_ways_to_one_are_named(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    for words in (("report", "nothere"), ("compare", "nothere", "nothere"), ("report",)):
+        assert call(*words) == 4
+        told = capsys.readouterr().err
+        assert "bench run`" in told
+        assert "bench score`" in told
+
+
+def test_what_only_the_new_version_has_is_counted_and_no_gap(old: Path, tmp_path: Path) -> None:
+    fewer = rows(tmp_path / "fewer", {"ours": (10 + SPREAD[:9]).tolist()})
+    found = compare(fewer, old)
+    assert (found.pairs, found.only_old, found.only_new, found.passed) == (9, 0, 3, True)
+    assert "3 × no video" in compare(old, fewer).failures["wobble"][0]
+
+
+def test_too_few_prompts_do_not_pass_silently(tmp_path: Path) -> None:
+    few = rows(tmp_path / "few", {"a": [1.0, 2.0, 3.0], "b": [9.0, 9.0, 9.5]})
+    assert (
+        "3 prompts cannot show a loss, however large: it takes 6" in compare(f"{few}:a", f"{few}:b").failures["wobble"]
+    )
+    answer = version_answer(compare(f"{few}:a", f"{few}:b"))
+    assert answer == f"3 prompts cannot tell whether {few}:b is worse or better on Wobble."
+    assert compare(f"{few}:a", f"{few}:a").passed  # nothing changed at all
+
+
+def test_a_share_of_nothing_is_no_margin_and_fails_no_equal_run(tmp_path: Path) -> None:
+    old = rows(tmp_path / "old", {"ours": [0.0] * 12})
+    found = compare(old, old, margin="wobble=5%")
+    assert found.passed
+    once = rows(tmp_path / "once", {"ours": [0.0] * 11 + [1.0]})
+    assert compare(old, once, margin="wobble=5%").passed
+    worse = rows(tmp_path / "worse", {"ours": (3 + SPREAD).tolist()})
+    assert "worse by 3" in compare(old, worse, margin="wobble=5%").failures["wobble"][0]
+
+
+def test_how_many_prompts_a_loss_takes_is_said_before_there_is_a_new_version(
+    old: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    (found,) = power_of(open_sides(str(old)), CompareOptions())
+    few, many = found.prompts[LOSSES[-1]], found.prompts[LOSSES[0]]
+    assert few is not None
+    assert many is not None
+    assert few < many
+    assert call("compare", str(old), "--margin", "wobble=0.5") == 0
+    told = capsys.readouterr().out
+    needed = int(re.findall(r"Wobble ↓ .* ≤ (\d+)", told)[0])
+    rng = np.random.default_rng(0)
+    equal = rng.choice(SPREAD, (300, needed)) - rng.choice(SPREAD, (300, needed))
+    tests = paired_tests(equal + 0.5, 0 * equal, range(needed))
+    assert 0.7 < np.mean([test.p is not None and test.p < 0.05 for test in tests]) < 0.9
+
+
+# -- what people fear -------------------------------------------------------------------------------------------------
+
+
+@pytest.fixture(scope="module")
+def sound() -> dict[Task, dict[str, StoredScore]]:
+    """Two sound videos of each of ten prompts, scored with the profile `gate`."""
+    return {task: scored(task) for task in (Task(scene, seed) for scene in range(10) for seed in range(2))}
+
+
+@pytest.mark.parametrize(
+    ("fault", "seen"),
+    [
+        (("freeze", 20), "stillness"),
+        (("loop", 0.65), "breaks"),
+        (("cut", 0.8), "breaks"),
+        (("drift", 32), "exposure"),
+        (("blur", 2.5), "blur"),
+        (("noise", 4), "noise"),
+        (SOUND, ""),
+    ],
+)
+def test_the_gate_sees_without_weights_or_flow_what_people_fear(
+    sound: dict[Task, dict[str, StoredScore]], fault: tuple[str, float], seen: str
+) -> None:
+    old = [Task(scene, 0) for scene in range(10)]
+    new = [Task(scene, 1, fault) for scene in range(10)]
+    scores = sound | {task: scored(task) for task in new if task not in sound}
+    found = compared(old, new, scores)
+    assert found.passed == (not seen)
+    assert seen in ("", *found.failures)
+
+
+def test_a_margin_is_kept_only_where_that_is_shown(old: Path, tmp_path: Path) -> None:
+    new = rows(tmp_path / "new", {"ours": (10.2 + SPREAD + 0.1 * SPREAD[::-1]).tolist()})
+    assert compare(old, new).rows[0].verdict == "worse"
+    kept = compare(old, new, margin={"wobble": "5%"})
+    assert kept.rows[0].margin is not None
+    assert kept.rows[0].margin == pytest.approx(0.05 * (10 + SPREAD).mean())
+    assert kept.passed
+    assert not compare(old, new, margin="wobble=0.1").passed
+    loose = rows(tmp_path / "loose", {"ours": (10 + 3 * SPREAD[::-1]).tolist()})
+    (failure,) = compare(old, loose, margin="wobble=0.5").failures["wobble"]
+    assert int(re.findall(r"about (\d+) prompts", failure)[0]) > 12
+    assert call("compare", str(old), str(loose), "--margin", "wobble=0.5") == 1
+
+
+@pytest.mark.parametrize("words", ["wobble", "wobble=", "wobble=-1", "wobble=nan%", "=3", "wobble=0"])
+def test_a_margin_that_is_none_is_refused(old: Path, words: str) -> None:
+    with pytest.raises(ConfigError, match="METRIC=NUMBER"):
+        compare(old, old, margin=words)
+
+
+def test_scores_of_another_kind_are_not_compared(old: Path, tmp_path: Path) -> None:
+    values = {"ours": (9 + SPREAD).tolist()}
+    found = compare(old, rows(tmp_path / "scaled", values, scale=2.0))
+    assert found.rows[0].verdict == "not compared"
+    assert "scale = 2.0" in found.failures["wobble"][0]
+    longer = compare(old, rows(tmp_path / "longer", values, frames=20))
+    assert "different lengths" in longer.failures["wobble"][0]
+    assert version_sentences(longer)[0].endswith("videos of 12 prompts.")  # and nothing about a p that there is not
+
+
+def test_nothing_in_common_is_an_error_with_both_sides(old: Path, tmp_path: Path) -> None:
+    other = rows(tmp_path / "other", {"ours": [1.0]}, seed=3)
+    with pytest.raises(ConfigError, match=r"12 prompts with the seeds 0.*"):
+        compare(old, other)
+    with pytest.raises(ConfigError, match="no metric 'warp'"):
+        compare(old, old, "warp")
+
+
+def test_seeds_of_other_programs_pair_as_in_a_report(old: Path, tmp_path: Path) -> None:
+    brought = rows(tmp_path / "brought", {"ours": (12 + SPREAD).tolist()}, seed=42)
+    for made in Store(brought).survey()[0]:
+        Store(brought).save(replace(made, source="clip.mp4"))
+    found = compare(old, brought)
+    assert (found.pairs, found.rows[0].verdict) == (12, "worse")
+    assert found.notes[0] == f"{brought}: seed 42 is paired with seed 0."
+
+
+def test_a_metric_without_a_margin_says_why_it_was_not_compared(
+    old: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    folders = [old, rows(tmp_path / "new", {"ours": (10 + SPREAD + 0.1 * SPREAD[::-1]).tolist()})]
+    for folder in folders:
+        store = Store(folder)
+        about, lacking = store.info(), StoredScore(None, status="skipped", reason="no weights here")
+        store.open(replace(about, metrics=(*about.metrics, replace(about.metrics[0], name="warp", title="Warp"))))
+        for made in store.survey()[0]:
+            store.save(replace(made, scores={**made.scores, "warp": lacking}))
+    assert compare(*folders).rows[0].smallest == compare(*folders, "wobble").rows[0].smallest
+    for options in (("--margin", "wobble=5%"), ("--fail-if-worse", "--allow-missing")):
+        assert call("compare", *map(str, folders), *options) == 0
+        told = capsys.readouterr().out
+        assert told.startswith("PASSES")
+        assert "\nWarp: scores are missing" in told
+        assert "no weights here" in told
+
+
+def test_every_form_says_the_same(old: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    worse = rows(tmp_path / "worse", {"ours": (12 + SPREAD).tolist()})
+    junit, markdown = tmp_path / "gate.xml", tmp_path / "gate.md"
+    files = ("--junit", str(junit), "--markdown", str(markdown))
+    assert call("compare", str(old), str(worse), "--fail-if-worse", "--json", *files) == 1
+    printed = capsys.readouterr()
+    (metric,) = json.loads(printed.out)["metrics"]
+    assert (metric["verdict"], metric["difference"]) == ("worse", pytest.approx(2.0))
+    assert "FAILS on Wobble: worse by 2" in printed.err
+    suite = ElementTree.parse(junit).getroot()
+    assert suite.attrib["failures"] == "1"
+    failure = suite.find("testcase/failure")
+    assert failure.text == failure.attrib["message"]  # GitLab shows the text, others the message
+    assert "worse by 2" in failure.text
+    assert "**worse**" in markdown.read_text("utf-8")
+    assert compare(old, worse).table.verdict.tolist() == ["worse"]
+    assert call("compare", str(old), str(worse), "--junit", str(tmp_path)) == 2
+
+
+def test_a_name_with_control_characters_is_text_in_every_form(old: Path, tmp_path: Path) -> None:
+    new = rows(tmp_path / "new", {"ours": (12 + SPREAD).tolist()})
+    found = replace(compare(old, new), new="\x1b[31m\x00red\ud800 | *new*")
+    suite = ElementTree.fromstring(version_junit(found))
+    assert suite.attrib["name"].startswith(r"\x1b[31m\x00red\ud800")
+    assert "\x1b" not in version_markdown(found)
+    assert r"red\\ud800 \| \*new\*" in version_markdown(found)
+
+
+@pytest.mark.parametrize(("series", "metric"), [("noise", "noise"), ("edge_width", "blur")])
+def test_noise_and_blur_are_compared_without_a_metric_of_their_own(tmp_path: Path, series: str, metric: str) -> None:
+    runs = []
+    for name, more in (("old", 0.0), ("new", 0.5)):
+        store = Store(rows(tmp_path / name, {"ours": [1.0] * 12}))
+        for made, level in zip(store.survey()[0], (SPREAD + 3).tolist(), strict=True):
+            measured = {"noise": [level] * 24, "edge_width": [level] * 24}
+            measured[series] = [level + more] * 24
+            store.save(replace(made, scores={**made.scores, "exposure": StoredScore(0.0, {}, measured, "1")}))
+        runs.append(store.path)
+    found = compare(*runs)
+    assert {one.metric: one.verdict for one in found.rows if one.verdict != "equal"} == {metric: "worse"}
+    assert not found.passed
+    assert found.notes == (NO_BREAKS,)
+    back = {one.metric: one.verdict for one in compare(*reversed(runs)).rows if one.verdict != "equal"}
+    assert back == {metric: "not worse"}, "compression takes noise out, too"
+
+
+def test_a_comparison_says_that_it_is_blind_to_noise_where_only_some_videos_tell_it(old: Path, tmp_path: Path) -> None:
+    assert compare(old, old).notes == ()
+    store = Store(rows(tmp_path / "some", {"ours": SPREAD.tolist()}))
+    (made, *_) = store.records()
+    store.save(replace(made, scores={**made.scores, "exposure": StoredScore(0.0, version="1")}))
+    assert "Noise and blur are not compared" in compare(old, store.path).notes[0]
+
+
+def test_what_prompts_could_have_shown_they_show_four_times_out_of_five() -> None:
+    rng = np.random.default_rng(0)
+    prompts, times, tests = 16, 300, 4
+    noise = rng.normal(0, 1, (times, prompts))
+    size = smallest_change(1.0, prompts, tests)
+    assert size is not None
+    found = paired_tests(noise + size, np.zeros_like(noise), range(prompts))
+    assert 0.72 < np.mean([test.p is not None and test.p < 0.05 / tests for test in found]) < 0.88
+    assert smallest_change(1.0, 7, tests) is None

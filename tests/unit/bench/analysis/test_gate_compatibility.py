@@ -1,0 +1,115 @@
+"""Regression gates and programs that call `compare` keep working when a release adds metrics."""
+
+import json
+from dataclasses import replace
+
+import numpy as np
+import pytest
+
+from bench import compare
+from bench.config.prompt import Prompt
+from bench.store.records import StoredScore
+from bench.store.store import Store
+from metrics.api import MetricInfo
+from tests.support.stores import info, record
+from tests.support.tiny_grid import call
+
+ADDED = ("breaks", "degradation", "stagnation", "stable_time")
+SIX = tuple(f"metric_{number}" for number in range(6))
+
+
+def write_run(folder, names, prompts=8, shift=None, unscored=(), version="1"):
+    """Write a run with random scores. `shift` maps metrics to a loss; `unscored` ones are listed but have no scores."""
+    rng = np.random.default_rng(list(folder.name.encode()))
+    texts = [Prompt(f"p{number}", f"prompt {number}") for number in range(prompts)]
+    metrics = tuple(MetricInfo(name, name.title(), "px", "lower", version) for name in (*names, *unscored))
+    store = Store(folder)
+    store.open(replace(info(folder.name, ("ours",), prompts=texts), metrics=metrics))
+    for prompt in texts:
+        values = {name: rng.normal(10, 1) + (shift or {}).get(name, 0) for name in names}
+        scores = {name: StoredScore(value, version=version) for name, value in values.items()}
+        store.save(replace(record("ours", prompt, 0.0), scores=scores))
+    return folder
+
+
+def compared_names(comparison):
+    return comparison.table["metric"].tolist()
+
+
+@pytest.mark.parametrize(("established", "prompts", "kept"), [(6, 8, 0), (4, 8, 2), (3, 7, 0), (6, 9, 4)])
+def test_added_metrics_are_compared_only_while_the_gate_stays_decidable(tmp_path, established, prompts, kept):
+    old, new = (write_run(tmp_path / name, (*SIX[:established], *ADDED), prompts) for name in ("old", "new"))
+    comparison = compare(old, new)
+    assert comparison.passed
+    assert compared_names(comparison) == [*SIX[:established], *ADDED[:kept]]
+    assert [name for name in ADDED if name.title() in " ".join(comparison.notes)] == list(ADDED[kept:])
+    assert call("compare", str(old), str(new), "--fail-if-worse") == 0
+
+
+def test_a_loss_still_fails_a_gate_that_leaves_out_added_metrics(tmp_path):
+    old = write_run(tmp_path / "old", (*SIX, *ADDED))
+    new = write_run(tmp_path / "new", (*SIX, *ADDED), shift={"metric_2": 9})
+    (failure,) = compare(old, new).failures["metric_2"]
+    assert failure.startswith("worse by")
+
+
+@pytest.mark.parametrize(("loss", "verdict"), [(0.05, "not worse"), (0.5, "worse")])
+def test_only_a_visible_loss_of_degradation_fails_the_gate(tmp_path, loss, verdict):
+    old = write_run(tmp_path / "old" / "run", ["degradation"])
+    new = write_run(tmp_path / "new" / "run", ["degradation"], shift={"degradation": loss})
+    assert compare(old, new).rows[0].verdict == verdict
+
+
+def test_an_undecidable_gate_stays_undecidable_and_shows_every_metric(tmp_path):
+    old, new = (write_run(tmp_path / name, (*SIX, *ADDED), prompts=4) for name in ("old", "new"))
+    comparison = compare(old, new)
+    assert not comparison.passed
+    assert compared_names(comparison) == [*SIX, *ADDED]
+
+
+def test_requested_and_plugin_metrics_are_never_left_out(tmp_path):
+    old, new = (write_run(tmp_path / name, (*SIX, "degradation")) for name in ("old", "new"))
+    assert "it takes 9" in compare(old, new, [*SIX, "degradation"]).failures["degradation"][0]
+    old, new = (write_run(tmp_path / name, (*SIX, "degradation"), version="1+0a1b2c3d") for name in ("a", "b"))
+    assert "degradation" in compared_names(compare(old, new))
+
+
+@pytest.mark.parametrize("unscored", [(), ADDED[1:]], ids=["old folder", "old row in an updated folder"])
+def test_a_version_without_the_added_metrics_does_not_fail_the_gate(tmp_path, unscored):
+    old = write_run(tmp_path / "old", SIX, prompts=12, unscored=unscored)
+    new = write_run(tmp_path / "new", (*SIX, *ADDED[1:]), prompts=12)
+    for comparison in (compare(old, new), compare(new, old)):
+        assert comparison.passed
+        assert compared_names(comparison) == list(SIX)
+        assert f"Degradation, Stagnation and Stable_Time are left out: not all videos of {old}" in comparison.notes[0]
+    assert "not scored" in compare(old, new, "degradation").failures["degradation"][0]
+
+
+def test_an_added_metric_that_failed_fails_the_gate(tmp_path):
+    old, new = (write_run(tmp_path / name, ("metric_0", "degradation")) for name in ("old", "new"))
+    store = Store(new)
+    first, *_ = store.records()
+    store.save(replace(first, scores={**first.scores, "degradation": StoredScore(None, status="failed")}))
+    assert "score failed" in compare(old, new).failures["degradation"][0]
+
+
+def test_the_comparison_has_an_object_per_metric_and_lists_of_failures(tmp_path):
+    old = write_run(tmp_path / "old", SIX[:2], prompts=12)
+    new = write_run(tmp_path / "new", SIX[:2], prompts=12, shift={"metric_0": 9})
+    comparison = compare(old, new, margin={"metric_1": 5}, fail_if_worse=True)
+    worse, within_margin = comparison.metrics
+    assert (worse.metric.name, worse.verdict, worse.videos, worse.test.n) == ("metric_0", "worse", 12, 12)
+    assert worse.loss == pytest.approx(worse.new - worse.old)
+    assert worse.p == comparison.table["p_holm"][0]
+    assert (within_margin.margin.size, within_margin.margin.shown) == (5, True)
+    assert comparison.table["failures"].tolist() == [[worse.worse_by], []]
+    assert comparison.failures == {"metric_0": (worse.worse_by,)}
+
+
+@pytest.mark.parametrize(("prompts", "interval"), [(2, ""), (4, "bootstrap"), (12, "sign-flip")])
+def test_three_prompts_or_more_have_an_interval(tmp_path, capsys, prompts, interval):
+    old, new = (write_run(tmp_path / name, SIX, prompts) for name in ("old", "new"))
+    assert call("compare", str(old), str(new), "--json") == 0
+    for row in json.loads(capsys.readouterr().out)["metrics"]:
+        assert row["interval"] == interval
+        assert row["low"] < row["difference"] < row["high"] if interval else row["low"] is None

@@ -1,0 +1,389 @@
+"""Tables of protocols: our rows among the published ones, totals, deviations, results of others and the way back."""
+
+from __future__ import annotations
+
+import json
+import tomllib
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from bench.analysis.leaderboard.report import ReportOptions, whole_report
+from bench.analysis.protocols.deviations import _all_videos, _settings, _videos
+from bench.analysis.protocols.imports import keep_results, load_results
+from bench.analysis.protocols.protocol_table import ProtocolTable
+from bench.analysis.sources import gather
+from bench.config.catalog import find_plugins
+from bench.config.profile import load_profile
+from bench.config.prompt import prompts_fingerprint
+from bench.config.protocol import Asked, packaged_protocols, read_protocol
+from bench.config.settings import score_settings
+from bench.errors import ConfigError
+from bench.inputs import known_lists
+from bench.planning.grid import metric_settings
+from bench.reporting import write_report
+from bench.reporting.tables.protocol import terminal_text
+from bench.store.records import ChunkTime, StoredScore
+from bench.store.store import Store
+from metrics.api import MetricInfo
+from metrics.vbench.long import moving_clips
+from metrics.vbench.totals import DIMENSIONS
+from tests.conftest import handed
+from tests.support.stores import PROMPTS, info, record
+from tests.support.vbench_totals import final_scores
+
+MEASURED = {"subject_consistency": 0.95, "flickering": 0.98, "imaging_quality": 62.0, "aesthetic_quality": 0.6}
+"""Scores of every video, by metric."""
+
+STATED = {name: 0.2 + 0.01 * place for place, name in enumerate(DIMENSIONS)}
+
+
+def scored(
+    folder: Path, profile: str = "", settings: dict[str, Any] | None = None, rows: tuple[str, ...] = ("ours",)
+) -> Store:
+    """Returns a run of given videos with the scores of `MEASURED`, by the protocol of a profile or of settings."""
+    if profile:
+        settings = {"table": load_profile(profile).table, "published": load_profile(profile).published}
+    about = info("a", rows)
+    metrics = tuple(MetricInfo(name, name, "", "higher", "1") for name in MEASURED)
+    store = Store(folder)
+    store.open(
+        replace(about, metrics=metrics, profile=profile or "own", settings={**about.settings, **(settings or {})})
+    )
+    scores = {name: StoredScore(value, version="1") for name, value in MEASURED.items()}
+    for row in rows:
+        for prompt in PROMPTS:
+            source = f"/data/{row}/{prompt.id}-0.mp4"
+            store.save(replace(record(row, prompt, 0.0), scores=scores, source=source, start=""))
+    return store
+
+
+def table(store: Store, *imports: str) -> ProtocolTable:
+    found = whole_report(gather([store], imports=imports), ReportOptions()).protocol
+    assert found is not None
+    return found
+
+
+def vbench_results(path: Path, dimensions: dict[str, float], folder: str = "") -> Path:
+    """Writes results as VBench does, of every prompt's video."""
+    content = {
+        name: [mean, [{"video_path": f"{folder}{prompt.id}-0.mp4", "video_results": mean} for prompt in PROMPTS]]
+        for name, mean in dimensions.items()
+    }
+    path.write_text(json.dumps(content))
+    return path
+
+
+def test_a_total_without_all_columns_has_no_value_and_says_why(tmp_path: Path) -> None:
+    found = table(scored(tmp_path / "a", "reward-forcing-60s"))
+    (row,) = found.rows
+    assert row.values["aesthetic_quality"] == pytest.approx(60)
+    assert "total" not in row.values
+    assert "motion_smoothness" in row.missing["total"]
+    assert [rows.source for rows in found.protocol.published] == ["arXiv:2512.04678, Table 2"]
+
+
+def test_a_run_without_a_finished_video_is_not_called_comparable(tmp_path: Path) -> None:
+    store = scored(tmp_path / "a", "reward-forcing-60s")
+    for file in (store.path / "cells").rglob("*.json"):
+        file.unlink()
+    assert "No row of this run has a finished video." in terminal_text(table(store))
+
+
+def test_every_deviation_is_listed(tmp_path: Path) -> None:
+    found = table(scored(tmp_path / "a", "reward-forcing-60s")).deviations
+    text = "\n".join(found)
+    for part in (
+        "3 prompts, not",
+        "videos of 3 s, not 60 s",
+        "16 × 16, not 832 × 480",
+        "not measured: ",
+        "Smoothness",
+    ):
+        assert part in text
+
+
+def test_scores_by_the_settings_of_the_protocol_are_no_deviation(tmp_path: Path) -> None:
+    catalog, profile = find_plugins(), load_profile("longlive-interactive")
+    settings = metric_settings(catalog, profile)
+    own = {name: StoredScore(1.0, settings=score_settings(catalog.metrics[name], settings[name])) for name in settings}
+    protocol = packaged_protocols()["longlive-interactive"]
+    assert not [*_settings(protocol, [replace(record("ours", PROMPTS[0], 0.0), scores=own)])]
+    own["clip"] = replace(own["clip"], settings={"weights": "mini:clip_score#12"})
+    (differs,) = _settings(protocol, [replace(record("ours", PROMPTS[0], 0.0), scores=own)])
+    assert differs == "clip was computed with weights = mini:clip_score, not the released one"
+
+
+def test_dimensions_of_vbench_are_means_over_their_own_prompts(tmp_path: Path) -> None:
+    store = scored(tmp_path / "a", "vbench")
+    assert "of its own prompts" in "".join(table(store).deviations)
+    first, *others = PROMPTS
+    told = [replace(first, tags=("dimension:subject_consistency",)), *others]
+    store.open(replace(store.info(), prompts=tuple(told)))
+    for prompt, value in zip(PROMPTS, (0.5, 0.7, 0.9), strict=True):
+        scores = {"subject_consistency": StoredScore(value, version="1"), "flickering": StoredScore(value, version="1")}
+        store.save(replace(record("ours", prompt, 0.0), scores=scores, source="/data/x.mp4", start=""))
+    found = table(store)
+    assert found.rows[0].values["subject_consistency"] == pytest.approx(50)
+    assert "temporal_flickering" not in found.rows[0].values
+    assert "every dimension is the mean over all videos" not in "".join(found.deviations)
+    (lacking,) = (line for line in found.deviations if line.startswith("without a video of its own prompts: "))
+    assert "Temporal Flickering" in lacking
+    assert "Subject Consistency" not in lacking
+
+
+@pytest.mark.parametrize(
+    ("asked", "lengths", "differs"),
+    [
+        (Asked(frames=(16, 32)), (16, 32), ""),
+        (Asked(frames=(16, 32)), (16,), "videos of 16 frames, not 16 and 32"),
+        (Asked(seconds=(2.0, 4.0)), (32,), ""),
+        (Asked(seconds=(2.0, 4.0)), (16, 32), "videos of 2 and 4 s, not 2 or 4 s"),
+        (Asked(from_seconds=5.0), (32,), "videos of 4 s, not 5 s or more"),
+        (Asked(under_seconds=5.0), (32,), ""),
+        (Asked(under_seconds=5.0), (40,), "videos of 5 s, not under 5 s"),
+    ],
+)
+def test_lengths_that_a_protocol_asks_for(asked: Asked, lengths: tuple[int, ...], differs: str) -> None:
+    assert "".join(_videos(asked, [(frames, 8.0, (16, 16)) for frames in lengths])) == differs
+
+
+def test_videos_unlike_those_of_the_published_rows_deviate(tmp_path: Path) -> None:
+    found = table(scored(tmp_path / "a", "vbench-long")).deviations
+    assert "videos of 3 s, not 30 s" in found
+    assert "videos of 16 × 16, not 480p" in found
+
+
+def test_of_several_published_tables_the_one_with_other_videos_is_named() -> None:
+    rows = [{"source": "A", "videos": {"fps": 8.0}}, {"source": "B", "videos": {"fps": 16.0, "size": [480, 832]}}]
+    protocol = read_protocol("mine", {"title": "Mine"}, rows)
+    assert protocol is not None
+    assert [*_all_videos(protocol, [(24, 8.0, (480, 832))])] == ["8 frames a second, not 16 as in B"]
+    with pytest.raises(ConfigError, match="unknown key 'numbers'"):
+        read_protocol("mine", {"title": "Mine"}, [{"videos": {"numbers": 3}}])
+
+
+def test_a_derived_column_lacks_the_weights_of_the_metric_that_it_is_read_from(tmp_path: Path) -> None:
+    store = scored(tmp_path / "a", "vbench-long")
+    lacking = StoredScore(None, status="skipped", reason="no weights here")
+    for made in store.survey()[0]:
+        store.save(replace(made, scores={**made.scores, "dynamic_degree": lacking, "motion_smoothness": lacking}))
+    assert "not measured, for lack of weights: Motion Smoothness, Dynamic Degree" in table(store).deviations
+
+
+OWN = """
+[table]
+title = "Ours"
+[table.asked]
+number = 3
+per_prompt = 1
+frames = 24
+fps = 8.0
+size = [16, 16]
+[table.asked.prompts]
+{fingerprint} = "our three"
+[table.columns]
+both = {{ title = "Both" }}
+subject = {{ title = "Subject", metric = "subject_consistency", times = 100 }}
+imaging = {{ title = "Imaging", metric = "imaging_quality" }}
+[table.totals]
+both = {{ of = {{ subject = 1, imaging = 1 }} }}
+[[published]]
+source = "a paper"
+columns = ["both", "subject"]
+rows = [["Theirs", 80.0, ""]]
+"""
+
+
+def test_a_protocol_of_ones_own_without_deviations(tmp_path: Path) -> None:
+    settings = tomllib.loads(OWN.format(fingerprint=prompts_fingerprint(prompt.text for prompt in PROMPTS)))
+    store = scored(tmp_path / "a", settings=settings, rows=("svd", "ours"))
+    found = table(store)
+    assert found.rows[0].values["both"] == pytest.approx((95 + 62) / 2)
+    assert found.deviations == ()
+    write_report(
+        store, options=ReportOptions(methods='Theirs,"ours=My model, large",svd', metrics="imaging=Sharpness,both")
+    )
+    report = store.path / "report"
+    assert (report / "protocol.csv").read_text().splitlines() == [
+        "system,source,imaging,both,imported",
+        "Theirs,a paper,,80.0,",
+        '"My model, large",measured,62.0,78.5,',
+        "Svd,measured,62.0,78.5,",
+    ]
+    assert "Sharpness" in (report / "protocol.tex").read_text()
+    assert "deviate in nothing" in (report / "table1.txt").read_text()
+    assert 'id="protocol"' in (report / "index.html").read_text()
+    assert "imaging_quality_mean" in (heads := (report / "table1.csv").read_text().splitlines()[0])
+    assert "subject_consistency_mean" not in heads
+
+
+def test_rows_and_columns_stand_as_they_were_chosen(tmp_path: Path) -> None:
+    store = scored(tmp_path / "a", "reward-forcing-60s", rows=("ours", "base"))
+    methods = "LongLive,base,ours=Ours (1.3B)"
+    sources = gather([store], methods=methods)
+    report = whole_report(sources, ReportOptions(methods=methods, metrics="drift,aesthetic_quality=Beauty"))
+    assert [row.title for row in report.rows] == ["Base", "Ours (1.3B)"]
+    assert [column.title for column in report.columns] == ["imaging_quality", "Beauty"]
+    found = report.protocol
+    assert found is not None
+    assert [list(rows.rows) for rows in found.protocol.published] == [["LongLive"]]
+    assert [column.title for column in found.columns.values()] == ["Drift", "Beauty"]
+    assert "No Total of Base and Ours (1.3B), for lack of " in terminal_text(found)
+    with pytest.raises(ConfigError, match="--metrics beauty: there are total, subject_consistency"):
+        whole_report(sources, ReportOptions(metrics="beauty"))
+    with pytest.raises(ConfigError, match="--methods LongLive: names no row of the run; there are ours, base"):
+        gather([store], methods="LongLive")
+
+
+def test_a_known_list_that_repeats_prompts_is_no_deviation(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    texts = [prompt.text for prompt in PROMPTS]
+    whole = known_lists.KnownList("Ours", prompts_fingerprint([*texts, texts[0]]), {}, known_lists.marks(texts))
+    settings = tomllib.loads(OWN.format(fingerprint=whole.sha256).replace("number = 3", "number = 4"))
+    store = scored(tmp_path / "a", settings=settings)
+    assert "3 prompts, not 4: our three" in table(store).deviations[0]
+    monkeypatch.setattr(known_lists, "known_lists", lambda: (whole,))
+    assert table(store).deviations == ()
+
+
+@pytest.mark.parametrize(
+    ("change", "words"),
+    [
+        ({"colums": {}}, "unknown key 'colums'"),
+        ({"columns": {"a": {"title": 3}}}, "Expected 'str'"),
+        ({"columns": {"a": {}}}, "title"),
+        ({"columns": {"a": {"title": "A", "speed": "fast"}}}, "there are throughput, latency"),
+        ({"totals": {"t": {"of": {}}}}, "give the weight of every column"),
+        ({"totals": {"t": {"vbench": "all"}}}, "must be one of quality, semantic, long, or a list"),
+        ({"asked": {"frame": 3}}, "unknown key 'frame'"),
+    ],
+)
+def test_a_wrong_table_is_refused(change: dict[str, Any], words: str) -> None:
+    with pytest.raises(ConfigError, match=words):
+        read_protocol("mine", {"title": "Mine", **change}, ())
+    with pytest.raises(ConfigError, match="is no column"):
+        read_protocol("mine", {"title": "Mine"}, [{"columns": ["b"], "rows": []}])
+
+
+def test_imported_dimensions_make_the_totals_whole(tmp_path: Path) -> None:
+    store = scored(tmp_path / "a")
+    found = table(store, str(vbench_results(tmp_path / "x_eval_results.json", STATED)))
+    own = {"subject_consistency": 0.95, "temporal_flickering": 0.98, "imaging_quality": 0.62, "aesthetic_quality": 0.6}
+    expected = final_scores({**STATED, **own})
+    for total in ("quality", "semantic", "total"):
+        assert found.rows[0].values[total] == pytest.approx(100 * (expected[total].value or 0))
+    assert "color" in found.rows[0].imported
+    assert "subject_consistency" not in found.rows[0].imported
+
+
+def test_imported_dimensions_are_columns_of_the_videos(tmp_path: Path) -> None:
+    store = scored(tmp_path / "a")
+    sources = gather([store], imports=[str(vbench_results(tmp_path / "x.json", {"color": 0.5}, "C:\\\\out\\\\"))])
+    assert [metric.title for metric in sources.info.metrics][-1] == "Color (imported)"
+    assert {record.scores["color"].value for record in sources.records} == {0.5}
+
+
+def test_results_off_their_scale_are_refused_by_name(tmp_path: Path) -> None:
+    store = scored(tmp_path / "a")
+    off = vbench_results(tmp_path / "x.json", {"color": 0.5, "overall_consistency": 320.0})
+    with pytest.raises(ConfigError, match="overall_consistency of ours is 320, and lies between 0 and 1"):
+        gather([store], imports=[f"ours={off}"])
+    keep_results(str(off), store.path)  # as earlier releases did
+    assert any("is 320" in note for note in gather([store]).notes)
+
+
+def test_kept_results_are_shown_by_later_reports(tmp_path: Path) -> None:
+    store = scored(tmp_path / "a")
+    keep_results(str(vbench_results(tmp_path / "x.json", {"color": 0.5})), store.path)
+    assert "color" in gather([store]).records[0].scores
+    keep_results(str(vbench_results(tmp_path / "y.json", {"scene": 0.5}, "other")), store.path)
+    assert any("Imported results are not shown" in note for note in gather([store]).notes)
+
+
+def test_results_that_fit_two_rows_need_a_name(tmp_path: Path) -> None:
+    store = scored(tmp_path / "a", rows=("ours", "theirs"))
+    file = vbench_results(tmp_path / "x.json", {"color": 0.5})
+    with pytest.raises(ConfigError, match="write --import ROW=FILE"):
+        gather([store], imports=[str(file)])
+    found = gather([store], imports=[f"theirs={file}"])
+    assert {record.method for record in found.records if "color" in record.scores} == {"theirs"}
+    by_folder = vbench_results(tmp_path / "y.json", {"color": 0.5}, "results/ours/")
+    found = gather([store], imports=[str(by_folder)])
+    assert {record.method for record in found.records if "color" in record.scores} == {"ours"}
+
+
+@pytest.mark.parametrize("text", ["{}", "[]", "{", '{"a": 3}', '{"a": []}', '{"fox": {"b": 1}}'])
+def test_a_file_without_results_is_refused(tmp_path: Path, text: str) -> None:
+    (tmp_path / "x.json").write_text(text)
+    with pytest.raises(ConfigError, match=r"x\.json"):
+        load_results(tmp_path / "x.json")
+
+
+def test_ratings_of_helios_stand_in_its_own_table(tmp_path: Path) -> None:
+    ratings = {"aesthetic": 9, "motion_amplitude": 3, "motion_smoothness": 10, "naturalness": 7, "semantic": 8}
+    drifts = {
+        "drifting_aesthetic": 8,
+        "drifting_motion_smoothness": 10,
+        "drifting_naturalness": 10,
+        "drifting_semantic": 10,
+    }
+    file = tmp_path / "all.json"
+    file.write_text(json.dumps({"models": {"ours": {**ratings, **drifts}, "another": ratings}}))
+    found = table(scored(tmp_path / "a"), str(file))
+    assert found.protocol.name == "helios"
+    assert "aesthetic" not in found.rows[0].imported  # measured: a mean of 0.6 earns 8, where the file says 9
+    assert found.rows[0].values["total_without_throughput"] == pytest.approx(8.247 - 0.03)
+
+
+@pytest.mark.parametrize(("gpu", "differs"), [("NVIDIA H100 80GB HBM3", False), ("NVIDIA L4", True)])
+def test_speeds_come_from_the_times_of_the_chunks(tmp_path: Path, gpu: str, differs: bool) -> None:
+    untimed = table(scored(tmp_path / "a", "helios"))
+    assert "score --timing` takes it): Throughput (FPS)" in "".join(untimed.deviations)
+    for profile, expected in (
+        ("helios", {"throughput_fps": 21.2, "throughput_score": 7}),
+        ("self-forcing", {"throughput_fps": 21.2, "latency_s": 0.5}),
+    ):
+        store = scored(tmp_path / profile, profile)
+        for made in store.survey()[0]:
+            store.save(replace(made, chunks=(ChunkTime(0.5, 12), ChunkTime(24 / 21.2, 12)), timed_on=gpu))
+        found = table(store)
+        assert {name: found.rows[0].values[name] for name in expected} == pytest.approx(expected)
+        assert ("Throughput (FPS)" in "".join(found.deviations)) == differs
+
+
+def test_real_results_of_others_are_read() -> None:
+    folder = handed("lists", "results")
+    for path in folder.glob("*.json"):
+        if "full_info" not in path.name:
+            assert any(load_results(path).means.values())
+
+
+def test_what_is_exported_can_be_imported(tmp_path: Path) -> None:
+    store = scored(tmp_path / "a")
+    write_report(store, options=ReportOptions(export="vbench"))
+    (file,) = (store.path / "report" / "vbench").glob("*.json")
+    results = load_results(file)
+    assert results.means[""] == pytest.approx(
+        {"subject_consistency": 0.95, "temporal_flickering": 0.98, "imaging_quality": 0.62, "aesthetic_quality": 0.6}
+    )
+    assert set(results.videos["imaging_quality"].values()) == {62.0}
+
+
+def test_vbench_longs_dynamic_degree_is_read_from_the_stored_series(tmp_path: Path) -> None:
+    pairs = [9.0] * 16 + [1.0] * 15  # 32 frames, 8 a second: the first of two clips moves
+    series = {"top5": pairs, "frame": list(range(31)), "step": [1.0], "threshold": [6.0]}
+    assert moving_clips(series, 32, 8.0) == (1, 2)
+    assert moving_clips({**series, "threshold": [None]}, 32, 8.0) == (0, 0)
+    store = scored(tmp_path / "a")
+    about = store.info()
+    store.open(replace(about, metrics=(MetricInfo("dynamic_degree", "Dynamic", "", "higher", "3"),)))
+    for prompt in PROMPTS:
+        score = StoredScore(1.0, {"dynamic": True}, series, "3")
+        store.save(
+            replace(record("ours", prompt, 0.0), num_frames=32, source="/data/x.mp4", scores={"dynamic_degree": score})
+        )
+    sources = gather([store])
+    assert [metric.name for metric in sources.info.metrics] == ["dynamic_degree", "dynamic_degree_long"]
+    assert {record.scores["dynamic_degree_long"].value for record in sources.records} == {0.5}

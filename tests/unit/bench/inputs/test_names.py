@@ -1,0 +1,164 @@
+"""Names that people bring: rows in any script, letters in two forms, files that other systems left or renamed."""
+
+from __future__ import annotations
+
+import unicodedata
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from PIL import Image
+
+from bench.analysis.human_eval.judgements import keep_judgements, kept_judgements
+from bench.analysis.sources import gather
+from bench.config.profile import load_profile
+from bench.config.prompt import Prompt
+from bench.errors import StoreError
+from bench.inputs.collection import collect
+from bench.inputs.manifest import VideoEntry
+from bench.inputs.method_names import LONGEST, row_name, row_names, row_titles
+from bench.reporting.terminal.text_table import text_table
+from bench.store.store import Store, latest
+from bench.store.verify import verify
+from metrics.decoding import probe
+from metrics.decoding.sources import written_path
+from metrics.errors import VideoError
+from tests.support.reports import report_of
+from tests.support.stores import PROMPTS, info, record, run
+
+LONG = "wan2.1_t2v_14b_480p_steps50_cfg5.0_shift3.0_solver-unipc_teacache_thr0."
+
+
+@pytest.mark.parametrize(
+    "titles",
+    [
+        ("方法1", "基线1"),
+        ("Ours (w/o α)", "Ours (w/o β)"),
+        ("モデル", "モデルB"),
+        ("نموذج", "أساس"),
+        (f"{LONG}15", f"{LONG}20"),
+        ("Ours", "Ours+"),
+        ("SVD", "Svd"),
+        ("Modèle", "Modéle"),
+    ],
+)
+def test_different_titles_have_rows_of_their_own(titles: tuple[str, str]) -> None:
+    together = row_names(titles, {})
+    assert len({*together.values()}) == 2
+    assert all(len(name) <= LONGEST for name in together.values())
+    first = row_names(titles[:1], {})
+    later = row_names(titles[1:], {name: title for title, name in first.items()})
+    assert not {*first.values()} & {*later.values()}
+    assert row_names(titles, {name: title for title, name in together.items()}) == together
+
+
+def test_a_row_of_an_earlier_release_keeps_its_name() -> None:
+    """Which it had from the letters that were left; `--title` may have given it another title."""
+    assert row_names(["方法1", "Modèle"], {"1": "方法1", "mod_le": "Modèle"}) == {"方法1": "1", "Modèle": "mod_le"}
+    assert row_names(["Mine (v2)"], {"mine_v2": "Our best"}) == {"Mine (v2)": "mine_v2"}
+    assert row_names(["ours_24_fps"], {"ours_24_fps": "Ours (24 fps)"}) == {"ours_24_fps": "ours_24_fps"}
+    assert row_name("Ours (24 fps)") == "ours_24_fps"
+
+
+def test_letters_in_two_forms_are_one_text_and_one_file(tmp_path: Path) -> None:
+    composed, apart = (unicodedata.normalize(form, "une forêt à Việt Nam") for form in ("NFC", "NFD"))
+    assert composed != apart
+    assert Prompt("a", composed).text_hash == Prompt("b", apart).text_hash
+    assert row_name(composed) == row_name(apart)
+    (tmp_path / apart).mkdir()
+    (tmp_path / apart / "é.mp4").touch()
+    assert written_path(tmp_path / composed / "e\u0301.mp4") == tmp_path / apart / "é.mp4"
+    assert written_path(tmp_path / f"{composed}\\é.mp4").exists()
+    assert written_path(tmp_path / "è.mp4") == tmp_path / "è.mp4"
+
+
+def test_shards_of_two_machines_are_one_row(tmp_path: Path) -> None:
+    shards = [run(tmp_path / name, info(name, ["svd", "pan"]), {}) for name in ("m1", "m2", "m3")]
+    for shard, prompt in zip(shards, PROMPTS, strict=True):
+        shard.save(record("svd", prompt, 4.0))
+    shards[2].save(record("pan", PROMPTS[0], 1.0))
+    for stores in (shards, shards[::-1]):
+        sources = gather(stores)
+        rows = report_of(sources.info, sources.records).rows
+        counts = {row.title: (row.ok, row.planned, row.pending) for row in rows}
+        assert counts == {"Svd": (3, 3, 0), "Pan": (1, 3, 2)}
+
+
+def test_latest_is_by_the_time_in_the_run_not_of_its_folder(tmp_path: Path) -> None:
+    """A copy gives every file a new time, in any order."""
+    for name, day in (("a", 3), ("b", 1), ("c", 2)):
+        Store(tmp_path / name).open(replace(info(name, ["svd"]), created=f"2030-01-0{day}T00:00:00+00:00"))
+    assert latest(tmp_path) == tmp_path / "a"
+    again = replace(info("b", ["pan"]), latest="2030-01-04T00:00:00.5+00:00")
+    Store(tmp_path / "b").open(again)
+    assert latest(tmp_path) == tmp_path / "b"
+    (tmp_path / "b" / "run.json").write_text("torn")
+    (tmp_path / "._a").mkdir()
+    (tmp_path / "._a" / "run.json").write_text("{}")
+    assert latest(tmp_path) == tmp_path / "a"
+
+
+@pytest.mark.parametrize("name", ["._{}", ".DS_Store", "Thumbs.db", "desktop.ini", "Icon\r"])
+def test_files_that_systems_leave_are_no_part_of_a_run(tmp_path: Path, name: str) -> None:
+    store = run(tmp_path, info("a", ["svd"]), {"svd": 4.0})
+    before = verify(store).sentence()
+    for folder in (tmp_path, tmp_path / "cells", tmp_path / "cells" / "svd", tmp_path / "starts"):
+        (folder / name.format("svd-fox-24.json")).write_bytes(b"\0\5\x16\7")
+    (tmp_path / "judgements").mkdir()
+    (tmp_path / "judgements" / name.format("0123456789abcdef.json")).write_bytes(b"\0\5\x16\7")
+    assert verify(store).sentence() == before
+    assert kept_judgements([tmp_path], store.records()) == ([], 0)
+    assert store.unlisted() == []
+
+
+def test_a_folder_with_brackets_is_taken_literally(tmp_path: Path) -> None:
+    for folder in ("run [1]", "run 1", "My [test]"):
+        (tmp_path / folder).mkdir()
+        (tmp_path / folder / "x.mp4").touch()
+    for word in ("run [1]/*.mp4", "run [1]", "My [test]/*.mp4", "run ?/*.mp4"):
+        (video,) = collect([str(tmp_path / word)], "", "")
+        assert video.path == str(tmp_path / Path(word).parts[0].replace("?", "1") / "x.mp4")
+
+
+def test_a_link_without_its_target_is_a_video_that_is_missing(tmp_path: Path) -> None:
+    (tmp_path / "a.mp4").touch()
+    (tmp_path / "b.mp4").symlink_to(tmp_path / "not mounted" / "b.mp4")
+    assert [Path(video.path).name for video in collect([str(tmp_path)], "", "")] == ["a.mp4", "b.mp4"]
+    with pytest.raises(VideoError, match=r"b\.mp4 is a link to .*not mounted/b.mp4, which is not there"):
+        probe(tmp_path / "b.mp4")
+
+
+def test_a_profile_with_a_byte_order_mark_is_read(tmp_path: Path) -> None:
+    (tmp_path / "p.toml").write_text('extends = "mini"\n[video]\nnum_frames = 40\n', encoding="utf-8-sig")
+    assert load_profile(str(tmp_path / "p.toml")).video.num_frames == 40
+
+
+def test_judgements_for_a_run_that_cannot_be_written_are_one_sentence(tmp_path: Path) -> None:
+    """A file is in the way here, since whoever runs the tests may be allowed to write everywhere."""
+    (tmp_path / "judge.json").write_text('{"format": "longvideo-bench judgements 1", "answers": []}')
+    (tmp_path / "judgements").touch()
+    with pytest.raises(StoreError, match=r"judgements cannot be kept there \(.*\); copy the run"):
+        keep_judgements(tmp_path / "judge.json", tmp_path)
+
+
+def test_a_gif_without_delays_states_no_rate(tmp_path: Path) -> None:
+    pictures = [Image.new("L", (16, 16), 40 * number) for number in range(4)]
+    for delay, known in ((0, False), (200, True)):
+        pictures[0].save(tmp_path / "a.gif", save_all=True, append_images=pictures[1:], duration=delay)
+        assert probe(tmp_path / "a.gif").fps_known == known
+
+
+def test_rows_may_be_chosen_by_title_and_wide_letters_keep_columns_straight(tmp_path: Path) -> None:
+    store = run(tmp_path, info("a", ["svd", "pan"]), {"svd": 4.0, "pan": 1.0})
+    for prompt in PROMPTS:
+        store.save(record("pan", prompt, 1.0, title="方法1"))
+    assert gather([store], methods="方法1").info.methods == ("pan",)
+    assert text_table([("方法1", "1"), ("abcde", "2")]) == "方法1  1\nabcde  2"
+
+
+def test_a_manifest_of_videos_from_elsewhere_names_one_row_however_often_it_is_scored(tmp_path: Path) -> None:
+    manifest, video = tmp_path / "lists" / "mine.csv", tmp_path / "videos" / "a.mp4"
+    entry = VideoEntry(str(video), "a boat", folder=manifest.parent)
+    (first,) = row_titles([entry])
+    assert row_titles([entry], taken={first: [video]}) == [first]
+    assert row_titles([entry], taken={first: [tmp_path / "videos" / "b.mp4"]}) != [first]

@@ -1,0 +1,163 @@
+"""Prompts that ComfyUI stores in files, and manifest columns that hide models."""
+
+import json
+from pathlib import Path
+
+import av
+import numpy as np
+import pytest
+from PIL import Image, PngImagePlugin
+
+from bench.errors import ConfigError
+from bench.inputs.collection import collect
+from bench.inputs.comfyui import Generation, parse_graph, read_generation
+from tests.support.tiny_grid import call
+
+PROMPTS = ["a red kite", "a tram in the rain", "an otter"]
+
+
+@pytest.fixture(autouse=True)
+def in_empty_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def node(class_type, **inputs):
+    return {"class_type": class_type, "inputs": inputs}
+
+
+def graph(prompt, seed=7):
+    return {
+        "1": node("CLIPTextEncode", text="blurry"),
+        "2": node("CLIPTextEncode", text=prompt),
+        "3": node("KSampler", seed=seed, positive=["2", 0], negative=["1", 0]),
+    }
+
+
+def write_video(path, **tags):
+    Path(path).parent.mkdir(exist_ok=True)
+    with av.open(path, "w", options={"movflags": "use_metadata_tags"} if path.endswith(".mp4") else {}) as container:
+        container.metadata.update(tags)
+        stream = container.add_stream("mpeg4", rate=8, width=16, height=16)
+        for level in (0, 90):
+            container.mux(stream.encode(av.VideoFrame.from_ndarray(np.full((16, 16, 3), level, np.uint8))))
+        container.mux(stream.encode())
+
+
+@pytest.fixture
+def requeued():
+    """Write videos whose counter is not the order of the list, because the first job was queued again."""
+    for counter, line in enumerate((1, 2, 0), start=1):
+        write_video(f"videos/ComfyUI_{counter:05}_.mp4", prompt=json.dumps(graph(PROMPTS[line])))
+
+
+@pytest.mark.parametrize("prompts", [PROMPTS, ""])
+def test_videos_get_the_prompts_that_their_files_store(requeued, prompts):
+    found = {Path(video.path).stem[-2]: video.prompt for video in collect(["videos"], prompts, "")}
+    assert found == {"1": PROMPTS[1], "2": PROMPTS[2], "3": PROMPTS[0]}
+
+
+@pytest.mark.parametrize(
+    ("prompts", "names"), [(PROMPTS, "*"), (PROMPTS[:1], ""), (["snow falls", "a candle", "a boat"], "")]
+)
+def test_a_pairing_that_contradicts_the_files_is_refused(requeued, prompts, names):
+    with pytest.raises(ConfigError, match="the file states that it was generated from"):
+        collect(["videos"], prompts, "", names=names)
+
+
+def test_a_manifest_may_reword_prompts_but_not_swap_them(requeued, capsys):
+    def listed(first, second):
+        Path("m.csv").write_text(
+            f"path,prompt\nvideos/ComfyUI_00001_.mp4,{first}\nvideos/ComfyUI_00002_.mp4,{second}\n"
+        )
+        return collect([], "", "m.csv")
+
+    assert listed("a streetcar", PROMPTS[2])[0].prompt == "a streetcar"
+    assert "state other prompts" in capsys.readouterr().err
+    with pytest.raises(ConfigError, match="the file states"):
+        listed(PROMPTS[2], PROMPTS[1])
+
+
+def test_the_graph_is_found_in_each_output_format():
+    text = json.dumps(graph("an otter"))
+    write_video("v/helper_suite.mp4", comment=json.dumps({"prompt": text}))
+    write_video("v/matroska.mkv", prompt=text)
+    first, second = (Image.new("RGB", (16, 16), (level, 0, 0)) for level in (0, 90))
+    exif = first.getexif()
+    exif[0x0110] = f"prompt:{text}"
+    first.save("v/animated.webp", save_all=True, append_images=[second], exif=exif)
+    chunks = PngImagePlugin.PngInfo()
+    chunks.add(b"comf", b"prompt\0" + text.encode(), after_idat=True)
+    first.save("v/animated.png", save_all=True, append_images=[second], pnginfo=chunks)
+    found = {path.name: read_generation(path) for path in Path("v").iterdir()}
+    assert found == dict.fromkeys(found, Generation("an otter", 7))
+
+
+@pytest.mark.parametrize(
+    ("changes", "expected"),
+    [
+        (
+            {
+                "4": node("WanImageToVideo", positive=["2", 0], negative=["1", 0]),
+                "3": node("KSamplerAdvanced", noise_seed=5, positive=["4", 0], negative=["4", 1]),
+                "5": node("KSamplerAdvanced", add_noise="disable", noise_seed=0, positive=["4", 0], negative=["4", 1]),
+            },
+            Generation("an otter", 5),
+        ),
+        (
+            {"4": node("FluxGuidance", conditioning=["2", 0]), "3": node("BasicGuider", conditioning=["4", 0])},
+            Generation("an otter"),
+        ),
+        (
+            {
+                "2": node("WanVideoTextEncode", positive_prompt=["4", 0], negative_prompt="blurry"),
+                "4": node("PrimitiveStringMultiline", value="a tram"),
+                "3": node("WanVideoSampler", seed=3, text_embeds=["2", 0]),
+            },
+            Generation("a tram", 3),
+        ),
+        ({"2": node("CLIPTextEncode", text=["4", 0]), "4": node("PromptExtender", text="a tram")}, Generation("", 7)),
+        ({"4": node("KSampler", seed=8, positive=["1", 0])}, Generation()),
+        ({"2": node("FluxGuidance", conditioning=["2", 0])}, Generation("", 7)),
+        ({"2": ["no node"], "3": node("KSampler", seed=[[], {}], positive=[{}, None])}, Generation()),
+    ],
+    ids=["two stages", "guider", "constant node", "computed text", "two samplers", "cycle", "malformed"],
+)
+def test_only_an_unambiguous_prompt_is_read(changes, expected):
+    assert parse_graph(graph("an otter") | changes) == expected
+
+
+def manifest(columns, cells):
+    rows = [
+        f"{index}{model}.mp4,{prompt},{cells(index, model)}" for index, prompt in enumerate(PROMPTS) for model in "ab"
+    ]
+    Path("m.csv").write_text("\n".join([f"path,prompt,{columns}", *rows]))
+    return "m.csv"
+
+
+def test_an_unknown_column_that_tells_models_apart_is_named(capsys):
+    collect([], "", manifest("checkpoint,job", lambda index, model: f"wan_{model},j{index}{model}"))
+    warning = capsys.readouterr().err
+    assert "'checkpoint' (wan_a, wan_b)" in warning
+    assert "'job'" not in warning
+
+
+def test_the_column_is_named_if_the_seeds_collide(capsys):
+    assert call("score", manifest("seed,system", lambda index, model: f"0,wan_{model}"), "--dry-run") == 2
+    assert "They differ in 'system'" in capsys.readouterr().err
+
+
+def test_columns_that_describe_the_prompt_give_no_warning(capsys):
+    collect([], "", manifest("category", lambda index, model: f"kind {index}"))
+    assert "warning" not in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("options", [["--dry-run"], []])
+def test_terminal_escape_codes_in_a_prompt_are_dropped_from_tables(capsys, options):
+    write_video("videos/a.mp4")
+    prompt = "\x1b]0;title\x07a \x1b[1;31mred\x1b[0m kite"
+    Path("m.jsonl").write_text(json.dumps({"path": "videos/a.mp4", "prompt": prompt}))
+    assert call("score", "m.jsonl", "--metrics", "flickering", *options) == 0
+    output = capsys.readouterr()
+    for text in (output.out, output.err):
+        assert "a red kite" in text
+        assert "31m" not in text

@@ -1,0 +1,94 @@
+"""Long rows: every record is read once, a page shows some of the videos, and stays as small as it is."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections import Counter
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+import bench.store.records
+from bench import load
+from bench.analysis.leaderboard.preview_selection import MOST, best_middle_worst
+from bench.analysis.leaderboard.report import ReportOptions
+from bench.cli import cli
+from bench.config.prompt import Prompt
+from bench.reporting import write_report
+from bench.store.files import file_digest
+from bench.store.store import Store
+from tests.support.stores import film, info, run
+
+pytestmark = pytest.mark.usefixtures("blank_figures")
+
+ROWS = {"first": 1.0, "second": 2.0}
+
+
+def long_run(folder: Path, prompts: int) -> Store:
+    """Returns a run of two rows whose videos are one small file, the later the worse."""
+    folder.mkdir(exist_ok=True)
+    texts = [Prompt(f"p{number:03}", f"A fox, take {number}") for number in range(prompts)]
+    video = film(folder / "video.mkv", 90)
+    about = {"source": str(video), "video_sha256": file_digest(video), "video_bytes": video.stat().st_size}
+    return run(folder / "run", info("long", tuple(ROWS), prompts=texts), ROWS, **about)
+
+
+@pytest.fixture(scope="module")
+def store(tmp_path_factory: pytest.TempPathFactory) -> Store:
+    return long_run(tmp_path_factory.mktemp("scale"), 2 * MOST)
+
+
+@pytest.fixture(scope="module")
+def page(store: Store) -> Path:
+    return write_report(store)
+
+
+def test_the_best_the_middle_and_the_worst_are_taken() -> None:
+    assert best_middle_worst(list(range(100)), 2) == [0, 1, 49, 50, 98, 99]
+    assert set(best_middle_worst([1, 2, 3], 2)) == {1, 2, 3}
+
+
+def test_a_long_row_shows_some_of_its_videos_and_says_which(page: Path) -> None:
+    text = page.read_text()
+    assert "the 2 best, the 2 middle, the 2 worst by Wobble and those of the first 5 prompts" in text
+    shown = re.findall(r'"key":"first-(p\d+)-24"', text)
+    assert {"p000", "p023", "p047"} <= set(shown)  # the later the worse
+    assert 6 <= len(shown) <= MOST
+
+
+def test_all_videos_are_shown_where_they_are_asked_for(store: Store, tmp_path: Path) -> None:
+    page = write_report(store, folder=tmp_path / "all", options=ReportOptions(all_videos=True))
+    assert page.read_text().count('"key":"first-') == 2 * MOST
+
+
+def test_a_page_does_not_grow_with_its_videos(page: Path, tmp_path: Path) -> None:
+    longer = write_report(long_run(tmp_path, 6 * MOST))
+    assert longer.stat().st_size < 1.2 * page.stat().st_size
+
+
+@pytest.mark.parametrize("command", ["report", "judge", "load"])
+def test_every_record_is_read_once(
+    store: Store, page: Path, command: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    read, opened = bench.store.records.read_bytes, Counter[Path]()
+
+    def counted(path: Path) -> bytes:
+        opened[path] += 1
+        return read(path)
+
+    monkeypatch.setattr(bench.store.records, "read_bytes", counted)
+    if command == "load":
+        load(store.path)
+    else:
+        answers = [{"a": "first-p000-24", "b": "second-p000-24", "answer": "a", "id": "1"}]
+        (tmp_path / "answers.json").write_text(
+            json.dumps({"format": "longvideo-bench judgements 1", "answers": answers})
+        )
+        files = [str(tmp_path / "answers.json")] if command == "judge" else ["--quiet"]
+        result = CliRunner().invoke(cli, [command, *files, "--out", str(store.path)])
+        assert result.exit_code == 0, result.output
+    records = Counter({path: count for path, count in opened.items() if path.parent.parent.name == "cells"})
+    assert len(records) == 4 * MOST
+    assert set(records.values()) == {1}

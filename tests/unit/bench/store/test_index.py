@@ -1,0 +1,112 @@
+"""The index of a run: a command reads only the records and videos that have changed, and all that have."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from bench.errors import CorruptFileError
+from bench.store import index
+from bench.store import store as stores
+from bench.store.records import Record, StoredScore, read_record
+from bench.store.store import Store
+from tests.support.stores import PROMPTS, info, record, run
+
+
+@pytest.fixture(autouse=True)
+def at_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Keeps an index of few files, which were written just now."""
+    monkeypatch.setattr(index, "WORTH_KEEPING", 1)
+    monkeypatch.setattr(index, "SETTLED", -1.0)
+
+
+@pytest.fixture
+def read(monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    """The names of the records that are read."""
+    names = list[str]()
+
+    def noted(path: Path, series: bool) -> Record:
+        names.append(path.stem)
+        return read_record(path, series=series)
+
+    monkeypatch.setattr(index, "read_record", noted)
+    return names
+
+
+@pytest.fixture
+def folder(tmp_path: Path, read: list[str]) -> Path:
+    """Three external videos, and an index that knows them."""
+    store = run(tmp_path / "run", info("a", ["svd"]), {"svd": 4.0}, source="/clips/a.mp4")
+    store.save(record("svd", PROMPTS[1], 5.0, source="/clips/b.mp4"))
+    store.save(record("svd", PROMPTS[2], 6.0, source="/clips/c.mp4"))
+    assert len(list(store.outlines())) == 3
+    store.keep_index()
+    read.clear()
+    return store.path
+
+
+def test_only_what_has_changed_is_read(folder: Path, read: list[str]) -> None:
+    assert [outline.scores["wobble"].value for outline in Store(folder).outlines()] == [4.0, 5.0, 6.0]
+    assert read == []
+    Store(folder).save(record("svd", PROMPTS[1], 7.0, source="/clips/b.mp4"))
+    (folder / "cells/svd/svd-crane-24.json").unlink()
+    assert [outline.scores["wobble"].value for outline in Store(folder).outlines()] == [4.0, 7.0]
+    assert read == ["svd-otter-24"]
+
+
+def test_a_record_that_is_damaged_under_its_old_size_and_time_is_noticed(folder: Path) -> None:
+    path = folder / "cells/svd/svd-otter-24.json"
+    before = path.stat()
+    path.write_bytes(path.read_bytes().replace(b"5.0", b"6.0", 1))
+    os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
+    with pytest.raises(CorruptFileError, match="checksum"):
+        Store(folder).outline(stores.Cell("svd-otter-24", "svd", PROMPTS[1], 0, ""))
+
+
+@pytest.mark.parametrize("damage", [b"", b"\x00" * 40, None])
+def test_without_a_sound_index_all_is_read(folder: Path, read: list[str], damage: bytes | None) -> None:
+    path = folder / ".index"
+    path.write_bytes(path.read_bytes()[:-1] + b"\x00" if damage is None else damage)
+    assert len(list(Store(folder).outlines())) == len(read) == 3
+
+
+@pytest.mark.parametrize("setting", [2**70, "/clips/\udc80.mp4"])
+def test_what_the_index_cannot_hold_costs_nothing(tmp_path: Path, read: list[str], setting: object) -> None:
+    score = StoredScore(1.0, version="1", settings={"seed": setting})
+    store = run(tmp_path / "run", info("a", ["svd"], prompts=PROMPTS[:1]), {"svd": 4.0}, scores={"wobble": score})
+    for _ in range(2):
+        store = Store(store.path)
+        assert [outline.scores["wobble"] for outline in store.outlines()] == [score]
+        store.keep_index()
+    assert len(read) == 2
+
+
+def test_an_index_that_cannot_be_written_costs_nothing(folder: Path) -> None:
+    (folder / ".index").unlink()
+    (folder / ".index").mkdir()
+    store = Store(folder)
+    assert len(list(store.outlines())) == 3
+    store.keep_index()
+
+
+def test_an_unchanged_video_is_hashed_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    video, other = tmp_path / "a.mp4", tmp_path / "b.mp4"
+    video.write_bytes(b"frames")
+    other.write_bytes(b"others")
+    for path in (video, other):
+        os.utime(path, (0, 0))
+    monkeypatch.setattr("bench.store.external_videos.SETTLED", -1.0)
+    found = Store(tmp_path).hash_video(video, None)
+    store = Store(tmp_path)
+    assert store.hash_video(video, None) == found
+    store.keep_index()
+    monkeypatch.setattr(index, "hash_video", lambda path, num_frames: replace(found, content="read"))
+    assert Store(tmp_path).hash_video(video, None) == found
+    assert Store(tmp_path).hash_video(video, 8).content == "read"
+    shutil.copy(other, video)
+    os.utime(video, (0, 0))
+    assert Store(tmp_path).hash_video(video, None).content == "read"

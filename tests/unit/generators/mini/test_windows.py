@@ -1,0 +1,73 @@
+"""Training windows of the miniature: how they are cut, and what conditioning frames are spoilt with."""
+
+from __future__ import annotations
+
+import numpy as np
+import pytest
+import torch
+from torch import Tensor
+
+from generators.mini.latent_dataset import LatentDataset
+from generators.mini.window_samples import (
+    MAX_LATENT_NOISE,
+    NUM_ANCHORS,
+    ConditioningCache,
+    WindowSampler,
+    perturb_latents,
+)
+from generators.streaming_t2v.loading import read_config
+from tests.conftest import REPOSITORY
+
+CONFIG = REPOSITORY / "generators" / "mini" / "streaming_t2v.json"
+
+
+class Text:
+    """Stands for the text encoder: says whether there was a caption."""
+
+    def encode(self, captions: list[str]) -> Tensor:
+        return torch.full((1, 32, 96), float(bool(captions[0])))
+
+
+@pytest.fixture
+def source() -> WindowSampler:
+    """Two clips whose latents and frames say clip and time, 100 per clip."""
+    number = 100 * torch.arange(2)[:, None] + torch.arange(25)[None]
+    latents = number[:, :, None, None, None].expand(-1, -1, 4, 8, 8).half()
+    frames = number[:, :17, None, None, None].expand(-1, -1, 3, 64, 64).to(torch.uint8)
+    library = LatentDataset(latents, ["a", "b"], torch.zeros(2, 96), latents[:, 0], ["a", "b"], 1.0)
+    anchors = torch.arange(2.0 * NUM_ANCHORS).reshape(2, NUM_ANCHORS, 1).expand(-1, -1, 96)
+    views = ConditioningCache(latents[:, :17].float() + 0.5, frames, anchors, torch.full((96,), -1.0))
+    return WindowSampler(library, views, Text(), read_config(CONFIG), dropout=0.3)  # type: ignore[arg-type]
+
+
+def test_windows_are_cut_as_streaming_sees_them(source: WindowSampler) -> None:
+    starts, anchors, dropped = set(), set(), 0
+    for seed in range(200):
+        sample = source.sample(np.random.default_rng(seed))
+        times = sample.latents[0, :, 0, 0]
+        clip, start = divmod(int(times[0]), 100)
+        assert torch.equal(times, times[0] + torch.arange(16))
+        assert torch.equal(((sample.frames[:, 0, 0, 0] + 1) * 127.5).round(), times[:8])
+        assert torch.equal(sample.known[0, :, 0, 0], times[:8] + 0.5)
+        assert bool((sample.text == 0).all()) == bool((sample.anchor == -1).all())
+        if (sample.text == 0).all():
+            dropped += 1
+        else:
+            anchors.add(int(sample.anchor[0]))
+            assert int(sample.anchor[0]) // NUM_ANCHORS == clip
+        starts.add(start)
+    assert starts == set(range(10))
+    assert anchors == set(range(2 * NUM_ANCHORS))
+    assert 35 < dropped < 85
+
+
+def test_conditioning_latents_are_spoilt_within_bounds() -> None:
+    random = torch.Generator().manual_seed(0)
+    latents = torch.randn(17, 4, 8, 8, generator=random)
+    amounts = []
+    for _ in range(50):
+        added = perturb_latents(latents, random) - latents
+        amounts.append(float(added.std()))
+        assert float((added[1:] - added[:-1]).std()) < float(added.std()) * 1.5  # partly the same in all frames
+    assert max(amounts) < 1.5 * MAX_LATENT_NOISE
+    assert np.median(amounts) < MAX_LATENT_NOISE / 2

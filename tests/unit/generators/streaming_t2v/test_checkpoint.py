@@ -1,0 +1,139 @@
+"""Opening released files: hashes, damage, pickles that would run code; conversion of the refiner's names."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+from argparse import Namespace
+from collections import OrderedDict
+from pathlib import Path
+
+import pytest
+import torch
+from diffusers import UNet3DConditionModel
+
+from generators.checkpoints import CheckpointError
+from generators.components.lvdm_keys import convert_lvdm_keys
+from generators.streaming_t2v import checkpoint
+from generators.streaming_t2v.checkpoint import convert_refiner, convert_streaming, map_checkpoint, read_pickle
+from generators.streaming_t2v.loading import read_network
+from generators.streaming_t2v.network import NetworkConfig, StreamingNetwork
+from generators.streaming_t2v.unet import VideoUNetConfig
+from tests.mock_hub.checkpoints import lvdm_name, streaming_network
+
+
+def write(path: Path, state: object) -> Path:
+    torch.save({"state_dict": state}, path)
+    return path
+
+
+def test_tensors_come_back(tmp_path: Path) -> None:
+    file = write(tmp_path / "a.ckpt", OrderedDict(a=torch.arange(3)))
+    digest = hashlib.sha256(file.read_bytes()).hexdigest()
+    assert torch.equal(read_pickle(file, digest.upper())["a"], torch.arange(3))
+
+
+@pytest.mark.parametrize("zipped", [True, False])
+def test_tensors_may_stand_bare(zipped: bool, tmp_path: Path) -> None:
+    torch.save({"a": torch.arange(3)}, tmp_path / "a.pth", _use_new_zipfile_serialization=zipped)
+    assert torch.equal(read_pickle(tmp_path / "a.pth")["a"], torch.arange(3))
+
+
+def test_what_a_trainer_left_in_the_file_is_ignored(tmp_path: Path) -> None:
+    settings = Namespace(folder=Path("runs"), steps=[1, 2])
+    left = {"hyper_parameters": settings, "callbacks": {Path: {"best": 1.0}}, "optimizer_states": [torch.ones(1)]}
+    torch.save({"state_dict": {"a": torch.arange(3)}, **left}, tmp_path / "a.ckpt")
+    assert torch.equal(read_pickle(tmp_path / "a.ckpt")["a"], torch.arange(3))
+
+
+def test_refused_files(tmp_path: Path) -> None:
+    with pytest.raises(CheckpointError, match="does not exist"):
+        read_pickle(tmp_path / "none.ckpt")
+    good = write(tmp_path / "good.ckpt", {"a": torch.zeros(2)})
+    with pytest.raises(CheckpointError, match=r"has SHA-256 .* not 00ff"):
+        read_pickle(good, "00ff")
+    corrupt = tmp_path / "torn.ckpt"
+    corrupt.write_bytes(good.read_bytes()[:-200])
+    with pytest.raises(CheckpointError, match="damaged"):
+        read_pickle(corrupt)
+    (tmp_path / "text.ckpt").write_text("not a checkpoint")
+    with pytest.raises(CheckpointError, match="damaged"):
+        read_pickle(tmp_path / "text.ckpt")
+    torch.save({"weights": {}}, tmp_path / "other.ckpt")
+    with pytest.raises(
+        CheckpointError, match=r"other\.ckpt.*no tensors by name, neither bare nor in an entry state_dict"
+    ):
+        read_pickle(tmp_path / "other.ckpt")
+
+
+class Mischief:
+    def __reduce__(self) -> tuple[object, tuple[str]]:
+        return os.mkdir, ("mischief",)
+
+
+def test_a_pickle_cannot_run_code(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    file = write(tmp_path / "bad.ckpt", {"a": torch.zeros(1), "b": Mischief()})
+    with pytest.raises(CheckpointError, match=r"holds more than tensors \(posix\.mkdir\).*safetensors"):
+        read_pickle(file)
+    assert not (tmp_path / "mischief").exists()
+
+
+def tiny_unet() -> UNet3DConditionModel:
+    return UNet3DConditionModel(
+        down_block_types=("CrossAttnDownBlock3D", "DownBlock3D"), up_block_types=("UpBlock3D", "CrossAttnUpBlock3D"),
+        block_out_channels=(8, 16), layers_per_block=1, norm_num_groups=4, attention_head_dim=4, cross_attention_dim=8,
+    )  # fmt: skip
+
+
+def test_first_names_become_diffusers_names() -> None:
+    own = tiny_unet().state_dict()
+    first = {lvdm_name(key): value for key, value in own.items()}
+    assert len(first) == len(own)
+    first["input_blocks.0.1.proj_in.weight"] = first["input_blocks.0.1.proj_in.weight"][..., None]
+    converted = convert_lvdm_keys(first)
+    assert converted.keys() == own.keys()
+    assert all(torch.equal(converted[key], own[key]) for key in own)
+    with pytest.raises(ValueError, match=r"2 tensors belong to no part .*: ema\.decay, input_blocks\.1\.7\.x"):
+        convert_lvdm_keys(first | {"ema.decay": torch.zeros(1), "input_blocks.1.7.x": torch.zeros(1)})
+
+
+def test_the_refiner_is_converted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    own = tiny_unet().state_dict()
+    file = write(tmp_path / "refiner.pth", {lvdm_name(key): value for key, value in own.items()})
+    monkeypatch.setattr(checkpoint, "refiner_module", tiny_unet)
+    out = convert_refiner(file, tmp_path / "out")
+    again = UNet3DConditionModel.from_pretrained(out / "unet", use_safetensors=True).state_dict()
+    assert all(torch.equal(again[key], own[key]) for key in own)
+
+
+def test_a_misshapen_refiner_is_not_written(tmp_path: Path) -> None:
+    file = write(tmp_path / "refiner.pth", {lvdm_name(key): value for key, value in tiny_unet().state_dict().items()})
+    with pytest.raises(CheckpointError, match=r"missing: .*misshapen: conv_in\.weight \[8, 4, 3, 3\] instead of \[320"):
+        convert_refiner(file, tmp_path / "out")
+    assert not (tmp_path / "out").exists()
+
+
+def test_the_streaming_checkpoint_is_converted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    config = NetworkConfig(
+        unet=VideoUNetConfig(
+            block_out_channels=(8, 16), layers_per_block=1, norm_num_groups=4, attention_head_dim=4,
+            cross_attention_dim=8,
+        ),
+        text_tokens=5, image_tokens=2, image_width=6, anchor_hidden_width=10, merger_head_dim=4, merger_norm_groups=4,
+        frame_encoder_channels=(4, 4),
+    )  # fmt: skip
+    network = StreamingNetwork(config)
+    monkeypatch.setattr(checkpoint, "released_modules", lambda: {"network": StreamingNetwork(config)})
+    file = write(tmp_path / "streaming_t2v.ckpt", streaming_network(network.state_dict()))
+    out = convert_streaming(file, tmp_path / "out")
+    again = read_network(out / "network")
+    own = network.state_dict()
+    assert all(torch.equal(value, own[key]) for key, value in again.state_dict().items())
+
+
+def test_older_names_of_the_autoencoder() -> None:
+    for old, new in (("query.weight", "to_q.weight"), ("proj_attn.bias", "to_out.0.bias")):
+        place = "decoder.mid_block.attentions.0"
+        assert list(map_checkpoint({f"vae.{place}.{old}": torch.zeros(1)})["vae"]) == [f"{place}.{new}"]
+    assert list(map_checkpoint({"vae.quant_conv.bias": torch.zeros(1)})["vae"]) == ["quant_conv.bias"]

@@ -1,0 +1,171 @@
+"""Image-text models in transformers' format as the scorer of texts, on a tiny SigLIP that is made here."""
+
+from __future__ import annotations
+
+import io
+import logging
+import shutil
+import string
+from pathlib import Path
+
+import numpy as np
+import pytest
+import sentencepiece
+import torch
+from transformers import (
+    AutoModel,
+    AutoProcessor,
+    GemmaTokenizer,
+    SiglipConfig,
+    SiglipImageProcessor,
+    SiglipModel,
+    SiglipProcessor,
+    SiglipTokenizer,
+)
+
+import bench
+from bench.cli import main
+from generators.video_files import write_clip
+from metrics import SettingError, WeightsError, score_frames
+from metrics.alignment.clip import ClipScore
+from metrics.api import StyledText
+from metrics.vbench.text import AppearanceStyle
+from tests.support.hub import Hub, hub_of
+from tests.support.small_metrics import CLIP
+
+TOWER = {"hidden_size": 16, "intermediate_size": 24, "num_hidden_layers": 1, "num_attention_heads": 2}
+PROMPT, LENGTH = "a red ball", 12
+
+
+@pytest.fixture(scope="module")
+def siglip(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """A SigLIP with 32 pixels a side, 12 tokens, a scale and a bias of its own."""
+    folder, vocabulary = tmp_path_factory.mktemp("owner") / "siglip", io.BytesIO()
+    folder.mkdir()
+    sentencepiece.SentencePieceTrainer.train(
+        sentence_iterator=iter([PROMPT, "a blue cube falls", "two green discs"] * 9),
+        model_writer=vocabulary, vocab_size=40, hard_vocab_limit=False, pad_id=0, eos_id=1, unk_id=2, bos_id=-1,
+        minloglevel=2,
+    )  # fmt: skip
+    (folder / "spiece.model").write_bytes(vocabulary.getvalue())
+    tokenizer = SiglipTokenizer(str(folder / "spiece.model"), model_max_length=LENGTH)
+    SiglipProcessor(SiglipImageProcessor(size={"height": 32, "width": 32}), tokenizer).save_pretrained(folder)
+    torch.manual_seed(0)
+    text = {**TOWER, "vocab_size": 60, "max_position_embeddings": LENGTH}
+    model = SiglipModel(SiglipConfig(text_config=text, vision_config={**TOWER, "image_size": 32, "patch_size": 8}))
+    for parameter in model.parameters():
+        torch.nn.init.normal_(parameter, std=0.3)
+    model.save_pretrained(folder)
+    return folder
+
+
+def frames(count: int = 20) -> np.ndarray:
+    return np.random.default_rng(0).integers(0, 256, (count, 40, 64, 3), np.uint8)
+
+
+def test_scores_are_those_of_the_models_own_processor(siglip: Path) -> None:
+    score = score_frames(frames(), fps=10, prompt=PROMPT, metrics=[ClipScore(model=str(siglip))])["clip"]
+    model, processor = AutoModel.from_pretrained(siglip).eval(), AutoProcessor.from_pretrained(siglip)
+    for frame, cosine in zip(frames(), score.series["cosine"], strict=True):
+        with torch.inference_mode():
+            own = model(**processor(text=[PROMPT], images=[frame], padding="max_length", return_tensors="pt"))
+        assert cosine == pytest.approx(float(own.image_embeds @ own.text_embeds.T), abs=1e-5)
+    scale, bias = model.logit_scale.detach().exp(), model.logit_bias.detach()
+    logits = scale * torch.tensor(score.series["cosine"]) + bias
+    assert score.parts["probability"] == pytest.approx(float(logits.sigmoid().mean()), abs=1e-5)
+    assert (score.parts["model"], score.parts["preprocess"]) == ("siglip", "own")
+
+
+def test_a_text_beyond_the_models_own_length_is_said_to_be_cut(siglip: Path) -> None:
+    network = ClipScore(model=str(siglip)).features()[0].load()
+    assert [network.text(text)[1] for text in (PROMPT, 9 * PROMPT)] == [False, True]
+
+
+def test_other_metrics_read_the_same_model(siglip: Path) -> None:
+    prompt = StyledText("a red ball, two green discs", "two green discs")
+    assert score_frames(frames(2), 10, prompt, [AppearanceStyle(model=str(siglip))])["appearance_style"].value
+
+
+def test_it_takes_the_place_of_the_weights_that_a_profile_names(siglip: Path) -> None:
+    (feature,) = ClipScore(model=str(siglip), weights=CLIP).features()
+    assert feature.describe() == "siglip"
+    assert type(feature.load()).__name__ == "PretrainedClip"
+
+
+def test_another_preprocessing_than_its_own_is_refused(siglip: Path) -> None:
+    with pytest.raises(SettingError, match="prepares pictures in its own way, not by 'crop'"):
+        ClipScore(model=str(siglip), preprocess="crop")
+
+
+def test_siglip2_gets_its_prompts_in_lowercase(siglip, tmp_path):
+    folder = shutil.copytree(siglip, tmp_path / "siglip2", ignore=shutil.ignore_patterns("*token*", "spiece.model"))
+    tokens = ["<pad>", "<eos>", "<bos>", "<unk>", "<mask>", "▁", *string.ascii_letters]
+    vocabulary = {token: index for index, token in enumerate(tokens)}
+    GemmaTokenizer(vocab=vocabulary, merges=[], do_lower_case=True, padding_side="right").save_pretrained(folder)
+    metric = ClipScore(model=str(folder))
+    values = [score_frames(frames(2), 10, prompt, [metric])["clip"].value for prompt in ("A Ball", "a ball", "a cube")]
+    assert values[0] == values[1] != values[2]
+    # Scores and cached features from before this rule are not reused. Those of other models are.
+    assert metric.resolved() == {"preprocess": "own", "text_case": "lower"}
+    assert metric.features()[0].identity("A Ball").endswith(" lower")
+    assert ClipScore(model=str(siglip)).resolved() == {"preprocess": "own"}
+
+
+def test_score_reports_truncation_and_the_report_has_curves(
+    siglip, tmp_path, capfd, caplog, monkeypatch, blank_figures
+):
+    monkeypatch.setattr(logging.getLogger("transformers"), "propagate", True)
+    folder = shutil.copytree(siglip, tmp_path / "model")
+    write_clip(tmp_path / "a.mp4", frames(48), 8)
+    options = ["--metrics", "clip", "--set", f"metrics.clip.model={folder}", "--out", str(tmp_path / "out")]
+    code, printed = said(capfd, "score", str(tmp_path / "a.mp4"), "--prompts", 9 * PROMPT, *options, "--no-cache")
+    assert code == 0
+    assert f"clip: 1 prompt was truncated to {LENGTH} tokens" in printed
+    assert "indexing errors" not in printed + caplog.text
+    shutil.rmtree(folder)  # The report may be written on another machine.
+    assert "\nclip," in bench.report(tmp_path / "out").with_name("curves.csv").read_text()
+
+
+def said(capsys: pytest.CaptureFixture[str], *words: str) -> tuple[object, str]:
+    code: object = 0
+    try:
+        main([*words])
+    except SystemExit as ended:
+        code = ended.code
+    captured = capsys.readouterr()
+    return code, captured.out + captured.err
+
+
+def test_fetch_brings_a_model_of_the_hub_and_refuses_others_before_their_weights(
+    siglip: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    held = {file.name: file.read_bytes() for file in siglip.iterdir()}
+    hub = Hub(
+        {
+            "owner/siglip": {**held, "pytorch_model.bin": b"pickled", "onnx/model.onnx": b"other"},
+            "owner/vit": {"config.json": b'{"model_type": "vit"}', "model.safetensors": b"large"},
+            "owner/timm": {"config.json": b'{"architecture": "resnet18"}', "model.safetensors": b"large"},
+            "owner/old": {"config.json": held["config.json"], "pytorch_model.bin": b"large"},
+            "owner/open": {"open_clip_config.json": b"{}", "open_clip_model.safetensors": b"large"},
+        }
+    )
+    choose = ("--set", "metrics.clip.model=hub:owner/{}")
+    with hub_of(hub, tmp_path):
+        with pytest.raises(WeightsError, match=r"not on this machine: run `python -m bench fetch clip --set"):
+            ClipScore(model="hub:owner/siglip").begin(PROMPT, 10.0)
+        for name, why in (
+            ("vit", "type 'vit'"),
+            ("timm", "not in transformers' format"),
+            ("old", "no weights in safetensors"),
+            ("open", "holds open_clip_con"),
+        ):
+            code, text = said(capsys, "fetch", "clip", choose[0], choose[1].format(name))
+            assert code != 0
+            assert why in text
+        assert set(hub.sent) == {"config.json"}
+        code, text = said(capsys, "fetch", "clip", choose[0], choose[1].format("siglip"))
+        assert code == 0, text
+        assert set(hub.sent) == set(held)
+        assert ClipScore(model="hub:owner/siglip").begin(PROMPT, 10.0)
+        _, doctor = said(capsys, "doctor", "--profile", "paper", *(word.format("siglip2") for word in choose))
+        assert "no score by clip: no owner/siglip2 on this machine: run `python -m bench fetch clip --set" in doctor

@@ -1,0 +1,109 @@
+"""Networks keep a GPU busy: the CPU does not wait for it in every batch, step or window, but once per video."""
+
+from __future__ import annotations
+
+import json
+from collections import Counter
+from collections.abc import Callable
+from pathlib import Path
+
+import numpy as np
+import torch
+from safetensors.torch import save_file
+
+from baselines.networks.ddim import ddim_sample, respaced_schedule
+from baselines.opensora_plan.continuation import denoise
+from generators.streaming_t2v.method import StreamingT2VRefined
+from metrics.alignment.clip import ClipScore
+from metrics.features.musiq import patch_tokens
+from metrics.features.viclip import Sizes, ViClip
+from metrics.motion.mawe import Mawe
+from metrics.motion.stillness import Stillness
+from metrics.scoring import VideoScorer
+from metrics.vbench.consistency import SubjectConsistency
+from metrics.vbench.dynamic_degree import DynamicDegree
+from metrics.vbench.text import OverallConsistency
+from tests.support.fake_cuda import Dispatch, pretended_gpu
+from tests.support.small_metrics import CLIP, ENCODER, RAFT
+
+
+def added_by_more(gpu: Dispatch, run: Callable[[int], object]) -> Counter[str]:
+    """Returns the waits that three of something have and one has not, once what is kept on the GPU is there."""
+    counts = []
+    for number in (1, 1, 3):
+        gpu.waits.clear()
+        run(number)
+        counts.append(Counter(gpu.waits))
+    return counts[2] - counts[1]
+
+
+def small_viclip(folder: Path) -> str:
+    """Writes weights of ViCLIP in a tiny size, and returns their path."""
+    sizes = {"width": 28, "layers": 1, "heads": 2, "text_width": 8, "text_layers": 1, "text_heads": 2, "features": 12}
+    (folder / "config.json").write_text(json.dumps(sizes))
+    torch.manual_seed(0)
+    save_file(ViClip(Sizes(**sizes)).state_dict(), folder / "viclip.safetensors")
+    return str(folder / "viclip.safetensors")
+
+
+def test_metrics_fetch_their_numbers_at_the_end(tmp_path: Path) -> None:
+    flow = {"flow": "mini", "flow_weights": RAFT, "size": 64, "device": "cuda"}
+    metrics = {
+        "mawe": Mawe(**flow),
+        "stillness": Stillness(**flow),
+        "clip": ClipScore(weights=CLIP, device="cuda"),
+        "subject": SubjectConsistency(weights=ENCODER, device="cuda"),
+        "dynamic": DynamicDegree(flow="mini", flow_weights=RAFT, device="cuda"),
+        "overall": OverallConsistency(small_viclip(tmp_path), device="cuda"),
+    }
+    draw = np.random.default_rng(0)  # frames that come again are not computed again
+
+    def score(batches: int) -> None:
+        scorer = VideoScorer(metrics, "a red disc", 64.0)  # the dynamic degree looks at every eighth frame
+        for _ in range(batches):
+            scorer.update(draw.integers(0, 256, (16, 48, 80, 3), np.uint8))
+        assert scorer.compute()["mawe"].value is not None
+
+    with pretended_gpu() as gpu:
+        assert added_by_more(gpu, score) == Counter()
+
+
+def test_pictures_are_cut_into_patches_on_the_device() -> None:
+    with pretended_gpu() as gpu:
+        pictures = torch.zeros(1, 3, 48, 80, device="cuda")
+        gpu.waits.clear()
+        patch_tokens(pictures)
+        assert gpu.waits == Counter()
+
+
+def test_solvers_send_their_noise_ahead() -> None:
+    latents = torch.zeros(1, 4, 2, 4, 4)
+
+    def ddim(steps: int) -> torch.Tensor:
+        schedule, generator = respaced_schedule(steps + 1), torch.Generator().manual_seed(0)
+        return ddim_sample(lambda x, _: x / 2, latents.to("cuda"), schedule, "epsilon", 1.0, generator)
+
+    with pretended_gpu() as gpu:
+        assert added_by_more(gpu, ddim) == Counter()
+        assert added_by_more(gpu, lambda steps: denoise(lambda x, _: x / 2, latents.to("cuda"), 3 + steps)) == Counter()
+
+
+def test_streaming_t2v_waits_in_no_step_and_no_window() -> None:
+    mini = {"weights": "mini:streaming_t2v", "base_weights": "mini:text_to_video", "image_weights": "mini:svd"}
+    method = StreamingT2VRefined(**mini, refiner_weights="mini:refiner", device="cuda", refiner_dtype="float16")
+    with pretended_gpu() as gpu:
+        stage, refiner = method._stage, method._refiner
+        refiner.canvas_height = refiner.canvas_width = 64
+        state = stage.begin(torch.zeros(16, 3, 64, 64), seed=0)
+
+        def stream(steps: int) -> None:
+            stage.num_inference_steps = steps
+            assert len(list(stage.stream("a red disc", state, new_frames=8 * steps))) == steps
+
+        def refine(steps: int) -> None:
+            refiner.steps = steps
+            assert list(refiner.refine([torch.zeros(3, 64, 64)] * 2 * steps, "a red disc", 64, 64, seed=0))
+
+        assert added_by_more(gpu, stream) == Counter()
+        assert sum(gpu.waits.values()) <= 3  # text and anchor
+        assert added_by_more(gpu, refine) == Counter()

@@ -1,0 +1,198 @@
+"""`degradation`, `stable_time` and `stagnation` on synthetic videos whose faults are known."""
+
+import cv2
+import numpy as np
+import pytest
+
+from metrics.api import AssumedRate
+from metrics.errors import SettingError, WeightsError
+from metrics.features.cache import FeatureCache, KeptFeatures
+from metrics.scoring import VideoScorer
+from metrics.stability import siglip
+from metrics.stability.degradation import Degradation
+from metrics.stability.kinds import parse_kinds
+from metrics.stability.sampling import FrameSampler
+from metrics.stability.severity import find_onset
+from metrics.stability.siglip_changes import load_directions
+from metrics.stability.stable_time import StableTime
+from metrics.stability.stagnation import Stagnation
+from metrics.stability.variants import SIGLIP, pixels_view
+from tests.support.synthetic_scenes import FAULTS, FPS, SIZE, degrade, make_pan, make_still, score_frames
+
+METRICS = (Degradation, StableTime, Stagnation)
+
+
+@pytest.mark.parametrize("kind", FAULTS)
+def test_a_gradual_fault_is_detected_located_and_named(kind):
+    score = score_frames(Degradation(), degrade(make_still(0, 12), kind, 4, 8))
+    assert score.value >= 1.5
+    assert 4 <= score.parts["onset_seconds"] <= 8
+    assert parse_kinds(score.parts["kinds"])[0] == kind
+
+
+@pytest.mark.parametrize("kind", FAULTS)
+def test_a_stronger_fault_scores_higher(kind):
+    values = [score_frames(Degradation(), degrade(make_still(0, 4), kind, 1, 2, a)).value for a in (0, 0.3, 0.6, 1)]
+    assert values[0] == 0
+    assert np.all(np.diff(values) > 0)
+
+
+@pytest.mark.parametrize("grain", [0, 1, 4], ids=["black", "fine noise", "coarse noise"])
+def test_a_sudden_collapse_is_not_mistaken_for_a_new_scene(grain):
+    frames = make_pan(0, 12)
+    generator = np.random.default_rng(0)
+    for frame in frames[64:]:
+        noise = generator.integers(0, 256, (SIZE // max(grain, 1),) * 2 + (3,), np.uint8)
+        frame[:] = cv2.resize(noise, (SIZE, SIZE)) if grain else 0
+    score = score_frames(Degradation(), frames)
+    assert score.value >= 2
+    assert score.parts["onset_seconds"] == 8
+
+
+def test_degradation_is_detected_across_many_cuts():
+    frames = np.concatenate([make_still(seed, 2) for seed in range(8)])
+    assert score_frames(Degradation(), frames).value < 0.5
+    assert score_frames(Degradation(), degrade(frames, "darkening", 4, 12)).value >= 1.5
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_camera_motion_and_a_new_scene_are_not_degradation(seed):
+    score = score_frames(Degradation(), np.concatenate([make_pan(seed, 8), make_pan(seed + 10, 8)]))
+    assert (score.parts["onset_seconds"], score.parts["kinds"]) == (None, "")
+
+
+def test_a_flash_and_a_fade_in_are_not_degradation():
+    frames = make_still(0, 12)
+    frames[48] = 255
+    frames[:8] = frames[:8] * np.linspace(0, 1, 8, endpoint=False)[:, None, None, None]
+    assert score_frames(Degradation(), frames).value < 0.1
+
+
+def test_a_brief_disturbance_does_not_set_the_onset_of_a_later_failure():
+    severity = [0, 2, 0, 0, 0, 1.3, 2, 2, 3, 3]
+    assert find_onset({"frame": list(range(0, 40, 4)), "severity": severity}) == 20
+
+
+def test_stable_time_is_the_onset_or_the_capped_length():
+    clean = make_still(0, 10)
+    faulty = degrade(clean, "darkening", 4, 6)
+    held, failed = score_frames(StableTime(), clean), score_frames(StableTime(), faulty)
+    assert (held.value, held.parts["capped"]) == (10, True)
+    assert (failed.value, failed.parts["capped"]) == (score_frames(Degradation(), faulty).parts["onset_seconds"], False)
+    assert StableTime().window(failed.series, 0, 24) == 3
+
+
+def test_stagnation_starts_where_the_camera_stops_although_noise_moves():
+    moving = make_pan(0, 10)
+    frames = degrade(np.concatenate([moving, moving[-1:].repeat(80, axis=0)]), "noise", -2, -1, amount=0.5)
+    score = score_frames(Stagnation(), frames)
+    assert score.value == pytest.approx(50, abs=6)
+    assert score.parts["onset_seconds"] == pytest.approx(10, abs=1)
+    assert Stagnation().window(score.series, 0, 64) < 5
+    assert Stagnation().window(score.series, 96, 160) > 95
+
+
+def test_stagnation_has_an_onset_only_for_a_long_segment_at_the_end():
+    moving = make_pan(0, 24)
+    short_stop = np.concatenate([moving, moving[-1:].repeat(56, axis=0)])
+    late_start = np.concatenate([moving[:1].repeat(160, axis=0), moving[:64]])
+    for frames in (moving, short_stop, late_start):
+        assert score_frames(Stagnation(), frames).parts["onset_seconds"] is None
+    assert score_frames(Stagnation(), np.zeros_like(moving)).parts["onset_seconds"] == 0
+
+
+@pytest.mark.parametrize("metric", METRICS)
+@pytest.mark.parametrize("count", [2, 3, 5, 9, 13, 40])
+def test_chunking_does_not_matter_and_the_whole_window_is_the_score(metric, count):
+    frames = degrade(make_pan(0, 5), "darkening", 0, 1)[:count]
+    score = score_frames(metric(), frames)
+    assert score == score_frames(metric(), frames, chunk=1)
+    assert score.value == metric().window(score.series, 0, count)
+    assert np.isfinite(score.value)
+    assert metric().window(score.series, 1, 2) is not None
+    assert metric().window(score.series, 1, 1) is None
+
+
+@pytest.mark.parametrize("metric", METRICS)
+def test_a_single_frame_has_a_reason_and_no_value(metric):
+    score = score_frames(metric(), make_still(0, 1)[:1])
+    assert score.value is None
+    assert "two frames" in score.reason
+
+
+def test_without_a_frame_rate_nothing_is_reported_in_seconds():
+    frames = degrade(make_still(0, 10), "darkening", 4, 6)
+    degradation, stable_time, stagnation = (score_frames(metric(), frames, AssumedRate(FPS)) for metric in METRICS)
+    assert degradation.parts["onset_frame"] is not None
+    assert degradation.parts["onset_seconds"] is None
+    assert stable_time.value is stagnation.value is None
+    assert "--fps" in stable_time.reason
+
+
+@pytest.mark.parametrize(("fps", "expected"), [(0.5, [0, 1, 2]), (5.0, [0, 3, 5]), (29.97, [0, 15, 30])])
+def test_samples_follow_time_and_never_repeat_a_frame(fps, expected):
+    sampler = FrameSampler(fps, 4)
+    sampler.push(np.zeros((40, 4, 4, 3), np.uint8))
+    assert sampler.indices[:3] == expected
+
+
+def test_cached_features_are_not_reused_at_another_frame_rate(tmp_path):
+    metrics = {"stagnation": Stagnation()}
+    scorer = VideoScorer(metrics, "", FPS)
+    scorer.update(make_still(0, 2))
+    scorer.compute()
+    kept = KeptFeatures(FeatureCache(tmp_path), "video", "")
+    kept.keep(scorer.tables, {})
+    assert kept.find(metrics, FPS).keys() == scorer.tables.keys()
+    assert kept.find(metrics, 2 * FPS) == {}
+
+
+@pytest.fixture
+def encoder_calls(monkeypatch):
+    """Replace SigLIP with an encoder to which an image looks degraded if its top left pixel is white."""
+    calls = {"loads": 0, "images": 0}
+    degraded = load_directions().mean(axis=0)
+    neutral = np.random.default_rng(0).normal(0, 768**-0.5, 768)
+
+    def encode(images):
+        calls["images"] += len(images)
+        return np.array([neutral + (image[0, 0, 0] == 255) * degraded for image in images], np.float32)
+
+    def load(model, device):
+        calls["loads"] += 1
+        return encode
+
+    monkeypatch.setattr(siglip, "load_encoder", load)
+    return calls
+
+
+def test_siglip_runs_once_for_both_metrics_and_stores_the_pixels_result(encoder_calls):
+    frames = make_still(0, 12)
+    frames[48:, :2, :2] = 255
+    scorer = VideoScorer({"degradation": Degradation(SIGLIP), "stable_time": StableTime(SIGLIP)}, "", FPS)
+    scorer.update(frames)
+    scores = scorer.compute()
+    assert encoder_calls == {"loads": 1, "images": 8}  # at 0, 1, 2, 4, 6, 8, 10 and 11.5 s
+    assert scores["degradation"].parts["variant"] == SIGLIP
+    assert 4 < scores["stable_time"].value == scores["degradation"].parts["onset_seconds"] <= 6
+    assert pixels_view(scores["degradation"]) == score_frames(Degradation(), frames)
+    assert pixels_view(scores["stable_time"]) == score_frames(StableTime(), frames)
+    assert scores["stable_time"].parts["pixels_capped"]
+
+
+def test_siglip_is_loaded_once_for_videos_of_any_rate_and_length(encoder_calls):
+    metric = Degradation(SIGLIP)
+    for fps, count in ((8.0, 2), (16.0, 9), (24.0, 40)):
+        assert score_frames(metric, make_still(0, 5)[:count], fps).value == 0
+    assert encoder_calls["loads"] == 1
+
+
+def test_another_model_is_rejected(tmp_path):
+    with pytest.raises(SettingError, match="Unknown degradation model"):
+        Degradation("hub:openai/clip-vit-base-patch32")
+    with pytest.raises(WeightsError, match="fetch degradation"):
+        Degradation(str(tmp_path)).begin("", FPS)
+    (tmp_path / "config.json").write_text("{}")
+    (tmp_path / "model.safetensors").write_bytes(b"other weights")
+    with pytest.raises(WeightsError, match="is not the SigLIP checkpoint"):
+        Degradation(str(tmp_path)).begin("", FPS)

@@ -1,0 +1,54 @@
+"""Totals of columns: VBench's, with missing dimensions named, and those of other papers."""
+
+import pytest
+
+from metrics.aggregation.totals import Formula, totals
+from metrics.vbench.totals import DIMENSIONS, LONG, SEMANTIC, weighted
+from tests.support.vbench_totals import final_scores
+
+ENDS = {name: high for name, (_, high) in DIMENSIONS.items()}
+
+
+def test_a_dimension_at_its_highest_value_counts_as_one():
+    assert {name: total.value for name, total in final_scores(ENDS).items()} == {
+        "quality": pytest.approx(1),
+        "semantic": pytest.approx(1),
+        "total": pytest.approx(1),
+    }
+
+
+def test_percent_and_fractions_give_the_same_total():
+    percent = {name: 90 * high for name, high in ENDS.items()}
+    fractions = {name: 0.9 * high for name, high in ENDS.items()}
+    assert final_scores(percent, full=100)["total"].value == pytest.approx(100 * final_scores(fractions)["total"].value)
+
+
+def test_a_missing_dimension_leaves_no_total_and_is_named():
+    scores = {**ENDS, "color": None}
+    found = final_scores(scores)
+    assert found["quality"].value == pytest.approx(1)
+    assert (found["semantic"].value, found["semantic"].missing) == (None, ("color",))
+    assert (found["total"].value, found["total"].missing) == (None, ("color",))
+    only_quality = {name: value for name, value in ENDS.items() if name not in SEMANTIC}
+    assert final_scores(only_quality)["total"].missing == SEMANTIC
+
+
+def test_the_total_of_six_dimensions():
+    printed = dict(zip(LONG, (96.43, 96.59, 98.91, 39.86, 50.76, 58.65), strict=True))
+    total = weighted("total", LONG, 100)
+    assert round(totals(printed, [total])["total"].value, 2) == 75.94  # arXiv:2512.04678, Table 2, SkyReels-V2
+    assert totals({**printed, "motion_smoothness": None}, [total])["total"].missing == ("motion_smoothness",)
+
+
+def test_a_total_that_is_given_is_what_later_ones_build_on():
+    formulas = [
+        Formula("consistency", {"subject": 1, "background": 1}),
+        Formula("total", {"consistency": 1, "clip": 1}),
+    ]
+    found = totals({"subject": 90.0, "background": 80.0, "consistency": 95.0, "clip": 25.0}, formulas)
+    assert (found["consistency"].value, found["total"].value) == (85.0, 60.0)
+
+
+def test_steps_are_whole_and_bounded():
+    steps = Formula("score", {"rate": 1 / 3.2}, divisor=1, steps=(1, 10))
+    assert [totals({"rate": rate}, [steps])["score"].value for rate in (0.5, 19.5, 60.0)] == [1, 7, 10]

@@ -1,0 +1,78 @@
+"""The pages are true: links lead somewhere, files are there, commands and options exist."""
+
+import ast
+import importlib.util
+import re
+import shlex
+from pathlib import Path
+
+import click
+import pytest
+
+from bench.cli import cli
+from tests.conftest import REPOSITORY
+
+PAGES = [
+    REPOSITORY / "README.md",
+    REPOSITORY / "CONTRIBUTING.md",
+    REPOSITORY / "prompts/README.md",
+    *sorted(REPOSITORY.glob("docs/**/*.md")),
+]
+CODE = re.compile(r"^```(\w*)\n(.*?)^```", re.MULTILINE | re.DOTALL)
+COMMAND = re.compile(r"python -m ((?:bench|baselines|generators|metrics)[\w.]*)((?:'[^'\n]*'|[^`'\n|;&#…])*)")
+FILE = re.compile(r"`((?:bench|baselines|generators|metrics|prompts|tests)/[\w/.-]+)")
+BUILT = "generators/mini/cache"
+"""Where trainings leave their files."""
+
+
+def anchors(page: Path) -> set[str]:
+    """Returns the anchors that GitHub gives the headings of a page."""
+    headings = re.findall(r"^#+ (.+)$", CODE.sub("", page.read_text(encoding="utf-8")), re.MULTILINE)
+    return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in headings}
+
+
+def unknown_words(module: str, words: list[str]) -> list[str]:
+    """Returns what a command line says that the command does not know."""
+    if module == "bench" and words:
+        command = cli.commands.get(words[0])
+        if command is None:
+            return words[:1]
+        try:
+            command.make_parser(click.Context(command)).parse_args(words[1:])
+        except click.UsageError as error:
+            return [str(error)]
+        return []
+    found = importlib.util.find_spec(module)
+    if found is None or found.origin is None:
+        return [module]
+    source = Path(found.origin).read_text(encoding="utf-8")
+    if "from generators.mini.train import" in source:
+        source += (REPOSITORY / "generators/mini/train.py").read_text(encoding="utf-8")
+    return [word for word in words if word.startswith("--") and f'"{word}"' not in source]
+
+
+@pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.relative_to(REPOSITORY)))
+def test_page(page: Path) -> None:
+    text = page.read_text(encoding="utf-8")
+    wrong = []
+    for target in re.findall(r"\]\(([^)\s]+)\)", CODE.sub("", text)):
+        path, _, anchor = target.partition("#")
+        there = (page.parent / path) if path else page
+        if "://" not in target and not (there.exists() and (not anchor or anchor in anchors(there))):
+            wrong.append(target)
+    wrong += [file for file in FILE.findall(text) if not (REPOSITORY / file).exists() and not file.startswith(BUILT)]
+    for module, line in COMMAND.findall(text.replace("\\\n", " ")):
+        wrong += unknown_words(module, shlex.split(re.sub(r"\[[A-Z]+\]", "", line)))
+    wrong += re.findall(r"pip install longvideo-bench.*", text)  # no index has it: extras find the installed one
+    for language, code in CODE.findall(text):
+        wrong += ["sbatch refuses a script without #!"] if "#SBATCH" in code and not code.startswith("#!/") else []
+        for node in ast.walk(ast.parse(code)) if language == "python" else ():
+            if isinstance(node, ast.ImportFrom):
+                module = importlib.import_module(str(node.module))
+                wrong += [f"{node.module}.{name.name}" for name in node.names if not hasattr(module, name.name)]
+    assert wrong == []
+
+
+def test_readme_has_one_line_that_runs_the_tests() -> None:
+    text = (REPOSITORY / "README.md").read_text(encoding="utf-8")
+    assert len(re.findall(r"^python3 -m venv .*bin/tox$", text, re.MULTILINE)) == 1  # .ci/run runs it
