@@ -120,6 +120,6 @@ def drift_markdown(report: Report) -> str:
 
 
 def shown_mean(summary: Summary | None, row: TableRow, unit: str = "") -> str:
-    """Returns a mean of a row with what stands beside it; `unit` as for `bench.reporting.tables.formatting.shown_value`."""
+    """Returns a mean of a row with what stands beside it; `unit` as for `formatting.shown_value`."""
     cell = tables.mean_cell(summary or NO_SUMMARY, row.ok, unit)
     return f"{cell.number} {cell.beside}".strip()

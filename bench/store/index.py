@@ -79,7 +79,7 @@ class Index:
         return known[1]
 
     def hash_video(self, path: Path, num_frames: int | None) -> HashedFiles:
-        """Returns what `bench.store.external_videos.hash_video` does, and reads the video only if its files have changed."""
+        """Returns what `hash_video` does, and reads the video only if its files have changed."""
         name, marks = f"{num_frames} {path}", marks_of(path)
         known = self._content.videos.get(name)
         if known is None or not marks or known.marks != marks:

@@ -222,7 +222,7 @@ class Store:
                     yield record
 
     def hash_video(self, path: Path, num_frames: int | None) -> HashedFiles:
-        """Returns what `bench.store.external_videos.hash_video` does; a video that has not changed is not read again."""
+        """Returns what `hash_video` does; a video that has not changed is not read again."""
         return self._index.hash_video(path, num_frames)
 
     def keep_index(self) -> None:

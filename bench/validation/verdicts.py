@@ -54,7 +54,7 @@ class Answer(NamedTuple):
 
 
 def answers(doses: pd.DataFrame) -> pd.DataFrame:
-    """Returns the `Answer` of every reading to every fault, from the rows of `bench.validation.severity_sweep.dose_rows`."""
+    """Returns the `Answer` of every reading to every fault, from the rows of `dose_rows`."""
     rows = []
     for name in (name for name in READINGS if name in set(doses.reading)):
         for fault, own in doses[doses.reading == name].groupby("fault", sort=False):

@@ -56,7 +56,7 @@ class Guess(NamedTuple):
 
 
 def guess_boundaries(signals: Mapping[str, NDArray[np.float64]], floors: Mapping[str, float]) -> Guess | None:
-    """Returns the most likely boundaries by `metrics.continuity.seams.pair_signals`, or None where nothing stands out."""
+    """Returns the most likely boundaries by `seams.pair_signals`, or None where nothing stands out."""
     num_frames = 1 + min(len(signal) for signal in signals.values())
     if num_frames < 3 * SHORTEST_CHUNK:
         return None

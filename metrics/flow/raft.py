@@ -169,7 +169,7 @@ def released(network: str) -> WeightsEnum:
 
 
 def load_released_raft(network: str, weights: str = "") -> RAFT:
-    """Returns a released RAFT in evaluation mode; arguments as for `released` and `metrics.runtime.weights.released_file`."""
+    """Returns a released RAFT in evaluation mode; arguments as for `released` and `released_file`."""
     release = RELEASES[network]
     fetch = f"run `python -m bench fetch {release.metric}` where there is a network, or " if release.metric else ""
     advice = (

@@ -11,6 +11,9 @@ from pathlib import Path
 import numpy as np
 import torch
 from bench.stats import paired_test, prompts_needed
+from metrics.clip import ClipScore
+from metrics.seams import Seams
+from metrics.stillness import Stillness
 
 from baselines.seine import Seine
 from generators import weights
@@ -19,10 +22,7 @@ from generators.streaming_t2v.network import NetworkConfig, StreamingNetwork
 from generators.streaming_t2v.sdedit import FrameNoise
 from generators.streaming_t2v.unet import VideoUNetConfig, video_unet
 from metrics import curves, decoding, drift, helios, mawe
-from metrics.clip import ClipScore
 from metrics.flow import DisFlow
-from metrics.seams import Seams
-from metrics.stillness import Stillness
 from metrics.vbench import scale, totals
 
 

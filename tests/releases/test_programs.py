@@ -14,13 +14,14 @@ from typing import Any, NoReturn
 
 import numpy as np
 import pytest
+from bench.grid.grid import plan
+from tests.unit.test_documents import unknown_words
 
 from baselines.autoregressive import autoregress
 from baselines.svd import Svd
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.errors import PluginError
-from bench.grid.grid import plan
 from generators.api import Request, Start
 from generators.pipelines import encode_penultimate
 from generators.weights import resolve_weights
@@ -28,7 +29,6 @@ from metrics import Score, TrackReader, score_frames
 from metrics._compat.table import NameTable
 from tests.conftest import REPOSITORY
 from tests.releases.test_releases import HERE
-from tests.unit.test_documents import unknown_words
 
 pytestmark = pytest.mark.filterwarnings("ignore:.* is deprecated; use :DeprecationWarning")
 

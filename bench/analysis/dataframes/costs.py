@@ -31,7 +31,7 @@ LIVE_COSTS = {
     "start_delay": "plays through after, s",
     "prompt_latency": "new text shows after, s",
 }
-"""Head of the columns that say whether a video can be watched while it is made; see `bench.analysis.dataframes.latency`."""
+"""Head of the columns that say whether a video can be watched while it is made; see `latency`."""
 
 COSTS = {**MAKING_COSTS, **LIVE_COSTS}
 """Head of every cost column, in the order of the table."""
