@@ -37,11 +37,11 @@ Words = str | Sequence[str]
 @contextmanager
 def _called_from_python() -> Iterator[None]:
     """Returns a context for one call: our packages are not hidden by the caller's files, and nothing is downloaded."""
-    from bench.config.environment import offline, refuse_hidden_packages
+    from bench.config.environment import offline, reject_shadowed_packages
     from bench.errors import require_supported_platform
 
     require_supported_platform()
-    refuse_hidden_packages()
+    reject_shadowed_packages()
     with offline():
         yield
 
@@ -352,11 +352,11 @@ def load(*folders: str | Path, methods: Words = "") -> Scores:
 
 def _scores_of(store: Store, summary: RunSummary) -> Scores:
     """Says why anything failed, and returns the scores of a folder."""
-    from bench._system.console import say
+    from bench._system.console import log_message
     from bench.analysis.scores import load_scores
 
     for line in summary.remarks():
-        say(line)
+        log_message(line)
     return load_scores([str(store)])
 
 
@@ -379,17 +379,17 @@ def _texts(paths: Sequence[str | Path]) -> list[str]:
 
 
 def _words(names: Words) -> list[str]:
-    from bench._system.console import words
+    from bench._system.console import split_commas
 
-    return words(names) if isinstance(names, str) else [*names]
+    return split_commas(names) if isinstance(names, str) else [*names]
 
 
 def _overrides(settings: Mapping[str, object] | None, executor: str) -> list[str]:
     """Returns settings as overrides of the profile."""
-    from bench.config.profile import override
+    from bench.config.profile import format_override
 
     chosen = {**(settings or {}), **({"run.executor": executor} if executor else {})}
-    return [override(key, value) for key, value in chosen.items()]
+    return [format_override(key, value) for key, value in chosen.items()]
 
 
 __all__ = ["Monitor", "compare", "load", "report", "run", "score"]

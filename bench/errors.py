@@ -26,31 +26,31 @@ from types import FrameType
 from typing import ClassVar
 
 __all__ = [
-    "LONGEST",
-    "LONGEST_TRACE",
-    "PASSING",
+    "MAX_MESSAGE_LENGTH",
+    "MAX_TRACEBACK_LENGTH",
+    "TRANSIENT_ERRNOS",
     "BenchError",
     "ConfigError",
     "CorruptFileError",
-    "Interruption",
+    "InterruptHandler",
     "MethodFailure",
     "MetricFailure",
-    "PassingError",
     "PluginError",
     "StoreError",
+    "TransientStorageError",
+    "format_traceback",
     "interruptible",
-    "raise_if_passing",
+    "raise_if_transient",
     "require_supported_platform",
-    "sanitized",
+    "sanitize",
     "storage_errors",
-    "traceback_of",
     "wrap_errors",
 ]
 
-LONGEST = 2000
+MAX_MESSAGE_LENGTH = 2000
 """Characters kept of the text of a foreign error."""
 
-LONGEST_TRACE = 20000
+MAX_TRACEBACK_LENGTH = 20000
 """Characters kept of its traceback, from the end, where the author's own lines are."""
 
 _ROOT = Path(__file__).parents[1]
@@ -77,7 +77,7 @@ _OF_DISKS = (errno.EIO, errno.ESTALE, errno.EAGAIN, errno.EBUSY, *_LINUX_ONLY)
 _OF_LIMITS = (errno.EMFILE, errno.ENFILE, errno.ENOMEM)
 _OF_LINKS = (errno.ETIMEDOUT, errno.ENOTCONN, errno.ECONNRESET, errno.ENETDOWN, errno.ENETUNREACH, errno.EHOSTUNREACH)
 
-PASSING = frozenset(_OF_DISKS + _OF_LIMITS + _OF_LINKS)
+TRANSIENT_ERRNOS = frozenset(_OF_DISKS + _OF_LIMITS + _OF_LINKS)
 """Errors of the system that may be over soon; nobody has to do anything about them."""
 
 
@@ -105,7 +105,7 @@ class StoreError(BenchError):
     exit_code = 4
 
 
-class PassingError(StoreError):
+class TransientStorageError(StoreError):
     """The storage failed at this moment: it says nothing about the file, and the next try may succeed."""
 
 
@@ -127,7 +127,7 @@ def require_supported_platform() -> None:
         raise ConfigError("native Windows is not supported: run longvideo-bench in WSL (`wsl --install`)")
 
 
-class Interruption:
+class InterruptHandler:
     """A handler of Ctrl-C that remembers having been called: an interrupt that nobody sent is some plugin's error."""
 
     def __init__(self) -> None:
@@ -145,7 +145,7 @@ def interruptible() -> Iterator[None]:
     if threading.current_thread() is not threading.main_thread():
         yield
         return
-    watch = Interruption()
+    watch = InterruptHandler()
     before = signal.signal(signal.SIGINT, watch)
     try:
         yield
@@ -163,7 +163,7 @@ def wrap_errors(error: type[BenchError], who: str, passing: tuple[type[Exception
     and what the storage has caused comes out as PassingError. `who` names the code that runs, and classes in `passing`
     go through untouched.
     """
-    known: tuple[type[BaseException], ...] = (error, PassingError, *passing)
+    known: tuple[type[BaseException], ...] = (error, TransientStorageError, *passing)
     try:
         yield
     except known:
@@ -174,19 +174,19 @@ def wrap_errors(error: type[BenchError], who: str, passing: tuple[type[Exception
         from metrics.errors import left_out  # here: a `metrics.py` of the caller's may hide the package, and is named
 
         sentence = f"{who} {left_out(cause) or f'raised {_named(cause)}{_place(cause)}'}"
-        raise_if_passing(cause, sentence)
+        raise_if_transient(cause, sentence)
         raise error(sentence) from cause
 
 
-def raise_if_passing(error: BaseException, sentence: str = "") -> None:
+def raise_if_transient(error: BaseException, sentence: str = "") -> None:
     """Raises PassingError in place of an error that the storage has caused.
 
     Libraries raise errors of their own where a file of theirs cannot be read; the system's stands behind them.
     """
     cause: BaseException | None = error
     while cause is not None:
-        if isinstance(cause, PassingError) or (isinstance(cause, OSError) and cause.errno in PASSING):
-            raise PassingError(sentence or str(error)) from cause
+        if isinstance(cause, TransientStorageError) or (isinstance(cause, OSError) and cause.errno in TRANSIENT_ERRNOS):
+            raise TransientStorageError(sentence or str(error)) from cause
         cause = cause.__cause__ or (None if cause.__suppress_context__ else cause.__context__)
 
 
@@ -197,15 +197,15 @@ def storage_errors() -> Iterator[None]:
         yield
     except OSError as error:
         where = f"{error.filename}: " if error.filename else ""
-        raise_if_passing(error, f"{where}{error.strerror}; give the same command again once that is over")
+        raise_if_transient(error, f"{where}{error.strerror}; give the same command again once that is over")
         raise
 
 
-def sanitized(text: str) -> str:
+def sanitize(text: str) -> str:
     """Returns text that every file and terminal can hold: no half characters, no control characters, not too long."""
     whole = text.encode("utf-8", "backslashreplace").decode()
-    shown = "".join(c if c.isprintable() or c in "\n\t" else repr(c)[1:-1] for c in whole[: LONGEST + 1])
-    return shown if len(whole) <= LONGEST else f"{shown[:LONGEST]} … ({len(text)} characters)"
+    shown = "".join(c if c.isprintable() or c in "\n\t" else repr(c)[1:-1] for c in whole[: MAX_MESSAGE_LENGTH + 1])
+    return shown if len(whole) <= MAX_MESSAGE_LENGTH else f"{shown[:MAX_MESSAGE_LENGTH]} … ({len(text)} characters)"
 
 
 def _named(cause: BaseException) -> str:
@@ -213,7 +213,7 @@ def _named(cause: BaseException) -> str:
     lines = traceback.format_exception_only(cause)
     line = lines[-1] if isinstance(cause, SyntaxError) else lines[0]
     text = line.partition(": ")[2].strip()
-    return f"{type(cause).__name__}: {sanitized(text)}"
+    return f"{type(cause).__name__}: {sanitize(text)}"
 
 
 def _end_if_interrupted(cause: BaseException | None = None) -> None:
@@ -221,18 +221,18 @@ def _end_if_interrupted(cause: BaseException | None = None) -> None:
     if threading.current_thread() is not threading.main_thread():
         return
     watch = signal.getsignal(signal.SIGINT)
-    if watch.seen if isinstance(watch, Interruption) else isinstance(cause, KeyboardInterrupt):
+    if watch.seen if isinstance(watch, InterruptHandler) else isinstance(cause, KeyboardInterrupt):
         raise KeyboardInterrupt from cause
 
 
-def traceback_of(error: BaseException) -> str:
+def format_traceback(error: BaseException) -> str:
     """Returns the traceback of what lies behind an error of ours, as Python prints it; empty where nothing does."""
     cause = error.__cause__
     if cause is None:
         return ""
     frames = "".join(traceback.format_list(traceback.extract_tb(cause.__traceback__)))
     text = f"Traceback (most recent call last):\n{frames}{_named(cause)}\n"
-    return text[-LONGEST_TRACE:].encode("utf-8", "backslashreplace").decode()
+    return text[-MAX_TRACEBACK_LENGTH:].encode("utf-8", "backslashreplace").decode()
 
 
 def _place(cause: BaseException) -> str:
@@ -242,8 +242,8 @@ def _place(cause: BaseException) -> str:
     Python names. Empty where there is no frame of others.
     """
     if isinstance(cause, SyntaxError) and cause.filename and not cause.filename.startswith(_HARNESS):
-        return f" ({sanitized(Path(cause.filename).name)}, line {cause.lineno})"
+        return f" ({sanitize(Path(cause.filename).name)}, line {cause.lineno})"
     frames = [f for f in traceback.extract_tb(cause.__traceback__) if not f.filename.startswith(_HARNESS)]
     packaged = [frame for frame in frames if frame.filename.startswith(_PACKAGES)]
     own = [f for f in frames if not f.filename.startswith((*_STANDARD, *_PACKAGES))] or packaged[:1]
-    return f" ({sanitized(Path(own[-1].filename).name)}, line {own[-1].lineno})" if own else ""
+    return f" ({sanitize(Path(own[-1].filename).name)}, line {own[-1].lineno})" if own else ""

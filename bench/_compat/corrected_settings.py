@@ -10,9 +10,9 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Any
 
-from bench._system.console import printable
+from bench._system.console import escape_text
 from bench.config.profile import Settings
-from bench.config.provenance import release
+from bench.config.provenance import current_release
 from bench.planning.grid import Grid
 from bench.store.store import Store
 
@@ -65,7 +65,7 @@ def revert_corrections(method: str, settings: Settings) -> dict[str, Any]:
 def explain_regenerated_videos(grid: Grid, store: Store) -> Iterator[str]:
     """Yield a note for each method whose finished videos from an earlier release no longer match its settings."""
     run = store.known()
-    if run is None or run.release == release():
+    if run is None or run.release == current_release():
         return
     changes = {
         method: described
@@ -78,7 +78,7 @@ def explain_regenerated_videos(grid: Grid, store: Store) -> Iterator[str]:
     finished = {(one.method, one.seed, one.prompt.text) for one in store.outlines() if one.status == "ok"}
     for method, count in sorted(Counter(method for method, _, _ in missing & finished).items()):
         if method in changes:
-            yield printable(
+            yield escape_text(
                 f"{count} finished {'video' if count == 1 else 'videos'} of {grid.titles[method]} from an earlier "
                 f"release will be generated again because these settings changed: {'; '.join(changes[method])}. "
                 f"To keep the videos, restore the old values with --set methods.{method}.NAME=VALUE."

@@ -14,7 +14,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
-from bench._system.console import one_line
+from bench._system.console import to_one_line
 from bench.config.prompt import Prompt
 from bench.errors import StoreError
 from bench.store.external_videos import size_on_disk
@@ -82,7 +82,7 @@ def _records(folder: Path) -> Iterator[Record]:
     names: dict[str, str] = {}
     for path, result in sorted(scored.items(), key=lambda item: str(item[1]["job"]["path"])):
         job = result["job"]
-        title = one_line(job["method"]) or one_line(Path(job["path"]).parent.name) or "videos"
+        title = to_one_line(job["method"]) or to_one_line(Path(job["path"]).parent.name) or "videos"
         name = names.setdefault(title, _free_name(title, names.values()))
         seed = int(job["seed"]) if job["seed"].isdecimal() else 0
         while (name, job["prompt"], seed) in taken:

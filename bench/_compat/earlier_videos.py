@@ -18,9 +18,9 @@ from dataclasses import replace
 from typing import Any
 
 from bench._compat.corrected_settings import SAME_FRAMES, explain_regenerated_videos, revert_corrections
-from bench.config.catalog import CLASS, Catalog
+from bench.config.catalog import CLASS_KEY, Catalog
 from bench.config.profile import Settings
-from bench.config.settings import identity, keyed_settings
+from bench.config.settings import cache_key_settings, drop_added_defaults
 from bench.errors import CorruptFileError
 from bench.planning.grid import FIRST_CHUNK, Grid, first_chunk_class, run_name, video_keys
 from bench.store.cell import Cell
@@ -98,8 +98,8 @@ def _flat(settings: Settings) -> Iterator[tuple[str, Any]]:
 
 def default_folder(grid: Grid, catalog: Catalog) -> str:
     """Return the default output directory, or the one that an earlier release chose if only that one exists."""
-    methods = {name: keyed_settings(catalog.methods[name].cls, own) for name, own in grid.methods.items()}
-    start = keyed_settings(first_chunk_class(catalog, grid.profile), grid.first_chunk)
+    methods = {name: drop_added_defaults(catalog.methods[name].cls, own) for name, own in grid.methods.items()}
+    start = drop_added_defaults(first_chunk_class(catalog, grid.profile), grid.first_chunk)
     uncorrected = {name: revert_corrections(name, settings) for name, settings in methods.items()}
     names = [run_name(grid, methods, start), run_name(grid, uncorrected, start)]
     methods_then = {name: then for name, own in methods.items() if (then := settings_then(name, own)) is not None}
@@ -148,16 +148,16 @@ def earlier_cell(grid: Grid, catalog: Catalog, cell: Cell) -> Cell | None:
     """Return a cell with the key that an earlier release gave it, or None if no release generated the same video."""
     plugin = catalog.methods[cell.method]
     chunk_section = grid.profile.first_chunk
-    current = identity(keyed_settings(plugin.cls, grid.methods[cell.method]))
-    current_start = identity(keyed_settings(first_chunk_class(catalog, grid.profile), grid.first_chunk))
+    current = cache_key_settings(drop_added_defaults(plugin.cls, grid.methods[cell.method]))
+    current_start = cache_key_settings(drop_added_defaults(first_chunk_class(catalog, grid.profile), grid.first_chunk))
     settings: Settings | None
     start: Settings | None
     if cell.method in SAME_FRAMES:
         settings = revert_corrections(cell.method, current)
-        start = {**current_start, CLASS: chunk_section[CLASS]} if CLASS in chunk_section else current_start
+        start = {**current_start, CLASS_KEY: chunk_section[CLASS_KEY]} if CLASS_KEY in chunk_section else current_start
     else:
         settings = settings_then(cell.method, current)
-        start = None if CLASS in chunk_section else settings_then(FIRST_CHUNK, current_start)
+        start = None if CLASS_KEY in chunk_section else settings_then(FIRST_CHUNK, current_start)
     if settings is None or start is None:
         return None
     made_by = {"settings": settings, "digest": plugin.digest}

@@ -18,14 +18,14 @@ _JOINERS = "\u200c\u200d"
 """Invisible, and part of emoji and of Persian and Indic words."""
 
 
-def printable(text: str) -> str:
+def escape_text(text: str) -> str:
     """Returns text on one line, with every character that cannot be shown escaped as Python does."""
     if text.isprintable():
         return text
     return "".join(char if char.isprintable() or char in _JOINERS else ascii(char)[1:-1] for char in text)
 
 
-def printable_lines(text: str) -> str:
+def escape_lines(text: str) -> str:
     r"""Returns a text of several lines for a terminal, where no text of others moves the cursor or changes colours.
 
     Example:
@@ -33,30 +33,30 @@ def printable_lines(text: str) -> str:
         best: \x1b[31mOurs
         second: SVD
     """
-    return "\n".join(map(printable, text.split("\n")))
+    return "\n".join(map(escape_text, text.split("\n")))
 
 
-def one_line(text: str) -> str:
+def to_one_line(text: str) -> str:
     r"""Returns a name for tables, figures and files: printable, with every run of white space as one blank.
 
     Example:
         >>> one_line(" Ours\n(24 fps)\u2029\x1b[1m")
         'Ours (24 fps) \\x1b[1m'
     """
-    return printable(composed(" ".join(text.split())))
+    return escape_text(normalize_nfc(" ".join(text.split())))
 
 
-def composed(text: str) -> str:
+def normalize_nfc(text: str) -> str:
     """Returns a text with every accent joined to its letter (Unicode's NFC): a Mac writes "é" as two characters."""
     return unicodedata.normalize("NFC", text)
 
 
-def words(text: str) -> list[str]:
+def split_commas(text: str) -> list[str]:
     """Returns the words of an option such as "mawe, clip"."""
     return [word.strip() for word in text.split(",") if word.strip()]
 
 
-def listed_words(words: Sequence[str], last: str = "and") -> str:
+def join_words(words: Sequence[str], last: str = "and") -> str:
     """Returns words as a list in a sentence, `last` before the last one.
 
     Example:
@@ -66,7 +66,7 @@ def listed_words(words: Sequence[str], last: str = "and") -> str:
     return f" {last} ".join([", ".join(words[:-1]), words[-1]] if len(words) > 1 else words)
 
 
-def some_of(words: Sequence[str], most: int = 5) -> str:
+def abbreviate(words: Sequence[str], most: int = 5) -> str:
     """Returns the first words of a list, and how many more it has.
 
     Example:
@@ -76,19 +76,19 @@ def some_of(words: Sequence[str], most: int = 5) -> str:
     return ", ".join(words[:most]) + (f" and {len(words) - most} more" if len(words) > most else "")
 
 
-def on_terminal() -> bool:
+def stderr_is_terminal() -> bool:
     """Returns whether standard error is a terminal; False if it is closed."""
     with contextlib.suppress(ValueError):
         return sys.stderr is not None and sys.stderr.isatty()
     return False
 
 
-def say(line: str) -> None:
+def log_message(line: str) -> None:
     """Writes a line to standard error; a closed stream does not end a run."""
     with contextlib.suppress(OSError, ValueError):
-        click.echo(printable_lines(line), err=True)
+        click.echo(escape_lines(line), err=True)
 
 
-def answer(text: str) -> None:
+def print_output(text: str) -> None:
     """Writes what a command was asked for to standard output."""
-    click.echo(printable_lines(text))
+    click.echo(escape_lines(text))

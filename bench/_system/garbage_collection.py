@@ -8,7 +8,7 @@ from contextlib import contextmanager
 
 
 @contextmanager
-def uncollected() -> Iterator[None]:
+def gc_disabled() -> Iterator[None]:
     """Keeps the search from running in a block, or in a function that this decorates.
 
     While thousands of records are read, it would look at all earlier ones again and again: a third of the time.

@@ -19,7 +19,7 @@ MEMORY_FILES = {
 """For cgroup v2 and v1: the files with the limit and the usage, and the key of the page cache in `memory.stat`."""
 
 
-def usable_cores(root: Path = Path("/")) -> int:
+def count_usable_cores(root: Path = Path("/")) -> int:
     """Return how many cores this process may keep busy.
 
     Schedulers such as Slurm bind a job to some cores. Containers get a quota of CPU time instead.

@@ -23,7 +23,7 @@ import numpy as np
 import pandas as pd
 from numpy.typing import NDArray
 
-from bench._system.garbage_collection import uncollected
+from bench._system.garbage_collection import gc_disabled
 from bench.analysis.dataframes.costs import COSTS
 from bench.analysis.dataframes.videos import EXTRA, seed_type, videos_of
 from bench.analysis.leaderboard.inline_code import without_backticks
@@ -45,7 +45,7 @@ from bench.analysis.temporal.windows import (
     with_settings_of,
 )
 from bench.errors import PluginError, wrap_errors
-from bench.monitoring.monitor import step_of
+from bench.monitoring.monitor import parse_step_name
 from bench.planning.grid import content_key
 from bench.store.bundles import open_records
 from bench.store.records import Record, StoredScore, read_record
@@ -292,7 +292,7 @@ def load_scores(folders: Sequence[str | Path], methods: str = "") -> Scores:
     return tidy(gather([open_records(str(folder)) for folder in folders], methods))
 
 
-@uncollected()
+@gc_disabled()
 def tidy(sources: Sources) -> Scores:
     """Returns the tidy table of what a report shows."""
     reads, own = {metric.name: metric.reads for metric in sources.info.metrics}, sources.info.reference
@@ -303,7 +303,7 @@ def tidy(sources: Sources) -> Scores:
     about = videos.drop(columns=["key", "status", "reason"]).iloc[scores["at"]].reset_index(drop=True)
     extra = [name for name in videos if name.startswith(EXTRA)]
     typed = Scores(pd.concat([about, scores], axis=1)[[*COLUMNS, *extra]])
-    steps = {row: step for row in typed["method"].unique() if (step := step_of(row)) is not None}
+    steps = {row: step for row in typed["method"].unique() if (step := parse_step_name(row)) is not None}
     if steps:
         typed["step"] = typed["method"].map(steps).astype("Int64")
     typed._stores = tuple({store.location: store for store, _ in sources.places.values()}.values())

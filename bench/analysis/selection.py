@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from bench._system.console import composed
+from bench._system.console import normalize_nfc
 from bench.config.prompt import Prompt
 from bench.config.protocol import Protocol
 from bench.errors import ConfigError
@@ -31,7 +31,7 @@ def selected(text: str, known: Mapping[str, str], option: str) -> dict[str, str]
     """
     found = {}
     for word in filter(None, next(csv.reader([" ".join(text.split())], skipinitialspace=True), [])):
-        name, title = composed(word.strip()), ""
+        name, title = normalize_nfc(word.strip()), ""
         if name not in known:
             name, title = (part.strip() for part in name.partition("=")[::2])
         if name not in known:

@@ -17,7 +17,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TypeVar
 
-from bench._system.console import one_line
+from bench._system.console import to_one_line
 from bench.analysis.leaderboard.inline_code import without_backticks
 from bench.analysis.protocols.imports import (
     Imported,
@@ -209,7 +209,7 @@ def _of_folder(store: Store) -> Sources:
     records, damage = store.survey()
     older = store.unlisted()
     # Folders of earlier versions hold titles as they were given, which pictures and tables cannot show.
-    records = [_named(replace(record, title=one_line(record.title)), info.profile) for record in (*records, *older)]
+    records = [_named(replace(record, title=to_one_line(record.title)), info.profile) for record in (*records, *older)]
     records, outdated = without_outdated(records, info.reference)
     strange = _not_of(info, records) if generated_rows(info) else {}
     info = _listing(info, older)

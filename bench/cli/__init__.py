@@ -12,7 +12,7 @@ from pathlib import Path
 
 import click
 
-from bench._system.console import say
+from bench._system.console import log_message
 from bench.cli import audit, breaks, check, compare, doctor, fetch, judge, report, run, score, validate, verify
 from bench.cli import list as list_
 from bench.config.environment import stay_offline
@@ -52,23 +52,25 @@ def main(arguments: Sequence[str] | None = None) -> None:
         with storage_errors():
             cli.main(args=words, prog_name=_program(), standalone_mode=False)
     except click.exceptions.Abort:
-        say(f"\ninterrupted; finished cells are kept. This goes on: {shlex.join([*_program().split(), *words])}")
+        log_message(
+            f"\ninterrupted; finished cells are kept. This goes on: {shlex.join([*_program().split(), *words])}"
+        )
         sys.exit(130)
     except click.ClickException as error:
         error.show()
         sys.exit(ConfigError.exit_code)
     except BenchError as error:
-        say(f"error: {error}")
+        log_message(f"error: {error}")
         sys.exit(error.exit_code)
     except _metric_errors() as error:
-        say(f"error: {error}")
+        log_message(f"error: {error}")
         sys.exit(ConfigError.exit_code)
     except ModuleNotFoundError as error:
         from metrics.errors import left_out
 
         if not left_out(error):
             raise
-        say(f"error: this command {left_out(error)}")
+        log_message(f"error: this command {left_out(error)}")
         sys.exit(ConfigError.exit_code)
 
 

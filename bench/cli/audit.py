@@ -6,7 +6,7 @@ import sys
 
 import click
 
-from bench._system.console import answer
+from bench._system.console import print_output
 from bench.cli.options import PROFILE_HELP
 from bench.errors import BenchError, ConfigError
 
@@ -25,10 +25,10 @@ def audit(table: str, profile: str, named: tuple[str, ...]) -> None:
     from bench.analysis.protocols import audit as auditing
     from bench.analysis.protocols.printed_tables import read_cells
     from bench.config.profile import load_profile
-    from bench.config.protocol import packaged_protocols, protocol_of
+    from bench.config.protocol import get_protocol, packaged_protocols
     from bench.reporting.terminal.text_table import text_table
 
-    protocol, profiles = protocol_of(load_profile(profile)), ", ".join(packaged_protocols())
+    protocol, profiles = get_protocol(load_profile(profile)), ", ".join(packaged_protocols())
     if protocol is None:
         raise ConfigError(f"profile {profile} has no [table]; there are {profiles}")
     by_head = {head.strip(): name.strip() for head, _, name in (word.rpartition("=") for word in named)}
@@ -41,5 +41,5 @@ def audit(table: str, profile: str, named: tuple[str, ...]) -> None:
         notes = [*notes, f"Not checked, for lack of a total or of one of its columns: {', '.join(unchecked)}."]
     wrong = sum(check.verdict == auditing.WRONG for check in checks)
     result = f"{wrong} of {len(checks)} totals do not come out." if wrong else f"All {len(checks)} totals come out."
-    answer("\n".join([text_table([auditing.Check._fields, *checks]), "", *notes, result]))
+    print_output("\n".join([text_table([auditing.Check._fields, *checks]), "", *notes, result]))
     sys.exit(BenchError.exit_code if wrong else 0)

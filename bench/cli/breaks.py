@@ -6,7 +6,7 @@ from pathlib import Path
 
 import click
 
-from bench._system.console import answer, say
+from bench._system.console import log_message, print_output
 from bench.cli.options import PROFILE_HELP
 
 
@@ -28,10 +28,10 @@ def breaks(video: Path, prompt: str, seams: str, profile: str) -> None:
     scored, found = scored_breaks(video, prompt, boundaries(seams, None, None), profile)
     fps = scored.probe.fps if scored.probe.fps_known else 0.0
     if stability := read_stability(scored.scores, scored.num_frames, fps):
-        answer(f"{describe_video(stability)}\n")
-    answer(breaks_text(found))
+        print_output(f"{describe_video(stability)}\n")
+    print_output(breaks_text(found))
     if scored.scores["stillness"].value == 100:
-        answer("The video is frozen from its first frame to its last.")
+        print_output("The video is frozen from its first frame to its last.")
     lacking = {name: scored.scores[name].reason for name in scored.lacking}
     for sentence in not_looked_for(lacking | ({} if prompt else {"clip": "pass the prompt with --prompt"})):
-        say(sentence)
+        log_message(sentence)

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import click
 
-from bench._system.console import answer
+from bench._system.console import print_output
 from bench.cli.options import PROFILE_HELP, set_option
 
 
@@ -19,7 +19,7 @@ from bench.cli.options import PROFILE_HELP, set_option
 @click.option("--size", type=click.IntRange(min=8), help="Height and width in pixels. Default: those of the profile.")
 def check(file: Path, profile: str, overrides: tuple[str, ...], frames: int, size: int | None) -> None:
     """Try a FILE against the contract: a plugin file, or a profile (.toml) whose sections define methods."""
-    from bench.cli.progress import waiting
+    from bench.cli.progress import show_spinner
     from bench.config.profile import load_profile
     from bench.execution.check import Check, checks_of
 
@@ -29,13 +29,13 @@ def check(file: Path, profile: str, overrides: tuple[str, ...], frames: int, siz
     checks, found = list[Check](), checks_of(str(file), settings, frames)
 
     def finished() -> Check | None:
-        with waiting(f"checking {file}"):
+        with show_spinner(f"checking {file}"):
             return next(found, None)
 
     for check in iter(finished, None):
         said = ": the same" if check.detail and check.detail in [earlier.detail for earlier in checks] else check.detail
-        answer(f"{'ok  ' if check.ok else 'FAIL'} {check.plugin}: {check.check}{said}")
+        print_output(f"{'ok  ' if check.ok else 'FAIL'} {check.plugin}: {check.check}{said}")
         checks.append(check)
     broken = sum(not check.ok for check in checks)
-    answer(f"{file}: {len(checks) - broken} of {len(checks)} checks passed")
+    print_output(f"{file}: {len(checks) - broken} of {len(checks)} checks passed")
     sys.exit(3 if broken else 0)

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import click
 
-from bench._system.console import words
+from bench._system.console import split_commas
 from bench.errors import BenchError, ConfigError
 
 STANDARD_OUTPUT = "-"
@@ -49,7 +49,7 @@ def compare(
     OLD and NEW are run folders, bundles, or single rows of them: results/ours:svd. Without NEW, says how many prompts
     it takes to show a loss of the size in --margin.
     """
-    from bench._system.console import answer, say
+    from bench._system.console import log_message, print_output
     from bench.analysis.regression.frame_diff import compare_videos
     from bench.analysis.regression.gate import CompareOptions, compare_versions, margins_of
     from bench.analysis.regression.power import power_of
@@ -59,12 +59,12 @@ def compare(
 
     margins = margins_of(margin)
     options = CompareOptions(
-        metrics=words(metrics), margins=margins, fail_if_worse=fail_if_worse or None, allow_missing=allow_missing
+        metrics=split_commas(metrics), margins=margins, fail_if_worse=fail_if_worse or None, allow_missing=allow_missing
     )
     if new is None:
         if reference:
             raise ConfigError(f"--reference compares the videos of two versions: name the new one behind {old}")
-        answer(version_tables.power_text(old, power_of(open_sides(old), options)))
+        print_output(version_tables.power_text(old, power_of(open_sides(old), options)))
         return
     gate = fail_if_worse or reference or bool(margins)
     files = (
@@ -87,5 +87,5 @@ def compare(
         elif name is not None:
             with replacing(Path(name)) as temporary:
                 temporary.write_text(layout(found), encoding="utf-8")
-    (say if printed else answer)(version_tables.version_text(found, gate))
+    (log_message if printed else print_output)(version_tables.version_text(found, gate))
     sys.exit(BenchError.exit_code if gate and found.failures else 0)

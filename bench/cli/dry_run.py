@@ -8,8 +8,8 @@ from pathlib import Path
 from statistics import fmean
 from typing import NamedTuple
 
-from bench._system.console import printable, some_of
-from bench.cli.progress import clock
+from bench._system.console import abbreviate, escape_text
+from bench.cli.progress import format_duration
 from bench.execution.executors import describe_workers, idle_gpus
 from bench.execution.executors.scaling import plan_workers
 from bench.planning.prepare import PreparedWork
@@ -34,7 +34,7 @@ class Cost(NamedTuple):
     megabytes: float
 
 
-def describe(work: PreparedWork) -> Iterator[str]:
+def describe_dry_run(work: PreparedWork) -> Iterator[str]:
     """Yields the lines of `--dry-run`; the folder need not exist."""
     grid, store = work.part, work.store
     left = todo(grid, work.catalog, store)
@@ -71,12 +71,14 @@ def describe(work: PreparedWork) -> Iterator[str]:
         seconds = sum(cost.making * making[row] + cost.scoring * scoring[row] for row, cost in costs.items()) / workers
         megabytes = sum(cost.megabytes * making[row] for row, cost in costs.items())
         rest = sorted(names[row] for row in {*making, *scoring} - costs.keys())
-        spent = f"{clock(seconds)} on {workers} workers, {megabytes:.1f} MB" if seconds else "unknown"
-        unknown = f"; {store.location} has no finished cell of them yet: {some_of(rest, MODELS_NAMED)}" if rest else ""
+        spent = f"{format_duration(seconds)} on {workers} workers, {megabytes:.1f} MB" if seconds else "unknown"
+        unknown = (
+            f"; {store.location} has no finished cell of them yet: {abbreviate(rest, MODELS_NAMED)}" if rest else ""
+        )
         yield f"expected: {spent}{unknown}"
         yield from metrics_without_weights(grid.metrics, grid.profile.run.weights_dir)
     if missing:
-        paths = some_of([printable(near(video.path)) for video in missing], MISSING_NAMED)
+        paths = abbreviate([escape_text(near(video.path)) for video in missing], MISSING_NAMED)
         yield f"{len(missing)} videos are missing or cannot be read: {paths}; check the paths"
 
 

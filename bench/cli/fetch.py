@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from bench._system.console import answer, listed_words, say
+from bench._system.console import join_words, log_message, print_output
 from bench.errors import BenchError, ConfigError
 
 if TYPE_CHECKING:
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...]) -> None:
     """Download the released weights of methods or metrics; nothing else here touches the network."""
     from bench.config.degradation_default import record_fetch
-    from bench.config.pretrained_weights import ON_ITS_CARD, fetch_model, models_of
+    from bench.config.pretrained_weights import SEE_MODEL_CARD, fetch_model, list_hub_models
     from bench.config.profile import load_profile
     from bench.planning.variants import VARIANT_METRICS
     from generators.weights import MissingWeightsError, required_weights, weights_table
@@ -36,7 +36,7 @@ def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...]) 
         if not required_weights(name):
             raise ConfigError(f"nothing to fetch for {name!r}; there are weights for {', '.join(known)}")
     metrics = load_profile("paper", overrides).metrics if overrides else {}
-    models = {location: name for name in names for location in models_of(metrics.get(name, {})).values()}
+    models = {location: name for name in names for location in list_hub_models(metrics.get(name, {})).values()}
     if overrides and not models:
         raise ConfigError("--set names a model of the hub that a METHOD reads: metrics.clip.model=hub:OWNER/NAME")
     for location, name in models.items():
@@ -49,16 +49,18 @@ def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...]) 
     licences = {entry.repository: entry.licence for entry in entries}
     failed = {}
     for repository, task in tasks.items():
-        say(f"fetching {repository}")
+        log_message(f"fetching {repository}")
         try:
             place = task()
         except MissingWeightsError as missing:
             failed[repository] = str(missing)
             continue
-        answer(f"{repository}: {place} ({licences.get(repository, ON_ITS_CARD)})")
+        print_output(f"{repository}: {place} ({licences.get(repository, SEE_MODEL_CARD)})")
     if "degradation" in names and not any(entry.repository in failed for entry in required_weights("degradation")):
         marker = record_fetch(weights_dir)
-        say(f"`score` now measures degradation with SigLIP in new results folders. To undo this, delete {marker}.")
+        log_message(
+            f"`score` now measures degradation with SigLIP in new results folders. To undo this, delete {marker}."
+        )
     if failed:
         hints = _ways_round([entry for entry in entries if entry.repository in failed])
         raise BenchError("\n".join([*failed.values(), *hints]))
@@ -72,4 +74,4 @@ def _ways_round(missing: Sequence[Weights]) -> list[str]:
     metrics = find_plugins().metrics
     readers = [name for entry in missing if entry.known_as in ESTIMATORS for name in entry.methods if name in metrics]
     free = [name for name in dict.fromkeys(readers) if "dis" in getattr(metrics[name].cls, "flows", ESTIMATORS)]
-    return [f"`score --flow dis` needs no such weights for {listed_words(free)}, and is less exact"] if free else []
+    return [f"`score --flow dis` needs no such weights for {join_words(free)}, and is less exact"] if free else []

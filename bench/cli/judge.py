@@ -7,7 +7,7 @@ from pathlib import Path
 
 import click
 
-from bench._system.console import answer
+from bench._system.console import print_output
 
 
 @click.command()
@@ -24,13 +24,13 @@ def judge(files: tuple[Path, ...], out: tuple[Path, ...], remove: bool) -> None:
 
     Judgements of a page of several runs are kept in the first one.
     """
-    from bench._system.console import printable
+    from bench._system.console import escape_text
     from bench.analysis.human_eval.agreement import judged, judged_lines
     from bench.analysis.human_eval.judgements import keep_judgements, read_judgements, remove_judgements
     from bench.analysis.leaderboard.report import short_report
     from bench.analysis.results import Results
     from bench.analysis.sources import gather
-    from bench.cli.progress import waiting
+    from bench.cli.progress import show_spinner
     from bench.reporting import write_report
     from bench.store.store import latest, open_store
 
@@ -41,18 +41,18 @@ def judge(files: tuple[Path, ...], out: tuple[Path, ...], remove: bool) -> None:
     for file in files:
         if remove:
             removed = sum(remove_judgements(file, store.path) for store in stores)
-            click.echo(f"{removed} judgements of {printable(str(file))} removed")
+            click.echo(f"{removed} judgements of {escape_text(str(file))} removed")
         else:
             keep_judgements(file, stores[0].path)
     report = short_report(Results(sources))
     found = judged(report)
     if found is not None:
         titles = {row.method: row.title for row in report.rows} | {c.name: c.title for c in report.columns}
-        answer("\n".join(judged_lines(found, titles)))
+        print_output("\n".join(judged_lines(found, titles)))
     if len(stores) > 1:
         runs = " ".join(shlex.quote(str(store)) for store in stores)
-        answer(f"Kept in {stores[0]}. Next: python -m bench report {runs} --out FOLDER")
+        print_output(f"Kept in {stores[0]}. Next: python -m bench report {runs} --out FOLDER")
     else:
-        with waiting("writing tables, curves and previews"):
+        with show_spinner("writing tables, curves and previews"):
             page = write_report(stores[0], sources=sources)
-        answer(f"Open {page}")
+        print_output(f"Open {page}")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 import msgspec
 
-from bench._system.console import answer
+from bench._system.console import print_output
 from bench.cli.options import plugin_option
 
 
@@ -24,18 +24,20 @@ def list_(what: str, name: str, plugins: tuple[str, ...], profile: str) -> None:
     def methods() -> listing.Rows:
         chosen = load_profile(profile or "mini")
         chosen = msgspec.structs.replace(chosen, methods=packaged_sections() | dict(chosen.methods))
-        return listing.methods(find_plugins(plugins).with_sections(chosen.methods), chosen)
+        return listing.list_methods(find_plugins(plugins).with_sections(chosen.methods), chosen)
 
     if name:
         if what != "metrics":
             raise click.UsageError(f"of {what} there is one table alone: leave out {name!r}")
         catalog = find_plugins(plugins)
-        answer("\n\n".join(listing.metric(catalog.metrics[chosen]) for chosen in catalog.choose_metrics([name])))
+        print_output(
+            "\n\n".join(listing.describe_metric(catalog.metrics[chosen]) for chosen in catalog.choose_metrics([name]))
+        )
         return
     rows = {
         "methods": methods,
-        "metrics": lambda: listing.metrics(find_plugins(plugins)),
-        "prompts": listing.prompts,
-        "profiles": listing.profiles,
+        "metrics": lambda: listing.list_metrics(find_plugins(plugins)),
+        "prompts": listing.list_prompt_sets,
+        "profiles": listing.list_profiles,
     }[what]()
-    answer(text_table(rows))
+    print_output(text_table(rows))

@@ -6,12 +6,12 @@ import inspect
 import re
 import textwrap
 
-from bench._system.console import listed_words
-from bench.config.catalog import Catalog, Plugin, own_settings
-from bench.config.pretrained_weights import chosen_by_name
-from bench.config.profile import Profile, Run, Settings, load_profile, override, packaged_profiles
-from bench.config.protocol import Asked, protocol_of
-from bench.config.settings import resolve_settings, run_settings
+from bench._system.console import join_words
+from bench.config.catalog import Catalog, Plugin, strip_description
+from bench.config.pretrained_weights import list_named_weights
+from bench.config.profile import Profile, RunSettings, Settings, format_override, load_profile, packaged_profiles
+from bench.config.protocol import VideoRequirements, get_protocol
+from bench.config.settings import resolve_settings, shared_settings
 from bench.errors import BenchError
 from bench.inputs.prompt_lists import load_prompts, packaged
 from bench.planning.readiness import weights_to_get
@@ -24,7 +24,7 @@ Rows = list[tuple[str, ...]]
 UNKNOWN = "unknown"
 
 
-def methods(catalog: Catalog, profile: Profile) -> Rows:
+def list_methods(catalog: Catalog, profile: Profile) -> Rows:
     """Returns a head and one row per method."""
     rows: Rows = [("name", "title", "state", "group", "paper", "licence of the weights")]
     for name, plugin in catalog.methods.items():
@@ -33,7 +33,7 @@ def methods(catalog: Catalog, profile: Profile) -> Rows:
     return rows + [(name, "-", f"broken: {reason}", "-", "-", "-") for name, reason in _broken(catalog, "method")]
 
 
-def metrics(catalog: Catalog) -> Rows:
+def list_metrics(catalog: Catalog) -> Rows:
     """Returns a header and one row per metric, with the pretrained models that it needs and their download size."""
     rows: Rows = [("name", "title", "unit", "better", "version", "weights")]
     for name, plugin in catalog.metrics.items():
@@ -51,7 +51,7 @@ def _describe_weights(plugin: Plugin[MetricInfo]) -> str:
     optional = []
     if part := getattr(plugin.cls, "optional_part", None):
         defaults = resolve_settings(plugin.cls, {}, {}, f"metrics.{name}")
-        optional = [entry for setting, entry in chosen_by_name(name, defaults) if setting == part.setting]
+        optional = [entry for setting, entry in list_named_weights(name, defaults) if setting == part.setting]
     models = [_model_family(entry) + (" (optional)" if entry in optional else "") for entry in entries]
     return f"{sum(entry.size_gb for entry in entries):.2g} GB: {', '.join(models)}"
 
@@ -61,7 +61,7 @@ def _model_family(entry: Weights) -> str:
     return entry.system.removeprefix("OpenAI ").split()[0].rstrip(",")
 
 
-def metric(plugin: Plugin[MetricInfo]) -> str:
+def describe_metric(plugin: Plugin[MetricInfo]) -> str:
     """Returns what a metric measures, and its settings with their defaults and meaning, as its class documents them."""
     name, meanings = plugin.info.name, dict[str, str]()
     for cls in reversed(plugin.cls.__mro__):
@@ -70,12 +70,12 @@ def metric(plugin: Plugin[MetricInfo]) -> str:
     lines = [f"{name}: {plugin.info.definition or plugin.info.title}"]
     for setting, default in resolve_settings(plugin.cls, {}, {}, f"metrics.{name}").items():
         meaning = " ".join(meanings.get(setting, "").split())
-        text = f"--set {override(f'metrics.{name}.{setting}', default)}  {meaning}"
+        text = f"--set {format_override(f'metrics.{name}.{setting}', default)}  {meaning}"
         lines += textwrap.wrap(text, 100, initial_indent="  ", subsequent_indent="      ")
     return "\n".join(lines)
 
 
-def prompts() -> Rows:
+def list_prompt_sets() -> Rows:
     """Returns a head and one row per packaged prompt set."""
     rows: Rows = [("name", "prompts", "first")]
     for name in packaged():
@@ -84,24 +84,24 @@ def prompts() -> Rows:
     return rows
 
 
-def profiles() -> Rows:
+def list_profiles() -> Rows:
     """Returns a head and one row per packaged profile: what a protocol asks for, else what `run` makes."""
     rows: Rows = [("name", "about", "length", "size", "fps", "prompts", "videos of each")]
     for name in packaged_profiles():
         profile = load_profile(name)
-        protocol = protocol_of(profile)
+        protocol = get_protocol(profile)
         facts = _made(profile) if protocol is None else _asked(protocol.asked)
         rows.append((name, profile.about, *facts))
     return rows
 
 
-def _state(plugin: Plugin[MethodInfo], section: Settings, run: Run) -> str:
+def _state(plugin: Plugin[MethodInfo], section: Settings, run: RunSettings) -> str:
     """Returns what a method says of itself, else whether its weights are here; `doctor` looks at the rest, too."""
     name = plugin.info.name
     if plugin.info.note:
         return plugin.info.note
     try:
-        settings = resolve_settings(plugin.cls, own_settings(section), run_settings(run), f"methods.{name}")
+        settings = resolve_settings(plugin.cls, strip_description(section), shared_settings(run), f"methods.{name}")
     except BenchError as error:
         return f"broken: {error}"
     return "weights missing" if weights_to_get(name, settings, run.weights_dir) else "ready"
@@ -114,13 +114,13 @@ def _made(profile: Profile) -> tuple[str, ...]:
     return f"{video.num_frames} frames", size, f"{video.fps:g}", prompts, str(len(run.seeds))
 
 
-def _asked(asked: Asked) -> tuple[str, ...]:
+def _asked(asked: VideoRequirements) -> tuple[str, ...]:
     """Returns what a protocol asks of videos; "unknown" is what no source says."""
     length = UNKNOWN
     if asked.frames:
-        length = f"{listed_words([str(frames) for frames in asked.frames])} frames"
+        length = f"{join_words([str(frames) for frames in asked.frames])} frames"
     elif asked.seconds:
-        length = f"{listed_words([f'{seconds:g}' for seconds in asked.seconds], 'or')} s"
+        length = f"{join_words([f'{seconds:g}' for seconds in asked.seconds], 'or')} s"
     elif asked.under_seconds:
         length = f"under {asked.under_seconds:g} s"
     elif asked.from_seconds:

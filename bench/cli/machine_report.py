@@ -8,7 +8,7 @@ from importlib.util import find_spec
 
 from bench.config.catalog import Catalog
 from bench.config.profile import Profile
-from bench.config.provenance import PACKAGES, installed, provenance
+from bench.config.provenance import PACKAGES, collect_provenance, installed_version
 from bench.errors import BenchError
 from bench.planning.grid import metric_settings, plan
 from bench.planning.readiness import Machine, disk_gb, metrics_without_weights, obstacles
@@ -20,12 +20,15 @@ WIDTH = 100
 """Columns of the table of weights."""
 
 
-def examine(catalog: Catalog, profile: Profile) -> Iterator[str]:
+def describe_machine(catalog: Catalog, profile: Profile) -> Iterator[str]:
     """Yields a report on packages, GPU, released weights and every method, in parts of whole lines."""
-    facts, weights_dir = provenance(), profile.run.weights_dir
+    facts, weights_dir = collect_provenance(), profile.run.weights_dir
     yield f"python {facts['python']} on {facts['platform']} ({facts['machine']}), {facts['cpus']} cores"
     yield f"{_gpu()}\n"
-    yield text_table([("package", "version"), *((name, installed(name) or "MISSING") for name in PACKAGES)]) + "\n"
+    yield (
+        text_table([("package", "version"), *((name, installed_version(name) or "MISSING") for name in PACKAGES)])
+        + "\n"
+    )
     yield from _released(weights_dir)
     yield from (f"broken: {name}: {reason}" for name, reason in catalog.broken.items())
     machine = Machine.this(profile.run.device)
@@ -35,7 +38,7 @@ def examine(catalog: Catalog, profile: Profile) -> Iterator[str]:
     yield from metrics_without_weights(metric_settings(catalog, profile), weights_dir)
 
 
-def examine_methods(catalog: Catalog, profile: Profile, names: Sequence[str]) -> Iterator[str]:
+def describe_readiness(catalog: Catalog, profile: Profile, names: Sequence[str]) -> Iterator[str]:
     """Yields all that these methods lack here, for as many videos as the profile makes."""
     grid, machine = plan(catalog, profile, methods=",".join(names)), Machine.this(profile.run.device)
     for name in grid.methods:

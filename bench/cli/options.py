@@ -8,7 +8,7 @@ from typing import Any, TypeVar
 
 import click
 
-from bench._system.console import words
+from bench._system.console import split_commas
 from bench.errors import ConfigError
 from generators.seeds import LARGEST_SEED, parse_seed
 
@@ -44,20 +44,20 @@ class GroupedCommand(click.Command):
                 formatter.write_dl(rows)
 
 
-def under(heading: str, *names: str, **settings: Any) -> Callable[[Callable[..., T]], Callable[..., T]]:
+def grouped_option(heading: str, *names: str, **settings: Any) -> Callable[[Callable[..., T]], Callable[..., T]]:
     """Returns what `click.option` does, for an option that `--help` shows under a heading."""
     return click.option(*names, cls=_Option, heading=heading, **settings)
 
 
-def or_empty(context: click.Context, option: click.Parameter, value: str | None) -> str:
+def none_to_empty(context: click.Context, option: click.Parameter, value: str | None) -> str:
     """Returns the value of an option, and a text where it was not given."""
     return value or ""
 
 
-plugin_option = under(
+plugin_option = grouped_option(
     SETTINGS, "--plugin", "plugins", multiple=True, help="A Python file with methods or metrics. Repeatable."
 )
-import_option = under(
+import_option = grouped_option(
     PARTS,
     "--import",
     "imports",
@@ -65,7 +65,7 @@ import_option = under(
     metavar="FILE",
     help="Results of VBench or Helios about the same videos, as columns: [ROW=]FILE. Repeatable.",
 )
-set_option = under(
+set_option = grouped_option(
     SETTINGS,
     "--set",
     "overrides",
@@ -75,43 +75,47 @@ set_option = under(
 )
 
 RUN_SETTINGS: Mapping[str, Callable[..., Any]] = {
-    "weights_dir": under(
+    "weights_dir": grouped_option(
         SETTINGS, "--weights-dir", help="Folder of released weights, owner/name below it. Default: the hub's cache."
     ),
-    "executor": under(
+    "executor": grouped_option(
         WORKERS, "--executor", help="serial, processes or ray. Default: the profile's; `score` uses all cores of a CPU."
     ),
-    "workers": under(WORKERS, "--workers", type=int, help="Workers; 0 for one per GPU, or per core without GPUs."),
-    "gpus_per_worker": under(
+    "workers": grouped_option(
+        WORKERS, "--workers", type=int, help="Workers; 0 for one per GPU, or per core without GPUs."
+    ),
+    "gpus_per_worker": grouped_option(
         WORKERS, "--gpus-per-worker", type=float, help="GPUs of each worker, or a fraction of one. Default: 1 on CUDA."
     ),
-    "max_retries": under(
+    "max_retries": grouped_option(
         WORKERS, "--max-retries", type=int, help="Tries of a cell after its worker was lost. Default: 2."
     ),
-    "address": under(WORKERS, "--address", help="Ray cluster: local, auto or HOST:PORT. Default: local."),
-    "cpus_per_worker": under(
+    "address": grouped_option(WORKERS, "--address", help="Ray cluster: local, auto or HOST:PORT. Default: local."),
+    "cpus_per_worker": grouped_option(
         WORKERS, "--cpus-per-worker", type=int, help="Cores that a worker reserves on a Ray cluster."
     ),
-    "memory_gb": under(WORKERS, "--memory-gb", type=float, help="Memory that a worker reserves on a Ray cluster, GB."),
+    "memory_gb": grouped_option(
+        WORKERS, "--memory-gb", type=float, help="Memory that a worker reserves on a Ray cluster, GB."
+    ),
 }
 """Options that set the key of their name in [run] of the profile."""
 
 SHARED = (
-    under(
+    grouped_option(
         PROMPTS,
         "--switch-every",
         default="",
         metavar="10s",
         help="How long each text of a changing prompt is shown, where the list does not say it: 10s, or frames.",
     ),
-    under(
+    grouped_option(
         PROMPTS,
         "--score-prompt",
         default="",
         metavar="FILE",
         help="A second list: its texts score the videos in place of the prompts they were made from.",
     ),
-    under(
+    grouped_option(
         SETTINGS,
         "--reference",
         default="",
@@ -120,9 +124,13 @@ SHARED = (
     ),
     set_option,
     plugin_option,
-    under(PARTS, "--dry-run", is_flag=True, help="Say what would be done, by whom and how long, and do nothing."),
-    under(PARTS, "--redo", type=click.Choice(["failed", "all"]), callback=or_empty, help="Do these videos again."),
-    under(
+    grouped_option(
+        PARTS, "--dry-run", is_flag=True, help="Say what would be done, by whom and how long, and do nothing."
+    ),
+    grouped_option(
+        PARTS, "--redo", type=click.Choice(["failed", "all"]), callback=none_to_empty, help="Do these videos again."
+    ),
+    grouped_option(
         PARTS, "--shard", default="", metavar="I/N", help="Take every N-th cell only, from the I-th on: for job arrays."
     ),
     *RUN_SETTINGS.values(),
@@ -144,9 +152,9 @@ def as_overrides(options: Mapping[str, Any]) -> dict[str, Any]:
     return others | {"overrides": [*options["overrides"], *settings]}
 
 
-def stated_seeds(text: str) -> list[int]:
+def parse_seeds(text: str) -> list[int]:
     """Returns the seeds of an option such as "0,1"."""
-    seeds = [parse_seed(word) for word in words(text)]
+    seeds = [parse_seed(word) for word in split_commas(text)]
     known = [seed for seed in seeds if seed is not None]
     if len(known) < len(seeds):
         raise ConfigError(f"--seeds {text!r}: give whole numbers from 0 to {LARGEST_SEED}, separated by commas")

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
 from typing import TYPE_CHECKING, Any
 
-from bench._system.console import on_terminal, printable, printable_lines, say
+from bench._system.console import escape_lines, escape_text, log_message, stderr_is_terminal
 from bench.errors import BenchError
 from bench.execution.run import Progress
 from bench.planning.task import Outcome, Task
@@ -21,7 +21,7 @@ TABLE_SHARE = 0.05
 """Largest share of the time of a run that goes into tables on the way: a large grid takes seconds to read."""
 
 
-class Display(Progress):
+class ProgressDisplay(Progress):
     """Shows on standard error what is done, how fast it goes and how long it still takes.
 
     Args:
@@ -39,7 +39,7 @@ class Display(Progress):
         self._parts = Counter(task.part for task in tasks if task.kind != "start")
         self._count, self._frames, self._seconds, self._began = 0, 0, 0.0, time.perf_counter()
         self._lists_all = sum(task.cell.external is not None for task in tasks) <= SCREEN_VIDEOS
-        self._bar = _bar() if on_terminal() else None
+        self._bar = _bar() if stderr_is_terminal() else None
         if self._bar is None:
             yield
             return
@@ -58,11 +58,11 @@ class Display(Progress):
         self._seconds += outcome.seconds
         self._frames += outcome.record.num_frames if outcome.record is not None else 0
         each, rest = self._seconds / self._count, self._total - self._count  # all methods of a prompt, then the next
-        speed, left = f"{each:.1f} s each", f"{clock(each * rest / min(self._workers, max(1, rest)))} left"
+        speed, left = f"{each:.1f} s each", f"{format_duration(each * rest / min(self._workers, max(1, rest)))} left"
         if self._frames:
             speed += f" · {self._frames / max(time.perf_counter() - self._began, 1e-9):.1f} frames/s"
         line = f"{_title(outcome.task)}: {outcome.status}, {outcome.seconds:.1f} s"
-        line = printable(line + (f" ({outcome.reason})" if outcome.reason else ""))
+        line = escape_text(line + (f" ({outcome.reason})" if outcome.reason else ""))
         if self._bar is not None:
             self._bar.update(self._bar.task_ids[0], completed=self._count, speed=speed, left=left)
             if self._lists_all or outcome.status == "failed":
@@ -75,15 +75,15 @@ class Display(Progress):
 
     def note(self, sentence: str) -> None:
         """Shows a sentence between the tasks."""
-        self._print(f"note: {printable(sentence)}")
+        self._print(f"note: {escape_text(sentence)}")
 
     def _print(self, text: str) -> None:
         """Prints above the bar, if there is one."""
         if self._bar is None:
-            say(text)
+            log_message(text)
             return
         with suppress(OSError):
-            self._bar.console.print(printable_lines(text), markup=False, highlight=False)
+            self._bar.console.print(escape_lines(text), markup=False, highlight=False)
 
     def _show_table(self) -> None:
         """Prints the table; not so often that the run would feel it."""
@@ -107,7 +107,7 @@ def _bar() -> Bar:
     return Bar(*columns, console=Console(stderr=True))
 
 
-def waiting(what: str) -> AbstractContextManager[Any]:
+def show_spinner(what: str) -> AbstractContextManager[Any]:
     """Returns a context that shows on a terminal what a step without a count of its own does."""
     from rich.console import Console
 
@@ -121,7 +121,7 @@ def _title(task: Task) -> str:
     return f"{'' if task.kind == 'start' else f'{cell.method} · '}{cell.prompt.id} · seed {cell.seed}"
 
 
-def clock(seconds: float) -> str:
+def format_duration(seconds: float) -> str:
     """Returns seconds as "minutes:seconds", with hours where there are any."""
     minutes, rest = divmod(round(seconds), 60)
     hours, minutes = divmod(minutes, 60)

@@ -11,16 +11,16 @@ from typing import TYPE_CHECKING, Any, NoReturn
 
 import click
 
-from bench._system.console import answer, on_terminal, say, words
+from bench._system.console import log_message, print_output, split_commas, stderr_is_terminal
 from bench.cli.options import (
     METRICS_HELP,
     PARTS,
     SETTINGS,
     GroupedCommand,
     as_overrides,
+    grouped_option,
     import_option,
     shared_options,
-    under,
 )
 
 if TYPE_CHECKING:
@@ -51,25 +51,39 @@ VIDEOS = "Videos"
 @click.option("--method", default="", metavar="NAME", help="Name of their row. Default: the manifest's, or the folder.")
 @click.option("--metrics", default="", help=METRICS_HELP)
 @click.option("--out", default="", help="Folder, or s3://BUCKET/RUN. Default: results/scores, or that of the protocol.")
-@under(VIDEOS, "--title", default="", help="Name of the row in tables.")
-@under(VIDEOS, "--names", default="", metavar="PATTERN", help=NAMES_HELP)
-@under(VIDEOS, "--fps", default="", metavar="RATE", help="Frames per second, where files state none or a wrong one.")
-@under(VIDEOS, "--size", default="", metavar="WxH", help="Scale and crop all frames to this size, such as 576x320.")
-@under(VIDEOS, "--rate", default="", metavar="FPS", help="Pick so many frames a second, the same for all videos.")
-@under(VIDEOS, "--frames", "num_frames", type=click.IntRange(min=2), help="Score the first so many frames only.")
-@under(VIDEOS, "--seams", default="", help="First frame of every chunk but the first: 16,24,32.")
-@under(VIDEOS, "--chunk", type=int, help="Frames per chunk, in place of --seams.")
-@under(VIDEOS, "--first", type=int, help="Frames of the first chunk, with --chunk.")
-@under(VIDEOS, "--max-damaged", type=click.IntRange(min=0), help="Refuse videos with more damaged frames than this.")
-@under(VIDEOS, "--extra", type=click.Choice(["keep"]), expose_value=False, help="Has no effect: columns are kept.")
-@under(VIDEOS, "--timing", default="", metavar="FILE", help="When chunks were ready: video, seconds, frames, hardware.")
+@grouped_option(VIDEOS, "--title", default="", help="Name of the row in tables.")
+@grouped_option(VIDEOS, "--names", default="", metavar="PATTERN", help=NAMES_HELP)
+@grouped_option(
+    VIDEOS, "--fps", default="", metavar="RATE", help="Frames per second, where files state none or a wrong one."
+)
+@grouped_option(
+    VIDEOS, "--size", default="", metavar="WxH", help="Scale and crop all frames to this size, such as 576x320."
+)
+@grouped_option(
+    VIDEOS, "--rate", default="", metavar="FPS", help="Pick so many frames a second, the same for all videos."
+)
+@grouped_option(
+    VIDEOS, "--frames", "num_frames", type=click.IntRange(min=2), help="Score the first so many frames only."
+)
+@grouped_option(VIDEOS, "--seams", default="", help="First frame of every chunk but the first: 16,24,32.")
+@grouped_option(VIDEOS, "--chunk", type=int, help="Frames per chunk, in place of --seams.")
+@grouped_option(VIDEOS, "--first", type=int, help="Frames of the first chunk, with --chunk.")
+@grouped_option(
+    VIDEOS, "--max-damaged", type=click.IntRange(min=0), help="Refuse videos with more damaged frames than this."
+)
+@grouped_option(
+    VIDEOS, "--extra", type=click.Choice(["keep"]), expose_value=False, help="Has no effect: columns are kept."
+)
+@grouped_option(
+    VIDEOS, "--timing", default="", metavar="FILE", help="When chunks were ready: video, seconds, frames, hardware."
+)
 @shared_options
-@under(SETTINGS, "--profile", help="For the metrics. Default: that of the run in --out, or paper.")
-@under(SETTINGS, "--device", help="A torch device. Default: that of the run in --out, or cpu.")
-@under(SETTINGS, "--flow", default="", help="Flow estimator, such as dis (no weights), mini, raft_large.")
-@under(SETTINGS, "--flow-weights", default="", metavar="FILE", help="Weights of the --flow estimator.")
-@under(SETTINGS, "--no-cache", is_flag=True, help="Neither read nor keep flow numbers and CLIP features.")
-@under(PARTS, "--json", "json_path", type=click.Path(path_type=Path), help="Write all results as JSON, too.")
+@grouped_option(SETTINGS, "--profile", help="For the metrics. Default: that of the run in --out, or paper.")
+@grouped_option(SETTINGS, "--device", help="A torch device. Default: that of the run in --out, or cpu.")
+@grouped_option(SETTINGS, "--flow", default="", help="Flow estimator, such as dis (no weights), mini, raft_large.")
+@grouped_option(SETTINGS, "--flow-weights", default="", metavar="FILE", help="Weights of the --flow estimator.")
+@grouped_option(SETTINGS, "--no-cache", is_flag=True, help="Neither read nor keep flow numbers and CLIP features.")
+@grouped_option(PARTS, "--json", "json_path", type=click.Path(path_type=Path), help="Write all results as JSON, too.")
 @import_option
 def score(
     out: str,
@@ -86,8 +100,8 @@ def score(
     **options: Any,
 ) -> None:
     """Score videos made elsewhere: files, folders of pictures, globs. They become rows of the folder --out."""
-    from bench.cli.dry_run import describe
-    from bench.cli.progress import Display
+    from bench.cli.dry_run import describe_dry_run
+    from bench.cli.progress import ProgressDisplay
     from bench.inputs.prompt_schedules import frame_rate, frame_size
     from bench.planning.options import ScoreOptions
     from bench.planning.scoring_settings import boundaries, scoring_folder
@@ -97,7 +111,7 @@ def score(
     width, height = frame_size(size, "--size")
     chosen = ScoreOptions(
         out=out or scoring_folder(options["profile"]),
-        metrics=words(metrics),
+        metrics=split_commas(metrics),
         fps=frame_rate(fps, "--fps"),
         width=width,
         height=height,
@@ -108,12 +122,12 @@ def score(
     )
     if json_path is not None:
         check_output(json_path, "--json", ".json", made=Path(chosen.out))
-    work, summary = score_videos(chosen, None if dry_run else Display())
+    work, summary = score_videos(chosen, None if dry_run else ProgressDisplay())
     if summary is not None:
         _conclude(work.part, work.store, summary, json_path)
-    answer(pairs_table(work.part, work.pairs))
-    for line in describe(work):
-        answer(line)
+    print_output(pairs_table(work.part, work.pairs))
+    for line in describe_dry_run(work):
+        print_output(line)
 
 
 def score_videos(options: ScoreOptions, progress: Progress | None) -> tuple[PreparedWork, RunSummary | None]:
@@ -132,17 +146,17 @@ def score_videos(options: ScoreOptions, progress: Progress | None) -> tuple[Prep
     videos = collect(named, options.prompts, options.manifest, options.score_prompt, options.names)
     work = prepare_scoring(videos, options, use_fetched=True)
     ready = timing_of(Path(options.timing), work.grid.cells) if options.timing else {}
-    compact = progress is not None and on_terminal() and len(videos) > SCREEN_VIDEOS
-    say(plan_table(work.grid, videos, compact))
+    compact = progress is not None and stderr_is_terminal() and len(videos) > SCREEN_VIDEOS
+    log_message(plan_table(work.grid, videos, compact))
     for line in reference_summary(work.grid, work.pairs):
-        say(line)
+        log_message(line)
     if progress is None:
         return work, None
     check_imports(options.imports, work.store)
     summary = execute(work, progress)
     keep_imports(options.imports, work.store)
     for warning in keep_timing(ready, work.part.cells, work.store):
-        say(f"warning: {warning}")
+        log_message(f"warning: {warning}")
     return work, summary
 
 
@@ -161,15 +175,15 @@ def _print_results(records: Sequence[Record], metrics: Sequence[MetricInfo], sto
 
     next_step = f"{store}: {summary.sentence()}. Next: python -m bench report --out {shlex.quote(str(store))}"
     if len(records) <= SCREEN_VIDEOS or not sys.stdout.isatty():
-        answer(scores_table.results_table(records, metrics))
-        answer(next_step)
+        print_output(scores_table.results_table(records, metrics))
+        print_output(next_step)
         return
-    answer(scores_table.format_model_table(records, metrics))
+    print_output(scores_table.format_model_table(records, metrics))
     for line in scores_table.list_failed_videos(records, metrics):
-        answer(line)
-    answer(next_step)
+        print_output(line)
+    print_output(next_step)
     write_text(store.path / VIDEO_TABLE, scores_table.format_video_table(records, metrics) + "\n")
-    answer(f"Scores of each video: {store.upload(VIDEO_TABLE)}")
+    print_output(f"Scores of each video: {store.upload(VIDEO_TABLE)}")
 
 
 def _conclude(grid: Grid, store: Store, summary: RunSummary, json_path: Path | None) -> NoReturn:
@@ -178,16 +192,16 @@ def _conclude(grid: Grid, store: Store, summary: RunSummary, json_path: Path | N
     from bench.reporting.terminal import scores_table
 
     for line in summary.remarks():
-        say(line)
+        log_message(line)
     known = {metric.name: metric for metric in store.info().metrics}
     metrics = [known[name] for name in grid.metrics]
     records = [record for cell in grid.cells if (record := store.outline(cell)) is not None]
     for hint in scores_table.without_weights(records):
-        say(hint)
+        log_message(hint)
     for warning in scores_table.damage(records):
-        say(f"warning: {warning}")
+        log_message(f"warning: {warning}")
     if detector := describe_detector(records):
-        say(detector)
+        log_message(detector)
     _print_results(records, metrics, store, summary)
     earlier = Path(store.location, "scores.json")  # release 0.1.0 (d6e5b39) wrote one: it must not keep old numbers
     for path in filter(None, (json_path, earlier if earlier.is_file() else None)):  # last: a full disk takes no table

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import click
 
-from bench._system.console import answer
+from bench._system.console import print_output
 
 
 @click.command()
@@ -17,4 +17,4 @@ def validate(out: Path, quick: bool) -> None:
     from bench.validation import run_validation
 
     run_validation(out, quick=quick)
-    answer(f"See {out / 'README.md'}")
+    print_output(f"See {out / 'README.md'}")

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import click
 
-from bench._system.console import answer
+from bench._system.console import print_output
 from bench.errors import StoreError
 
 
@@ -21,6 +21,6 @@ def verify(run: str | None) -> None:
     store = open_store(run or str(latest(Path("results"))))
     found = verify_store(store)
     for sentence in (*found.damage, *found.unread, *found.away):
-        answer(sentence)
-    answer(f"{store}: {found.sentence()}")
+        print_output(sentence)
+    print_output(f"{store}: {found.sentence()}")
     sys.exit(StoreError.exit_code if found.damage or found.unread else 0)

@@ -26,8 +26,8 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any, Generic, TypeVar
 
-from bench._system.console import one_line, words
-from bench.config.profile import Profile, Settings, load_profile, packaged_profiles, packaged_sections, typed
+from bench._system.console import split_commas, to_one_line
+from bench.config.profile import Profile, Settings, convert_setting, load_profile, packaged_profiles, packaged_sections
 from bench.errors import ConfigError, PluginError, wrap_errors
 from generators.api import NAME_PATTERN, MethodInfo
 from metrics.api import MetricInfo
@@ -38,13 +38,13 @@ DEFAULT_GROUPS = ("table", "floor")
 
 Info = TypeVar("Info", MethodInfo, MetricInfo)
 
-CLASS = "class"
+CLASS_KEY = "class"
 """Key of a section that defines a method."""
 
-ABOUT = ("title", "paper", "licence", "group", "note")
+DESCRIPTION_KEYS = ("title", "paper", "licence", "group", "note")
 """Keys of such a section that describe the method and are no settings."""
 
-RESERVED = ("all", "first_chunk")
+RESERVED_WORDS = ("all", "first_chunk")
 """Names that no method or group may have: `all` selects methods, `first_chunk` has a section of its own."""
 
 
@@ -68,10 +68,10 @@ class Plugin(Generic[Info]):
     @property
     def is_built_in(self) -> bool:
         """Whether the benchmark itself registers this method or metric."""
-        return not self.digest and self.origin.startswith(OWN_PACKAGES)
+        return not self.digest and self.origin.startswith(BUILT_IN_PREFIXES)
 
 
-def section_for(plugin: Plugin[Any], profile: Profile) -> Settings:
+def find_section(plugin: Plugin[Any], profile: Profile) -> Settings:
     """Return the section of a profile that configures a method or metric.
 
     Packaged profiles configure built-in methods and metrics. A plugin that took one of their names gets only the
@@ -80,7 +80,7 @@ def section_for(plugin: Plugin[Any], profile: Profile) -> Settings:
     name = plugin.info.name
     kind = "methods" if isinstance(plugin.info, MethodInfo) else "metrics"
     section: Settings = getattr(profile, kind).get(name, {})
-    if not section or plugin.is_built_in or plugin.digest == section.get(CLASS):
+    if not section or plugin.is_built_in or plugin.digest == section.get(CLASS_KEY):
         return section
     packaged = [getattr(load_profile(source), kind).get(name, {}) for source in packaged_profiles()]
     # The section extends a packaged one only if it has all of its keys.
@@ -88,19 +88,19 @@ def section_for(plugin: Plugin[Any], profile: Profile) -> Settings:
     return {key: value for key, value in section.items() if all(other.get(key) != value for other in inherited)}
 
 
-def own_settings(section: Settings) -> Settings:
+def strip_description(section: Settings) -> Settings:
     """Returns the settings of a section, without its class and its description.
 
     Example:
         >>> own_settings({"class": "command", "title": "Mine", "takes": "image"})
         {'takes': 'image'}
     """
-    if CLASS not in section:
+    if CLASS_KEY not in section:
         return section
-    return {key: value for key, value in section.items() if key not in (CLASS, *ABOUT)}
+    return {key: value for key, value in section.items() if key not in (CLASS_KEY, *DESCRIPTION_KEYS)}
 
 
-FIRST_NAMES = frozenset(
+RESERVED_NAMES = frozenset(
     {
         *RESERVED_METRICS,
         *("dynamicrafter_xl", "freenoise", "freenoise_animatediff", "i2vgen_xl", "naive", "opensora", "opensora_plan"),
@@ -110,10 +110,10 @@ FIRST_NAMES = frozenset(
 )
 """Names reserved since 0.1.0. A plugin takes precedence over every method, metric or group that was added later."""
 
-FIRST_GROUPS = ("ablations",)
+RESERVED_GROUPS = ("ablations",)
 """Names of method groups reserved since 0.1.0."""
 
-OWN_PACKAGES = ("baselines.", "generators.", "metrics.")
+BUILT_IN_PREFIXES = ("baselines.", "generators.", "metrics.")
 """Module prefixes of the built-in methods and metrics."""
 
 
@@ -133,10 +133,10 @@ class Catalog:
 
     def with_sections(self, sections: Mapping[str, Settings]) -> Catalog:
         """Returns the catalog with the methods that sections [methods.NAME] of a profile define."""
-        own = {name: section for name, section in sections.items() if CLASS in section}
+        own = {name: section for name, section in sections.items() if CLASS_KEY in section}
         for name in sorted(own.keys() & self.methods.keys()):
             existing = self.methods[name]
-            if name in FIRST_NAMES or not (existing.is_built_in or name in packaged_sections()):
+            if name in RESERVED_NAMES or not (existing.is_built_in or name in packaged_sections()):
                 raise ConfigError(f"[methods.{name}]: the name is taken by {existing.origin}; choose another")
             if not existing.is_built_in:
                 del own[name]  # a plugin takes precedence over a method of a packaged profile
@@ -152,7 +152,7 @@ class Catalog:
 
     def method_class(self, section: Settings, where: str) -> type[Any]:
         """Returns the class that a section names."""
-        name = section[CLASS]
+        name = section[CLASS_KEY]
         if not isinstance(name, str):
             raise ConfigError(f'[{where}]: class must be a text such as "diffusers_video", not {name!r}')
         self._require(name, self.classes, "method class", [])
@@ -161,11 +161,11 @@ class Catalog:
     def _defined(self, name: str, section: Settings) -> Plugin[MethodInfo]:
         where = f"methods.{name}"
         cls = self.method_class(section, where)
-        about = {key: typed(str, section.get(key, ""), f"{where}.{key}") for key in ABOUT}
+        about = {key: convert_setting(str, section.get(key, ""), f"{where}.{key}") for key in DESCRIPTION_KEYS}
         continues, follows = cls.class_info.continues_start(section), cls.class_info.follows_prompts
         info = MethodInfo(
             name=name,
-            title=one_line(about["title"]) or name,
+            title=to_one_line(about["title"]) or name,
             paper=about["paper"],
             licence=about["licence"] or "not said",
             continues_start=continues,
@@ -173,7 +173,7 @@ class Catalog:
             follows_prompts=follows(section) if callable(follows) else follows and continues,
             note=about["note"],
         )
-        return Plugin(cls, _checked(info, f"[{where}]"), f"[{where}]", section[CLASS])
+        return Plugin(cls, _checked(info, f"[{where}]"), f"[{where}]", section[CLASS_KEY])
 
     def choose_methods(self, selection: str, also: Sequence[str] = ()) -> list[str]:
         """Returns the names of the selected methods, in order and without repeats.
@@ -188,9 +188,9 @@ class Catalog:
             groups.setdefault(plugin.info.group, []).append(name)
             if plugin.info.group in DEFAULT_GROUPS or name in also:
                 groups["all"].append(name)
-        if not words(selection):
+        if not split_commas(selection):
             raise ConfigError("nothing selected; give names separated by commas, or all")
-        return self._chosen(words(selection), self.methods, "method", groups)
+        return self._chosen(split_commas(selection), self.methods, "method", groups)
 
     def choose_metrics(self, names: Iterable[str]) -> list[str]:
         """Returns the metrics of names, groups of `metrics.GROUPS` or "all", in this order and without repeats."""
@@ -228,20 +228,20 @@ def find_plugins(files: Sequence[str] = ()) -> Catalog:
     entries: dict[str, EntryPoint] = {}
     for entry in announced("bench.methods"):
         # An installed method takes precedence over a built-in one, unless the name is reserved.
-        if entry.name not in entries or entry.module.startswith(OWN_PACKAGES) == (entry.name in FIRST_NAMES):
+        if entry.name not in entries or entry.module.startswith(BUILT_IN_PREFIXES) == (entry.name in RESERVED_NAMES):
             entries[entry.name] = entry
     methods = _described("method", entries, MethodInfo, broken)
     metrics = _described("metric", metric_entry_points(), MetricInfo, broken)
     classes = _installed("method class", announced("bench.method_classes"), broken)
     for file in files:
-        found_methods, found_metrics = load_file(file)
+        found_methods, found_metrics = load_plugin_file(file)
         _add(methods, found_methods, file)
         _add(metrics, found_metrics, file)
     _refuse_group_names(methods)
     return Catalog(methods, metrics, broken, classes)
 
 
-def load_file(file: str) -> tuple[list[Plugin[MethodInfo]], list[Plugin[MetricInfo]]]:
+def load_plugin_file(file: str) -> tuple[list[Plugin[MethodInfo]], list[Plugin[MetricInfo]]]:
     """Returns the methods and the metrics of a plugin file that this user has named, which is remembered."""
     path = Path(file)
     if path.suffix != ".py":
@@ -280,7 +280,7 @@ def load_file(file: str) -> tuple[list[Plugin[MethodInfo]], list[Plugin[MetricIn
     return methods, metrics
 
 
-def was_named(file: str) -> bool:
+def is_trusted_plugin(file: str) -> bool:
     """Returns whether this user has named a plugin file on this machine before, with the content that it has now.
 
     A run.json names files, too, and may come from somebody else: importing a file runs it.
@@ -335,7 +335,7 @@ def _described(
 def _checked(info: Info, where: str) -> Info:
     """Returns an `info` whose fields have been checked, since names become paths and words of the command line."""
     try:
-        typed(type(info), vars(info), "`info`")
+        convert_setting(type(info), vars(info), "`info`")
     except ConfigError as error:
         raise PluginError(f"{where}: {error}") from None
     for name, value in vars(info).items():
@@ -352,7 +352,7 @@ def _add(known: dict[str, Plugin[Info]], found: Iterable[Plugin[Info]], file: st
     for plugin in found:
         name = plugin.info.name
         same = name in known and (known[name].digest, known[name].cls.__name__) == (plugin.digest, plugin.cls.__name__)
-        if name in known and not same and (name in FIRST_NAMES or known[name].digest):
+        if name in known and not same and (name in RESERVED_NAMES or known[name].digest):
             raise PluginError(f"plugin {file}: the name {name!r} is taken by {known[name].origin}; choose another")
         known[name] = plugin
 
@@ -367,8 +367,10 @@ def _refuse_group_names(methods: Mapping[str, Plugin[MethodInfo]]) -> None:
     user_groups = set(groups)
     if user_groups & methods.keys():
         user_groups -= {"sections", *(section.get("group") for section in packaged_sections().values())}
-    names = {name for name, plugin in methods.items() if name in FIRST_NAMES or not plugin.is_built_in}
-    taken = [(methods[name].origin, "method", name) for name in names & {*user_groups, *FIRST_GROUPS, *RESERVED}]
-    taken += [(groups[name], "group", name) for name in groups.keys() & {*RESERVED}]
+    names = {name for name, plugin in methods.items() if name in RESERVED_NAMES or not plugin.is_built_in}
+    taken = [
+        (methods[name].origin, "method", name) for name in names & {*user_groups, *RESERVED_GROUPS, *RESERVED_WORDS}
+    ]
+    taken += [(groups[name], "group", name) for name in groups.keys() & {*RESERVED_WORDS}]
     for origin, what, name in sorted(taken):
         raise PluginError(f"{origin}: a {what} {name!r} has the name of a group that is there already; choose another")

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from bench.errors import ConfigError
 
-OFFLINE = "HF_HUB_OFFLINE"
+OFFLINE_VARIABLE = "HF_HUB_OFFLINE"
 """Variable that keeps the client of the Hugging Face hub from the network: only `fetch` downloads."""
 
 OUR_PACKAGES = ("baselines", "generators", "metrics", "prompts")
@@ -25,7 +25,7 @@ SAFE_PATH, MARK = "PYTHONSAFEPATH", "bench"
 
 def stay_offline() -> None:
     """Keeps this process, which has not imported the client yet, and its workers offline to the end."""
-    os.environ[OFFLINE] = "1"
+    os.environ[OFFLINE_VARIABLE] = "1"
 
 
 @contextmanager
@@ -35,22 +35,22 @@ def offline() -> Iterator[None]:
 
     constant, constants.HF_HUB_OFFLINE = constants.HF_HUB_OFFLINE, True
     try:
-        with variables(**{OFFLINE: "1"}):
+        with temporary_env(**{OFFLINE_VARIABLE: "1"}):
             yield
     finally:
         constants.HF_HUB_OFFLINE = constant
 
 
-def unsearched() -> AbstractContextManager[None]:
+def safe_path_env() -> AbstractContextManager[None]:
     """Returns a context in which a Python that starts does not search the working folder, whose files may be anybody's.
 
     There `bench` takes the variable away again, so that programs of plugins find what lies beside them.
     """
-    return variables(**{SAFE_PATH: os.environ.get(SAFE_PATH) or MARK})
+    return temporary_env(**{SAFE_PATH: os.environ.get(SAFE_PATH) or MARK})
 
 
 @contextmanager
-def variables(**values: str) -> Iterator[None]:
+def temporary_env(**values: str) -> Iterator[None]:
     """Returns a context in which variables of the environment have these values, for programs that start there too."""
     before = {name: os.environ[name] for name in values if name in os.environ}
     os.environ.update(values)
@@ -62,7 +62,7 @@ def variables(**values: str) -> Iterator[None]:
         os.environ.update(before)
 
 
-def hiding_file(package: str) -> str:
+def find_shadowing_file(package: str) -> str:
     """Return the user's file that Python imports instead of one of our packages; empty if there is none."""
     spec = importlib.util.find_spec(package)
     if spec is None or not spec.origin or PACKAGE_ROOT / package in Path(spec.origin).resolve().parents:
@@ -70,10 +70,10 @@ def hiding_file(package: str) -> str:
     return spec.origin
 
 
-def refuse_hidden_packages() -> None:
+def reject_shadowed_packages() -> None:
     """Raises ConfigError if a file hides one of our packages: Python searches the folder of a script first."""
     for name in OUR_PACKAGES:
-        if file := hiding_file(name):
+        if file := find_shadowing_file(name):
             raise ConfigError(
                 f"{file} hides the benchmark's own package {name!r}, because Python searches that folder first: "
                 "rename that file, or start Python with -P, which leaves the folder out"

@@ -27,22 +27,22 @@ from metrics.features.hub_models import HUB, needed_files, refusal
 CLIP_SETTINGS = ("", "clip_")
 """Prefixes of the settings `model`, `pretrained` and `weights` of CLIP networks."""
 
-ON_ITS_CARD = "licence: see its model card"
+SEE_MODEL_CARD = "licence: see its model card"
 
 
-def from_folder(metric: str, settings: Settings, weights_dir: str) -> dict[str, str]:
+def find_weight_files(metric: str, settings: Settings, weights_dir: str) -> dict[str, str]:
     """Returns the settings to replace, so that a metric reads its weights from a folder of released weights."""
     if not weights_dir:
         return {}
     found = {}
-    for setting, entry in chosen_by_name(metric, settings):
+    for setting, entry in list_named_weights(metric, settings):
         place = find_in_weights_dir(entry, weights_dir)
         if place is not None:
             found[setting] = str(place if place.is_file() else place / _network(entry))
     return found
 
 
-def chosen_by_name(metric: str, settings: Settings) -> list[tuple[str, Weights]]:
+def list_named_weights(metric: str, settings: Settings) -> list[tuple[str, Weights]]:
     """Returns the released weights that a metric's settings choose by name, each with the setting that takes a file."""
     names = {}
     if settings.get("flow_weights") == "":
@@ -58,19 +58,19 @@ def chosen_by_name(metric: str, settings: Settings) -> list[tuple[str, Weights]]
     ]
 
 
-def models_of(settings: Settings) -> dict[str, str]:
+def list_hub_models(settings: Settings) -> dict[str, str]:
     """Returns the models of the hub that compare pictures with texts for a metric, by setting."""
     named = {f"{start}model": settings.get(f"{start}model") for start in CLIP_SETTINGS}
     return {name: value for name, value in named.items() if isinstance(value, str) and value.startswith(HUB)}
 
 
-def placed(metric: str, settings: Settings, setting: str, weights_dir: str) -> str:
+def resolve_weights_path(metric: str, settings: Settings, setting: str, weights_dir: str) -> str:
     """Returns the path of the weights that a metric's setting names by location."""
     location = str(settings[setting])
     try:
         return str(resolve_weights(location, weights_dir))
     except MissingWeightsError as missing:
-        if setting not in models_of(settings) or "://" in location:  # fetching a URL would fail in the same way
+        if setting not in list_hub_models(settings) or "://" in location:  # fetching a URL would fail in the same way
             raise
         if missing.entry in required_weights(metric):  # the plain `fetch METRIC` downloads it
             raise
@@ -95,7 +95,7 @@ def fetch_model(location: str, metric: str, weights_dir: str) -> Path:
             system="image-text model",
             methods=(metric,),
             files=files,
-            licence=ON_ITS_CARD,
+            licence=SEE_MODEL_CARD,
             commercial="unclear",
             size_gb=0,
         )

@@ -22,27 +22,27 @@ from typing import Annotated, Any, Literal, get_args, get_origin, get_type_hints
 import msgspec
 from msgspec import Meta, Struct
 
-from bench.config.provenance import release
+from bench.config.provenance import current_release
 from bench.errors import ConfigError
 
 Settings = Mapping[str, Any]
 """Settings of a method, a metric or the first chunk by field name; values are of types that TOML and JSON share."""
 
-Positive = Annotated[int, Meta(gt=0)]
-Count = Annotated[int, Meta(ge=0)]
-Share = Annotated[float, Meta(ge=0, le=1e9)]
+PositiveInt = Annotated[int, Meta(gt=0)]
+NonNegativeInt = Annotated[int, Meta(ge=0)]
+NonNegativeFloat = Annotated[float, Meta(ge=0, le=1e9)]
 
 
 class VideoSettings(Struct, frozen=True, forbid_unknown_fields=True):
     """Shape of every video of a run; the shared first chunk counts among its frames."""
 
-    num_frames: Positive
-    height: Positive
-    width: Positive
+    num_frames: PositiveInt
+    height: PositiveInt
+    width: PositiveInt
     fps: Annotated[float, Meta(gt=0, le=1e6)]
 
 
-class Run(Struct, frozen=True, forbid_unknown_fields=True):
+class RunSettings(Struct, frozen=True, forbid_unknown_fields=True):
     """How a run is carried out.
 
     Attributes:
@@ -66,21 +66,21 @@ class Run(Struct, frozen=True, forbid_unknown_fields=True):
     """
 
     executor: Literal["serial", "processes", "ray"]
-    workers: Count
-    threads: Positive
+    workers: NonNegativeInt
+    threads: PositiveInt
     device: str
     dtype: Literal["float32", "float16", "bfloat16"]
     prompts: str
-    num_prompts: Count
-    seeds: Annotated[tuple[Count, ...], Meta(min_length=1)]
+    num_prompts: NonNegativeInt
+    seeds: Annotated[tuple[NonNegativeInt, ...], Meta(min_length=1)]
     metrics: tuple[str, ...]
     weights_dir: str = ""
     also: tuple[str, ...] = ()
-    gpus_per_worker: Share = 0.0
+    gpus_per_worker: NonNegativeFloat = 0.0
     address: str = "local"
-    cpus_per_worker: Count = 0
-    memory_gb: Share = 0.0
-    max_retries: Count = 2
+    cpus_per_worker: NonNegativeInt = 0
+    memory_gb: NonNegativeFloat = 0.0
+    max_retries: NonNegativeInt = 2
 
     def __post_init__(self) -> None:
         if self.gpus_per_worker > 1 and not self.gpus_per_worker.is_integer():
@@ -98,7 +98,7 @@ class Profile(Struct, frozen=True, forbid_unknown_fields=True):
 
     name: Annotated[str, Meta(pattern=r"\A[A-Za-z0-9_-]{1,40}\Z")]
     video: VideoSettings
-    run: Run
+    run: RunSettings
     first_chunk: Settings = msgspec.field(default_factory=dict)
     methods: Mapping[str, Settings] = msgspec.field(default_factory=dict)
     metrics: Mapping[str, Settings] = msgspec.field(default_factory=dict)
@@ -169,7 +169,7 @@ def is_set_by_user(key: str, source: str | None, overrides: Sequence[str]) -> bo
     return False
 
 
-def override(key: str, value: object) -> str:
+def format_override(key: str, value: object) -> str:
     """Returns a setting as `load_profile` takes overrides: "dotted.key=value", the value in TOML."""
     return f"{key}={_toml(value, key)}"
 
@@ -189,7 +189,7 @@ def _extended(source: str, through: tuple[str, ...]) -> dict[str, Any]:
     raw = _raw(source)
     if EXTENDS not in raw:
         return raw
-    base = typed(str, raw.pop(EXTENDS), f"profile {source}: {EXTENDS}")
+    base = convert_setting(str, raw.pop(EXTENDS), f"profile {source}: {EXTENDS}")
     if base.endswith(".toml"):
         base = str(Path(source).parent / base)
     if base in (*through, source):
@@ -222,16 +222,16 @@ def _raw(source: str) -> dict[str, Any]:
         raise ConfigError(f"profile {source} cannot be read: {cause}") from cause
     except (ValueError, RecursionError) as cause:
         raise ConfigError(f"profile {source}: not TOML ({cause})") from cause
-    form = typed(int, raw.pop("format", 1), f"profile {source}: format")
+    form = convert_setting(int, raw.pop("format", 1), f"profile {source}: format")
     if form > PROFILE_FORMAT:
         raise ConfigError(
-            f"profile {source}: format {form}, of a newer release; this one, {release()}, reads up to format "
+            f"profile {source}: format {form}, of a newer release; this one, {current_release()}, reads up to format "
             f"{PROFILE_FORMAT}: update longvideo-bench"
         )
     return raw
 
 
-def stored_profile(settings: Mapping[str, Any], overrides: Sequence[str], where: str) -> Profile:
+def restore_profile(settings: Mapping[str, Any], overrides: Sequence[str], where: str) -> Profile:
     """Returns the profile that a run was made with, without its methods."""
     sections = ("name", "video", "run", "first_chunk", "metrics", "table", "published", "about")
     raw: dict[str, Any] = json.loads(json.dumps({name: settings[name] for name in sections if name in settings}))
@@ -260,13 +260,13 @@ def _override(raw: dict[str, Any], override: str) -> None:
 
 def _profile(raw: dict[str, Any], where: str) -> Profile:
     try:
-        profile: Profile = typed(Profile, raw, "")
+        profile: Profile = convert_setting(Profile, raw, "")
     except ConfigError as error:
         raise ConfigError(f"{where}: {error}") from None
     return profile
 
 
-def typed(kind: Any, value: Any, where: str) -> Any:
+def convert_setting(kind: Any, value: Any, where: str) -> Any:
     """Returns what TOML gave as a value of a type; a class of `msgspec` says which keys a section may have.
 
     Example:

@@ -15,7 +15,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from functools import lru_cache
 
-from bench._system.console import composed
+from bench._system.console import normalize_nfc
 from generators.api import TextChange
 from metrics.api import ChangingText, StyledText
 
@@ -47,7 +47,7 @@ class Prompt:
 
     @property
     def text_hash(self) -> str:
-        """16 hex digits of the SHA-256 of the text that scores, as `comparable`; the id does not enter.
+        """16 hex digits of the SHA-256 of the text that scores, as `normalize_prompt`; the id does not enter.
 
         Systems extend the prompts of a benchmark each in its own way: their videos pair by the text that they share.
         """
@@ -71,21 +71,21 @@ class Prompt:
 
 @lru_cache(maxsize=100_000)  # every row and seed has the same texts
 def _text_hash(text: str, changes: tuple[TextChange, ...] = ()) -> str:
-    later = "".join(f"\n{change.at}\n{comparable(change.text)}" for change in changes)
-    return hashlib.sha256((comparable(text) + later).encode()).hexdigest()[:16]
+    later = "".join(f"\n{change.at}\n{normalize_prompt(change.text)}" for change in changes)
+    return hashlib.sha256((normalize_prompt(text) + later).encode()).hexdigest()[:16]
 
 
-def comparable(text: str) -> str:
+def normalize_prompt(text: str) -> str:
     r"""Returns a text as it compares with others: composed letters (NFC), one blank for any white space.
 
     Example:
         >>> comparable("a  red\u00a0ball\n")
         'a red ball'
     """
-    return " ".join(composed(text).split())
+    return " ".join(normalize_nfc(text).split())
 
 
-def stored_text(text: str) -> str:
+def serialize_prompt(text: str) -> str:
     r"""Returns a text that scored a video as records keep it; later texts, and a style, stand on lines of their own.
 
     Example:
@@ -98,7 +98,7 @@ def stored_text(text: str) -> str:
     return "\n".join([str(text), *(f"[{at}] {later}" for at, later in changes)])
 
 
-DIMENSION = "dimension:"
+DIMENSION_PREFIX = "dimension:"
 """How a tag begins that names a dimension of VBench which the prompt is for."""
 
 

@@ -17,13 +17,13 @@ from typing import Annotated, Any, Literal
 import msgspec
 from msgspec import Meta, Struct
 
-from bench.config.profile import Profile, Settings, load_profile, packaged_profiles, typed
+from bench.config.profile import Profile, Settings, convert_setting, load_profile, packaged_profiles
 from bench.errors import ConfigError
 from metrics.aggregation.helios import THRESHOLDS
 from metrics.aggregation.totals import Formula
 from metrics.vbench.totals import DIMENSIONS, LONG, QUALITY, SEMANTIC, weighted
 
-VBENCH = {"quality": QUALITY, "semantic": SEMANTIC, "long": LONG}
+VBENCH_TOTALS = {"quality": QUALITY, "semantic": SEMANTIC, "long": LONG}
 """Dimensions of VBench's totals, by the value of `vbench` in a profile, which may list others."""
 
 
@@ -55,7 +55,7 @@ class Column(Struct, frozen=True, forbid_unknown_fields=True):
     note: str = ""
 
 
-class Asked(Struct, frozen=True, forbid_unknown_fields=True):
+class VideoRequirements(Struct, frozen=True, forbid_unknown_fields=True):
     """What a protocol asks of the videos; zero or empty where no source says it.
 
     Attributes:
@@ -95,7 +95,7 @@ class PublishedRows(Struct, frozen=True):
 
     source: str
     rows: Mapping[str, Mapping[str, float]]
-    videos: Asked = msgspec.field(default_factory=Asked)
+    videos: VideoRequirements = msgspec.field(default_factory=VideoRequirements)
     groups: Mapping[str, tuple[str, ...]] = msgspec.field(default_factory=dict)
 
 
@@ -121,7 +121,7 @@ class Protocol:
     columns: Mapping[str, Column]
     totals: tuple[Formula, ...]
     full: float
-    asked: Asked
+    asked: VideoRequirements
     unknown: tuple[str, ...]
     differs: tuple[str, ...]
     published: tuple[PublishedRows, ...]
@@ -130,21 +130,21 @@ class Protocol:
 
 def packaged_protocols() -> dict[str, Protocol]:
     """Returns the protocols that travel with the package, by name of their profile."""
-    found = {name: protocol_of(load_profile(name)) for name in packaged_profiles()}
+    found = {name: get_protocol(load_profile(name)) for name in packaged_profiles()}
     return {name: protocol for name, protocol in found.items() if protocol is not None}
 
 
-def protocol_of(profile: Profile) -> Protocol | None:
+def get_protocol(profile: Profile) -> Protocol | None:
     """Returns the protocol that a profile holds in `[table]` and `[[published]]`, or None."""
     return read_protocol(profile.name, profile.table, profile.published)
 
 
 def read_protocol(name: str, table: Settings, published: Sequence[Settings]) -> Protocol | None:
-    """Returns a protocol from the sections of a profile, or None if there is no `[table]`; raises as `protocol_of`."""
+    """Returns a protocol from the sections of a profile, or None if there is no `[table]`; raises as `get_protocol`."""
     if not table:
         return None
     try:
-        read = typed(_Table, {**table, "asked": _with_lists(table.get("asked", {}))}, "table")
+        read = convert_setting(_Table, {**table, "asked": _with_lists(table.get("asked", {}))}, "table")
         if strange := [column.rated for column in read.columns.values() if column.rated not in ("", *THRESHOLDS)]:
             raise ConfigError(f"table.columns: rated = {strange[0]!r} is none; there are {', '.join(THRESHOLDS)}")
         return Protocol(
@@ -179,7 +179,7 @@ class _Table(Struct, frozen=True, forbid_unknown_fields=True):
     columns: Mapping[str, Column] = msgspec.field(default_factory=dict)
     totals: Mapping[str, _Total] = msgspec.field(default_factory=dict)
     full: float = 100.0
-    asked: Asked = msgspec.field(default_factory=Asked)
+    asked: VideoRequirements = msgspec.field(default_factory=VideoRequirements)
     unknown: tuple[str, ...] = ()
     differs: tuple[str, ...] = ()
     own_prompts: bool = False
@@ -191,7 +191,7 @@ class _Published(Struct, frozen=True, forbid_unknown_fields=True):
     source: str = ""
     columns: tuple[str, ...] = ()
     rows: tuple[tuple[float | str, ...], ...] = ()
-    videos: Asked = msgspec.field(default_factory=Asked)
+    videos: VideoRequirements = msgspec.field(default_factory=VideoRequirements)
     groups: Mapping[str, tuple[str, ...]] = msgspec.field(default_factory=dict)
 
 
@@ -206,9 +206,9 @@ def _with_lists(asked: Any) -> Any:
 def _formula(name: str, total: _Total, full: float) -> Formula:
     where = f"table.totals.{name}"
     if total.vbench:
-        dimensions = VBENCH.get(total.vbench, ()) if isinstance(total.vbench, str) else total.vbench
+        dimensions = VBENCH_TOTALS.get(total.vbench, ()) if isinstance(total.vbench, str) else total.vbench
         if not dimensions or not set(dimensions) <= set(DIMENSIONS):
-            known = ", ".join(VBENCH)
+            known = ", ".join(VBENCH_TOTALS)
             raise ConfigError(
                 f"{where}.vbench must be one of {known}, or a list of VBench's dimensions, not {total.vbench!r}"
             )
@@ -219,7 +219,7 @@ def _formula(name: str, total: _Total, full: float) -> Formula:
 
 
 def _published(raw: Settings, columns: Mapping[str, Column]) -> PublishedRows:
-    about = typed(_Published, {**raw, "videos": _with_lists(raw.get("videos", {}))}, "published")
+    about = convert_setting(_Published, {**raw, "videos": _with_lists(raw.get("videos", {}))}, "published")
     if strange := [name for name in about.columns if name not in columns]:
         raise ConfigError(
             f"published.columns: {strange[0]!r} is no column of the table; there are {', '.join(columns)}"

@@ -10,7 +10,7 @@ from importlib.metadata import PackageNotFoundError, distribution, version
 from pathlib import Path
 from typing import Any
 
-from bench._system.resources import usable_cores
+from bench._system.resources import count_usable_cores
 
 PACKAGES = (
     "longvideo-bench",
@@ -31,29 +31,29 @@ PACKAGES = (
 
 
 @cache
-def release() -> str:
+def current_release() -> str:
     """Returns the version of this package and the commit it was installed from, such as "0.2.0 (1a2b3c4d5e6f)".
 
     The commit is missing where only the package index knows it.
     """
     commit = _commit()
-    return f"{installed('longvideo-bench') or 'unknown'}{f' ({commit})' if commit else ''}"
+    return f"{installed_version('longvideo-bench') or 'unknown'}{f' ({commit})' if commit else ''}"
 
 
-def provenance() -> dict[str, Any]:
-    """Returns the field `provenance` of run.json."""
+def collect_provenance() -> dict[str, Any]:
+    """Returns the field `collect_provenance` of run.json."""
     return {
-        "packages": {name: installed(name) for name in PACKAGES},
+        "packages": {name: installed_version(name) for name in PACKAGES},
         "python": platform.python_version(),
         "platform": platform.platform(terse=True),
         "machine": platform.machine(),
-        "cpus": usable_cores(),
+        "cpus": count_usable_cores(),
         "commit": _commit(),
     }
 
 
 @cache
-def installed(distribution: str) -> str | None:
+def installed_version(distribution: str) -> str | None:
     """Returns the version of an installed distribution, or None."""
     try:
         return version(distribution)

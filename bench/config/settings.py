@@ -23,10 +23,10 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from bench.config.catalog import ABOUT, Plugin
-from bench.config.pretrained_weights import from_folder, placed
-from bench.config.profile import Run, Settings, typed
-from bench.config.provenance import installed
+from bench.config.catalog import DESCRIPTION_KEYS, Plugin
+from bench.config.pretrained_weights import find_weight_files, resolve_weights_path
+from bench.config.profile import RunSettings, Settings, convert_setting
+from bench.config.provenance import installed_version
 from bench.errors import ConfigError, PluginError, wrap_errors
 from generators.weights import MissingWeightsError, resolve_weights
 from metrics._compat.signatures import rename_arguments
@@ -39,18 +39,18 @@ OFFLOAD = "offload"
 NOT_INSTALLED = "not installed"
 """Version of a package that is missing here."""
 
-STATED_LATER = ("opencv",)
+UNRECORDED_VERSIONS = ("opencv",)
 """Versions of libraries that scores of earlier releases do not state, though they depend on them."""
 
-SCHEMES = ("mini:", "hub:", "unreleased:")
+WEIGHT_SCHEMES = ("mini:", "hub:", "unreleased:")
 """Prefixes of settings that name weights; see `generators.weights`."""
 
 
-ADDED = "added"
+ADDED_KEY = "added"
 """Key in the metadata of a dataclass field: the release that added the setting, such as "0.2.0"."""
 
 
-def run_settings(run: Run) -> Settings:
+def shared_settings(run: RunSettings) -> Settings:
     """Returns the settings of [run] that fill the fields of the same names in every class."""
     return {"device": run.device, "dtype": run.dtype, "weights_dir": run.weights_dir}
 
@@ -70,7 +70,7 @@ def resolve_settings(cls: type[Any], section: Settings, offered: Settings, where
     unknown = sorted(section.keys() - fields.keys())
     if unknown:
         valid = ", ".join(sorted(fields)) or "none"
-        near = difflib.get_close_matches(unknown[0], [*fields, *ABOUT], 1)
+        near = difflib.get_close_matches(unknown[0], [*fields, *DESCRIPTION_KEYS], 1)
         meant = f"; did you mean {near[0]}?" if near else ""
         raise ConfigError(f"{where}: unknown setting {unknown[0]!r}; there are {valid}{meant}")
     settings: dict[str, Any] = {}
@@ -81,7 +81,7 @@ def resolve_settings(cls: type[Any], section: Settings, offered: Settings, where
             if default in (None, dataclasses.MISSING):
                 value = tuple(value) if isinstance(value, list) else value
             elif value is not None:  # as JSON has an infinite number
-                value = typed(type(default), value, f"{where}.{name}")
+                value = convert_setting(type(default), value, f"{where}.{name}")
             settings[name] = {**default, **value} if isinstance(default, dict) else value
         elif offered.get(name, "") != "":
             settings[name] = offered[name]
@@ -92,7 +92,7 @@ def resolve_settings(cls: type[Any], section: Settings, offered: Settings, where
     return settings
 
 
-def keyed_settings(cls: type[Any], settings: Settings) -> Settings:
+def drop_added_defaults(cls: type[Any], settings: Settings) -> Settings:
     """Returns the settings that may enter a key: a setting that a release added does not while it has its default.
 
     So what was made before has the same key after. The field says which release added it.
@@ -105,7 +105,7 @@ def keyed_settings(cls: type[Any], settings: Settings) -> Settings:
         >>> keyed_settings(Hold, {"chunk": 8, "fade": False}), keyed_settings(Hold, {"chunk": 8, "fade": True})
         ({'chunk': 8}, {'chunk': 8, 'fade': True})
     """
-    added = {field.name: field for field in dataclasses.fields(cls) if ADDED in field.metadata}
+    added = {field.name: field for field in dataclasses.fields(cls) if ADDED_KEY in field.metadata}
     return {name: value for name, value in settings.items() if name not in added or value != _default(added[name])}
 
 
@@ -113,7 +113,7 @@ def _default(field: dataclasses.Field[Any]) -> Any:
     return field.default_factory() if callable(field.default_factory) else field.default
 
 
-def identity(settings: Settings) -> dict[str, Any]:
+def cache_key_settings(settings: Settings) -> dict[str, Any]:
     """Returns the settings that are part of the cache key: no folders, no device index, no `offload`.
 
     These change no result. Packaged weights are identified by a hash of their files, since training them again keeps
@@ -129,29 +129,29 @@ def matches_settings(stored: Settings, wanted: Settings) -> bool:
     """Returns whether a score was computed with these settings; a package that is missing here matches any version.
 
     Otherwise a valid score would be replaced by a skipped one. What a score of an earlier release does not state, from
-    `STATED_LATER`, matches too. An optional part that was omitted is not a setting; see `Wanted.stale`.
+    `UNRECORDED_VERSIONS`, matches too. An optional part that was omitted is not a setting; see `Wanted.stale`.
     """
     known = {
         name: stored.get(name) if value == NOT_INSTALLED else value
         for name, value in wanted.items()
-        if name in stored or name not in STATED_LATER
+        if name in stored or name not in UNRECORDED_VERSIONS
     }
     return known == {name: value for name, value in stored.items() if name != OMITTED}
 
 
 def score_settings(metric: Plugin[MetricInfo], settings: Settings) -> dict[str, Any]:
-    """Returns the settings that are stored with a score: `resolved_identity` and the version of the metric's package.
+    """Returns the settings that are stored with a score: `resolve_key_settings` and the version of the metric's package.
 
     The version is `NOT_INSTALLED` if the package is missing.
     """
     package = metric.info.package
-    version = {package: installed(package) or NOT_INSTALLED} if package else {}
-    return resolved_identity(metric, keyed_settings(metric.cls, settings)) | version
+    version = {package: installed_version(package) or NOT_INSTALLED} if package else {}
+    return resolve_key_settings(metric, drop_added_defaults(metric.cls, settings)) | version
 
 
-def resolved_identity(metric: Plugin[MetricInfo], settings: Settings) -> dict[str, Any]:
-    """Returns `identity` as it reads after JSON, and what the metric adds or says instead: `metrics.api.Resolving`."""
-    own: dict[str, Any] = json.loads(json.dumps(identity(settings), default=list))
+def resolve_key_settings(metric: Plugin[MetricInfo], settings: Settings) -> dict[str, Any]:
+    """Returns `cache_key_settings` as it reads after JSON, and what the metric adds or says instead: `metrics.api.Resolving`."""
+    own: dict[str, Any] = json.loads(json.dumps(cache_key_settings(settings), default=list))
     if not issubclass(metric.cls, Resolving):
         return own
     try:
@@ -170,23 +170,23 @@ def construct(cls: type[Any], settings: Settings, where: str) -> Any:
 
 def with_local_weights(metric: str, settings: Settings, weights_dir: str) -> dict[str, Any]:
     """Returns the settings of a metric with local paths in place of "mini:…", "hub:…" and names of released weights."""
-    known = {**settings, **from_folder(metric, settings, weights_dir)}
+    known = {**settings, **find_weight_files(metric, settings, weights_dir)}
     return {
-        name: placed(metric, known, name, weights_dir)
-        if isinstance(value, str) and value.startswith(SCHEMES)
+        name: resolve_weights_path(metric, known, name, weights_dir)
+        if isinstance(value, str) and value.startswith(WEIGHT_SCHEMES)
         else value
         for name, value in known.items()
     }
 
 
-def locations(sections: Mapping[str, Settings]) -> dict[str, str]:
+def list_weight_locations(sections: Mapping[str, Settings]) -> dict[str, str]:
     """Returns the weights that settings name, as "owner.setting" -> location."""
     found: dict[str, str] = {}
     for owner, settings in sections.items():
         for name, value in settings.items():
             if isinstance(value, dict):
-                found |= locations({f"{owner}.{name}": value})
-            elif isinstance(value, str) and value.startswith(SCHEMES):
+                found |= list_weight_locations({f"{owner}.{name}": value})
+            elif isinstance(value, str) and value.startswith(WEIGHT_SCHEMES):
                 found[f"{owner}.{name}"] = value
     return found
 

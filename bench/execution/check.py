@@ -10,9 +10,9 @@ from typing import Any
 
 import numpy as np
 
-from bench.config.catalog import Plugin, find_plugins, own_settings
+from bench.config.catalog import Plugin, find_plugins, strip_description
 from bench.config.profile import Profile, Settings, VideoSettings
-from bench.config.settings import construct, resolve_settings, run_settings, with_local_weights
+from bench.config.settings import construct, resolve_settings, shared_settings, with_local_weights
 from bench.errors import BenchError, MethodFailure, MetricFailure, PluginError, wrap_errors
 from bench.execution.contracts import NO_REASON, checked_score, new_frames
 from bench.execution.isolation import contained, plugin_step
@@ -210,4 +210,4 @@ def _metric_checks(plugin: Plugin[MetricInfo], profile: Profile) -> list[Require
 
 
 def _resolved(cls: type[Any], name: str, sections: Any, profile: Profile) -> Settings:
-    return resolve_settings(cls, own_settings(sections.get(name, {})), run_settings(profile.run), name)
+    return resolve_settings(cls, strip_description(sections.get(name, {})), shared_settings(profile.run), name)

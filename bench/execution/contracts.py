@@ -16,7 +16,7 @@ from numbers import Real
 
 import numpy as np
 
-from bench.errors import MethodFailure, MetricFailure, sanitized
+from bench.errors import MethodFailure, MetricFailure, sanitize
 from bench.store.records import LARGEST, Number
 from generators.api import Frames, InitialChunk, Method, Request
 from metrics.api import Score
@@ -71,13 +71,13 @@ def checked_score(score: object, metric: str) -> Score:
             if not isinstance(name, str):
                 raise MetricFailure(f"{metric} returned parts or series under {name!r}; name them by texts")
     value = None if score.value is None else _number(score.value, f"{metric} returned the value")
-    reason = sanitized(score.reason) if isinstance(score.reason, str) else ""
+    reason = sanitize(score.reason) if isinstance(score.reason, str) else ""
     if value is None and not reason:
         reason = f"the value is {score.value}, not a finite number" if score.value is not None else NO_REASON
     return Score(
         value,
-        {sanitized(name): _part(part, f"{metric} returned parts[{name!r}]") for name, part in score.parts.items()},
-        {sanitized(name): _series(own, f"{metric} returned series[{name!r}]") for name, own in score.series.items()},
+        {sanitize(name): _part(part, f"{metric} returned parts[{name!r}]") for name, part in score.parts.items()},
+        {sanitize(name): _series(own, f"{metric} returned series[{name!r}]") for name, own in score.series.items()},
         reason,
     )
 
@@ -106,7 +106,7 @@ def _part(value: object, what: str) -> Number:
     if part is None or isinstance(part, bool):
         return part
     if isinstance(part, str):
-        return sanitized(part)
+        return sanitize(part)
     if isinstance(part, int) and abs(part) <= LARGEST:
         return part
     return _number(part, what)
@@ -122,4 +122,4 @@ def _series(values: object, what: str) -> Sequence[float | None]:
 def _shown(value: object) -> str:
     if isinstance(value, np.ndarray):
         return f"an array of shape {list(value.shape)}"
-    return f"{type(value).__name__} {sanitized(repr(value))[:80]}"
+    return f"{type(value).__name__} {sanitize(repr(value))[:80]}"

@@ -6,9 +6,9 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from pathlib import Path
 
-from bench._system.console import printable
+from bench._system.console import escape_text
 from bench.config.profile import Settings
-from bench.errors import MethodFailure, PassingError, raise_if_passing, wrap_errors
+from bench.errors import MethodFailure, TransientStorageError, raise_if_transient, wrap_errors
 from bench.execution.scorer import Scorer
 from bench.inputs.timing import Timing
 from bench.store.cell import Cell, ExternalVideo
@@ -37,7 +37,7 @@ def score_external(
         with wrap_errors(MethodFailure, "reading", passing=(VideoError,)):
             return _scored(record, external, metrics, scorer, cache)
     except (VideoError, MethodFailure) as error:
-        raise_if_passing(error)
+        raise_if_transient(error)
         if known.status == "ok":  # it was read before: a share that is gone for a moment takes no score away
             failed = StoredScore(None, reason=str(error), status="failed")
             return replace(known, scores={**known.scores, **dict.fromkeys(metrics, failed)})
@@ -51,7 +51,7 @@ def keep_timing(timing: Mapping[str, Timing], cells: Iterable[Cell], store: Stor
         known = timing.get(cell.external.path) if cell.external is not None else None
         if cell.external is None or known is None:
             continue
-        name, frames = printable(cell.external.path), sum(chunk.frames for chunk in known.chunks)
+        name, frames = escape_text(cell.external.path), sum(chunk.frames for chunk in known.chunks)
         with store.lock(cell) as mine:
             record = store.find(cell) if mine else None
             if not mine:
@@ -88,7 +88,9 @@ def _scored(
         return replace(record, scores={**record.scores, **scored.scores(())})
     count = scored.read(reader.frames(num_frames=external.num_frames, wanted=wanted))
     if record.status == "ok" and count != record.num_frames:  # a decoder takes a read error for the end
-        raise PassingError(f"{path}: {count} of {record.num_frames} frames could be read; give the same command again")
+        raise TransientStorageError(
+            f"{path}: {count} of {record.num_frames} frames could be read; give the same command again"
+        )
     if count < 2:
         raise VideoError("one-frame", f"{path} is a single picture: a video has at least two frames")
     unchanged = external.marks and external.marks == marks_of(path)

@@ -30,7 +30,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from bench.errors import sanitized
+from bench.errors import sanitize
 
 THREADS = "torch's number of threads"
 
@@ -65,7 +65,7 @@ def contained(seed: int, threads: int, warned: list[str]) -> Iterator[None]:
             os.environ.update(environment)  # libraries add variables of their own when they are imported: these stay
     for thread in set(threading.enumerate()) - running:
         if not thread.daemon and not thread.name.startswith("ThreadPoolExecutor"):  # those of a pool end by themselves
-            warned.append(f"a plugin left the thread {sanitized(thread.name)} behind: the command waits for its end")
+            warned.append(f"a plugin left the thread {sanitize(thread.name)} behind: the command waits for its end")
 
 
 @contextlib.contextmanager

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from dataclasses import replace
 
-from bench._system.resources import usable_cores
+from bench._system.resources import count_usable_cores
 from bench.config.catalog import Catalog
 from bench.execution.executors import open_executor
 from bench.execution.reference_scoring import NO_PARTNER, PairScorer, reference_identity, refusals, save_scores
@@ -138,7 +138,7 @@ def _run_in_threads(tasks: Sequence[Task], scorer: PairScorer, store: Store) -> 
     """Compare pairs, and store each when it is finished. After Ctrl-C or an error, threads stop at their next chunk."""
     frame_pixels = max(task.reference.height * task.reference.width for task in tasks if task.reference)
     with_lpips = any("lpips" in task.stale for task in tasks)
-    num_threads = thread_count(frame_pixels, with_lpips, usable_cores())
+    num_threads = thread_count(frame_pixels, with_lpips, count_usable_cores())
     scorer.load({name for task in tasks for name in task.stale})
     waiting = deque(tasks)
     running: dict[Future[dict[str, StoredScore]], Cell] = {}

@@ -15,7 +15,7 @@ from dataclasses import replace
 
 from bench.config.catalog import Catalog
 from bench.config.settings import construct, score_settings, with_local_weights
-from bench.errors import BenchError, MetricFailure, PassingError, traceback_of, wrap_errors
+from bench.errors import BenchError, MetricFailure, TransientStorageError, format_traceback, wrap_errors
 from bench.execution.contracts import checked_score
 from bench.execution.scorer import MISSING
 from bench.inputs.references import Identity, match_rows
@@ -82,10 +82,10 @@ class PairScorer:
                     scores[name] = empty.with_score(checked_score(score, name))
             except CancelledError:
                 break
-            except PassingError:
+            except TransientStorageError:
                 raise
             except BenchError as error:
-                scores[name] = replace(empty, status="failed", reason=str(error), traceback=traceback_of(error))
+                scores[name] = replace(empty, status="failed", reason=str(error), traceback=format_traceback(error))
         return scores
 
     def empty_score(self, name: str, reference: str) -> StoredScore:

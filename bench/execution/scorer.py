@@ -17,9 +17,9 @@ from dataclasses import replace
 
 from bench.config.catalog import Catalog
 from bench.config.profile import Settings
-from bench.config.prompt import stored_text
+from bench.config.prompt import serialize_prompt
 from bench.config.settings import construct, score_settings, with_local_weights
-from bench.errors import MetricFailure, traceback_of, wrap_errors
+from bench.errors import MetricFailure, format_traceback, wrap_errors
 from bench.execution.contracts import checked_score
 from bench.execution.isolation import plugin_step, put_back
 from bench.store.records import StoredScore
@@ -62,7 +62,7 @@ class Scorer:
                 None,
                 version=metric.info.version,
                 settings=score_settings(metric, settings),
-                text=stored_text(prompt) if "prompt" in metric.info.reads else "",
+                text=serialize_prompt(prompt) if "prompt" in metric.info.reads else "",
                 stated_fps=stated_fps if "fps" in metric.info.reads else 0.0,
                 profile=self._profile,
             )
@@ -155,7 +155,7 @@ class ScoredVideo(VideoScorer):
         except MISSING as missing:
             self._end(names, StoredScore(None, status="skipped", reason=str(missing)))
         except MetricFailure as error:
-            self._end(names, StoredScore(None, status="failed", reason=str(error), traceback=traceback_of(error)))
+            self._end(names, StoredScore(None, status="failed", reason=str(error), traceback=format_traceback(error)))
         self._warnings += put_back(names[0], changed)
 
     def list_failures(self) -> list[str]:

@@ -12,8 +12,8 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from itertools import chain
 
-from bench._system.console import listed_words, printable, some_of
-from bench._system.garbage_collection import uncollected
+from bench._system.console import abbreviate, escape_text, join_words
+from bench._system.garbage_collection import gc_disabled
 from bench.planning.grid import Grid
 from bench.planning.metric_weights import explain_missing_models
 from bench.planning.task import Outcome
@@ -80,7 +80,7 @@ class RunSummary:
         ):
             parts += [f"{count} {what}"] if count else []
         if self.not_computed:
-            parts.append(f"no score by {listed_words(list(self.not_computed))}: weights are missing")
+            parts.append(f"no score by {join_words(list(self.not_computed))}: weights are missing")
         return ", ".join(parts)
 
     def remarks(self) -> list[str]:
@@ -104,14 +104,14 @@ class RunSummary:
 def _truncation_warning(metric: str, records: Sequence[Record]) -> str:
     """Return a warning that names the prompts of these videos, which are too long for a metric's text encoder."""
     prompts = list({record.prompt.scored_text: record.prompt for record in records}.values())
-    examples = some_of([f"{printable(prompt.id)} ({prompt.scored_text[:40]!r}...)" for prompt in prompts])
+    examples = abbreviate([f"{escape_text(prompt.id)} ({prompt.scored_text[:40]!r}...)" for prompt in prompts])
     limit = records[-1].scores[metric].parts.get("max_tokens")
     length = f"{limit} tokens" if limit else "the model's token limit"
     count = "1 prompt was" if len(prompts) == 1 else f"{len(prompts)} prompts were"
     return f"{metric}: {count} truncated to {length}, and the rest does not affect the score: {examples}"
 
 
-@uncollected()
+@gc_disabled()
 def summarise(
     grid: Grid, records: Iterable[Record], outcomes: Collection[Outcome], damage: Iterable[str], warnings: Iterable[str]
 ) -> RunSummary:

@@ -16,16 +16,16 @@ from typing import Any
 
 import numpy as np
 
-from bench._system.console import say
+from bench._system.console import log_message
 from bench.config.catalog import find_plugins
 from bench.errors import (
     CorruptFileError,
     MethodFailure,
     MetricFailure,
     StoreError,
+    format_traceback,
     interruptible,
     storage_errors,
-    traceback_of,
     wrap_errors,
 )
 from bench.execution.contracts import checked_frames, new_frames
@@ -146,7 +146,7 @@ class Worker:
         except UnsupportedRequestError as refusal:
             record = replace(record, status="skipped", reason=str(refusal), refused=True)
         except MethodFailure as error:
-            record = replace(record, reason=str(error), traceback=traceback_of(error))
+            record = replace(record, reason=str(error), traceback=format_traceback(error))
         memory = self._methods[cell.method].memory if cell.method in self._methods else ""
         return replace(record, memory=memory, machine=self._machine)
 
@@ -290,4 +290,4 @@ class Worker:
     @cached_property
     def _cache(self) -> FeatureCache | None:
         folder = self.grid.feature_cache
-        return FeatureCache(Path(folder), warn=lambda text: say(f"warning: {text}")) if folder else None
+        return FeatureCache(Path(folder), warn=lambda text: log_message(f"warning: {text}")) if folder else None

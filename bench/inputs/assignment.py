@@ -11,8 +11,8 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from bench._system.console import listed_words, printable, some_of
-from bench.config.prompt import Prompt, comparable
+from bench._system.console import abbreviate, escape_text, join_words
+from bench.config.prompt import Prompt, normalize_prompt
 from bench.errors import ConfigError
 from bench.inputs.manifest import VideoEntry
 from bench.inputs.unknown_columns import differing_columns
@@ -49,15 +49,21 @@ def place_in_run(named: Sequence[tuple[VideoEntry, str]], run: RunInfo) -> tuple
     A prompt is found by its id, or by its text, spacing aside; several that begin with the same text, by their ids
     alone. Seeds that are not stated are taken in order.
     """
-    texts = Counter(comparable(prompt.text) for prompt in run.prompts)
-    by_text = {comparable(prompt.text): prompt for prompt in run.prompts if texts[comparable(prompt.text)] == 1}
+    texts = Counter(normalize_prompt(prompt.text) for prompt in run.prompts)
+    by_text = {
+        normalize_prompt(prompt.text): prompt for prompt in run.prompts if texts[normalize_prompt(prompt.text)] == 1
+    }
     by_id = {prompt.id: prompt for prompt in run.prompts}
     places, left_out, taken = [], [], Counter[tuple[str, str]]()
     for video, row in _with_hinted_seeds(named, run.seeds):
         text = video.prompt.strip()
-        prompt = by_id.get(text) or by_text.get(comparable(text)) or by_text.get(comparable(video.score_prompt))
+        prompt = (
+            by_id.get(text) or by_text.get(normalize_prompt(text)) or by_text.get(normalize_prompt(video.score_prompt))
+        )
         if prompt is None:
-            left_out.append(f"{printable(video.path)} ({f'prompt {printable(text)[:60]!r}' if text else 'no prompt'})")
+            left_out.append(
+                f"{escape_text(video.path)} ({f'prompt {escape_text(text)[:60]!r}' if text else 'no prompt'})"
+            )
             continue
         prompt = replace(_prompt_of(video), id=prompt.id) if video.score_prompt else prompt
         taken[row, prompt.text_hash] += 1
@@ -66,14 +72,14 @@ def place_in_run(named: Sequence[tuple[VideoEntry, str]], run: RunInfo) -> tuple
         if seed is not None and seed in run.seeds:
             places.append(Placement(video, row, prompt, seed))
         else:
-            left_out.append(f"{printable(video.path)} (seed {video.seed.strip() or count})")
+            left_out.append(f"{escape_text(video.path)} (seed {video.seed.strip() or count})")
     if not places:
         raise ConfigError(
             f"none of these videos has a prompt and seed of {run.name} ({run.prompt_set}, seeds "
-            f"{', '.join(map(str, run.seeds))}): {some_of(left_out)}. Name the run's prompts, by text or id, with "
+            f"{', '.join(map(str, run.seeds))}): {abbreviate(left_out)}. Name the run's prompts, by text or id, with "
             "--prompts or in a manifest, or choose another folder with --out"
         )
-    note = f"{len(left_out)} videos have no prompt and seed of {run.name} and are left out: {some_of(left_out)}"
+    note = f"{len(left_out)} videos have no prompt and seed of {run.name} and are left out: {abbreviate(left_out)}"
     return places, (note,) if left_out else ()
 
 
@@ -110,7 +116,7 @@ def _with_hinted_seeds(
     samples: dict[tuple[str, str], list[int]] = defaultdict(list)
     for index, (video, row) in enumerate(named):
         if video.prompt:
-            samples[row, comparable(video.score_prompt or video.prompt)].append(index)
+            samples[row, normalize_prompt(video.score_prompt or video.prompt)].append(index)
     seeded = list(named)
     for indices in samples.values():
         videos = [named[index][0] for index in indices]
@@ -144,7 +150,7 @@ def _distinct_names(paths: Sequence[str]) -> dict[str, str]:
         counts, taken = Counter(form.values()), set(names.values())
         free = {path: name for path, name in form.items() if counts[name] == 1 and name not in taken}
         names |= {path: name for path, name in free.items() if path not in names}
-    return {path: printable(names.get(path, path)) for path in paths}
+    return {path: escape_text(names.get(path, path)) for path in paths}
 
 
 def _stated_seed(video: VideoEntry) -> int:
@@ -152,7 +158,7 @@ def _stated_seed(video: VideoEntry) -> int:
     seed = parse_seed(word)
     if seed is None:
         raise ConfigError(
-            f"{printable(video.path)}: seed {word!r} is no whole number from 0 to {LARGEST_SEED}; write one, or leave "
+            f"{escape_text(video.path)}: seed {word!r} is no whole number from 0 to {LARGEST_SEED}; write one, or leave "
             "it out"
         )
     return seed
@@ -166,10 +172,10 @@ def refuse_duplicates(places: Sequence[Placement]) -> None:
         if place.prompt.text and slot in seen:
             advice = "give them different seeds, or rows of their own"
             if columns := differing_columns([seen[slot], place.video]):
-                names = listed_words([repr(column) for column in columns])
+                names = join_words([repr(column) for column in columns])
                 advice += f". They differ in {names}: if a column names the model, rename it to `method`"
             raise ConfigError(
-                f"{printable(seen[slot].path)} and {printable(place.video.path)} are both of row {place.row!r}, prompt "
-                f"{printable(place.prompt.text)!r} and seed {place.seed}: {advice}"
+                f"{escape_text(seen[slot].path)} and {escape_text(place.video.path)} are both of row {place.row!r}, prompt "
+                f"{escape_text(place.prompt.text)!r} and seed {place.seed}: {advice}"
             )
         seen[slot] = place.video

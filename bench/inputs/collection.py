@@ -11,7 +11,7 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-from bench._system.console import listed_words, printable, say, some_of
+from bench._system.console import abbreviate, escape_text, join_words, log_message
 from bench.errors import ConfigError
 from bench.inputs.columns import CATEGORIES, plain
 from bench.inputs.embedded import (
@@ -60,14 +60,14 @@ def collect(
     if not manifest and paths and len(tables) == len(paths):
         manifest, *paths = paths
     if manifest and paths:
-        raise ConfigError(f"{printable(manifest)} names the videos and their prompts itself: give no others with it")
+        raise ConfigError(f"{escape_text(manifest)} names the videos and their prompts itself: give no others with it")
     if manifest:
         return _checked_manifest(_listed(manifest, prompts, score_prompt, names), manifest)
     words = [find(word) for word in paths if word not in tables]  # a shell lists tables between videos
     if not words:
         raise ConfigError("no videos to score: give files, folders of pictures, globs, or --manifest FILE")
     if tables:
-        say(f"note: left out, no videos: {_names_of(tables)}")
+        log_message(f"note: left out, no videos: {_names_of(tables)}")
     if prompts:
         entries = read_prompts(prompts, score_prompt)
         return _paired([video for found in words for video in _videos(found, entries)], entries, _label(prompts), names)
@@ -95,7 +95,7 @@ def _videos(found: Found, prompts: Sequence[ListedPrompt] = ()) -> list[VideoEnt
         captions = [] if prompts or found.metadata else [caption_of(Path(path)) for path in paths]
         used = {found.metadata, found.prompts, *captions, *(stored_file(Path(path)) for path in paths)}
         if others := [entry for entry in entries_of(Path(word)) if entry not in used]:
-            say(f"note: {printable(word)}: left out, no videos: {_names_of(others)}")
+            log_message(f"note: {escape_text(word)}: left out, no videos: {_names_of(others)}")
     videos = [VideoEntry(path, folder=row) for path, row in zip(paths, row_folders(word, paths), strict=True)]
     return videos if found.metadata and not prompts else with_metadata(videos)
 
@@ -107,7 +107,7 @@ def _label(prompts: str | Sequence[str]) -> str:
 
 def _names_of(paths: Iterable[str | Path]) -> str:
     """Returns the names of the first files of many, and how many more there are."""
-    return some_of([printable(Path(path).name) for path in paths])
+    return abbreviate([escape_text(Path(path).name) for path in paths])
 
 
 # -- a manifest --------------------------------------------------------------------------------------------------------
@@ -125,9 +125,9 @@ def _listed(
     if not prompts:
         return scored_by(score_prompt, videos, "videos")
     if any(video.prompt for video in videos):
-        raise ConfigError(f"{printable(manifest)} gives the prompts itself: leave out --prompts")
+        raise ConfigError(f"{escape_text(manifest)} gives the prompts itself: leave out --prompts")
     entries, label = read_prompts(prompts, score_prompt), _label(prompts)
-    if given := _by_id(videos, entries, printable(label)):
+    if given := _by_id(videos, entries, escape_text(label)):
         if [prompt.id for prompt in given] in ([*map(str, range(n, n + len(given)))] for n in (0, 1)):
             _refuse_numbers_of_rows(videos, given, [entry.text for entry in entries])
         listed = len({entry.text for entry in entries})
@@ -150,7 +150,7 @@ def _checked_manifest(videos: Sequence[VideoEntry], manifest: str) -> list[Video
     videos = [_with_embedded_prompt(replace(video, seed_hint=None)) for video in with_metadata(videos)]
     check_embedded_prompts(videos, inferred=False)
     if warning := merged_models_warning(videos, manifest):
-        say(f"warning: {warning}")
+        log_message(f"warning: {warning}")
     return videos
 
 
@@ -203,7 +203,7 @@ def _with_metadata(
     others = [video for video in videos if absolute(video.path) not in known]
     if others:
         unnamed = _names_of([video.path for video in others])
-        say(f"warning: {printable(str(metadata))} does not name {unnamed}: scored without a prompt")
+        log_message(f"warning: {escape_text(str(metadata))} does not name {unnamed}: scored without a prompt")
     return [*scored_by(score_prompt, named, "videos"), *others]
 
 
@@ -218,7 +218,7 @@ def _captioned(videos: Sequence[VideoEntry]) -> list[VideoEntry]:
     found = [_with_embedded_prompt(video) for video in found]
     without = [video.path for video in found if not video.prompt]
     if 0 < len(without) < len(found):
-        say(f"warning: no text beside {_names_of(without)}: scored without a prompt")
+        log_message(f"warning: no text beside {_names_of(without)}: scored without a prompt")
     return found
 
 
@@ -281,9 +281,9 @@ def _check_joined_list(pairings: Sequence[tuple[Videos, Pairing]], listing: List
     used = [set(pairing.texts) for _, pairing in pairings]
     all_start_at_top = all(texts == set(listing.texts[: len(texts)]) for texts in used)
     if len(used) > 1 and all_start_at_top and sum(map(len, used)) == len(set(listing.texts)):
-        folders = [printable(model.folder) for model, _ in pairings]
+        folders = [escape_text(model.folder) for model, _ in pairings]
         raise ConfigError(
-            f"{printable(listing.label)} has as many prompts as {listed_words(folders)} have videos together, and each "
+            f"{escape_text(listing.label)} has as many prompts as {join_words(folders)} have videos together, and each "
             f"numbers its own anew: score each by itself with its part of the list (score {folders[0]} --prompts "
             f"{folders[0]}.txt); or, if they share prompts, give a list of those alone"
         )

@@ -16,7 +16,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from importlib import resources
 
-from bench._system.console import listed_words
+from bench._system.console import join_words
 from bench.errors import ConfigError
 
 NAMES: Mapping[str, Mapping[str, Sequence[str]]] = tomllib.loads(
@@ -106,7 +106,7 @@ class Columns:
 
     def wanted(self) -> str:
         """Returns which names a head must have, for messages."""
-        return listed_words([f"`{name}`" for field in self.needed for name in (field, *_names(field))], "or")
+        return join_words([f"`{name}`" for field in self.needed for name in (field, *_names(field))], "or")
 
 
 @functools.lru_cache(maxsize=10_000)  # every row has the same columns

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from bench._system.console import printable, say, some_of
+from bench._system.console import abbreviate, escape_text, log_message
 from bench.errors import ConfigError
 from bench.inputs.comfyui import Generation, read_generation
 from bench.inputs.file_names import folded, seed_in
@@ -107,13 +107,13 @@ def check_embedded_prompts(videos: Sequence[VideoEntry], inferred: bool) -> None
             continue
         if is_swapped or inferred:
             raise ConfigError(
-                f"{printable(video.path)} would get the prompt {quoted(video.prompt)}, but the file states that it was "
+                f"{escape_text(video.path)} would get the prompt {quoted(video.prompt)}, but the file states that it was "
                 f"generated from {quoted(video.embedded_prompt)}. Correct the prompts, or leave them out to use those "
                 "in the files. To score with reworded prompts, list them in a manifest"
             )
-        reworded.append(printable(video.path))
+        reworded.append(escape_text(video.path))
     if reworded:
-        say(f"warning: these files state other prompts than those they are scored with: {some_of(reworded)}")
+        log_message(f"warning: these files state other prompts than those they are scored with: {abbreviate(reworded)}")
 
 
 def _words(text: str) -> str:

@@ -20,7 +20,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from bench._system.console import printable, say
+from bench._system.console import escape_text, log_message
 from bench.errors import ConfigError
 from bench.inputs.file_names import called_after_prompts
 from bench.inputs.table_reader import ENDINGS
@@ -78,9 +78,9 @@ def find(word: str) -> Found:
     if videos := _matches(word) if _is_pattern(word) else _videos_in(path):
         return Found(word, _unpack_arrays(videos), _table_in(path, METADATA), _table_in(path, PROMPTS))
     if _is_pattern(word):
-        raise ConfigError(f"no videos to score: nothing matches {printable(word)}")
+        raise ConfigError(f"no videos to score: nothing matches {escape_text(word)}")
     if path.suffix.lower() in ARCHIVES and path.is_file():
-        raise ConfigError(f"{printable(word)} is an archive: unpack it, and name the folder")
+        raise ConfigError(f"{escape_text(word)} is an archive: unpack it, and name the folder")
     others = [entry for entry in entries_of(path) if not entry.is_dir() and entry.suffix.lower() not in ENDINGS]
     if not others and path.suffix.lower() not in VIDEOS | MOVING:
         refuse_nothing(word)
@@ -102,9 +102,9 @@ def _unpack_arrays(videos: Iterable[str]) -> list[str]:
 def refuse_nothing(path: str) -> None:
     """Raises ConfigError if a path leads to no file and to no folder of pictures."""
     if not os.path.lexists(stored_file(Path(path))):
-        raise ConfigError(f"no such file or folder: {printable(path)}; check the path")
+        raise ConfigError(f"no such file or folder: {escape_text(path)}; check the path")
     if Path(path).is_dir() and not _holds_pictures(Path(path)):
-        raise ConfigError(f"{printable(path)} holds no videos; check the path")
+        raise ConfigError(f"{escape_text(path)} holds no videos; check the path")
 
 
 def entries_of(folder: Path) -> list[Path]:
@@ -123,8 +123,8 @@ def _videos_in(folder: Path) -> Sequence[str]:
     if videos and pictures:
         endings = " ".join(sorted({f"'{folder}/*{video.suffix}'" for video in videos}))
         raise ConfigError(
-            f"{printable(str(folder))} holds videos ({len(videos)}) and pictures ({len(pictures)}): name the videos, "
-            f"{printable(endings)}; or, if the pictures are the frames of one video, name the folder in a --manifest"
+            f"{escape_text(str(folder))} holds videos ({len(videos)}) and pictures ({len(pictures)}): name the videos, "
+            f"{escape_text(endings)}; or, if the pictures are the frames of one video, name the folder in a --manifest"
         )
     if pictures and not (pictures[0].suffix.lower() in MOVING and _moves(pictures[0])):
         return []
@@ -150,7 +150,7 @@ def _table_in(folder: Path, names: Collection[str]) -> Path | None:
     """Returns the table in a folder that has one of these names; None for none."""
     found = [file for file in entries_of(folder) if file.stem.lower() in names and file.suffix.lower() in ENDINGS]
     if len(found) > 1:
-        both = " and ".join(printable(str(file)) for file in found)
+        both = " and ".join(escape_text(str(file)) for file in found)
         raise ConfigError(f"{both} both describe the videos beside them: keep one, or name it on the command line")
     return found[0] if found else None
 
@@ -230,14 +230,16 @@ def ask_for_models(word: str, videos: Sequence[str], prompts: Sequence[str]) -> 
     root = Path(os.path.commonpath([*parents]))
     folders = {parent.relative_to(root).parts[0] for parent in parents - {root}}
     of_prompts = called_after_prompts(folders, prompts) == folders
-    each = printable(f"{shlex.quote(f'{root}/') if root.parts else ''}*")
+    each = escape_text(f"{shlex.quote(f'{root}/') if root.parts else ''}*")
     if folders and not _is_pattern(word) and not (prompts and of_prompts):
         first = Path(videos[0]).relative_to(word)
-        one = printable(repr(str(Path(word, *["*"] * (len(first.parts) - 1), f"*{first.suffix}"))))
+        one = escape_text(repr(str(Path(word, *["*"] * (len(first.parts) - 1), f"*{first.suffix}"))))
         raise ConfigError(
-            f"{printable(word)} holds folders of videos: if each is a model's, name them, {each}; if one model made "
+            f"{escape_text(word)} holds folders of videos: if each is a model's, name them, {each}; if one model made "
             f"all, name the videos, {one}"
         )
     if len(folders) > 1 and not of_prompts and not _depth_of_models(word):
         line = f"python -m bench score {each}"
-        say(f"note: {word} makes one row of {len(folders)} folders; if each is a model's, make a row of each: {line}")
+        log_message(
+            f"note: {word} makes one row of {len(folders)} folders; if each is a model's, make a row of each: {line}"
+        )

@@ -19,7 +19,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from urllib.parse import unquote
 
-from bench._system.console import printable, say
+from bench._system.console import escape_text, log_message
 from bench.errors import ConfigError
 from bench.inputs.columns import NAMES, SOURCES, Columns, plain
 from bench.inputs.file_formats import BLANKS
@@ -50,7 +50,7 @@ class VideoEntry:
 
     Attributes:
         path: video file or folder of pictures. A name that is not UTF-8 holds surrogates, as Python gives it:
-            `bench._system.console.printable` makes it fit to print, `bench.store.files.write_json` writes it.
+            `bench._system.console.escape_text` makes it fit to print, `bench.store.files.write_json` writes it.
         prompt: text it was made from; empty if unknown.
         method: group it is averaged in; empty if unknown.
         seed: as the manifest gives it.
@@ -97,7 +97,7 @@ def read_manifest(path: Path) -> list[VideoEntry]:
     Raises:
         ConfigError: what `read_table` raises, or a row without a path; with the row.
     """
-    rows, name = _rows(path), f"manifest {printable(str(path))}"
+    rows, name = _rows(path), f"manifest {escape_text(str(path))}"
     if not rows:
         raise ConfigError(f"{name} names no videos: write one a row")
     videos = [_video(row) for row in rows]
@@ -167,19 +167,23 @@ def _found(videos: Sequence[VideoEntry], folder: Path, name: str) -> list[str]:
         below = [entry for entry in folder.iterdir() if entry.is_dir() and _beside(entry, stated[0])]
         if len(below) == 1:
             (folder,) = below
-            say(f"note: videos are taken from {printable(str(folder))}")
+            log_message(f"note: videos are taken from {escape_text(str(folder))}")
     for video, own in zip(videos, stated, strict=True):
         ways = [str(folder / way) for way in (video.path, own, own.replace("\\", "/"))]
         paths.append(next(filter(_exists, ways), ways[0]))
     lost = not any(map(_exists, paths))
     found = {own: file for own in stated if (lost or _LINK.match(own)) and (file := _beside(folder, own))}
     if away := [own for own in stated if _LINK.match(own) and own not in found]:
-        raise ConfigError(f"{name}: {printable(away[0])} is a link: download it, and put the file beside the manifest")
+        raise ConfigError(
+            f"{name}: {escape_text(away[0])} is a link: download it, and put the file beside the manifest"
+        )
     if len({*found.values()}) < len(found):
         raise ConfigError(f"{name}: several videos are called alike: put them into folders as the manifest has them")
     if found:
         own, file = next(iter(found.items()))
-        say(f"note: {name}: videos are taken from beside it, such as {printable(file)} for {printable(own)}")
+        log_message(
+            f"note: {name}: videos are taken from beside it, such as {escape_text(file)} for {escape_text(own)}"
+        )
     return [found.get(own, path) for path, own in zip(paths, stated, strict=True)]
 
 

@@ -16,7 +16,7 @@ from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 from types import MappingProxyType
 
-from bench._system.console import composed, one_line
+from bench._system.console import normalize_nfc, to_one_line
 from bench.errors import ConfigError
 from bench.inputs.file_names import called_after_prompts, held_texts, says_prompt
 from bench.inputs.manifest import VideoEntry
@@ -45,7 +45,7 @@ def row_titles(
     """
     if method and any(video.method for video in videos):
         raise ConfigError("the manifest names the rows in its column `method`: leave out --method")
-    titles = [one_line(method or video.method) for video in videos]
+    titles = [to_one_line(method or video.method) for video in videos]
     if all(titles):
         return titles
     return [title or folder for title, folder in zip(titles, _folder_titles(videos, taken), strict=True)]
@@ -85,7 +85,7 @@ def _above_prompts(folders: list[Path], videos: Sequence[VideoEntry]) -> list[Pa
 
 
 def _parts(folder: Path) -> list[str]:
-    return [one_line(part) for part in folder.resolve().parts[1:]] or [UNNAMED]
+    return [to_one_line(part) for part in folder.resolve().parts[1:]] or [UNNAMED]
 
 
 def _told_apart(folders: Sequence[Path]) -> dict[Path, str]:
@@ -128,7 +128,7 @@ def row_name(title: str) -> str:
 
     Where letters are lost, of other scripts or behind the 64th, a hash of the title tells it from others.
     """
-    title = composed(title)
+    title = normalize_nfc(title)
     whole = re.sub(r"[^a-z0-9]+", "_", title.lower()).strip("_")
     lost = len(whole) > LONGEST or any(char.isalnum() and not char.isascii() for char in title)
     return _hashed(whole, title) if lost and whole else _plain(title)

@@ -20,8 +20,8 @@ from importlib import resources
 from pathlib import Path
 from typing import TypeVar
 
-from bench._system.console import printable, say
-from bench.config.prompt import DIMENSION, Prompt, PromptSet, comparable
+from bench._system.console import escape_text, log_message
+from bench.config.prompt import DIMENSION_PREFIX, Prompt, PromptSet, normalize_prompt
 from bench.errors import ConfigError
 from bench.inputs.columns import Columns
 from bench.inputs.file_formats import content_of, decoded
@@ -88,8 +88,8 @@ class ListedPrompt:
     def compared(self) -> tuple[str, ...]:
         """What makes it another prompt: the text that scores, or all texts with their moments."""
         if self.score_prompt:
-            return (comparable(self.score_prompt),)
-        return tuple(part for text in self.texts for part in (text.at, comparable(text.text)))
+            return (normalize_prompt(self.score_prompt),)
+        return tuple(part for text in self.texts for part in (text.at, normalize_prompt(text.text)))
 
 
 Scored = TypeVar("Scored", ListedPrompt, VideoEntry)
@@ -125,9 +125,9 @@ def load_prompts(
     once = {entry.compared: entry for entry in reversed(found)}
     entries = [entry for entry in found if once[entry.compared] is entry]
     if repeats := len(found) - len(entries):
-        say(f"note: {label} repeats {repeats} of its prompts: each is made once, and --seeds makes more of it")
+        log_message(f"note: {label} repeats {repeats} of its prompts: each is made once, and --seeds makes more of it")
     if not switch_every and (guessed := unsaid_moments(entry.texts for entry in entries)):
-        say(f"note: {label}: {guessed}")
+        log_message(f"note: {label}: {guessed}")
     prompts: dict[str, Prompt] = {}
     for number, entry in enumerate(entries, start=1):
         name = _short(entry.id) or f"p{number:03d}"
@@ -202,7 +202,7 @@ def _rows(source: str | Sequence[str]) -> Sequence[Row]:
     if path.suffix.lower() in ENDINGS:
         return _with_videos(read_table(path, PROMPTS).rows, path.with_name(VIDEOS))
     if _is_text(source):
-        say(f"note: one prompt for all: {printable(source)}")
+        log_message(f"note: one prompt for all: {escape_text(source)}")
         return _rows([source])
     if path.is_file():
         raise ConfigError(f"unknown prompts {source!r}: save the file as .txt with one prompt a line, or as .csv")
@@ -258,7 +258,7 @@ def _joined(rows: Sequence[Row]) -> list[Row]:
         index = whole_number(str(row.known.get("prompt_index", "0")))
         if not (index.isascii() and index.isdigit()):
             raise ConfigError(f"{row.where}: `prompt_index` counts the texts of a video: give a whole number")
-        parts = videos.setdefault(comparable(str(video)), [])
+        parts = videos.setdefault(normalize_prompt(str(video)), [])
         if "prompt_index" in row.known and any(int(index) == other for other, _ in parts):
             raise ConfigError(f"{row.where}: the video {video!r} has another text with this `prompt_index`")
         parts.append((int(index), row))
@@ -281,7 +281,10 @@ def _entry(row: Row) -> ListedPrompt:
     if not isinstance(tags, list) or not all(isinstance(tag, str) for tag in tags):
         raise ConfigError(f"{row.where}: `tags` must be a list of strings")
     dimensions = row.known.get("dimension", [])
-    tags = [*tags, *(f"{DIMENSION}{name}" for name in (dimensions if isinstance(dimensions, list) else [dimensions]))]
+    tags = [
+        *tags,
+        *(f"{DIMENSION_PREFIX}{name}" for name in (dimensions if isinstance(dimensions, list) else [dimensions])),
+    ]
     style = _style(row)
     if style and len(texts) > 1:
         raise ConfigError(f"{row.where}: `style` names that of one text, and this prompt changes: leave it out")
@@ -307,7 +310,7 @@ def _style(row: Row) -> str:
 
 def _short(name: str) -> str:
     """Returns an id as tables and file names can show it; empty where nothing of it is left."""
-    return re.sub(r"[^A-Za-z0-9._-]+", "-", comparable(name)).strip("-")[:64]
+    return re.sub(r"[^A-Za-z0-9._-]+", "-", normalize_prompt(name)).strip("-")[:64]
 
 
 # -- texts beside videos -----------------------------------------------------------------------------------------------
@@ -331,7 +334,7 @@ def read_text(file: Path) -> str:
             prompt = rows[0].known.get("prompt") if len(rows) == 1 else None
             return " ".join(prompt.split()) if isinstance(prompt, str) else ""
         return ""
-    name = f"text of a video {printable(str(file))}"
+    name = f"text of a video {escape_text(str(file))}"
     text, _ = decoded(content_of(file, name), name)
     if len(text) > LONGEST_TEXT:
         raise ConfigError(f"{name} has {len(text):,} characters; at most {LONGEST_TEXT:,} are read")

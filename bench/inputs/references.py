@@ -29,7 +29,7 @@ from itertools import takewhile
 from pathlib import PurePosixPath
 from typing import TypeVar
 
-from bench._system.console import composed
+from bench._system.console import normalize_nfc
 from bench.inputs.file_names import seed_in
 from bench.inputs.folders import MOVING, VIDEOS
 from bench.store.cell import Cell, Positional
@@ -188,7 +188,7 @@ def _num_shared_folders(paths: Iterable[Name]) -> int:
 
 def _path_parts(path: str) -> Name:
     """Return the parts of a path without the file extension. A folder of frames keeps its dots, as in `cfg7.5`."""
-    file = PurePosixPath(composed(path))
+    file = PurePosixPath(normalize_nfc(path))
     is_extension = file.suffix.lower() in VIDEOS | MOVING or file.suffix[1:].isalpha()
     return (*file.parent.parts, file.stem if is_extension else file.name)
 

@@ -22,7 +22,7 @@ from itertools import islice, pairwise
 from pathlib import Path
 from typing import Any
 
-from bench._system.console import listed_words, printable, say, some_of
+from bench._system.console import abbreviate, escape_text, join_words, log_message
 from bench.errors import ConfigError
 from bench.inputs import file_formats as files
 from bench.inputs.columns import CATEGORIES, Columns
@@ -129,13 +129,13 @@ def read_table(path: Path, columns: Columns, quiet: bool = False) -> Table:
         UnknownColumnsError: no column is called as one that is needed.
         ConfigError: it cannot be read, or what is meant cannot be known.
     """
-    name, ending = f"{columns.kind} {printable(str(path))}", path.suffix.lower()
+    name, ending = f"{columns.kind} {escape_text(str(path))}", path.suffix.lower()
     if ending not in ENDINGS:
-        raise ConfigError(f"{name}: give a {listed_words(ENDINGS, 'or')} file")
+        raise ConfigError(f"{name}: give a {join_words(ENDINGS, 'or')} file")
     reader = _Reader(name, columns)
     table = reader.table(files.content_of(path, name), ending)
     if reader.said and not quiet:
-        say(f"note: {name}: read {', '.join(dict.fromkeys(reader.said))}")
+        log_message(f"note: {name}: read {', '.join(dict.fromkeys(reader.said))}")
     return table
 
 
@@ -172,7 +172,7 @@ class _Reader:
     def _of_lines(self, text: str) -> list[Row]:
         """Returns the prompts of a text with one a line."""
         lines, left_out = texts_in(text, self.name)
-        self.said += [f"without {listed_words(left_out)}"] if left_out else []
+        self.said += [f"without {join_words(left_out)}"] if left_out else []
         return [row_of(f"{self.name}, line {n}", own, {c: c for c in own if c != "video"}) for n, own in lines.items()]
 
     def _has_head(self, text: str) -> bool:
@@ -222,7 +222,7 @@ class _Reader:
         chosen = [sheet for sheet, head in heads.items() if self.columns.meant(head) >= best]
         if len(sheets) > 1:
             others = ", ".join(repr(sheet) for sheet in tables if sheet not in chosen)
-            these = f"from its sheet{'s' * (len(chosen) > 1)} {listed_words([*map(repr, chosen)])}"
+            these = f"from its sheet{'s' * (len(chosen) > 1)} {join_words([*map(repr, chosen)])}"
             self.said.append(f"{these} and not from {others}" if others else these)
         if len(chosen) == 1:
             return self._below_head(tables[chosen[0]], self.name)
@@ -297,7 +297,7 @@ class _Reader:
 
     def _unknown(self, where: str, names: Sequence[str]) -> ConfigError:
         """Returns the complaint about columns, or keys of JSON, none of which is a needed one."""
-        found, needed = some_of([repr(title[:40]) for title in names], 10), self.columns.needed[0]
+        found, needed = abbreviate([repr(title[:40]) for title in names], 10), self.columns.needed[0]
         return UnknownColumnsError(
             f"{where}: no column is called {self.columns.wanted()}; found there: {found}. "
             f"Call the column that holds the {needed} `{needed}`, or write such a line above if there is none"

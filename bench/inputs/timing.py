@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from itertools import product
 from pathlib import Path, PurePath
 
-from bench._system.console import one_line, printable, say, some_of
+from bench._system.console import abbreviate, escape_text, log_message, to_one_line
 from bench.errors import ConfigError
 from bench.inputs.columns import Columns
 from bench.inputs.file_formats import BLANKS
@@ -60,18 +60,18 @@ def timing_of(file: Path, cells: Iterable[Cell]) -> dict[str, Timing]:
         wanted = PurePath(name.replace("\\", "/"))
         whole = {str(absolute(file.parent / wanted)), str(absolute(str(wanted)))}
         fits = sorted(whole & called[PurePath(wanted.name)] or called[wanted])
-        where = f"{TIMING.kind} {printable(str(file))}: {printable(name)!r}"
+        where = f"{TIMING.kind} {escape_text(str(file))}: {escape_text(name)!r}"
         if len(fits) > 1:
-            raise ConfigError(f"{where} may be {printable(' and '.join(fits[:2]))}: write more of its path")
+            raise ConfigError(f"{where} may be {escape_text(' and '.join(fits[:2]))}: write more of its path")
         if not fits:
-            strange.append(printable(name))
+            strange.append(escape_text(name))
         elif found.setdefault(fits[0], timing) is not timing:
-            raise ConfigError(f"{where} is a second name of {printable(fits[0])}: call it the same in every row")
+            raise ConfigError(f"{where} is a second name of {escape_text(fits[0])}: call it the same in every row")
     if strange:
-        problem = f"{TIMING.kind} {printable(str(file))}: not among the videos that are scored: {some_of(strange)}"
+        problem = f"{TIMING.kind} {escape_text(str(file))}: not among the videos that are scored: {abbreviate(strange)}"
         if not found:
             raise ConfigError(f"{problem}; name them as they are called")
-        say(f"warning: {problem}")
+        log_message(f"warning: {problem}")
     return found
 
 
@@ -87,16 +87,16 @@ def read_timing(file: Path) -> dict[str, Timing]:
             raise ConfigError(f"{row.where}: no `video`")
         rows[name].append(row)
     if not rows:
-        raise ConfigError(f"{TIMING.kind} {printable(str(file))} is empty: write one chunk a row")
+        raise ConfigError(f"{TIMING.kind} {escape_text(str(file))} is empty: write one chunk a row")
     return {name: _timing(name, own) for name, own in rows.items()}
 
 
 def _timing(name: str, rows: Sequence[Row]) -> Timing:
-    chunks, hardware = list[ChunkTime](), [one_line(str(row.known.get("hardware", ""))) for row in rows]
+    chunks, hardware = list[ChunkTime](), [to_one_line(str(row.known.get("hardware", ""))) for row in rows]
     for row, made_on in zip(rows, hardware, strict=True):
         seconds, frames = _number(row, "seconds"), _number(row, "frames")
         if made_on not in ("", hardware[0]):
-            problem = f"{printable(name)!r} was made on {hardware[0] or 'other hardware'} above"
+            problem = f"{escape_text(name)!r} was made on {hardware[0] or 'other hardware'} above"
         elif not 0 <= seconds < math.inf:
             problem = "`seconds` must say when the chunk was ready, such as 2.5"
         elif not 1 <= frames <= LARGEST or frames != int(frames):

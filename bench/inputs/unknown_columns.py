@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Sequence
 
-from bench._system.console import listed_words, printable, some_of
-from bench.config.prompt import comparable
+from bench._system.console import abbreviate, escape_text, join_words
+from bench.config.prompt import normalize_prompt
 from bench.inputs.manifest import VideoEntry
 from bench.inputs.text_prompts import is_file
 
@@ -29,7 +29,7 @@ def merged_models_warning(videos: Sequence[VideoEntry], manifest: str) -> str:
     groups: dict[tuple[str, str], list[VideoEntry]] = defaultdict(list)
     for video in videos:
         if video.prompt:
-            groups[video.method, comparable(video.prompt)].append(video)
+            groups[video.method, normalize_prompt(video.prompt)].append(video)
     samples = [group for group in groups.values() if len(group) > 1]
     columns = dict.fromkeys(column for group in samples for column in differing_columns(group))
     sampled = [video for group in samples for video in group]
@@ -40,8 +40,10 @@ def merged_models_warning(videos: Sequence[VideoEntry], manifest: str) -> str:
         suspects = list(columns)
     if not suspects:
         return ""
-    described = [f"{column!r} ({some_of([printable(value) for value in values[column]], 3)})" for column in suspects]
+    described = [
+        f"{column!r} ({abbreviate([escape_text(value) for value in values[column]], 3)})" for column in suspects
+    ]
     return (
-        f"{printable(manifest)}: videos with the same prompt differ in the column {listed_words(described)}, but are "
+        f"{escape_text(manifest)}: videos with the same prompt differ in the column {join_words(described)}, but are "
         "averaged as samples of one model. If a column names the model, rename it to `method`"
     )

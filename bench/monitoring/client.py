@@ -21,8 +21,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from bench import errors
-from bench._system.console import say
-from bench.config.environment import OUR_PACKAGES, PACKAGE_ROOT, hiding_file
+from bench._system.console import log_message
+from bench.config.environment import OUR_PACKAGES, PACKAGE_ROOT, find_shadowing_file
 from bench.monitoring.request import Reply, Request, end_video, write_array
 
 FRAMES_PER_ARRAY = 16
@@ -63,7 +63,7 @@ def score_in_child(request: Request, videos: Sequence[Iterable[object]]) -> dict
             child.kill()
             child.communicate()
         if printed := output_path.read_text(errors="replace").rstrip():
-            say(printed)
+            log_message(printed)
         if not reply_path.exists():
             raise errors.BenchError(
                 f"step {request.step}: the scoring process ended with exit code {child.returncode} (-9 usually means "
@@ -101,7 +101,7 @@ def _rebuild_error(reply: Reply) -> Exception:
     error_class: type[Exception] | None = getattr(errors, reply.error, None)
     if error_class is not None:
         return error_class(*reply.arguments)
-    if hiding_file("metrics"):
+    if find_shadowing_file("metrics"):
         return errors.ConfigError(reply.arguments[-1])
     import metrics.errors
 

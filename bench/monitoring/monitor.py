@@ -19,16 +19,16 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from generators.api import Frames
 
-VIDEO = 4
+VIDEO_NDIM = 4
 """Dimensions of an array that is a whole video: T, H, W, 3."""
 
 
-def row_of_step(step: int) -> str:
+def format_step_name(step: int) -> str:
     """Returns the name of the row with the videos of a training step."""
     return f"step_{step:07d}"
 
 
-def step_of(row: str) -> int | None:
+def parse_step_name(row: str) -> int | None:
     """Returns the step that the name of a row states, such as `step_500`; None if it is another row.
 
     Example:
@@ -94,14 +94,14 @@ class Monitor:
             MetricError: `frames` is not a video.
             BenchError: a setting is invalid, the numbers of prompts and videos differ, or `out` cannot be written.
         """
-        from bench._system.console import words
-        from bench.config.profile import override
+        from bench._system.console import split_commas
+        from bench.config.profile import format_override
         from bench.errors import ConfigError
         from bench.monitoring.client import score_in_child
         from bench.monitoring.request import Request
         from bench.monitoring.writer import register_writer
 
-        videos = videos_of(frames)
+        videos = split_videos(frames)
         prompts = [prompt] * len(videos) if isinstance(prompt, str) else list(prompt)
         if step < 0:
             raise ConfigError(f"step must be at least 0, got {step}")
@@ -112,10 +112,10 @@ class Monitor:
         request = Request(
             out=str(self.out),
             profile=str(self.profile),
-            metrics=words(self.metrics) if isinstance(self.metrics, str) else list(self.metrics),
+            metrics=split_commas(self.metrics) if isinstance(self.metrics, str) else list(self.metrics),
             fps=float(self.fps),
             device=_resolve_device(str(self.device)),
-            overrides=[override(name, value) for name, value in {"run.executor": "serial", **self.set}.items()],
+            overrides=[format_override(name, value) for name, value in {"run.executor": "serial", **self.set}.items()],
             step=int(step),
             prompts=prompts,
             seed=None if seed is None else int(seed),
@@ -132,7 +132,7 @@ def _resolve_device(device: str) -> str:
     return device
 
 
-def videos_of(frames: Frames | Iterable[Frames]) -> list[Iterable[Frames]]:
+def split_videos(frames: Frames | Iterable[Frames]) -> list[Iterable[Frames]]:
     """Returns the videos that somebody logs: a list of videos holds several, a list or an iterator of frames is one.
 
     Example:
@@ -146,11 +146,11 @@ def videos_of(frames: Frames | Iterable[Frames]) -> list[Iterable[Frames]]:
     import numpy as np  # `import bench` answers at once without it
 
     if isinstance(frames, np.ndarray):
-        return list(frames) if frames.ndim > VIDEO or frames.shape == (0,) else [frames]
+        return list(frames) if frames.ndim > VIDEO_NDIM or frames.shape == (0,) else [frames]
     if isinstance(frames, Sequence) and not frames:
         return []
     if isinstance(frames, Sequence) and any(
-        isinstance(part, Sequence) or getattr(part, "ndim", 0) == VIDEO for part in frames
+        isinstance(part, Sequence) or getattr(part, "ndim", 0) == VIDEO_NDIM for part in frames
     ):
         return list(frames)
     return [frames]

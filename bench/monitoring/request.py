@@ -24,7 +24,7 @@ class Request:
     """One call of `Monitor.log`, without the frames.
 
     Attributes:
-        overrides: settings of the profile, as `bench.config.profile.override` returns them.
+        overrides: settings of the profile, as `bench.config.profile.format_override` returns them.
         prompts: one per video.
     """
 

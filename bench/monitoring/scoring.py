@@ -16,7 +16,7 @@ from bench.config.environment import stay_offline
 from bench.errors import BenchError
 from bench.execution.run import execute
 from bench.inputs.manifest import VideoEntry
-from bench.monitoring.monitor import row_of_step
+from bench.monitoring.monitor import format_step_name
 from bench.monitoring.request import Reply, Request, read_video
 from bench.monitoring.step_log import NewVideo, StepLog
 from bench.planning.options import ScoreOptions
@@ -47,7 +47,7 @@ def _error_reply(error: BenchError | MetricError) -> Reply:
 
 
 def _log(request: Request, stream: IO[bytes]) -> dict[str, float]:
-    log = StepLog(Path(request.out), row_of_step(request.step))
+    log = StepLog(Path(request.out), format_step_name(request.step))
     make_folders(log.folder)
     with TemporaryDirectory(dir=log.folder, prefix=".new-") as folder:
         new_videos = [

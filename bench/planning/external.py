@@ -8,10 +8,10 @@ from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-from bench._system.console import one_line, printable
+from bench._system.console import escape_text, to_one_line
 from bench.config.catalog import Catalog
 from bench.config.profile import Profile
-from bench.errors import ConfigError, CorruptFileError, raise_if_passing
+from bench.errors import ConfigError, CorruptFileError, raise_if_transient
 from bench.inputs.assignment import Placement, place_alone, place_in_run, refuse_duplicates
 from bench.inputs.known_lists import known_label
 from bench.inputs.manifest import VideoEntry
@@ -72,7 +72,7 @@ def displaced(store: Store, grid: Grid) -> list[str]:
     for row in grid.methods:
         if gone[row] > replaced[row]:
             found.append(
-                f"{gone[row] - replaced[row]} videos of the row {printable(grid.titles[row])} are not among these "
+                f"{gone[row] - replaced[row]} videos of the row {escape_text(grid.titles[row])} are not among these "
                 "and are no longer shown; --method NAME makes a row of its own"
             )
     return found
@@ -98,7 +98,7 @@ def plan_external(
     titles = {names[title]: title for title in rows}
     if options.title and len(titles) > 1:
         raise ConfigError(f"--title names one row, and these videos are {len(titles)}: {', '.join(titles.values())}")
-    if title := one_line(options.title):
+    if title := to_one_line(options.title):
         titles = dict.fromkeys(titles, title)
     named = [(video, names[row]) for video, row in zip(videos, rows, strict=True)]
     joins = run is not None and bool(generated_rows(run))
@@ -128,14 +128,14 @@ def _titles(run: RunInfo | None) -> dict[str, str]:
     """Returns the title of every row that the folder has, by name; empty where an earlier release kept none."""
     if run is None:
         return {}
-    return {name: one_line(run.method_infos[name].title) if name in run.method_infos else "" for name in run.methods}
+    return {name: to_one_line(run.method_infos[name].title) if name in run.method_infos else "" for name in run.methods}
 
 
 def _with_frames(video: VideoEntry, options: ScoreOptions) -> VideoEntry:
     """Returns a video whose texts begin at frames, where its list counts seconds or nothing."""
     if not video.texts:
         return video
-    name, rate = printable(video.path), options.rate or video.fps or options.fps
+    name, rate = escape_text(video.path), options.rate or video.fps or options.fps
     in_shares, count = any("/" in text.at for text in video.texts), 0
     try:
         if not rate:
@@ -144,7 +144,7 @@ def _with_frames(video: VideoEntry, options: ScoreOptions) -> VideoEntry:
         if in_shares:
             count = count_frames(video.path, _format(video, options))
     except (OSError, VideoError) as error:  # the video fails its own cell, with this reason
-        raise_if_passing(error)
+        raise_if_transient(error)
         return replace(video, texts=())
     moments = [text.at or options.switch_every or EVERY for text in video.texts[1:]]
     if not rate and any(moment.endswith("s") for moment in moments):
@@ -180,7 +180,7 @@ def _cells(
         if key in cells:
             first = cells[key].external
             assert first is not None
-            notes.append(f"{printable(path)} is the same video as {printable(first.path)} and counts once")
+            notes.append(f"{escape_text(path)} is the same video as {escape_text(first.path)} and counts once")
             continue
         cells[key] = Cell(key, place.row, place.prompt, place.seed, start_key="", external=external)
     return tuple(cells.values()), tuple(notes)
@@ -249,5 +249,5 @@ def _hashed(path: Path, options: ScoreOptions, store: Store) -> HashedFiles:
         try:
             return store.hash_video(path, options.num_frames)
         except (VideoError, OSError) as error:
-            raise_if_passing(error)
+            raise_if_transient(error)
     return HashedFiles("", "", "")

@@ -24,12 +24,12 @@ from typing import Any
 
 import msgspec
 
-from bench._system.console import printable
-from bench.config.catalog import CLASS, Catalog, own_settings, section_for
-from bench.config.profile import Profile, Run, Settings
+from bench._system.console import escape_text
+from bench.config.catalog import CLASS_KEY, Catalog, find_section, strip_description
+from bench.config.profile import Profile, RunSettings, Settings
 from bench.config.prompt import Prompt, PromptSet
-from bench.config.provenance import provenance, release
-from bench.config.settings import construct, identity, keyed_settings, resolve_settings, run_settings
+from bench.config.provenance import collect_provenance, current_release
+from bench.config.settings import cache_key_settings, construct, drop_added_defaults, resolve_settings, shared_settings
 from bench.errors import ConfigError
 from bench.inputs.prompt_lists import load_prompts
 from bench.store.cell import Cell, ExternalVideo
@@ -95,7 +95,7 @@ def external_key(video: ExternalVideo, row: str, prompt: str | list[object], see
     )
     parts = {
         "schema": SCHEMA,
-        "video": video.content or printable(video.path),
+        "video": video.content or escape_text(video.path),
         "num_frames": video.num_frames,
         "seams": seams,
         "row": row,
@@ -124,7 +124,7 @@ def video_keys(
 def empty_record(grid: Grid, cell: Cell, status: Status, reason: str) -> Record:
     """Returns the record of a cell without a video."""
     title = grid.titles[cell.method]
-    return Record(cell.key, cell.method, title, cell.prompt, cell.seed, status, reason, release=release())
+    return Record(cell.key, cell.method, title, cell.prompt, cell.seed, status, reason, release=current_release())
 
 
 def choose_prompts(
@@ -177,7 +177,7 @@ def plan(
     start, start_identity = _start_settings(catalog, profile)
     by_method = {
         name: _settings(
-            catalog.methods[name].cls, section_for(catalog.methods[name], profile), profile.run, f"methods.{name}"
+            catalog.methods[name].cls, find_section(catalog.methods[name], profile), profile.run, f"methods.{name}"
         )
         for name in names
     }
@@ -191,7 +191,10 @@ def plan(
         reads_start = plugin.info.reads_start and getattr(
             construct(plugin.cls, by_method[name], name), "needs_start", True
         )
-        made_by = {"settings": identity(keyed_settings(plugin.cls, by_method[name])), "digest": plugin.digest}
+        made_by = {
+            "settings": cache_key_settings(drop_added_defaults(plugin.cls, by_method[name])),
+            "digest": plugin.digest,
+        }
         for number, (prompt, seed) in enumerate(product(chosen.prompts, seeds)):
             key, start_key = video_keys(profile, start_identity, name, made_by, prompt, seed)
             start_key = start_key if reads_start else ""
@@ -216,7 +219,7 @@ def metric_settings(catalog: Catalog, profile: Profile) -> dict[str, Settings]:
     """Returns the resolved settings of a profile's metrics by name, in the order of the table. Raises like `plan`."""
     return {
         name: _settings(
-            catalog.metrics[name].cls, section_for(catalog.metrics[name], profile), profile.run, f"metrics.{name}"
+            catalog.metrics[name].cls, find_section(catalog.metrics[name], profile), profile.run, f"metrics.{name}"
         )
         for name in catalog.choose_metrics(profile.run.metrics)
     }
@@ -271,14 +274,14 @@ def run_info(grid: Grid, catalog: Catalog, name: str) -> RunInfo:
         seeds=grid.seeds,
         profile=grid.profile.name,
         settings=settings,
-        provenance=provenance(),
+        provenance=collect_provenance(),
         plugins=grid.plugins,
         cells=tuple(f"{cell.method}/{cell.key}" for cell in grid.cells),
         method_infos={
             name: external_method_info(name, grid.titles[name]) if name in external else methods[name].info
             for name in grid.methods
         },
-        release=release(),
+        release=current_release(),
         columns=column_order([name for name, _ in cell.external.extra] for cell in grid.cells if cell.external),
         reference=grid.reference,
     )
@@ -300,9 +303,9 @@ def part_of(grid: Grid, shard: tuple[int, int]) -> Grid:
     return dataclasses.replace(grid, cells=grid.cells[number - 1 :: shards])
 
 
-def _settings(cls: type[Any], section: Settings, run: Run, where: str) -> Settings:
+def _settings(cls: type[Any], section: Settings, run: RunSettings, where: str) -> Settings:
     """Returns the resolved settings of a section; a class that refuses them says so before the run."""
-    settings = resolve_settings(cls, own_settings(section), run_settings(run), where)
+    settings = resolve_settings(cls, strip_description(section), shared_settings(run), where)
     construct(cls, settings, where)
     return settings
 
@@ -311,17 +314,17 @@ def _start_settings(catalog: Catalog, profile: Profile) -> tuple[Settings, Setti
     """Returns the settings of the first chunk, and what of them and of its class decides the bytes."""
     cls = first_chunk_class(catalog, profile)
     settings = _settings(cls, profile.first_chunk, profile.run, "first_chunk")
-    named = {CLASS: profile.first_chunk[CLASS]} if CLASS in profile.first_chunk else {}
-    return settings, identity(keyed_settings(cls, settings)) | named
+    named = {CLASS_KEY: profile.first_chunk[CLASS_KEY]} if CLASS_KEY in profile.first_chunk else {}
+    return settings, cache_key_settings(drop_added_defaults(cls, settings)) | named
 
 
 def first_chunk_class(catalog: Catalog, profile: Profile) -> type[Any]:
     """Returns the class that draws first chunks: that of [first_chunk], where it names one, or `FirstChunk`."""
-    if CLASS not in profile.first_chunk:
+    if CLASS_KEY not in profile.first_chunk:
         return FirstChunk
     cls = catalog.method_class(profile.first_chunk, "first_chunk")
     if not cls.class_info.draws_start:
-        raise ConfigError(f'[first_chunk]: class = "{profile.first_chunk[CLASS]}" cannot draw first chunks')
+        raise ConfigError(f'[first_chunk]: class = "{profile.first_chunk[CLASS_KEY]}" cannot draw first chunks')
     return cls
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
 
-from bench._system.console import listed_words
+from bench._system.console import join_words
 from bench.config.catalog import Plugin
 from bench.config.profile import Settings
 from bench.config.settings import construct, with_local_weights
@@ -56,7 +56,7 @@ def explain_missing_models(
         commands.append(fetch_command(to_fetch, weights_dir))
     cause = "pretrained weights are missing" if has_torch else "the light installation has no torch"
     where = "" if has_torch else " in a clone"
-    return f"skipped {listed_words(whole + parts)}: {cause}. Run `{' && '.join(commands)}`{where}.", whole
+    return f"skipped {join_words(whole + parts)}: {cause}. Run `{' && '.join(commands)}`{where}.", whole
 
 
 def _find_downloads(name: str, settings: Settings, weights_dir: str) -> list[Weights]:

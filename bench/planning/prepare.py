@@ -21,10 +21,10 @@ from pathlib import Path
 
 from baselines.adapters.program.command import Command
 from bench._compat.earlier_videos import default_folder, with_earlier_videos
-from bench._system.console import listed_words, printable, say
-from bench._system.garbage_collection import uncollected
+from bench._system.console import escape_text, join_words, log_message
+from bench._system.garbage_collection import gc_disabled
 from bench.config.catalog import Catalog, find_plugins
-from bench.config.profile import Profile, is_set_by_user, load_profile, override
+from bench.config.profile import Profile, format_override, is_set_by_user, load_profile
 from bench.errors import ConfigError
 from bench.inputs.manifest import VideoEntry
 from bench.inputs.reference_paths import reference_videos
@@ -70,12 +70,12 @@ class PreparedWork:
         return part_of(self.grid, self.shard)
 
 
-@uncollected()
+@gc_disabled()
 def prepare_run(options: RunOptions) -> PreparedWork:
     """Returns the grid of methods, prompts and seeds; videos that an earlier release made for it are found again."""
     metrics, out, redo, shard = options.metrics, options.out, options.redo, shard_of(options.shard)
-    chosen = [override("video.num_frames", options.frames)] if options.frames is not None else []
-    chosen += [override("run.metrics", list(metrics))] if metrics else []
+    chosen = [format_override("video.num_frames", options.frames)] if options.frames is not None else []
+    chosen += [format_override("run.metrics", list(metrics))] if metrics else []
     files = _resolved(options.plugins)
     catalog = find_plugins(files)
     profile = load_profile(options.profile, [*options.overrides, *chosen])
@@ -100,11 +100,11 @@ def prepare_run(options: RunOptions) -> PreparedWork:
     changed = changed_programs(grid, catalog, store) if redo != "all" else ()
     beside = finished_beside(grid, store) if not out and redo != "all" else ()
     for note in (*notes, *nothing_new(grid, catalog), *earlier, *changed, *beside):
-        say(f"note: {note}")
+        log_message(f"note: {note}")
     return PreparedWork(grid, catalog, store, shard)
 
 
-@uncollected()
+@gc_disabled()
 def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions, *, use_fetched: bool = False) -> PreparedWork:
     """Return the grid of external videos, which are added to the results folder.
 
@@ -114,7 +114,7 @@ def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions, *, use_
     shard = shard_of(options.shard)
     store, catalog = open_store(options.out), find_plugins(files)
     run = store.known() if any(map(_is_result, store.outlines())) else None
-    chosen = [override("run.metrics", list(metrics))] if metrics else []
+    chosen = [format_override("run.metrics", list(metrics))] if metrics else []
     settings = scoring_profile(run, profile, [*options.overrides, *chosen], options.device)
     chose_executor = is_set_by_user("run.executor", profile, options.overrides)
     scale_workers = not (chose_executor and settings.run.executor == "serial")
@@ -127,7 +127,7 @@ def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions, *, use_
     settings = select_variant(settings, catalog, run, options.overrides, use_fetched=use_fetched)
     grid, notes = plan_external(catalog, settings, videos, replace(options, plugins=files), store)
     for note in (*absent, *left_out, *notes, *displaced(store, grid)):
-        say(f"note: {note}")
+        log_message(f"note: {note}")
     reference = reference_of_videos(grid, store.known(), options.reference)
     grid = replace(grid, reference=reference, redo=options.redo, named_metrics=catalog.named_metrics(metrics))
     return PreparedWork(grid, catalog, store, shard, scale_workers)
@@ -181,7 +181,7 @@ def changed_programs(grid: Grid, catalog: Catalog, store: Store) -> Iterator[str
         if newer:
             older = sum(time < max(map(_written, newer)) for time in videos)
             yield (
-                f"{listed_words([printable(file.name) for file in newer])} changed after {older} of the videos of "
+                f"{join_words([escape_text(file.name) for file in newer])} changed after {older} of the videos of "
                 f"{grid.titles[method]} were made, and these are kept: --redo all makes them anew"
             )
 

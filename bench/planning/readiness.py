@@ -9,11 +9,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Self
 
-from bench._system.console import listed_words
+from bench._system.console import join_words
 from bench.config.catalog import Catalog
-from bench.config.pretrained_weights import chosen_by_name, models_of, placed
+from bench.config.pretrained_weights import list_hub_models, list_named_weights, resolve_weights_path
 from bench.config.profile import Settings
-from bench.config.settings import OFFLOAD, SCHEMES, locations
+from bench.config.settings import OFFLOAD, WEIGHT_SCHEMES, list_weight_locations
 from bench.planning.grid import FIRST_CHUNK, Grid
 from generators.weights import (
     MissingWeightsError,
@@ -71,7 +71,7 @@ def weights_to_get(name: str, settings: Settings, weights_dir: str) -> list[str]
     parts = settings["parts"] if isinstance(settings.get("parts"), dict) else {}
     places = {"weights": settings.get("weights"), **{f"parts.{part}": place for part, place in parts.items()}}
     for setting, place in places.items() if "weights_dir" in settings else ():
-        if place and isinstance(place, str) and not place.startswith(SCHEMES):
+        if place and isinstance(place, str) and not place.startswith(WEIGHT_SCHEMES):
             try:
                 resolve_weights(place)
             except MissingWeightsError as missing:
@@ -87,7 +87,7 @@ def missing_weights(
     Weights that nobody has released come first: where they are missing, fetching the others is in vain. `optional` are
     settings whose weights not every video needs.
     """
-    named = locations({name: settings})
+    named = list_weight_locations({name: settings})
     own, base = (named.get(f"{name}.{setting}", "") for setting in ("weights", "base_weights"))
     if own.startswith("mini:") and base.startswith("hub:"):
         yield (
@@ -101,14 +101,16 @@ def missing_weights(
         if setting.removeprefix(f"{name}.") not in optional:
             revision = settings.get("revision", "") if setting == f"{name}.weights" else ""
             try:
-                if (model := setting.removeprefix(f"{name}.")) in models_of(settings):
-                    placed(name, settings, model, weights_dir)  # knows the `fetch` that brings no more than it needs
+                if (model := setting.removeprefix(f"{name}.")) in list_hub_models(settings):
+                    resolve_weights_path(
+                        name, settings, model, weights_dir
+                    )  # knows the `fetch` that brings no more than it needs
                 else:
                     resolve_weights(location, weights_dir, revision)
             except MissingWeightsError as missing:
                 yield setting, missing
             yield from ((setting, missing) for missing in _missing_companions(location))
-    for setting, entry in chosen_by_name(name, settings):
+    for setting, entry in list_named_weights(name, settings):
         if find_weights(entry, weights_dir) is None:
             text = f"no {entry.repository} on this machine: {download_instructions(entry, weights_dir)}"
             yield f"{name}.{setting}", MissingWeightsError(text, entry)
@@ -145,7 +147,7 @@ def metrics_without_weights(metrics: Mapping[str, Settings], weights_dir: str) -
         else:
             skipped.append(name)
     if skipped:
-        yield f"no score by {listed_words(skipped)} without their weights: run `{fetch_command(skipped, weights_dir)}`"
+        yield f"no score by {join_words(skipped)} without their weights: run `{fetch_command(skipped, weights_dir)}`"
 
 
 def _find_optional_part(metric: str) -> OptionalPart | None:
@@ -195,7 +197,7 @@ def networks_gb(settings: Settings) -> float | None:
     What a call needs besides, for its frames and latents, comes on top: an estimate above a GPU's memory is certain.
     """
     precisions, usual = settings.get("part_dtypes", {}), settings.get("dtype", "float32")
-    read = locations({"": settings}).values()
+    read = list_weight_locations({"": settings}).values()
     found = [
         entry
         for location in read

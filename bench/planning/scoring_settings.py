@@ -15,9 +15,9 @@ from importlib.util import find_spec
 
 import msgspec
 
-from bench._system.console import say
+from bench._system.console import log_message
 from bench.config.catalog import Catalog, find_plugins
-from bench.config.profile import Profile, Settings, load_profile, override, stored_profile
+from bench.config.profile import Profile, Settings, format_override, load_profile, restore_profile
 from bench.config.settings import construct, with_local_weights
 from bench.errors import BenchError, ConfigError
 from bench.planning.grid import metric_settings
@@ -64,7 +64,7 @@ def scoring_profile(run: RunInfo | None, name: str | None, overrides: Sequence[s
     sections: Settings = run.settings.get("metrics", {})
     placed = [f"metrics.{metric}.device={device}" for metric, section in sections.items() if "device" in section]
     placed.append(f"run.device={device}")
-    return stored_profile(run.settings, [*(placed if device else []), *overrides], f"run {run.name}")
+    return restore_profile(run.settings, [*(placed if device else []), *overrides], f"run {run.name}")
 
 
 def without_absent_metrics(profile: Profile, catalog: Catalog) -> tuple[Profile, list[str]]:
@@ -92,10 +92,10 @@ def metrics_of(profile: str, names: Sequence[str]) -> dict[str, Metric | Weights
     """Returns the metrics of a profile as `score` sets them up: what `metrics.score_frames` takes for `profile`."""
     found: dict[str, Metric | WeightsError] = {}
     try:
-        named = [override("run.metrics", list(names))] if names else []
+        named = [format_override("run.metrics", list(names))] if names else []
         chosen = load_profile(profile, named)
         if chosen.run.device.startswith("cuda") and not _has_gpu():  # these callers have no option for the device
-            chosen = load_profile(profile, [*named, override("run.device", "cpu")])
+            chosen = load_profile(profile, [*named, format_override("run.device", "cpu")])
         catalog = find_plugins()
         chosen = select_variant(chosen, catalog, run=None, overrides=())
         for name, settings in metric_settings(catalog, chosen).items():
@@ -120,7 +120,7 @@ def _has_gpu() -> bool:
 def cache_folder() -> str:
     """Returns the folder where features are kept for this user; empty, after one warning, if there can be none."""
     folder = default_folder()
-    cache = FeatureCache(folder, warn=lambda text: say(f"warning: {text}"))
+    cache = FeatureCache(folder, warn=lambda text: log_message(f"warning: {text}"))
     return str(folder) if cache.usable else ""
 
 

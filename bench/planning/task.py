@@ -9,10 +9,10 @@ from itertools import chain
 from pathlib import Path
 from typing import Any, Literal
 
-from bench._system.garbage_collection import uncollected
+from bench._system.garbage_collection import gc_disabled
 from bench.config.catalog import Catalog
 from bench.config.profile import Settings
-from bench.config.prompt import stored_text
+from bench.config.prompt import serialize_prompt
 from bench.config.settings import matches_settings, score_settings
 from bench.errors import CorruptFileError
 from bench.planning.grid import FIRST_CHUNK, Grid, empty_record, external_key
@@ -108,7 +108,7 @@ class Wanted:
 
     def stale(self, cell: Cell, record: Record) -> dict[str, str]:
         """Returns the metrics that have to score a finished video, each with a clause that says why."""
-        text, fps = stored_text(cell.prompt.scored_text), cell.external.fps if cell.external is not None else 0.0
+        text, fps = serialize_prompt(cell.prompt.scored_text), cell.external.fps if cell.external is not None else 0.0
         found = {}
         for name, info in self._infos.items():
             score = record.scores.get(name)
@@ -136,7 +136,7 @@ class Wanted:
 
 def _text_of(score: StoredScore, record: Record) -> str:
     """Returns the text that a metric read; earlier releases did not keep it, and scored by the prompt."""
-    return score.text or stored_text(replace(record.prompt, score_prompt="", style="").scored_text)
+    return score.text or serialize_prompt(replace(record.prompt, score_prompt="", style="").scored_text)
 
 
 @dataclass
@@ -163,7 +163,7 @@ class Todo:
         return f"{len(scored)} videos are scored again, because {clauses}" if scored else ""
 
 
-@uncollected()
+@gc_disabled()
 def todo(grid: Grid, catalog: Catalog, store: Store) -> Todo:
     """Returns what is left to do; changes nothing."""
     wanted = Wanted(catalog, grid.metrics, grid.redo, grid.profile.run.weights_dir)
@@ -255,7 +255,9 @@ class _Reworded:
             if (old.status, old.content, old.seed) != ("ok", video.content, cell.seed):
                 continue
             if old.key == external_key(video, cell.method, old.prompt.identity, old.seed):
-                text = stored_text(old.prompt.scored_text)  # what earlier releases scored by, and did not write down
+                text = serialize_prompt(
+                    old.prompt.scored_text
+                )  # what earlier releases scored by, and did not write down
                 scores = {name: replace(score, text=score.text or text) for name, score in old.scores.items()}
                 return replace(old, key=cell.key, prompt=cell.prompt, scores=scores)
         return None

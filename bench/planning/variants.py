@@ -16,7 +16,7 @@ from importlib.util import find_spec
 
 import msgspec
 
-from bench._system.console import say
+from bench._system.console import log_message
 from bench.config.catalog import Catalog
 from bench.config.degradation_default import read_fetched_dir
 from bench.config.profile import Profile
@@ -102,10 +102,10 @@ def _can_use_fetched(profile: Profile) -> bool:
     if fetched_dir is None:
         return False
     if any(find_spec(package) is None for package in ("torch", "transformers")):
-        say("note: degradation uses the pixels variant, because SigLIP needs PyTorch and transformers.")
+        log_message("note: degradation uses the pixels variant, because SigLIP needs PyTorch and transformers.")
         return False
     if not any(_find_siglip(directory) for directory in (profile.run.weights_dir, fetched_dir)):
-        say(
+        log_message(
             "note: degradation uses the pixels variant, because the fetched SigLIP weights are gone. "
             "Run `python -m bench fetch degradation` to download them again."
         )

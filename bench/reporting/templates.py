@@ -13,7 +13,7 @@ from typing import Any
 from jinja2 import Environment, PackageLoader, StrictUndefined, Template
 from markupsafe import Markup
 
-from bench._system.console import one_line, printable
+from bench._system.console import escape_text, to_one_line
 from bench.analysis.dataframes.costs import LIVE_COSTS, MAKING_COSTS, UNKNOWN_HARDWARE
 from bench.analysis.dataframes.summary import summaries
 from bench.analysis.leaderboard.inline_code import split_code, without_backticks
@@ -71,7 +71,7 @@ def markdown_template(name: str) -> Template:
 
 def markdown_text(text: str) -> str:
     """Returns a text from outside as Markdown that shows it literally, on one line."""
-    return printable(" ".join(text.splitlines())).translate(_MARKDOWN)
+    return escape_text(" ".join(text.splitlines())).translate(_MARKDOWN)
 
 
 def markdown_note(note: str) -> Markdown:
@@ -80,7 +80,7 @@ def markdown_note(note: str) -> Markdown:
 
 
 def _code(text: str) -> Markdown:
-    return Markdown(f"`{without_backticks(one_line(text))}`")
+    return Markdown(f"`{without_backticks(to_one_line(text))}`")
 
 
 def _as_markdown(value: object) -> Markup:

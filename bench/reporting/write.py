@@ -10,7 +10,7 @@ from urllib.parse import quote
 
 import pandas as pd
 
-from bench._system.console import printable_lines
+from bench._system.console import escape_lines
 from bench.analysis.leaderboard.fidelity import fidelity_table
 from bench.analysis.leaderboard.preview_selection import sample_videos
 from bench.analysis.leaderboard.report import Report, ReportOptions, whole_report
@@ -118,7 +118,7 @@ def pages_of_text(report: Report) -> dict[str, str]:
         }
     if table := first_seconds(report):
         summary.insert(0, text_table(table))
-    return texts | {terminal.TERMINAL_TABLE: printable_lines("\n\n".join(summary))}
+    return texts | {terminal.TERMINAL_TABLE: escape_lines("\n\n".join(summary))}
 
 
 def with_picture_titles(report: Report) -> Report:

@@ -7,8 +7,8 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-from bench._system.console import printable
-from bench.errors import CorruptFileError, StoreError, raise_if_passing
+from bench._system.console import escape_text
+from bench.errors import CorruptFileError, StoreError, raise_if_transient
 from bench.store.files import file_digest, find_file
 from bench.store.records import Record
 from metrics.decoding import DEFAULT_FPS, frame_files
@@ -83,7 +83,7 @@ def outdated_reason(record: Record, path: Path) -> str | None:
             return None
         return change_since_first_revision(path, record.wanted)
     except (VideoError, OSError) as error:
-        raise_if_passing(error)
+        raise_if_transient(error)
         return str(error) if isinstance(error, VideoError) and error.reason == "too-long" else None
 
 
@@ -132,7 +132,7 @@ def marks_of(path: Path) -> str:
 
 def checked_external_video(record: Record) -> Path:
     """Returns the path of an external video after comparing its SHA-256 with the one in its record."""
-    path, name = Path(record.source), printable(record.source)
+    path, name = Path(record.source), escape_text(record.source)
     if find_file(stored_file(path)) is None:
         raise CorruptFileError(f"{name}: the video has moved or is gone; give its new path to `score`")
     if not record.video_sha256:  # scored by a release that did not note which file it was

@@ -23,7 +23,7 @@ from typing import Any, Self
 
 import numpy as np
 
-from bench.errors import CorruptFileError, PassingError
+from bench.errors import CorruptFileError, TransientStorageError
 from bench.store.files import read_bytes, read_error, replacing
 from generators.api import Frames
 
@@ -103,9 +103,11 @@ def read_sound_video(path: Path, num_frames: int) -> Iterator[Frames]:
             count += len(frames)
             yield frames
     except CorruptFileError as cause:
-        raise PassingError(f"{path}: cannot be read ({cause}); give the same command again") from cause
+        raise TransientStorageError(f"{path}: cannot be read ({cause}); give the same command again") from cause
     if count != num_frames:
-        raise PassingError(f"{path}: {count} of {num_frames} frames could be read; give the same command again")
+        raise TransientStorageError(
+            f"{path}: {count} of {num_frames} frames could be read; give the same command again"
+        )
 
 
 def read_whole_video(path: Path) -> Frames:

@@ -28,9 +28,9 @@ from typing import Any, ParamSpec, TypeVar
 import msgspec
 from filelock import FileLock, Timeout
 
-from bench._system.console import say
-from bench.config.provenance import release
-from bench.errors import PASSING, ConfigError, CorruptFileError, PassingError, StoreError
+from bench._system.console import log_message
+from bench.config.provenance import current_release
+from bench.errors import TRANSIENT_ERRNOS, ConfigError, CorruptFileError, StoreError, TransientStorageError
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -73,11 +73,11 @@ def patient(request: Callable[P, T]) -> Callable[P, T]:
         while True:
             try:
                 return request(*args, **kwargs)
-            except PassingError as error:
+            except TransientStorageError as error:
                 if (pause := next(pauses, None)) is None:
                     raise StoreError(str(error)) from error
                 if pause >= NOTICED:
-                    say(f"note: trying again in {pause:g} s: {error}")
+                    log_message(f"note: trying again in {pause:g} s: {error}")
                 time.sleep(pause)
 
     return tried
@@ -85,7 +85,7 @@ def patient(request: Callable[P, T]) -> Callable[P, T]:
 
 def storage_error(sentence: str, cause: OSError) -> StoreError:
     """Returns the error to raise for a system's error: PassingError if another try may succeed."""
-    return PassingError(sentence) if cause.errno in PASSING else StoreError(sentence)
+    return TransientStorageError(sentence) if cause.errno in TRANSIENT_ERRNOS else StoreError(sentence)
 
 
 # -- locks -------------------------------------------------------------------------------------------------------------
@@ -239,7 +239,7 @@ def check_format(where: str | Path, content: Mapping[str, Any], known: int | str
         written = content.get("release")
         by = f"release {written}" if isinstance(written, str) and written else "a newer release"
         raise StoreError(
-            f"{where}: {key} {found}, written by {by}; this one, {release()}, reads up to {key} {known}: "
+            f"{where}: {key} {found}, written by {by}; this one, {current_release()}, reads up to {key} {known}: "
             "update longvideo-bench"
         )
 
@@ -275,7 +275,7 @@ def _read_whole(path: Path) -> Iterator[BufferedReader]:
     except OSError as cause:
         raise read_error(path, cause) from cause
     if read != size:
-        raise PassingError(f"{path}: {read} of {size} bytes could be read; give the same command again")
+        raise TransientStorageError(f"{path}: {read} of {size} bytes could be read; give the same command again")
 
 
 @patient

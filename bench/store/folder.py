@@ -23,7 +23,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from bench.errors import ConfigError, PassingError, StoreError, wrap_errors
+from bench.errors import ConfigError, StoreError, TransientStorageError, wrap_errors
 from bench.store.files import find_file, is_visible, locked, patient, remove_unlocked
 
 LOCAL = "longvideo-bench-run-"
@@ -202,7 +202,7 @@ class ObjectStorage(Folder):
             size, whole = copy.size if copy else 0, state.size if state else 0
             if state is None or size != whole:
                 self.refresh(name)  # it may have been replaced since it was seen
-                raise PassingError(f"{self.address(name)}: {size} bytes arrived of {whole}; try again")
+                raise TransientStorageError(f"{self.address(name)}: {size} bytes arrived of {whole}; try again")
             self._copies[name] = state, copy
 
     def _forget(self, name: str) -> None:
@@ -229,7 +229,7 @@ class ObjectStorage(Folder):
             lasts = isinstance(cause, LASTING) or type(cause).__name__.endswith(NO_CREDENTIALS)
             if lasts and EXPIRED not in str(cause):
                 raise
-            raise PassingError(str(error)) from cause
+            raise TransientStorageError(str(error)) from cause
 
 
 def _state(about: Mapping[str, Any]) -> FileState:

@@ -15,8 +15,8 @@ from pathlib import Path
 
 import msgspec
 
-from bench._system.garbage_collection import uncollected
-from bench.config.provenance import release
+from bench._system.garbage_collection import gc_disabled
+from bench.config.provenance import current_release
 from bench.errors import StoreError
 from bench.store.external_videos import SETTLED, HashedFiles, hash_video, marks_of
 from bench.store.files import read_bytes, replacing
@@ -61,7 +61,7 @@ class Index:
                 text = memoryview(read_bytes(self._path))
                 digest, content = text[:DIGEST_BYTES], text[DIGEST_BYTES:]
                 if hashlib.sha256(content).digest() == digest:
-                    with uncollected():
+                    with gc_disabled():
                         known = msgspec.msgpack.decode(content, type=_Content)
                     return known if known.written_by == _reader() else _Content()
         return _Content()
@@ -105,4 +105,4 @@ class Index:
 
 def _reader() -> str:
     """Returns what decides how files are read."""
-    return f"{release()}, frames {READER_VERSION}"
+    return f"{current_release()}, frames {READER_VERSION}"

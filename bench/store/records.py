@@ -92,7 +92,7 @@ class StoredScore:
         settings: settings of the metric, weights fingerprints included.
         status: "ok" (an undefined value is ok), "failed" if the metric raised, "skipped" if its weights are missing.
         traceback: where the metric raised, as Python prints it; empty unless failed.
-        text: what the metric read as the prompt (`bench.config.prompt.stored_text`); empty if it reads none.
+        text: what the metric read as the prompt (`bench.config.prompt.serialize_prompt`); empty if it reads none.
         stated_fps: frame rate that the user stated in place of the file's; 0 for none, or if the metric reads none.
         profile: name of the profile that gives these settings; empty in records of earlier versions.
         reference: key of the video that it was compared with, and the SHA-256 of its file; empty for none.

@@ -14,9 +14,9 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from bench._compat.earlier_scores import EarlierScores, holds_earlier_scores
-from bench._system.console import printable
-from bench._system.garbage_collection import uncollected
-from bench.config.provenance import release
+from bench._system.console import escape_text
+from bench._system.garbage_collection import gc_disabled
+from bench.config.provenance import current_release
 from bench.errors import CorruptFileError, StoreError
 from bench.store.cell import Cell
 from bench.store.external_videos import HashedFiles, checked_external_video
@@ -145,7 +145,7 @@ class Store:
             more = f" (and {len(self._damage) - 1} more)" if len(self._damage) > 1 else ""
             raise CorruptFileError(self._damage[0] + more)
 
-    @uncollected()
+    @gc_disabled()
     def survey(self) -> tuple[list[Record], tuple[str, ...]]:
         """Returns the sound records of the grid in run.json, in its order, and a sentence per corrupt one.
 
@@ -297,7 +297,7 @@ class Store:
         try:
             yield from read_frames(path, num_frames=record.num_frames, wanted=record.wanted)
         except VideoError as error:
-            raise StoreError(f"{printable(str(path))}: {error}") from error
+            raise StoreError(f"{escape_text(str(path))}: {error}") from error
 
     # -- first chunks ----------------------------------------------------------------------------------------------
 
@@ -322,7 +322,7 @@ class Store:
             with VideoWriter(self.path / name, fps) as writer:
                 writer.write(frames)
             self._files.upload(name)
-        about = {"format": START_FORMAT, "release": release(), "cost": cost or {}, "memory": memory}
+        about = {"format": START_FORMAT, "release": current_release(), "cost": cost or {}, "memory": memory}
         hashes = {"sha256": digest, "base_sha256": base_digest, "base_differs": base_digest != digest}
         write_json(self.path / f"starts/{key}.json", {**about, **hashes})
         self._files.upload(f"starts/{key}.json")

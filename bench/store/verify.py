@@ -15,7 +15,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from bench._system.console import printable
+from bench._system.console import escape_text
 from bench.errors import CorruptFileError, StoreError
 from bench.store.files import find_file, is_there, visible
 from bench.store.records import read_record
@@ -79,7 +79,7 @@ def verify(store: Store) -> Verification:
             if record.source and record.method in rows and cell not in listed:
                 continue  # another video has taken its place in the table, and may have taken its path
             if record.status == "ok" and record.source and not is_there(stored_file(store.video_path(record))):
-                name = printable(record.source)
+                name = escape_text(record.source)
                 found.away.append(f"{name}: not there any more; its scores are whole, and `score` takes its new path")
             elif record.status == "ok":
                 store.verified_video(record)

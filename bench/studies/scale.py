@@ -23,7 +23,7 @@ import numpy as np
 import pandas as pd
 
 from bench.analysis.human_eval.judgements import JUDGEMENT_FORMAT
-from bench.config.prompt import stored_text
+from bench.config.prompt import serialize_prompt
 from bench.inputs.collection import collect
 from bench.planning.grid import run_info
 from bench.planning.options import ScoreOptions
@@ -90,7 +90,7 @@ def copy_scores(scored: Sequence[Record], manifest: Path, run: Path) -> None:
     for cell in work.grid.cells:
         assert cell.external is not None
         original, path = originals[cell.method], Path(cell.external.path)
-        text = stored_text(cell.prompt.scored_text)
+        text = serialize_prompt(cell.prompt.scored_text)
         scores = {
             name: replace(
                 score,

@@ -16,7 +16,7 @@ from pathlib import Path
 
 import pandas as pd
 
-from bench.config.provenance import installed
+from bench.config.provenance import installed_version
 from bench.errors import StoreError
 from bench.validation.cuts import PAN_SPEEDS, cut_rows, cut_table
 from bench.validation.figures import draw_dose_figures
@@ -86,5 +86,5 @@ def run_validation(
     )
     draw_dose_figures(doses, tables.answers, out)
     write_pages(tables, out, quick=counts.scenes < FULL.scenes)
-    versions = {name: installed(name) or "missing" for name in MEASURED_WITH}
+    versions = {name: installed_version(name) or "missing" for name in MEASURED_WITH}
     return ValidationResults(counts, (), tables.flow, tables.cuts, tables.answers, tables.changes, versions)

@@ -17,7 +17,7 @@ from typing import TypeVar
 import pandas as pd
 from tqdm import tqdm
 
-from bench._system.resources import usable_cores
+from bench._system.resources import count_usable_cores
 
 Rows = list[dict[str, object]]
 """Rows of a table, each by the names of its columns."""
@@ -38,7 +38,7 @@ def on_cores(tasks: Sequence[Callable[[], Result]], workers: int = 0) -> Iterato
         tasks: partial functions of modules, so that other processes find them; results depend on nothing else.
         workers: processes, each with one thread of arithmetic; 0 for one per core, 1 for this process alone.
     """
-    workers = workers or usable_cores()
+    workers = workers or count_usable_cores()
     if workers == 1:
         yield from map(operator.call, tasks)
         return

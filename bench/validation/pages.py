@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 
 import pandas as pd
 
-from bench.config.provenance import installed
+from bench.config.provenance import installed_version
 from bench.reporting.definitions import definitions
 from bench.validation import verdicts
 from bench.validation.cuts import CUT_FRAMES, KINDS, MOST_CUTS
@@ -53,7 +53,7 @@ class Tables(NamedTuple):
 
 def write_pages(tables: Tables, out: Path, *, quick: bool = False) -> None:
     """Writes pages and `numbers.json` into an existing folder; `quick` says in the index that numbers are too few."""
-    versions = {name: installed(name) or "missing" for name in MEASURED_WITH}
+    versions = {name: installed_version(name) or "missing" for name in MEASURED_WITH}
     numbers = {"versions": versions} | {name: _records(table) for name, table in tables._asdict().items()}
     sentences = {name: _sentences(own) for name, own in tables.answers.groupby("reading", sort=False)}
     texts = {

@@ -9,7 +9,7 @@ import pytest
 
 from bench.config.catalog import Plugin, find_plugins
 from bench.config.profile import Profile, load_profile
-from bench.config.settings import construct, resolve_settings, run_settings
+from bench.config.settings import construct, resolve_settings, shared_settings
 from bench.execution.check import checks_of_method, sample_start
 from generators.api import Frames, Method, MethodInfo, Request
 from generators.load_times import load_times
@@ -48,7 +48,7 @@ def built(request: pytest.FixtureRequest) -> Built:
 
 def settings_of(plugin: Plugin[MethodInfo], profile: Profile) -> dict[str, object]:
     name = plugin.info.name
-    return resolve_settings(plugin.cls, profile.methods.get(name, {}), run_settings(profile.run), f"methods.{name}")
+    return resolve_settings(plugin.cls, profile.methods.get(name, {}), shared_settings(profile.run), f"methods.{name}")
 
 
 def quick_profile(plugin: Plugin[MethodInfo]) -> Profile:

@@ -11,7 +11,7 @@ from baselines.opensora.method import OpenSora
 from baselines.opensora_plan.method import OpenSoraPlan
 from baselines.streaming_opensora.method import StreamingOpenSora
 from bench.config.profile import load_profile
-from bench.config.settings import construct, resolve_settings, run_settings
+from bench.config.settings import construct, resolve_settings, shared_settings
 from generators.api import Frames, InitialChunk, Request
 
 METHODS = {"opensora": OpenSora, "opensora_plan": OpenSoraPlan, "streaming_opensora": StreamingOpenSora}
@@ -28,7 +28,7 @@ def method(name: str, **settings: object) -> Any:
     written = {**profile.methods[name], "num_inference_steps": 4, **settings}
     section = f"methods.{name}"
     return construct(
-        METHODS[name], resolve_settings(METHODS[name], written, run_settings(profile.run), section), section
+        METHODS[name], resolve_settings(METHODS[name], written, shared_settings(profile.run), section), section
     )
 
 

@@ -11,7 +11,7 @@ from baselines.dynamicrafter_xl.method import DynamiCrafterXl
 from baselines.freenoise.method import FreeNoise
 from baselines.i2vgen_xl.method import I2vgenXl
 from bench.config.profile import load_profile
-from bench.config.settings import construct, resolve_settings, run_settings
+from bench.config.settings import construct, resolve_settings, shared_settings
 from bench.errors import ConfigError
 from generators.api import Frames, InitialChunk, Request
 
@@ -26,7 +26,7 @@ def method(name: str, **settings: object) -> Any:
     written = {**profile.methods[name], "num_inference_steps": 2, **settings}
     section = f"methods.{name}"
     return construct(
-        METHODS[name], resolve_settings(METHODS[name], written, run_settings(profile.run), section), section
+        METHODS[name], resolve_settings(METHODS[name], written, shared_settings(profile.run), section), section
     )
 
 

@@ -14,9 +14,9 @@ import torch
 from baselines.adapters.diffusers_pipeline.checks import check_arguments, nearest_valid_counts
 from baselines.adapters.diffusers_pipeline.method import DiffusersVideo
 from baselines.adapters.program.command import Command
-from bench.config.catalog import CLASS, find_plugins, own_settings
+from bench.config.catalog import CLASS_KEY, find_plugins, strip_description
 from bench.config.profile import VideoSettings, load_profile
-from bench.config.settings import construct, locations, resolve_settings
+from bench.config.settings import construct, list_weight_locations, resolve_settings
 from bench.execution.check import sample_start
 from generators.api import Request
 from generators.pipelines import compile_blocks
@@ -26,8 +26,8 @@ from tests.support import tiny_modern
 pytestmark = [pytest.mark.filterwarnings("ignore"), pytest.mark.slow]
 
 PROFILE = load_profile("modern")
-SECTIONS = {name: section for name, section in PROFILE.methods.items() if CLASS in section}
-PIPELINES = [name for name, section in SECTIONS.items() if section[CLASS] == "diffusers_video"]
+SECTIONS = {name: section for name, section in PROFILE.methods.items() if CLASS_KEY in section}
+PIPELINES = [name for name, section in SECTIONS.items() if section[CLASS_KEY] == "diffusers_video"]
 PROGRAMS = [name for name in SECTIONS if name not in PIPELINES]
 
 PROMPT = {"template": "{}", "crop_start": 0}
@@ -68,7 +68,7 @@ TINY: dict[str, tuple[str, dict[str, Any]]] = {
 def scaled(name: str, folder: Path) -> dict[str, Any]:
     """Returns the settings of a preset for its tiny parts: its own section, with places, sizes and steps replaced."""
     table, extra = TINY[name]
-    section = own_settings(SECTIONS[name])
+    section = strip_description(SECTIONS[name])
     own = resolve_settings(DiffusersVideo, section, {}, name)
     facts = construct(DiffusersVideo, own | {"device": "cuda"}, name).facts
     tiny_modern.save(table, folder)
@@ -85,13 +85,13 @@ def scaled(name: str, folder: Path) -> dict[str, Any]:
 
 @pytest.mark.parametrize("name", PIPELINES)
 def test_a_preset_calls_its_pipeline_with_what_it_takes(name: str) -> None:
-    settings = resolve_settings(DiffusersVideo, own_settings(SECTIONS[name]), {"device": "cuda"}, name)
+    settings = resolve_settings(DiffusersVideo, strip_description(SECTIONS[name]), {"device": "cuda"}, name)
     made = construct(DiffusersVideo, settings, name)
     assert set(made.arguments) <= check_arguments(made.pipeline, made.facts, made.arguments, False)
 
 
 def test_wans_encoders_of_pictures_are_precise(tmp_path: Path) -> None:
-    own = resolve_settings(DiffusersVideo, own_settings(SECTIONS["wan21_i2v_14b"]), {}, "wan21_i2v_14b")
+    own = resolve_settings(DiffusersVideo, strip_description(SECTIONS["wan21_i2v_14b"]), {}, "wan21_i2v_14b")
     precision = {name: own[name] for name in ("dtype", "part_dtypes")}
     made = construct(DiffusersVideo, scaled("wan21_i2v_14b", tmp_path) | precision, "wan21_i2v_14b")
     assert [part.dtype for part in (made._pipeline.vae, made._pipeline.image_encoder)] == [torch.float32] * 2
@@ -137,7 +137,7 @@ def test_every_preset_is_tried_and_says_what_it_is() -> None:
 
 @pytest.mark.parametrize("name", PIPELINES)
 def test_a_presets_weights_are_in_the_table(name: str) -> None:
-    own = {location.removeprefix("hub:") for location in locations({name: SECTIONS[name]}).values()}
+    own = {location.removeprefix("hub:") for location in list_weight_locations({name: SECTIONS[name]}).values()}
     repositories = {"/".join(location.split("/")[:2]) for location in own}
     read = [entry for entry in required_weights(name) if not entry.read_by]
     assert repositories == {entry.repository for entry in read}
@@ -180,7 +180,7 @@ class NOVAPipeline:
 
 def video_of_program(name: str, clone: Path, prompt: str = "a red ball") -> Any:
     """Returns a video of 240 frames by a section, whose program lies in a folder."""
-    own = resolve_settings(Command, own_settings(SECTIONS[name]), {}, name)
+    own = resolve_settings(Command, strip_description(SECTIONS[name]), {}, name)
     argv = [sys.executable, *own["argv"][1:]]
     made = construct(Command, own | {"cwd": str(clone), "argv": argv, "height": 32, "width": 48}, name)
     start = sample_start(VideoSettings(240, 32, 48, 16.0))
@@ -209,4 +209,4 @@ def test_nova_is_asked_for_latents_that_it_makes(tmp_path: Path) -> None:
 @pytest.mark.parametrize("name", PROGRAMS)
 def test_a_program_can_be_constructed(name: str) -> None:
     plugin = find_plugins().with_sections(PROFILE.methods).methods[name]
-    construct(plugin.cls, resolve_settings(plugin.cls, own_settings(SECTIONS[name]), {}, name), name)
+    construct(plugin.cls, resolve_settings(plugin.cls, strip_description(SECTIONS[name]), {}, name), name)

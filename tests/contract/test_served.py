@@ -18,9 +18,9 @@ import torch
 
 from baselines.adapters.program.command import Command
 from baselines.adapters.program.served import parse_message
-from bench.config.catalog import find_plugins, own_settings
+from bench.config.catalog import find_plugins, strip_description
 from bench.config.profile import load_profile
-from bench.config.settings import keyed_settings, resolve_settings
+from bench.config.settings import drop_added_defaults, resolve_settings
 from bench.execution.cost import Meter
 from bench.store.store import Store
 from generators.api import ChunkTiming, InitialChunk, Request, TextChange, TimedFrames
@@ -231,7 +231,7 @@ def test_the_driver_of_the_document_keeps_self_forcing_loaded(tmp_path: Path) ->
         profile.replace("/home/me", str(clone)).replace('"python"', f'"{sys.executable}"')
     )
     section = load_profile(str(tmp_path / "loaded.toml")).methods["self_forcing"]
-    method = Command(**own_settings(section) | {"cwd": str(clone), "logs": str(tmp_path)})
+    method = Command(**strip_description(section) | {"cwd": str(clone), "logs": str(tmp_path)})
     again, other, first = made(method, "ab"), made(method, "abcd"), made(method, "ab")
     assert np.array_equal(again[0], first[0])
     assert again[0].mean() < other[0].mean()
@@ -273,9 +273,9 @@ def test_settings_that_cannot_work_are_refused(settings: dict[str, Any], problem
 
 def test_videos_of_earlier_releases_keep_their_keys() -> None:
     settings = resolve_settings(Command, {"argv": ["x"]}, {}, "methods.x")
-    keyed = keyed_settings(Command, settings)
+    keyed = drop_added_defaults(Command, settings)
     assert settings.keys() - keyed.keys() == {"serve", "follows_prompts"}
-    assert "serve" in keyed_settings(Command, {**settings, "serve": True})
+    assert "serve" in drop_added_defaults(Command, {**settings, "serve": True})
 
 
 def test_answers_are_found_among_prints() -> None:

@@ -11,7 +11,7 @@ import pytest
 
 from baselines.adapters.program.command import Command
 from bench.cli import main
-from bench.config.catalog import own_settings
+from bench.config.catalog import strip_description
 from tests.support import tiny_modern
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -47,4 +47,4 @@ def test_the_section_of_the_tutorial_makes_videos_and_a_report(
 
 def test_the_program_of_the_tutorial_can_be_constructed() -> None:
     section = tomllib.loads(PROGRAM)["methods"]["longlive"]
-    assert Command(**own_settings(section)).timeout == 3600
+    assert Command(**strip_description(section)).timeout == 3600

@@ -19,7 +19,7 @@ import pytest
 
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
-from bench.config.provenance import installed
+from bench.config.provenance import installed_version
 from bench.errors import BenchError, ConfigError, StoreError
 from bench.execution.executors.ray import check_node, connect, fits
 from bench.execution.run import execute
@@ -306,7 +306,7 @@ def test_a_cluster_that_does_not_start_is_one_sentence(
 
 
 def test_a_node_that_does_not_see_the_folder_or_has_another_version_is_named(here: Path) -> None:
-    version, node = installed("longvideo-bench"), socket.gethostname()
+    version, node = installed_version("longvideo-bench"), socket.gethostname()
     grid, store = lay_starts("out", seeds=1), Store("out")
     with pytest.raises(StoreError, match=rf"node {node} does not see the run in .*/out: give --out a folder that all"):
         check_node(store, "2030-01-01", version)

@@ -19,7 +19,7 @@ import pytest
 from click.testing import CliRunner, Result
 
 from bench.cli import cli
-from bench.config.profile import load_profile, stored_profile
+from bench.config.profile import load_profile, restore_profile
 from bench.errors import ConfigError, StoreError
 from bench.store.bundles import unpack
 from bench.store.ffv1 import VideoWriter
@@ -153,7 +153,7 @@ def test_a_name_with_dots_in_a_bucket_stays_there(tmp_path: Path) -> None:
 
 def test_a_folder_of_others_sends_no_work_to_their_cluster() -> None:
     settings = msgspec.to_builtins(load_profile("mini", ["run.executor=ray", "run.address=192.0.2.1:10001"]))
-    assert stored_profile(settings, [], "run").run.address == "local"
+    assert restore_profile(settings, [], "run").run.address == "local"
 
 
 @pytest.mark.parametrize("value", ["1e99999999", "1" + "0" * 400, "1" + "0" * 5000, "[" * 5000])

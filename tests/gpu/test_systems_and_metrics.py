@@ -13,7 +13,7 @@ import pytest
 import torch
 
 from baselines.adapters.diffusers_pipeline.method import DiffusersVideo
-from bench.config.catalog import find_plugins, own_settings
+from bench.config.catalog import find_plugins, strip_description
 from bench.config.profile import VideoSettings, load_profile
 from bench.config.settings import construct, resolve_settings
 from bench.execution.check import sample_start
@@ -62,7 +62,7 @@ def test_a_system_of_table_1(name: str) -> None:
 def test_a_system_of_today(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     # AnyFlow's attention goes through torch's compiler, which cannot read what is pretended.
     monkeypatch.setattr("torch.nn.attention.flex_attention._FLEX_ATTENTION_DISABLE_COMPILE_DEBUG", True)
-    own = resolve_settings(DiffusersVideo, own_settings(SECTIONS[name]), {}, name)
+    own = resolve_settings(DiffusersVideo, strip_description(SECTIONS[name]), {}, name)
     settings = scaled(name, tmp_path) | {"device": "cuda", "dtype": own["dtype"], "offload": own["offload"]}
     settings["compile"] = own["compile"] and torch.cuda.is_available()
     method = construct(DiffusersVideo, settings, name)

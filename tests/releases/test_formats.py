@@ -85,7 +85,7 @@ def test_an_installed_copy_knows_its_commit(commit: str | None, monkeypatch: pyt
 
     monkeypatch.setattr(provenance, "distribution", lambda name: Installed())
     monkeypatch.setattr(provenance, "__file__", "/nowhere/bench/config/provenance.py")
-    monkeypatch.setattr(provenance, "installed", lambda name: "0.2.0")
-    provenance.release.cache_clear()
-    assert provenance.release() == ("0.2.0 (1a2b3c4d5e6f)" if commit else "0.2.0")
-    provenance.release.cache_clear()
+    monkeypatch.setattr(provenance, "installed_version", lambda name: "0.2.0")
+    provenance.current_release.cache_clear()
+    assert provenance.current_release() == ("0.2.0 (1a2b3c4d5e6f)" if commit else "0.2.0")
+    provenance.current_release.cache_clear()

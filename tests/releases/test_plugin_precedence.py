@@ -8,7 +8,7 @@ import pytest
 
 import metrics.registry
 from bench import load
-from bench.config.catalog import FIRST_NAMES, find_plugins
+from bench.config.catalog import RESERVED_NAMES, find_plugins
 from bench.config.profile import load_profile
 from bench.errors import ConfigError
 from bench.planning.grid import metric_settings, plan
@@ -16,7 +16,7 @@ from tests.releases.sample import METHOD, METRIC
 from tests.releases.test_releases import bench
 
 SAMPLE = Path(__file__).with_name("48c8033a")
-LATER_METRIC_NAMES = sorted({*metrics.BUILT_IN, *metrics.GROUPS} - FIRST_NAMES)
+LATER_METRIC_NAMES = sorted({*metrics.BUILT_IN, *metrics.GROUPS} - RESERVED_NAMES)
 
 
 def write_plugin(folder, source, old_name, name):

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
-from bench._system.console import listed_words
+from bench._system.console import join_words
 from bench.analysis.leaderboard.inline_code import without_backticks
 from bench.store.records import Record
 
@@ -51,7 +51,7 @@ def _note(title: str, prompts: Sequence[Mapping[int, int]]) -> str:
     pairs = sorted({pair for prompt in prompts for pair in prompt.items()})
     if len(pairs) > max(map(len, prompts)):
         return f"{title}: its seeds differ from prompt to prompt, and stand beside those of the other rows in order."
-    own, others = (listed_words(list(map(str, seeds))) for seeds in zip(*pairs, strict=True))
+    own, others = (join_words(list(map(str, seeds))) for seeds in zip(*pairs, strict=True))
     if len(pairs) == 1:
         return f"{title}: seed {own} is paired with seed {others}."
     return f"{title}: seeds {own} are paired with seeds {others}."

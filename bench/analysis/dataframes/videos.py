@@ -15,7 +15,7 @@ from typing import Any, Literal
 
 import pandas as pd
 
-from bench._system.console import printable
+from bench._system.console import escape_text
 from bench.analysis.dataframes.costs import COSTS, costs_of, hardware_of, holds_loading
 from bench.analysis.sources import Sources
 from bench.store.records import LARGEST, Record
@@ -61,7 +61,7 @@ def _row(record: Record, store: Store, there: Record) -> dict[str, Any]:
     """Returns the row of a record, which `store` keeps as `there`."""
     costs, path = costs_of(record), store.video_path(there) if record.status == "ok" else None
     address = "://" in store.location and not record.source
-    file = "" if path is None else printable(str(path)) if record.source else path.relative_to(store.path).as_posix()
+    file = "" if path is None else escape_text(str(path)) if record.source else path.relative_to(store.path).as_posix()
     return {
         "key": record.key,
         "method": record.method,
@@ -78,7 +78,7 @@ def _row(record: Record, store: Store, there: Record) -> dict[str, Any]:
         "with_loading": holds_loading(record),
         "hardware": hardware_of(record) if path is not None else "",
         "release": record.release,
-        "video": f"{store.location.rstrip('/')}/{file}" if address and file else printable(str(path or "")),
+        "video": f"{store.location.rstrip('/')}/{file}" if address and file else escape_text(str(path or "")),
         "file": file,
         "record": str(store.record_path(there).absolute()),
         "score_prompt": record.prompt.score_prompt,

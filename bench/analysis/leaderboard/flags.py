@@ -19,8 +19,8 @@ from typing import Any
 
 import numpy as np
 
-from bench._system.console import listed_words
-from bench.config.settings import STATED_LATER
+from bench._system.console import join_words
+from bench.config.settings import UNRECORDED_VERSIONS
 from bench.planning.common_format import close
 from bench.store.external_videos import ASSUMED_RATE, first_frames, stated_rate
 from bench.store.records import UNNAMED_RELEASES, Record, StoredScore
@@ -170,7 +170,7 @@ def other_settings(records: Sequence[Record], metric: str) -> frozenset[str]:
     scores = ((record.method, record.scores.get(metric)) for record in records if record.status == "ok")
     scored = [(method, score) for method, score in scores if score is not None and score.status == "ok"]
     # What an earlier release did not write down contradicts nothing.
-    unsaid = {name for name in STATED_LATER if any(name not in score.settings for _, score in scored)}
+    unsaid = {name for name in UNRECORDED_VERSIONS if any(name not in score.settings for _, score in scored)}
     ways: dict[str, set[str]] = {}
     for method, score in scored:
         said = {name: value for name, value in score.settings.items() if name not in unsaid}
@@ -301,7 +301,7 @@ DETAILS: Mapping[FlagKind, Callable[[Record], object]] = {
     ),
     FlagKind.OFFLOADED: lambda record: record.memory,
     FlagKind.OLD_RELEASE: lambda r: r.release if not r.source and r.release == UNNAMED_RELEASES[0] else "",
-    FlagKind.PROMPT_TRUNCATED: lambda record: listed_words(
+    FlagKind.PROMPT_TRUNCATED: lambda record: join_words(
         [f"`{name}`" for name, s in record.scores.items() if s.parts.get(CUT_TEXT)]
     ),
 }

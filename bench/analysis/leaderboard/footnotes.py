@@ -8,7 +8,7 @@ from enum import Enum, auto
 
 import pandas as pd
 
-from bench._system.console import listed_words
+from bench._system.console import join_words
 from bench.analysis.dataframes.comparisons import family
 from bench.analysis.leaderboard.columns import display_title
 from bench.analysis.leaderboard.flags import settings_labels
@@ -79,7 +79,7 @@ def footnotes(
 def _explain_marks(rows: Sequence[TableRow], records: Sequence[Record]) -> Iterator[Note]:
     if own := [row.title for row in rows if row.own_start]:
         verb, auxiliary = ("makes its", "does") if len(own) == 1 else ("make their", "do")
-        text = f"{OWN_START} {listed_words(own)} {verb} own first frames and {auxiliary} not continue the shared ones."
+        text = f"{OWN_START} {join_words(own)} {verb} own first frames and {auxiliary} not continue the shared ones."
         yield Note(NoteKind.OWN_START, text)
     if meaning := brackets(rows, records):
         yield Note(NoteKind.INTERVALS, f"Brackets: {meaning}.")
@@ -93,7 +93,7 @@ def _explain_marks(rows: Sequence[TableRow], records: Sequence[Record]) -> Itera
         if any(score.mean is not None and not row.stands_beside(column) for column, score in row.scores.items())
     ]:
         reason = "their prompts, video formats or settings differ"
-        text = f"{NOT_COMPARED}: not compared with the other models ({listed_words(excluded)}): {reason}."
+        text = f"{NOT_COMPARED}: not compared with the other models ({join_words(excluded)}): {reason}."
         yield Note(NoteKind.NOT_COMPARED, text)
 
 
@@ -106,7 +106,7 @@ def _explain_settings(
             continue
         others = [row.title for row in rows if not row.is_comparable(column.name)]
         verb = "is" if len(others) == 1 else "are"
-        excluded = f"; on it, {listed_words(others)} {verb} not compared" if others else ""
+        excluded = f"; on it, {join_words(others)} {verb} not compared" if others else ""
         title = without_backticks(display_title(column))
         text = f"{title} was computed with {len(labels)} different settings ({' | '.join(labels)}){excluded}."
         yield Note(NoteKind.SETTINGS, text)
@@ -119,7 +119,7 @@ def _explain_flags(rows: Sequence[TableRow]) -> Iterator[Note]:
         for flag in row.flags:
             flagged.setdefault(flag.sentence, []).append(row.title)
     for sentence, titles in flagged.items():
-        subject = titles[0] if len(titles) == 1 else f"{listed_words(titles)}, each"
+        subject = titles[0] if len(titles) == 1 else f"{join_words(titles)}, each"
         if len(titles) == len(rows) > 2:
             subject = "Every model"
         yield Note(NoteKind.FLAG, f"{subject}: {sentence}")
@@ -143,7 +143,7 @@ def _standstill(columns: Sequence[MetricInfo]) -> Iterator[str]:
     drifts = [column for column in columns if reading_of(column.name) in DRIFTS]
     won = [without_backticks(display_title(c)) for c in columns if metric_of(c.name) in FROZEN_WINS or c in drifts]
     motion = [without_backticks(display_title(c)) for c in columns if metric_of(c.name) in MOTION and c not in drifts]
-    beside = listed_words(motion) or f"`{MOTION[0]}` or `{MOTION[1]}`, which this table does not show"
+    beside = join_words(motion) or f"`{MOTION[0]}` or `{MOTION[1]}`, which this table does not show"
     if won:
         them = "it" if len(won) == 1 else "them"
-        yield f"A frozen video scores best on {listed_words(won)}: read {them} beside {beside}."
+        yield f"A frozen video scores best on {join_words(won)}: read {them} beside {beside}."

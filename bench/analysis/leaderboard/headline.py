@@ -11,7 +11,7 @@ from collections.abc import Sequence
 
 import pandas as pd
 
-from bench._system.console import listed_words
+from bench._system.console import join_words
 from bench.analysis.dataframes.comparisons import significant
 from bench.analysis.leaderboard.columns import DEGRADATION, STABLE_TIME, display_title
 from bench.analysis.stats.significance import fewest_prompts
@@ -124,7 +124,7 @@ def _name_models(models: Sequence[ModelStability]) -> str:
     titles = [model.row.title for model in models]
     if len(titles) > MAX_NAMED:
         titles = [*titles[: MAX_NAMED - 1], f"{len(titles) - MAX_NAMED + 1} more"]
-    return listed_words(titles)
+    return join_words(titles)
 
 
 def _describe_lasting(lasting: Sequence[ModelStability], total: int) -> str:
@@ -229,5 +229,5 @@ def _describe_significant_pairs(found: pd.DataFrame, pairs: int, column: MetricI
         winner, loser = (pair.first, pair.second) if first_wins else (pair.second, pair.first)
         beaten.setdefault(winner, []).append(titles[loser])
     leader = max((method for method in titles if method in beaten), key=lambda method: len(beaten[method]))
-    losers = listed_words(beaten[leader]) if len(beaten[leader]) <= MAX_NAMED else f"{len(beaten[leader])} models"
+    losers = join_words(beaten[leader]) if len(beaten[leader]) <= MAX_NAMED else f"{len(beaten[leader])} models"
     return f"{prompts}, {titles[leader]} is significantly better than {losers} in {quantity}."

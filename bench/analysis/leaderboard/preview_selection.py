@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from itertools import islice
 from typing import TypeVar
 
-from bench._system.console import listed_words
+from bench._system.console import join_words
 from bench.analysis.leaderboard.inline_code import without_backticks
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.stats.intervals import is_defined
@@ -52,7 +52,7 @@ def sample_videos(report: Report, *, every: bool = False) -> tuple[frozenset[str
             keys.update(best_middle_worst(ordered, EACH))
         parts = [*(f"the {EACH} {place}" for place in ("best", "middle", "worst")), *parts]
         parts[2] += f" by {without_backticks(ranking.title)}"
-    rule = f"Of a row with more than {MOST} videos the page shows {listed_words(parts)}."
+    rule = f"Of a row with more than {MOST} videos the page shows {join_words(parts)}."
     return frozenset(keys), f"{rule} `python -m bench report --all-videos` shows every one."
 
 

@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 
 import pandas as pd
 
-from bench._system.console import listed_words
+from bench._system.console import join_words
 from bench.analysis.dataframes.comparisons import family, significant
 from bench.analysis.leaderboard.columns import DEGRADATION, GUARD_METRICS, STABLE_TIME, STAGNATION, display_title
 from bench.analysis.leaderboard.flags import FLOW, FlagKind, computed_by_flow, depends_on_rate, standstill
@@ -198,7 +198,7 @@ def describe_unranked(rows: Sequence[TableRow]) -> Iterator[str]:
         if row.unranked and row.ok and not row.stands_alone:
             reasons.setdefault(row.unranked, []).append(row.title)
     for reason, titles in reasons.items():
-        yield f"{listed_words(titles)} {'is' if len(titles) == 1 else 'are'} not ranked: {reason}."
+        yield f"{join_words(titles)} {'is' if len(titles) == 1 else 'are'} not ranked: {reason}."
 
 
 def listed_metrics(columns: Sequence[MetricInfo]) -> str:
@@ -206,7 +206,7 @@ def listed_metrics(columns: Sequence[MetricInfo]) -> str:
     titles = [display_title(column) for column in columns]
     if len(titles) > METRICS_NAMED + 1:
         titles = [*titles[:METRICS_NAMED], f"{len(titles) - METRICS_NAMED} more metrics"]
-    return listed_words(titles)
+    return join_words(titles)
 
 
 def _no_leader(rows: Sequence[TableRow], standings: Mapping[MetricInfo, Standing]) -> Iterator[str]:
@@ -223,7 +223,7 @@ def _no_leader(rows: Sequence[TableRow], standings: Mapping[MetricInfo, Standing
         if not (further := [row for row in unbeaten if row.method in found.unbeaten]):
             break
         unbeaten, columns = further, [*columns, column]
-    who = listed_words([row.title for row in unbeaten], "or")
+    who = join_words([row.title for row in unbeaten], "or")
     but = f", but on {listed_metrics(columns)} none is significantly better than {who}"
     yield f"No model leads on every metric{but if len(columns) > 1 and len(unbeaten) <= SYSTEMS_NAMED else ''}."
 
@@ -265,7 +265,7 @@ def _describe_best_means(standings: Mapping[MetricInfo, Standing], titles: Mappi
             leads.setdefault(tuple(titles[method] for method in found.best), []).append(column)
     if leads:
         clauses = "; ".join(
-            f"{listed_words(best)} {'has' if len(best) == 1 else 'have'} the best mean on {listed_metrics(columns)}"
+            f"{join_words(best)} {'has' if len(best) == 1 else 'have'} the best mean on {listed_metrics(columns)}"
             for best, columns in leads.items()
         )
         follows_wins = any(found.beats for found in standings.values())
@@ -285,10 +285,10 @@ def _describe_ties(standings: Mapping[MetricInfo, Standing]) -> Iterator[str]:
 def _whom(beaten: Sequence[str], others: Sequence[str], called: str) -> str:
     """Returns the titles of the beaten systems where that is short, else their share of the others, `called` so."""
     if len(others) <= SYSTEMS_NAMED:
-        return listed_words(beaten)
+        return join_words(beaten)
     rest = [title for title in others if title not in beaten]
     if len(rest) <= min(SYSTEMS_NAMED, len(beaten) - 1):
-        return f"all {len(others)} {called}" if not rest else f"all {called} but {listed_words(rest)}"
+        return f"all {len(others)} {called}" if not rest else f"all {called} but {join_words(rest)}"
     return f"{len(beaten)} of {len(others)} {called}"
 
 
@@ -355,16 +355,16 @@ def _other_networks(columns: Sequence[MetricInfo], made: Sequence[Record]) -> It
         scores = [record.scores[name] for record in made if name in record.scores]
         settings = [score.settings for score in scores if score.value is not None]
         if name in BY_RAFT and (flows := sorted({str(own.get(FLOW, RAFT)) for own in settings} - {RAFT})):
-            yield f"{column.title} uses the optical flow {listed_words(flows)}; papers use {RAFT}."
+            yield f"{column.title} uses the optical flow {join_words(flows)}; papers use {RAFT}."
         if name == "clip" and any(str(own.get("weights")).startswith(MINIATURE) for own in settings):
             yield f"{column.title} uses our toy model, which knows only the synthetic dataset."
         models = {str(own.get("model")) for own in settings} if name == "clip" else set()
         if others := sorted(model for model in models if model.startswith(HUB)):
-            yield f"{column.title} uses {listed_words(others)}; papers use OpenAI's CLIP."
+            yield f"{column.title} uses {join_words(others)}; papers use OpenAI's CLIP."
 
 
 def _named(titles: Sequence[str]) -> str:
-    return listed_words(titles) if len(titles) <= SYSTEMS_NAMED else f"{len(titles)} models"
+    return join_words(titles) if len(titles) <= SYSTEMS_NAMED else f"{len(titles)} models"
 
 
 def _rows_apart(systems: Sequence[TableRow], made: Sequence[Record]) -> Iterator[str]:
@@ -390,8 +390,8 @@ def _metrics_apart(systems: Sequence[TableRow], columns: Sequence[MetricInfo], m
     is_affected = depends_on_rate if FlagKind.OTHER_FRAME_RATE in kinds else computed_by_flow
     ranked = [column for column in columns if column.better != "neither" and is_affected(made, metric_of(column.name))]
     if affected := [column for column in ranked if any(row.scores[column.name].mean is not None for row in apart)]:
-        models = listed_words([row.title for row in apart])
-        properties = listed_words([name for kind, name in FORMAT_FLAGS.items() if kind in kinds])
+        models = join_words([row.title for row in apart])
+        properties = join_words([name for kind, name in FORMAT_FLAGS.items() if kind in kinds])
         advice = _advice(_options(made)) if kinds != {FlagKind.OTHER_COMPRESSION} else ""
         yield f"{models} cannot be compared on {listed_metrics(affected)}: the videos differ in {properties}{advice}."
 
@@ -405,7 +405,7 @@ def _shapes(made: Sequence[Record]) -> str:
     found += [f"{len(sizes)} sizes"] if len(sizes) > 1 else []
     if rates and not close(rates[0], rates[-1]):
         found.append(f"{rates[0]:.3g} to {rates[-1]:.3g} frames a second")
-    return listed_words(found)
+    return join_words(found)
 
 
 def _advice(ways: Sequence[str]) -> str:

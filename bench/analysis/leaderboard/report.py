@@ -15,8 +15,8 @@ from pathlib import Path, PurePath
 
 import pandas as pd
 
-from bench._system.console import listed_words, say
-from bench._system.garbage_collection import uncollected
+from bench._system.console import join_words, log_message
+from bench._system.garbage_collection import gc_disabled
 from bench.analysis.dataframes.comparisons import compared
 from bench.analysis.leaderboard import fidelity
 from bench.analysis.leaderboard import ranking as answer
@@ -34,9 +34,9 @@ from bench.analysis.temporal.breaks_table import cuts_notes
 from bench.analysis.temporal.derived_scores import yardsticks
 from bench.analysis.temporal.stability import ModelStability, describe_detector, summarize_stability
 from bench.analysis.temporal.windows import VIDEO, column_name, metric_of
-from bench.config.catalog import Catalog, find_plugins, was_named
+from bench.config.catalog import Catalog, find_plugins, is_trusted_plugin
 from bench.errors import ConfigError, PluginError
-from bench.monitoring.monitor import step_of
+from bench.monitoring.monitor import parse_step_name
 from bench.store.run_info import RunInfo
 from metrics.aggregation.drift import DRIFTS
 from metrics.api import MetricInfo
@@ -130,7 +130,7 @@ class Report:
     @property
     def steps(self) -> dict[int, TableRow]:
         """The rows of training steps that have videos, in the order of their steps; nothing for fewer than two."""
-        steps = {step: row for row in self.rows if row.ok and (step := step_of(row.method)) is not None}
+        steps = {step: row for row in self.rows if row.ok and (step := parse_step_name(row.method)) is not None}
         return dict(sorted(steps.items())) if len(steps) > 1 else {}
 
     @cached_property
@@ -164,7 +164,7 @@ class Report:
         return compared(ranked(self.rows, drifts), drifts, self.results.scores, over_metrics=False)
 
 
-@uncollected()
+@gc_disabled()
 def short_report(results: Results, reading: str = VIDEO, sort: str = "") -> Report:
     """Returns the table with its marks and tests, as `run` prints it.
 
@@ -211,7 +211,7 @@ def short_report(results: Results, reading: str = VIDEO, sort: str = "") -> Repo
         findings=findings,
         stability=stability,
         leads_with_stability=leads_with_stability,
-        has_row_order=bool(sort) or sum(step_of(row.method) is not None for row in rows) > 1,
+        has_row_order=bool(sort) or sum(parse_step_name(row.method) is not None for row in rows) > 1,
     )
 
 
@@ -234,7 +234,7 @@ def whole_report(sources: Sources, options: ReportOptions) -> Report:
     """Returns the table that some options ask for, with breaks, fidelity and the published rows of its protocol."""
     catalog, missing = _catalog(sources.info, options.plugins)
     for note in missing:
-        say(f"note: {note}")
+        log_message(f"note: {note}")
     classes = {name: plugin.cls for name, plugin in catalog.metrics.items()}
     method_infos = {name: plugin.info for name, plugin in catalog.methods.items()}
     results = everything = Results(sources, classes, method_infos)
@@ -286,7 +286,7 @@ def _catalog(info: RunInfo, named: Sequence[str]) -> tuple[Catalog, tuple[str, .
     """
     given = {PurePath(file).name for file in named}
     others = [file for file in info.plugins if PurePath(file).name not in given]
-    known = [file for file in others if was_named(file)]
+    known = [file for file in others if is_trusted_plugin(file)]
     try:
         catalog = find_plugins([*named, *known])
     except PluginError as error:
@@ -298,6 +298,6 @@ def _catalog(info: RunInfo, named: Sequence[str]) -> tuple[Catalog, tuple[str, .
     if not absent or not unasked:
         return catalog, ()
     return catalog, (
-        f"No curves for {listed_words(absent)}: what run.json names is not imported unasked. "
-        f"If you trust {listed_words(unasked, 'or')}, give it with --plugin.",
+        f"No curves for {join_words(absent)}: what run.json names is not imported unasked. "
+        f"If you trust {join_words(unasked, 'or')}, give it with --plugin.",
     )

@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 import pandas as pd
 
-from bench._system.console import some_of
+from bench._system.console import abbreviate
 from bench.analysis.protocols.printed_tables import numbers_of
 from bench.config.protocol import Protocol
 from bench.errors import ConfigError
@@ -62,7 +62,7 @@ def by_column(cells: pd.DataFrame, protocol: Protocol, named: Mapping[str, str])
         notes.append(f"Not read: {', '.join(unread)}; say what a head means with --column 'HEAD=NAME'.")
     for name, total in totals(dict.fromkeys(columns.values(), 0.0), protocol.totals).items():
         if name in columns.values() and total.missing:
-            notes.append(f"Not checked: {name}, the table lacks {some_of(total.missing, 3)}.")
+            notes.append(f"Not checked: {name}, the table lacks {abbreviate(total.missing, 3)}.")
     return table.iloc[:, [*columns]].set_axis([*columns.values()], axis=1), notes
 
 

@@ -12,14 +12,14 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 
-from bench._system.console import listed_words
+from bench._system.console import join_words
 from bench.analysis.dataframes.costs import hardware_of, holds_loading
 from bench.analysis.temporal.derived_scores import read_from
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile, packaged_profiles
-from bench.config.prompt import DIMENSION, Prompt
-from bench.config.protocol import Asked, Protocol
-from bench.config.settings import resolved_identity
+from bench.config.prompt import DIMENSION_PREFIX, Prompt
+from bench.config.protocol import Protocol, VideoRequirements
+from bench.config.settings import resolve_key_settings
 from bench.inputs.known_lists import list_fingerprint
 from bench.planning.grid import metric_settings
 from bench.store.external_videos import stated_rate
@@ -64,7 +64,7 @@ def deviations(
 
 def names_dimensions(prompt: Prompt) -> bool:
     """Returns whether a prompt's list says for which dimensions of VBench it is."""
-    return any(tag.startswith(DIMENSION) for tag in prompt.tags)
+    return any(tag.startswith(DIMENSION_PREFIX) for tag in prompt.tags)
 
 
 def _columns(protocol: Protocol, records: Sequence[Record], values: Mapping[str, float]) -> Iterator[str]:
@@ -89,7 +89,7 @@ def _reason(protocol: Protocol, name: str, records: Sequence[Record]) -> str:
         suite = "VBench" if name in DIMENSIONS else "Helios" if name in THRESHOLDS else ""
         return f"not offered here, but results of {suite} can be imported" if suite else "not offered here"
     told = protocol.own_prompts and any(names_dimensions(record.prompt) for record in records)
-    if told and f"{DIMENSION}{name}" not in tags:
+    if told and f"{DIMENSION_PREFIX}{name}" not in tags:
         return "without a video of its own prompts"
     measured = read_from(column.metric)
     scores = [record.scores[measured] for record in records if measured in record.scores]
@@ -108,12 +108,12 @@ def _speeds(protocol: Protocol, records: Sequence[Record], values: Mapping[str, 
         return
     hardware = sorted({hardware_of(record) for record in records})
     if protocol.asked.gpu and any(protocol.asked.gpu not in name for name in hardware):
-        yield f"{listed_words(titles)}: measured on {listed_words(hardware)}, not on one {protocol.asked.gpu}"
+        yield f"{join_words(titles)}: measured on {join_words(hardware)}, not on one {protocol.asked.gpu}"
     if all(map(holds_loading, records)):
-        yield f"{listed_words(titles)}: with the loading of the weights"
+        yield f"{join_words(titles)}: with the loading of the weights"
 
 
-def _prompts(asked: Asked, info: RunInfo, records: Sequence[Record]) -> Iterator[str]:
+def _prompts(asked: VideoRequirements, info: RunInfo, records: Sequence[Record]) -> Iterator[str]:
     counts = Counter(record.prompt_key for record in records)
     own = {record.prompt.text_hash: record.prompt for record in records}
     order = [prompt for prompt in info.prompts if prompt.text_hash in own]
@@ -140,7 +140,7 @@ def _all_videos(protocol: Protocol, videos: Sequence[Video]) -> Iterator[str]:
         yield from (f"{clause}{whose}" for clause in _videos(rows.videos, videos) if clause not in found)
 
 
-def _videos(asked: Asked, videos: Sequence[Video]) -> Iterator[str]:
+def _videos(asked: VideoRequirements, videos: Sequence[Video]) -> Iterator[str]:
     """Yields the deviations of videos from what is asked of them."""
     frames = {frames for frames, _, _ in videos}
     if asked.frames and frames != set(asked.frames):
@@ -159,7 +159,7 @@ def _videos(asked: Asked, videos: Sequence[Video]) -> Iterator[str]:
         asked.fps or asked.seconds or asked.from_seconds or asked.under_seconds
     ):
         yield "videos that state no frame rate"
-    sizes = listed_words(sorted({f"{width} × {height}" for _, _, (width, height) in videos}))
+    sizes = join_words(sorted({f"{width} × {height}" for _, _, (width, height) in videos}))
     if asked.size and {size for _, _, size in videos} - {tuple(asked.size)}:
         yield f"videos of {sizes}, not {asked.size[0]} × {asked.size[1]}"
     if asked.shorter_side and {min(size) for _, _, size in videos} - {asked.shorter_side}:
@@ -173,7 +173,7 @@ def _near(length: float, wanted: float) -> bool:
 def _listed(numbers: Sequence[float], last: str = "and") -> str:
     """Returns numbers in words; of more than four the lowest and the highest."""
     shown = [f"{number:g}" for number in numbers]
-    return listed_words(shown, last) if len(shown) <= 4 else f"{shown[0]} to {shown[-1]}"
+    return join_words(shown, last) if len(shown) <= 4 else f"{shown[0]} to {shown[-1]}"
 
 
 def _settings(protocol: Protocol, records: Sequence[Record]) -> Iterator[str]:
@@ -183,7 +183,7 @@ def _settings(protocol: Protocol, records: Sequence[Record]) -> Iterator[str]:
     catalog, read = find_plugins(), {read_from(column.metric) for column in protocol.columns.values()}
     settings_of = metric_settings(catalog, load_profile(protocol.name))
     for name, settings in [(name, own) for name, own in settings_of.items() if name in read]:
-        asked, found = resolved_identity(catalog.metrics[name], settings), dict[str, None]()
+        asked, found = resolve_key_settings(catalog.metrics[name], settings), dict[str, None]()
         for score in [record.scores[name] for record in records if name in record.scores]:
             for key, value in asked.items() if score.value is not None else ():
                 own = score.settings.get(key, value)

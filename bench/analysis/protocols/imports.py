@@ -19,7 +19,7 @@ from pathlib import Path
 from statistics import fmean
 from typing import Any
 
-from bench._system.console import one_line
+from bench._system.console import to_one_line
 from bench.errors import ConfigError, StoreError
 from bench.store.files import read_json, write_json
 from bench.store.records import Record, StoredScore
@@ -85,7 +85,7 @@ def read_results(content: Mapping[str, Any], file: str) -> ResultsFile:
     for name, entry in content.items():
         if not isinstance(entry, list) or not entry or type(entry[0]) not in (int, float):
             raise ConfigError(
-                f"{file}: no results that can be imported (at {one_line(name)!r}); give VBench's "
+                f"{file}: no results that can be imported (at {to_one_line(name)!r}); give VBench's "
                 "NAME_eval_results.json, or Helios' merged_results.json"
             )
         dimension = re.sub(r"[^a-z0-9]+", "_", name.lower())[:64]
@@ -159,7 +159,7 @@ def check_scale(results: ResultsFile, row: str) -> None:
             full = PERCENT if entries is videos and name == "imaging_quality" else results.full
             if not low <= value <= full:
                 raise ConfigError(
-                    f"--import {results.file}: {name} of {one_line(of) or 'its row'} is {value:g}, and lies between "
+                    f"--import {results.file}: {name} of {to_one_line(of) or 'its row'} is {value:g}, and lies between "
                     f"{low:g} and {full:g}; give the file as the other suite wrote it"
                 )
 
@@ -207,7 +207,7 @@ def _scores(key: str, dimensions: Mapping[str, Mapping[str, float]], file: str) 
 
 def _column(dimension: str, results: ResultsFile) -> MetricInfo:
     title = dimension.replace("_", " ").capitalize()
-    about = f"{title} as {one_line(results.file)} says; not measured here."
+    about = f"{title} as {to_one_line(results.file)} says; not measured here."
     return MetricInfo(dimension, f"{title} (imported)", "imported", "higher", "1", about)
 
 

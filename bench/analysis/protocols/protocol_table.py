@@ -20,8 +20,8 @@ from bench.analysis.protocols.imports import RATING, Imported
 from bench.analysis.results import Results
 from bench.analysis.sources import Sources
 from bench.config.profile import load_profile
-from bench.config.prompt import DIMENSION
-from bench.config.protocol import Column, Protocol, protocol_of, read_protocol
+from bench.config.prompt import DIMENSION_PREFIX
+from bench.config.protocol import Column, Protocol, get_protocol, read_protocol
 from bench.store.run_info import settings_of_runs
 from metrics.aggregation.drift import DRIFTS
 from metrics.aggregation.helios import THRESHOLDS, rating
@@ -97,7 +97,7 @@ def protocol_for(sources: Sources) -> Protocol | None:
     if all(run.get("table", {}) == first.get("table", {}) for run in others):
         protocol = read_protocol(sources.info.profile, first.get("table", {}), first.get("published", ()))
     if imported is not None and (protocol is None or _stated(protocol, imported) == 0):
-        return protocol_of(load_profile("helios" if imported.full == RATING else "vbench"))
+        return get_protocol(load_profile("helios" if imported.full == RATING else "vbench"))
     return protocol
 
 
@@ -181,7 +181,7 @@ def _counted(results: Results, method: str, dimension: str) -> list[int]:
     prompts = {at: record.prompt for at, record in enumerate(results.records) if record.method == method}
     if not dimension or not any(map(names_dimensions, prompts.values())):
         return [*prompts]
-    return [at for at, prompt in prompts.items() if f"{DIMENSION}{dimension}" in prompt.tags]
+    return [at for at, prompt in prompts.items() if f"{DIMENSION_PREFIX}{dimension}" in prompt.tags]
 
 
 def _speed(row: TableRow, speed: str) -> float | None:

@@ -9,7 +9,7 @@ from types import MappingProxyType
 from typing import NamedTuple
 
 from bench.config.profile import load_profile
-from bench.config.protocol import protocol_of
+from bench.config.protocol import get_protocol
 
 TABLE_1 = ("mawe", "scuts", "clip")
 """Its columns, in order."""
@@ -30,7 +30,7 @@ def printed_row(method: str) -> PrintedRow:
 
 @cache
 def _table_1() -> Mapping[str, PrintedRow]:
-    protocol = protocol_of(load_profile("table1"))
+    protocol = get_protocol(load_profile("table1"))
     assert protocol is not None
     (table,) = protocol.published
     groups = {system: group for group, systems in table.groups.items() for system in systems}

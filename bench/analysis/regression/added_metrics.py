@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-from bench._system.console import listed_words
+from bench._system.console import join_words
 from bench.analysis.results import Results
 from metrics.api import MetricInfo
 
@@ -48,7 +48,7 @@ def drop_unscored(
             if any(metric.name not in record.scores for record in results.finished(side))
         ]
         if unscored_sides:
-            dropped.setdefault(listed_words(unscored_sides), []).append(metric)
+            dropped.setdefault(join_words(unscored_sides), []).append(metric)
     notes = [
         f"{_subject(group)} left out: not all videos of {where} have such scores. Score them again to add these."
         for where, group in dropped.items()
@@ -67,4 +67,4 @@ def describe_too_few_prompts(dropped: Sequence[MetricInfo], prompts: int, needed
 
 
 def _subject(metrics: Sequence[MetricInfo]) -> str:
-    return f"{listed_words([metric.title for metric in metrics])} {'is' if len(metrics) == 1 else 'are'}"
+    return f"{join_words([metric.title for metric in metrics])} {'is' if len(metrics) == 1 else 'are'}"

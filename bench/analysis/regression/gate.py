@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 import numpy as np
 import pandas as pd
 
-from bench._system.console import words
+from bench._system.console import split_commas
 from bench.analysis.dataframes.comparisons import by_place, compared, prompts_of
 from bench.analysis.leaderboard.flags import still_flag
 from bench.analysis.regression import runs as sides
@@ -77,7 +77,7 @@ def margins_of(text: str, option: str = "--margin") -> dict[str, Margin]:
         ConfigError: one is no number above 0.
     """
     margins = {}
-    for word in words(text):
+    for word in split_commas(text):
         name, _, amount = (part.strip() for part in word.partition("="))
         relative = amount.endswith("%")
         try:

@@ -14,7 +14,7 @@ from types import MappingProxyType
 
 import numpy as np
 
-from bench._system.console import listed_words
+from bench._system.console import join_words
 from bench.analysis.leaderboard.ranking import SYSTEMS_NAMED
 from bench.analysis.leaderboard.rows import TableRow
 from bench.analysis.results import Results
@@ -69,11 +69,11 @@ def sentences(results: Results, rows: Sequence[TableRow]) -> tuple[str, ...]:
         videos = systems[method].ok
         common = [kind for kind in own if kind not in shared and len(own[kind]) >= COMMON * videos]
         if common := sorted(common, key=lambda kind: -len(own[kind])):
-            text = listed_words(_clauses({kind: own[kind] for kind in common}, videos)).format(title)
+            text = join_words(_clauses({kind: own[kind] for kind in common}, videos)).format(title)
             said.setdefault((len(own[common[0]]) / videos, text), []).append(systems[method].title)
     together = (f"{usual[kind]} of {len(systems)} models {VERBS[kind][1].format(title)}" for kind in shared)
     worst = sorted(said.items(), key=lambda item: -item[0][0])[:SYSTEMS_NAMED]
-    single = (f"{listed_words(who)}{', each' if len(who) > 1 else ''}: {text}." for (_, text), who in worst)
+    single = (f"{join_words(who)}{', each' if len(who) > 1 else ''}: {text}." for (_, text), who in worst)
     return (*(f"{clause} in most of their videos." for clause in together), *single)
 
 

@@ -6,8 +6,8 @@ from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import replace
 
-from bench._system.resources import usable_cores
-from bench.config.profile import Run
+from bench._system.resources import count_usable_cores
+from bench.config.profile import RunSettings
 from bench.execution.executors.gpus import gpu_shares, refuse_missing_gpu, visible_gpus
 from bench.execution.executors.pool import Here, Pool
 from bench.execution.executors.processes import OneProcess
@@ -31,7 +31,7 @@ def open_executor(grid: Grid, store: Store, tasks: int) -> AbstractContextManage
     return Pool(grid, store, hire=lambda: OneProcess(sent, store.location, free), size=lambda: count)
 
 
-def slots(run: Run, gpus: Callable[[], Sequence[str]]) -> list[str | None]:
+def slots(run: RunSettings, gpus: Callable[[], Sequence[str]]) -> list[str | None]:
     """Returns what each process of this machine sees: its GPUs as `CUDA_VISIBLE_DEVICES` has them, or None for all.
 
     `gpus` says which there are; it imports torch, and is asked only where the run is to use them.
@@ -40,10 +40,10 @@ def slots(run: Run, gpus: Callable[[], Sequence[str]]) -> list[str | None]:
         return list(gpu_shares(gpus(), run.gpus_per_worker, run.workers))
     if run.device.startswith("cuda:"):
         return [None] * (run.workers or 1)  # one GPU, named by its number: nobody else's is hidden
-    return [None] * (run.workers or max(1, usable_cores() // run.threads))
+    return [None] * (run.workers or max(1, count_usable_cores() // run.threads))
 
 
-def describe_workers(run: Run, tasks: int) -> tuple[int, str]:
+def describe_workers(run: RunSettings, tasks: int) -> tuple[int, str]:
     """Returns how many workers would do so many tasks, and who they are, in words; nothing is started or asked."""
     refuse_missing_gpu(run, visible_gpus)
     if run.executor == "serial":
@@ -57,7 +57,7 @@ def describe_workers(run: Run, tasks: int) -> tuple[int, str]:
     return len(places), f"{processes} of this machine" + (f" on {'; '.join(seen)}" if seen else "")
 
 
-def idle_gpus(run: Run, tasks: int) -> str:
+def idle_gpus(run: RunSettings, tasks: int) -> str:
     """Returns a sentence where this process would use one of several GPUs for so many tasks; empty elsewhere."""
     count = len(visible_gpus()) if run.executor == "serial" and run.device == "cuda" and tasks > 1 else 0
     return f"one of {count} GPUs is used: --executor processes uses all of them" if count > 1 else ""

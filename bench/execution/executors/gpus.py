@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Sequence
 
-from bench.config.profile import Run
+from bench.config.profile import RunSettings
 from bench.errors import ConfigError
 
 VISIBLE = "CUDA_VISIBLE_DEVICES"
@@ -54,7 +54,7 @@ def gpu_shares(gpus: Sequence[str], per_worker: float, workers: int) -> list[str
     return slots[: workers or len(slots)]
 
 
-def refuse_missing_gpu(run: Run, gpus: Callable[[], Sequence[str]]) -> None:
+def refuse_missing_gpu(run: RunSettings, gpus: Callable[[], Sequence[str]]) -> None:
     """Raises ConfigError if a run names a GPU by a number that its workers do not have."""
     kind, _, number = run.device.partition(":")
     if kind != "cuda" or not number:

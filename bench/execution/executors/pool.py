@@ -14,7 +14,7 @@ from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from dataclasses import replace
 from typing import Any, Protocol, Self
 
-from bench.errors import BenchError, PassingError, StoreError
+from bench.errors import BenchError, StoreError, TransientStorageError
 from bench.execution.worker import Worker
 from bench.planning.grid import Grid, empty_record
 from bench.planning.task import Outcome, Task
@@ -113,7 +113,7 @@ class Pool:
                         raise
                     note(f"left for later: {error}")
                     errors.append(error)
-                    if not isinstance(error, PassingError):
+                    if not isinstance(error, TransientStorageError):
                         waiting.clear()
                     continue
                 self._failed_starts = 0

@@ -18,7 +18,7 @@ from typing import Any, NamedTuple
 
 from tqdm import tqdm
 
-from bench.config.environment import unsearched, variables
+from bench.config.environment import safe_path_env, temporary_env
 from bench.errors import BenchError
 from bench.execution.executors.gpus import VISIBLE
 from bench.execution.executors.pool import WorkerLost
@@ -59,14 +59,14 @@ class OneProcess:
         self._free, self._gpus = free, free.pop(0)
         self._context = Spawning()
         self.opencv_threads = 0
-        with unsearched():  # Python starts a process of its own that looks after semaphores
+        with safe_path_env():  # Python starts a process of its own that looks after semaphores
             self._pool = ProcessPoolExecutor(1, self._context, _begin, (grid, location))
 
     def give(self, task: Task | None) -> Future[Any]:
         """Sends a task, or starts the process; one that died meanwhile is found by `answer`."""
         seen = {} if self._gpus is None else {VISIBLE: self._gpus}
         try:
-            with variables(**seen, **MEMORY), unsearched(), _without_main():
+            with temporary_env(**seen, **MEMORY), safe_path_env(), _without_main():
                 return self._pool.submit(_work, task, self.opencv_threads)
         except BrokenProcessPool as error:
             future: Future[Any] = Future()

@@ -26,10 +26,10 @@ from itertools import takewhile
 from pathlib import Path
 from typing import Any
 
-from bench._system.console import one_line, say
-from bench._system.resources import usable_cores
-from bench.config.profile import Run
-from bench.config.provenance import installed
+from bench._system.console import log_message, to_one_line
+from bench._system.resources import count_usable_cores
+from bench.config.profile import RunSettings
+from bench.config.provenance import installed_version
 from bench.errors import ConfigError, StoreError
 from bench.execution.executors.pool import Pool, WorkerLost
 from bench.execution.worker import Worker
@@ -104,7 +104,7 @@ class OneActor:
     def give(self, task: Task | None) -> Future[Any]:
         """Sends a task, or asks the actor which node it is on."""
         if task is None:
-            asked = self._actor.greet.remote(self._created, installed("longvideo-bench"))
+            asked = self._actor.greet.remote(self._created, installed_version("longvideo-bench"))
         else:
             asked = self._actor.run.remote(task)
         future: Future[Any] = asked.future()
@@ -151,13 +151,13 @@ def _extract_cause(error: Exception) -> str:
     """Return the end of Ray's error message, which follows the indented traceback or details of the actor."""
     lines = str(error).strip().splitlines()
     last_lines = list(takewhile(lambda line: not line.startswith((" ", "\t")), reversed(lines)))
-    return one_line(" ".join(last_lines[::-1] or lines[-1:])) or type(error).__name__
+    return to_one_line(" ".join(last_lines[::-1] or lines[-1:])) or type(error).__name__
 
 
 # -- the cluster -------------------------------------------------------------------------------------------------------
 
 
-def needed(run: Run) -> dict[str, float]:
+def needed(run: RunSettings) -> dict[str, float]:
     """Returns what one worker reserves, as Ray names it: cores, GPUs or a fraction of one, bytes of memory."""
     gpus = run.gpus_per_worker or float(run.device.startswith("cuda"))
     need = {"CPU": run.cpus_per_worker or run.threads, "GPU": gpus, "memory": round(run.memory_gb * GIGABYTE)}
@@ -212,7 +212,7 @@ def _wait_for_node(need: Mapping[str, float]) -> None:
     """Request the resources of one worker, so that the autoscaler adds a node, and wait for a limited time."""
     import ray
 
-    say(
+    log_message(
         f"note: no node has {_describe_resources(need)} yet. Waiting up to {SCALE_UP_SECONDS / 60:g} minutes for the "
         "cluster to add one; press Ctrl-C if it does not autoscale."
     )
@@ -231,7 +231,7 @@ def check_node(store: Store, created: str, version: str | None) -> str:
             f"node {node} does not see the run in {store.location}: give --out a folder that all nodes share under the "
             "same path, or an s3:// address"
         )
-    if (here := installed("longvideo-bench")) != version:
+    if (here := installed_version("longvideo-bench")) != version:
         raise ConfigError(f"node {node} has longvideo-bench {here}, this machine {version}: install one")
     return node
 
@@ -248,7 +248,7 @@ def connect(address: str, workers: int, need: Mapping[str, float]) -> Iterator[N
         _knock(address)
     own: dict[str, Any] = {}
     if address == "local":
-        own = {"include_dashboard": False, "num_cpus": max(usable_cores(), workers * int(need["CPU"]))}
+        own = {"include_dashboard": False, "num_cpus": max(count_usable_cores(), workers * int(need["CPU"]))}
     try:
         ray.init(address=address, log_to_driver=False, logging_level=logging.ERROR, **own)
     except Exception as cause:  # on a machine that is too busy Ray raises this very class

@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace
 
-from bench._system.resources import available_memory, usable_cores
+from bench._system.resources import available_memory, count_usable_cores
 from bench.execution.executors import open_executor
 from bench.execution.executors.pool import Pool, WorkerLost
 from bench.execution.executors.processes import Footprint, OneProcess
@@ -93,7 +93,9 @@ def plan_workers(grid: Grid, store: Store, tasks: Sequence[Task]) -> WorkerBudge
     max_workers = len(videos)
     if run.executor == "serial":
         max_workers = min(max_workers, run.workers or total_pixels // MIN_PIXELS_PER_WORKER)
-    budget = WorkerBudget(max_workers, bool(run.workers), usable_cores(), available_memory(), run.threads, frame_pixels)
+    budget = WorkerBudget(
+        max_workers, bool(run.workers), count_usable_cores(), available_memory(), run.threads, frame_pixels
+    )
     return None if run.executor == "serial" and budget.count_workers() == 1 else budget
 
 

@@ -7,7 +7,7 @@ from collections import defaultdict
 from collections.abc import Sequence
 from pathlib import PurePath
 
-from bench._system.console import printable
+from bench._system.console import escape_text
 from bench.errors import ConfigError
 from bench.inputs.file_names import around_text, runs_of, words_in
 from bench.inputs.folders import refuse_nothing
@@ -28,16 +28,16 @@ def question(videos: Videos, listing: Listing, why: str) -> ConfigError:
     ways = []
     if pattern := _suggest_pattern(videos.names):
         legend = "{n} counts the prompts from 1, {n0} from 0, and {_} is anything"
-        ways.append(f"say how names are built: --names {printable(pattern)!r}, where {legend}")
+        ways.append(f"say how names are built: --names {escape_text(pattern)!r}, where {legend}")
     if len(videos.names) == len(listing.texts):
         ways.append("take the order of the list: --names '*'")
-    ways.append(f"write names into the list: {printable(name + extension)}|{printable(likeliest)}")
-    return ConfigError(f"{printable(videos.folder)}: {why}; {'; or '.join(ways)}")
+    ways.append(f"write names into the list: {escape_text(name + extension)}|{escape_text(likeliest)}")
+    return ConfigError(f"{escape_text(videos.folder)}: {why}; {'; or '.join(ways)}")
 
 
 def quoted(prompt: str) -> str:
     """Return the beginning of a prompt in quotes, for a message."""
-    return repr(printable(prompt if len(prompt) <= QUOTED_LENGTH else f"{prompt[:QUOTED_LENGTH]}…"))
+    return repr(escape_text(prompt if len(prompt) <= QUOTED_LENGTH else f"{prompt[:QUOTED_LENGTH]}…"))
 
 
 def check_pairing(videos: Videos, listing: Listing, pairing: Pairing, alternatives: Sequence[Pairing]) -> None:
@@ -46,7 +46,7 @@ def check_pairing(videos: Videos, listing: Listing, pairing: Pairing, alternativ
         for name, text, other_text in zip(videos.names, pairing.texts, other.texts, strict=True):
             if other_text and text != other_text:
                 both = f"{quoted(text)} by {pairing.by}, and {quoted(other_text)} by {other.by}"
-                raise question(videos, listing, f"{printable(name)!r} can be {both}")
+                raise question(videos, listing, f"{escape_text(name)!r} can be {both}")
     if pairing.by != BY_LIST:
         _check_keywords(videos, listing, pairing)
         _check_single_model(videos, pairing)
@@ -67,7 +67,7 @@ def check_batches(pairings: Sequence[tuple[Videos, Pairing]], listing: Listing) 
         for name, text in zip(videos.names, pairing.texts, strict=True):
             if batched.get(name, text) != text:
                 both = f"{quoted(text)} here, and {quoted(batched[name])} in a folder that is numbered in batches"
-                raise question(videos, listing, f"{printable(name)!r} would get {both}")
+                raise question(videos, listing, f"{escape_text(name)!r} would get {both}")
 
 
 def _check_keywords(videos: Videos, listing: Listing, pairing: Pairing) -> None:
@@ -81,7 +81,7 @@ def _check_keywords(videos: Videos, listing: Listing, pairing: Pairing) -> None:
     for name, text in zip(videos.names, pairing.texts, strict=True):
         keywords = (words_in(name) - ignored) & vocabulary
         if keywords and not keywords & words_of[text]:
-            problem = f"{printable(name)!r} would get {quoted(text)} by {pairing.by}, and says something else"
+            problem = f"{escape_text(name)!r} would get {quoted(text)} by {pairing.by}, and says something else"
             raise question(videos, listing, problem)
 
 
@@ -95,7 +95,7 @@ def _check_single_model(videos: Videos, pairing: Pairing) -> None:
     if len(prompts_of) > 1 and len(prompts) > 1 and all(texts == prompts for texts in prompts_of.values()):
         one, other = sorted(prompts_of, reverse=True)[:2]
         raise ConfigError(
-            f"names say {printable(one)!r} and {printable(other) or 'nothing'!r} for the same prompts: if these "
+            f"names say {escape_text(one)!r} and {escape_text(other) or 'nothing'!r} for the same prompts: if these "
             "are models, give each a folder of its own"
         )
 

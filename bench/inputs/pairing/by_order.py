@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 
-from bench._system.console import printable
+from bench._system.console import escape_text
 from bench.errors import ConfigError
 from bench.inputs.file_names import DATE, runs_of
 from bench.inputs.pairing.ambiguity import question
@@ -52,7 +52,7 @@ def in_list_order(videos: Videos, listing: Listing, requested: bool = False) -> 
     """
     if len(videos.names) != len(listing.texts):
         raise ConfigError(
-            f"{printable(listing.label)} has {len(listing.texts)} prompts for {len(videos.names)} videos: give one for "
+            f"{escape_text(listing.label)} has {len(listing.texts)} prompts for {len(videos.names)} videos: give one for "
             "each in order"
         )
     order = natural_order(videos.names)

@@ -6,7 +6,7 @@ import re
 from collections.abc import Mapping, Sequence
 from pathlib import PurePath
 
-from bench._system.console import printable
+from bench._system.console import escape_text
 from bench.errors import ConfigError
 from bench.inputs.file_names import held_texts
 from bench.inputs.pairing.types import Listing, Pairing, Videos
@@ -48,7 +48,7 @@ def read_fields(name: str, pattern: str) -> dict[str, str]:
     regex = "".join(_REGEX_OF[part] if index % 2 else re.escape(part) for index, part in enumerate(parts))
     match = re.fullmatch(regex, name) or re.fullmatch(regex, PurePath(name).name)
     if match is None:
-        raise ConfigError(f"--names {pattern} does not fit {printable(name)!r}")
+        raise ConfigError(f"--names {pattern} does not fit {escape_text(name)!r}")
     return match.groupdict()
 
 
@@ -61,10 +61,10 @@ def _prompt(fields: Mapping[str, str], texts: Sequence[str], name: str) -> str:
         (candidates,) = held_texts([fields["prompt"]], texts)
         if len(candidates) != 1:
             count = len(candidates) or "no"
-            raise ConfigError(f"--names: {printable(fields['prompt'])!r} begins {count} prompts of the list")
+            raise ConfigError(f"--names: {escape_text(fields['prompt'])!r} begins {count} prompts of the list")
         return candidates.pop()
     first = 0 if "n0" in fields else 1
     number = int(fields["n0"] if "n0" in fields else fields["n"])
     if not 0 <= number - first < len(texts):
-        raise ConfigError(f"--names: {printable(name)!r} says number {number}, of {len(texts)} prompts")
+        raise ConfigError(f"--names: {escape_text(name)!r} says number {number}, of {len(texts)} prompts")
     return texts[number - first]

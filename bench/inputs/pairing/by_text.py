@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
-from bench._system.console import printable
+from bench._system.console import escape_text
 from bench.inputs.file_names import around_text, held_texts, words_in
 from bench.inputs.pairing.ambiguity import question, quoted
 from bench.inputs.pairing.by_number import by_number
@@ -28,7 +28,7 @@ def by_text(videos: Videos, listing: Listing) -> Iterator[Pairing]:
     for name, texts in zip(videos.names, candidates, strict=True):
         if len(texts) > 1:
             both = " and of ".join(map(quoted, sorted(texts, key=listing.texts.index)[:2]))
-            raise question(videos, listing, f"{printable(name)!r} can be a video of {both}, which begin alike")
+            raise question(videos, listing, f"{escape_text(name)!r} can be a video of {both}, which begin alike")
     prompts = tuple(next(iter(texts)) for texts in candidates)
     surroundings = [around_text(name, text) for name, text in zip(videos.names, prompts, strict=True)]
     leading = number_fields([before for before, _ in surroundings])

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from itertools import chain
 
-from bench._system.console import printable
+from bench._system.console import escape_text
 from bench.inputs.pairing.ambiguity import check_pairing, question
 from bench.inputs.pairing.by_list import by_list
 from bench.inputs.pairing.by_number import by_number
@@ -46,8 +46,8 @@ def pair(videos: Videos, listing: Listing, pattern: str = "") -> Pairing:
             return best
     if partial:
         omitted = videos.names[partial[0].texts.index("")]
-        raise question(videos, listing, f"the list does not name {printable(omitted)!r}, as it does others")
-    counts = f"{printable(listing.label)} has {len(listing.texts)} prompts for {len(videos.names)} videos"
+        raise question(videos, listing, f"the list does not name {escape_text(omitted)!r}, as it does others")
+    counts = f"{escape_text(listing.label)} has {len(listing.texts)} prompts for {len(videos.names)} videos"
     raise question(videos, listing, f"{counts}, and names do not say which prompt each video is of")
 
 

@@ -13,7 +13,7 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 
-from bench._system.garbage_collection import uncollected
+from bench._system.garbage_collection import gc_disabled
 from bench.analysis.dataframes.costs import COSTS, costs_of
 from bench.analysis.dataframes.summary import PARTS, summaries
 from bench.analysis.leaderboard.flags import settings_labels
@@ -230,7 +230,7 @@ def video_scores(scores: pd.DataFrame) -> pd.DataFrame:
 # -- every number ------------------------------------------------------------------------------------------------------
 
 
-@uncollected()
+@gc_disabled()
 def write_parquet(report: Report, path: Path) -> None:
     """Writes every number of every video in long form: one row per video, metric and named value.
 

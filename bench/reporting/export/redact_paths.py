@@ -18,7 +18,7 @@ from dataclasses import replace
 from pathlib import Path, PurePath
 from typing import Any
 
-from bench._system.console import printable
+from bench._system.console import escape_text
 from bench.analysis.sources import Sources
 from bench.reporting.tables.latex import tex
 from bench.reporting.templates import markdown_text
@@ -46,7 +46,7 @@ class Shortener:
     def __init__(self, folders: Iterable[str | PurePath], computers: Iterable[str] = ()) -> None:
         self._computers = {name: f"computer {number}" for number, name in enumerate(sorted(set(computers)), 1)}
         whole = {f"{path}{os.sep}" for path in map(PurePath, folders) if path != path.parent}
-        written = {write(path) for path in whole for write in (str, printable, html.escape, markdown_text, tex)}
+        written = {write(path) for path in whole for write in (str, escape_text, html.escape, markdown_text, tex)}
         longest_first = "|".join(map(re.escape, sorted(written, key=len, reverse=True)))
         self._below = re.compile(rf"(?<![\w./-])(?:{longest_first})" if written else r"(?!)")
 

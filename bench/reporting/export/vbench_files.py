@@ -10,12 +10,12 @@ from __future__ import annotations
 
 import json
 
-from bench._system.console import say
+from bench._system.console import log_message
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.protocols.protocol_table import protocol_row
 from bench.analysis.results import Results
 from bench.config.profile import load_profile
-from bench.config.protocol import protocol_of
+from bench.config.protocol import get_protocol
 from bench.errors import ConfigError
 from bench.store.records import StoredScore
 from metrics.vbench.totals import DIMENSIONS
@@ -29,7 +29,7 @@ def vbench_files(report: Report) -> dict[str, str]:
     Raises:
         ConfigError: no row has a dimension of VBench.
     """
-    protocol = protocol_of(load_profile("vbench"))
+    protocol = get_protocol(load_profile("vbench"))
     assert protocol is not None
     texts = {}
     for own in (own for own in report.rows if own.ok):
@@ -41,7 +41,7 @@ def vbench_files(report: Report) -> dict[str, str]:
         content = {name: [mean, _videos(report.results, method, metrics[name])] for name, mean in found.items()}
         texts[f"vbench/{method}_eval_results.json"] = json.dumps(content, indent=1, ensure_ascii=False, allow_nan=False)
         if lacking := [name for name in DIMENSIONS if name not in found]:
-            say(f"note: {row.title} lacks {', '.join(lacking)}, which VBench's script counts as 0")
+            log_message(f"note: {row.title} lacks {', '.join(lacking)}, which VBench's script counts as 0")
     if not texts:
         raise ConfigError("--export vbench: no row has a dimension of VBench; score with --metrics vbench")
     return texts

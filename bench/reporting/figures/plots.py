@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from bench._system.console import one_line
+from bench._system.console import to_one_line
 from bench.analysis.dataframes.costs import watched
 from bench.analysis.leaderboard.columns import STABILITY_METRICS, STABLE_TIME
 from bench.analysis.leaderboard.report import Report
@@ -394,7 +394,7 @@ def can_draw(text: str) -> bool:
     from matplotlib.font_manager import findfont, get_font, get_font_names
 
     fonts = [get_font(findfont(name)) for name in {*FONTS} & {*get_font_names()}]
-    return all(any(font.get_char_index(ord(letter)) for font in fonts) for letter in one_line(text))
+    return all(any(font.get_char_index(ord(letter)) for font in fonts) for letter in to_one_line(text))
 
 
 def literal(text: str) -> str:
@@ -402,4 +402,4 @@ def literal(text: str) -> str:
 
     A line break would make a second line, and SVG, which is XML, cannot hold control characters.
     """
-    return one_line(text).replace("$", r"\$")
+    return to_one_line(text).replace("$", r"\$")

@@ -22,8 +22,8 @@ from typing import Any
 
 import numpy as np
 
-from bench._system.console import printable
-from bench._system.resources import usable_cores
+from bench._system.console import escape_text
+from bench._system.resources import count_usable_cores
 from bench.analysis.sources import Sources, preview_file
 from bench.errors import BenchError, StoreError
 from bench.reporting.folder import ReportFolder
@@ -113,7 +113,7 @@ def make_previews(sources: Sources, shown: Collection[str], folder: ReportFolder
         if not all([folder.keeps(found[record.key].file), folder.keeps(found[record.key].strip)])
     }
     notes = [*sources.changed(record for record in records if found[record.key].file not in missing)]
-    with ThreadPoolExecutor(max_workers=usable_cores()) as pool:
+    with ThreadPoolExecutor(max_workers=count_usable_cores()) as pool:
         jobs = {
             file: pool.submit(_make, sources, record, found[record.key], folder) for file, record in missing.items()
         }
@@ -163,7 +163,7 @@ def _decode_for_preview(sources: Sources, record: Record) -> Iterator[Frames]:
         reader = VideoReader(path, draft_side=PREVIEW_SIDE)
         yield from reader.frames(num_frames=stored.num_frames, wanted=stored.wanted)
     except VideoError as error:
-        raise StoreError(f"{printable(str(path))}: {error}") from error
+        raise StoreError(f"{escape_text(str(path))}: {error}") from error
 
 
 def _picking(chunks: Iterable[Frames], wanted: Collection[int], picked: dict[int, Frames]) -> Iterator[Frames]:

@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 from xml.etree import ElementTree
 
-from bench._system.console import listed_words, printable
+from bench._system.console import escape_text, join_words
 from bench.analysis.regression.gate import Verdict, VersionComparison
 from bench.analysis.regression.power import Power
 from bench.analysis.stats.significance import SIGNIFICANT
@@ -75,8 +75,8 @@ def version_junit(found: VersionComparison) -> str:
         cells = zip(HEADS[1:], version_cells(row)[1:], strict=True)
         ElementTree.SubElement(case, "system-out").text = ", ".join(f"{name} {cell}" for name, cell in cells)
     for element in suite.iter():  # XML has no way to write control characters
-        element.attrib.update({name: printable(text) for name, text in element.attrib.items()})
-        element.text = element.text and printable(element.text)
+        element.attrib.update({name: escape_text(text) for name, text in element.attrib.items()})
+        element.text = element.text and escape_text(element.text)
     return ElementTree.tostring(suite, encoding="unicode", xml_declaration=True) + "\n"
 
 
@@ -107,11 +107,11 @@ def version_answer(found: VersionComparison, gate: bool = False) -> str:
     parts = []
     for verdict, words in ANSWERS.items():
         titles = [r.title for r in found.rows if r.verdict == verdict and r.title not in open_questions]
-        parts += [f"{words} {listed_words(titles)}"] if titles else []
+        parts += [f"{words} {join_words(titles)}"] if titles else []
     answers = [f"{found.new} is {'; '.join(parts)}."] if parts else []
     if open_questions:
         few = f"{_counted(found.prompts, 'prompt')} cannot tell"
-        answers.append(f"{few} whether {found.new} is worse or better on {listed_words(open_questions)}.")
+        answers.append(f"{few} whether {found.new} is worse or better on {join_words(open_questions)}.")
     outcome = ("PASSES: " if found.passed else "FAILS: ") if gate else ""
     return outcome + " ".join(answers)
 

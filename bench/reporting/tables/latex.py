@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from bench._system.console import one_line, printable
+from bench._system.console import escape_text, to_one_line
 from bench.analysis.dataframes.costs import LIVE_COSTS, MAKING_COSTS, UNKNOWN_HARDWARE
 from bench.analysis.leaderboard.footnotes import NOT_COMPARED, OWN_START, TIED, NoteKind
 from bench.analysis.leaderboard.report import Report
@@ -106,7 +106,7 @@ def tex_tables(tables: Sequence[TexTable]) -> str:
         comment_start_string="<#",
         comment_end_string="#>",
     )
-    templates.filters |= {"tex": tex, "comment": one_line}
+    templates.filters |= {"tex": tex, "comment": to_one_line}
     return templates.get_template("tables.tex.j2").render(tables=tables)
 
 
@@ -164,7 +164,7 @@ def _costs_table(report: Report, costs: Mapping[str, str], caption: str) -> list
 
 def tex(text: str) -> str:
     """Returns text as LaTeX prints it literally."""
-    return printable(text.replace("\n", " ")).translate(_LATEX)
+    return escape_text(text.replace("\n", " ")).translate(_LATEX)
 
 
 def _lines(row: TableRow, columns: Sequence[MetricInfo], counted: bool, small: bool) -> list[Line]:

@@ -15,7 +15,7 @@ from itertools import groupby
 
 import pandas as pd
 
-from bench._system.console import listed_words
+from bench._system.console import join_words
 from bench.analysis.protocols.protocol_table import MEASURED, ProtocolRow, ProtocolTable
 from bench.reporting.tables.formatting import ARROWS
 from bench.reporting.tables.latex import TexTable, tex, tex_tables
@@ -60,8 +60,8 @@ def remarks(table: ProtocolTable) -> Iterator[str]:
         for total, missing in row.missing.items():
             lacking.setdefault((total, missing), []).append(row.title)
     for (total, missing), rows in lacking.items():
-        lacks = listed_words([titles[name] for name in missing])
-        yield f"No {titles.get(total, total)} of {listed_words(rows)}, for lack of {lacks}."
+        lacks = join_words([titles[name] for name in missing])
+        yield f"No {titles.get(total, total)} of {join_words(rows)}, for lack of {lacks}."
     if table.protocol.unknown:
         yield f"No source says: {'; '.join(table.protocol.unknown)}."
 

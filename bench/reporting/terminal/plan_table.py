@@ -13,7 +13,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import PurePath
 from textwrap import shorten
 
-from bench._system.console import printable, some_of
+from bench._system.console import abbreviate, escape_text
 from bench.inputs.manifest import VideoEntry
 from bench.planning.grid import Grid
 from bench.planning.references import ReferencePairs
@@ -84,8 +84,8 @@ def reference_summary(grid: Grid, pairs: ReferencePairs) -> Iterator[str]:
         if paired:
             line += f", such as {_label(paired[0])} and {_label(pairs.partners[paired[0].key])}"
         if unpaired := [_label(cell) for cell in cells if cell.key not in pairs.partners]:
-            line += f"; no partner: {some_of(unpaired, 3)}"
-        yield printable(line)
+            line += f"; no partner: {abbreviate(unpaired, 3)}"
+        yield escape_text(line)
 
 
 def pairs_table(grid: Grid, pairs: ReferencePairs | None = None) -> str:

@@ -15,12 +15,12 @@ from pathlib import Path
 from textwrap import shorten
 from typing import Any
 
-from bench._system.console import listed_words
+from bench._system.console import join_words
 from bench.analysis.dataframes.summary import summaries, summarised
 from bench.analysis.scores import scores_of
 from bench.analysis.stats.intervals import NO_SUMMARY, is_defined
 from bench.analysis.temporal.windows import VIDEO
-from bench.config.provenance import release
+from bench.config.provenance import current_release
 from bench.reporting.export.csv_text import printed
 from bench.reporting.tables.formatting import is_identical
 from bench.reporting.terminal.plan_table import ENDS, PROMPT_WIDTH, near
@@ -87,7 +87,7 @@ def list_failed_videos(records: Sequence[Record], metrics: Sequence[MetricInfo])
         if record.status != "ok":
             lines.append(f"{record.status}: {near(record.source)}")
         elif failed:
-            lines.append(f"failed: {near(record.source)} ({listed_words(failed)})")
+            lines.append(f"failed: {near(record.source)} ({join_words(failed)})")
     return lines
 
 
@@ -118,7 +118,7 @@ def write_results(path: Path, records: Sequence[Record], metrics: Sequence[Metri
     }
     content = {
         "format": RESULTS_FORMAT,
-        "release": release(),
+        "release": current_release(),
         "rows": rows,
         "videos": [dataclasses.asdict(record) | _as_before(record) for record in records],
         "groups": [{**row, "method": row["title"]} for row in rows],
@@ -154,7 +154,7 @@ def without_weights(records: Sequence[Record]) -> list[str]:
     ]
     if flow:
         hints.append(
-            f"To score {listed_words(sorted(flow))} without weights: --flow dis, which finds motion less exactly"
+            f"To score {join_words(sorted(flow))} without weights: --flow dis, which finds motion less exactly"
         )
     return hints
 

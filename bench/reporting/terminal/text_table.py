@@ -11,12 +11,12 @@ from __future__ import annotations
 import unicodedata
 from collections.abc import Sequence
 
-from bench._system.console import printable
+from bench._system.console import escape_text
 
 
 def text_table(rows: Sequence[tuple[str, ...]]) -> str:
     """Returns rows as lines with columns two blanks apart; what cannot be shown is escaped."""
-    rows = [tuple(map(printable, row)) for row in rows]
+    rows = [tuple(map(escape_text, row)) for row in rows]
     widths = [max(map(_width, column)) for column in zip(*rows, strict=True)]
     lines = ("  ".join(cell + " " * (w - _width(cell)) for cell, w in zip(row, widths, strict=True)) for row in rows)
     return "\n".join(line.rstrip() for line in lines)

@@ -100,7 +100,7 @@ def test_every_shard_compares_its_own_pairs():
 
 def test_ctrl_c_keeps_finished_pairs_and_abandons_the_rest(monkeypatch):
     write_rows("abcdef", num_frames=64)
-    monkeypatch.setattr(reference_phase, "usable_cores", lambda: 1)
+    monkeypatch.setattr(reference_phase, "count_usable_cores", lambda: 1)
     compare = Psnr.compare
     batches = []
 

@@ -24,7 +24,7 @@ IN_WORKER = "__import__('multiprocessing').parent_process()"
 def videos(tmp_path, monkeypatch):
     """Four small videos of one model, on a machine with two cores."""
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(scaling, "usable_cores", lambda: 2)
+    monkeypatch.setattr(scaling, "count_usable_cores", lambda: 2)
     monkeypatch.setattr(scaling, "available_memory", lambda: 16 * GIGABYTE)
     Path("plugin.py").write_text(REPORTS_PROCESS)
     Path("clips").mkdir()

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from bench.errors import MethodFailure, traceback_of, wrap_errors
+from bench.errors import MethodFailure, format_traceback, wrap_errors
 
 SOURCE = """
 import json
@@ -33,8 +33,8 @@ def test_an_error_names_the_authors_line_and_not_the_librarys(tmp_path: Path) ->
 
 
 def test_the_traceback_is_kept_whole(tmp_path: Path) -> None:
-    trace = traceback_of(failure(tmp_path, "{"))
+    trace = format_traceback(failure(tmp_path, "{"))
     assert "drift.py" in trace
     assert Path(json.__file__).name in trace
     assert trace.rstrip().splitlines()[-1].startswith("JSONDecodeError: ")
-    assert traceback_of(MethodFailure("of our own")) == ""
+    assert format_traceback(MethodFailure("of our own")) == ""

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from bench.cli.progress import Display, waiting
+from bench.cli.progress import ProgressDisplay, show_spinner
 from bench.config.prompt import Prompt
 from bench.execution.summary import RunSummary
 from bench.planning.task import Outcome, Task
@@ -22,7 +22,7 @@ CELLS = {method: Cell(method, method, Prompt("p1", "a ball"), 0, "start") for me
 def test_a_piece_is_one_line_with_speed_and_time_left(capsys: Any) -> None:
     still, svd = (Task("video", cell) for cell in CELLS.values())
     made = Record("still", "still", "Still", still.cell.prompt, 0, "ok", num_frames=20)
-    display = Display()
+    display = ProgressDisplay()
     with display.phase("cells", [still, svd, svd], workers=1):
         display.done(Outcome(still, "ok", "", 2.0, made))
         display.note("svd is slow")
@@ -36,7 +36,7 @@ def test_a_piece_is_one_line_with_speed_and_time_left(capsys: Any) -> None:
 
 
 def test_work_without_frames_shows_no_frames(capsys: pytest.CaptureFixture[str]) -> None:
-    start, display = Task("start", CELLS["still"]), Display()
+    start, display = Task("start", CELLS["still"]), ProgressDisplay()
     with display.phase("first chunks", [start], workers=1):
         display.done(Outcome(start, "ok", "", 1.0))
     assert capsys.readouterr().err == "[1/1 first chunks] p1 · seed 0: ok, 1.0 s · 1.0 s each · 0:00 left\n"
@@ -44,7 +44,7 @@ def test_work_without_frames_shows_no_frames(capsys: pytest.CaptureFixture[str])
 
 def test_the_table_is_shown_once_a_prompt_is_complete(capsys: pytest.CaptureFixture[str]) -> None:
     tasks = [Task("video", cell, part=prompt) for prompt in ("p1", "p2") for cell in CELLS.values()]
-    display = Display(lambda: "the table")
+    display = ProgressDisplay(lambda: "the table")
     with display.phase("cells", tasks, workers=1):
         for task in tasks:
             display.done(Outcome(task, "ok", "", 1.0))
@@ -59,10 +59,10 @@ def test_the_table_is_shown_once_a_prompt_is_complete(capsys: pytest.CaptureFixt
 
 
 def test_on_a_terminal_lines_and_tables_stand_above_the_bar(monkeypatch: pytest.MonkeyPatch, capsys: Any) -> None:
-    monkeypatch.setattr("bench.cli.progress.on_terminal", lambda: True)
+    monkeypatch.setattr("bench.cli.progress.stderr_is_terminal", lambda: True)
     monkeypatch.setenv("FORCE_COLOR", "1")
     tasks = [Task("video", CELLS["still"], part=prompt) for prompt in ("p1", "p2")]
-    display = Display(lambda: "method  MAWE")
+    display = ProgressDisplay(lambda: "method  MAWE")
     with display.phase("cells", tasks, workers=1):
         display.done(Outcome(tasks[0], "ok", "", 1.0))
     shown = capsys.readouterr().err
@@ -74,8 +74,8 @@ def test_a_terminal_that_goes_away_does_not_end_the_run(monkeypatch: pytest.Monk
         def write(self, text: str) -> int:
             raise OSError(5, "Input/output error")
 
-    task, display = Task("video", CELLS["still"]), Display()
-    monkeypatch.setattr("bench.cli.progress.on_terminal", lambda: True)
+    task, display = Task("video", CELLS["still"]), ProgressDisplay()
+    monkeypatch.setattr("bench.cli.progress.stderr_is_terminal", lambda: True)
     monkeypatch.setenv("FORCE_COLOR", "1")
     monkeypatch.setattr("sys.stderr", Gone())
     with display.phase("cells", [task, task], workers=1):
@@ -84,11 +84,11 @@ def test_a_terminal_that_goes_away_does_not_end_the_run(monkeypatch: pytest.Monk
 
 
 def test_a_step_without_a_count_shows_a_sign_on_a_terminal(monkeypatch: pytest.MonkeyPatch, capsys: Any) -> None:
-    with waiting("writing"):
+    with show_spinner("writing"):
         pass
     assert capsys.readouterr() == ("", "")
     monkeypatch.setenv("FORCE_COLOR", "1")
-    with waiting("writing"):
+    with show_spinner("writing"):
         pass
     out, err = capsys.readouterr()
     assert (out, "writing" in err) == ("", True)

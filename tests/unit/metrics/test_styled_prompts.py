@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from bench import score
-from bench.config.prompt import Prompt, stored_text
+from bench.config.prompt import Prompt, serialize_prompt
 from bench.errors import ConfigError
 from bench.inputs.prompt_lists import load_prompts
 from metrics.api import StyledText
@@ -52,7 +52,7 @@ def test_repeated_prompts_are_one_with_all_that_the_list_says(tmp_path: Path) ->
 def test_a_style_changes_neither_the_video_nor_how_it_is_paired() -> None:
     plain, styled = Prompt("a", TEXT), Prompt("a", TEXT, style=STYLE)
     assert (plain.identity, plain.text_hash) == (styled.identity, styled.text_hash)
-    assert stored_text(plain.scored_text) != stored_text(styled.scored_text)
+    assert serialize_prompt(plain.scored_text) != serialize_prompt(styled.scored_text)
 
 
 def test_a_changing_prompt_has_no_style(tmp_path: Path) -> None:

@@ -18,7 +18,7 @@ from bench.analysis.sources import gather
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.config.prompt import prompts_fingerprint
-from bench.config.protocol import Asked, packaged_protocols, read_protocol
+from bench.config.protocol import VideoRequirements, packaged_protocols, read_protocol
 from bench.config.settings import score_settings
 from bench.errors import ConfigError
 from bench.inputs import known_lists
@@ -137,16 +137,16 @@ def test_dimensions_of_vbench_are_means_over_their_own_prompts(tmp_path: Path) -
 @pytest.mark.parametrize(
     ("asked", "lengths", "differs"),
     [
-        (Asked(frames=(16, 32)), (16, 32), ""),
-        (Asked(frames=(16, 32)), (16,), "videos of 16 frames, not 16 and 32"),
-        (Asked(seconds=(2.0, 4.0)), (32,), ""),
-        (Asked(seconds=(2.0, 4.0)), (16, 32), "videos of 2 and 4 s, not 2 or 4 s"),
-        (Asked(from_seconds=5.0), (32,), "videos of 4 s, not 5 s or more"),
-        (Asked(under_seconds=5.0), (32,), ""),
-        (Asked(under_seconds=5.0), (40,), "videos of 5 s, not under 5 s"),
+        (VideoRequirements(frames=(16, 32)), (16, 32), ""),
+        (VideoRequirements(frames=(16, 32)), (16,), "videos of 16 frames, not 16 and 32"),
+        (VideoRequirements(seconds=(2.0, 4.0)), (32,), ""),
+        (VideoRequirements(seconds=(2.0, 4.0)), (16, 32), "videos of 2 and 4 s, not 2 or 4 s"),
+        (VideoRequirements(from_seconds=5.0), (32,), "videos of 4 s, not 5 s or more"),
+        (VideoRequirements(under_seconds=5.0), (32,), ""),
+        (VideoRequirements(under_seconds=5.0), (40,), "videos of 5 s, not under 5 s"),
     ],
 )
-def test_lengths_that_a_protocol_asks_for(asked: Asked, lengths: tuple[int, ...], differs: str) -> None:
+def test_lengths_that_a_protocol_asks_for(asked: VideoRequirements, lengths: tuple[int, ...], differs: str) -> None:
     assert "".join(_videos(asked, [(frames, 8.0, (16, 16)) for frames in lengths])) == differs
 
 

@@ -13,10 +13,10 @@ import pytest
 
 from baselines.autoregressive import continue_video
 from bench.analysis.leaderboard.flags import flags_of
-from bench.config.catalog import find_plugins, own_settings
+from bench.config.catalog import find_plugins, strip_description
 from bench.config.profile import Profile, load_profile
 from bench.config.prompt import Prompt
-from bench.config.settings import identity, locations
+from bench.config.settings import cache_key_settings, list_weight_locations
 from bench.errors import ConfigError, PluginError
 from bench.execution.check import checks_of
 from bench.inputs.prompt_lists import load_prompts
@@ -134,12 +134,12 @@ def test_check_tries_the_sections_of_a_profile(tmp_path: Path) -> None:
 
 def test_weights_inside_tables_are_named_and_hashed() -> None:
     settings = {"parts": {"vae": "mini:text_to_video/vae"}, "weights": "hub:a/b"}
-    assert locations({"methods.svd": settings}) == {
+    assert list_weight_locations({"methods.svd": settings}) == {
         "methods.svd.parts.vae": "mini:text_to_video/vae",
         "methods.svd.weights": "hub:a/b",
     }
-    assert identity(settings)["parts"]["vae"].startswith("mini:text_to_video/vae#")
-    assert own_settings({"weights": "w"}) == {"weights": "w"}
+    assert cache_key_settings(settings)["parts"]["vae"].startswith("mini:text_to_video/vae#")
+    assert strip_description({"weights": "w"}) == {"weights": "w"}
 
 
 # -- texts that change -------------------------------------------------------------------------------------------------

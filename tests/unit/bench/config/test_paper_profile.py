@@ -14,7 +14,7 @@ from baselines.opensora_plan.method import OpenSoraPlan
 from bench.analysis.protocols.table_1 import printed_row
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
-from bench.config.settings import construct, resolve_settings, run_settings
+from bench.config.settings import construct, resolve_settings, shared_settings
 from bench.execution.worker import Worker
 from bench.planning.grid import Grid, plan
 from bench.planning.task import Task
@@ -55,7 +55,7 @@ def test_every_system_of_table_1_has_a_section() -> None:
 @pytest.mark.parametrize("method", METHODS)
 def test_every_section_builds_its_method(method: str) -> None:
     cls = find_plugins().methods[method].cls
-    settings = resolve_settings(cls, PROFILE.methods[method], run_settings(PROFILE.run), method)
+    settings = resolve_settings(cls, PROFILE.methods[method], shared_settings(PROFILE.run), method)
     built = construct(cls, settings, method)
     assert built.device == "cuda"
     assert {name: getattr(built, name) for name in PROFILE.methods[method]} == PROFILE.methods[method]

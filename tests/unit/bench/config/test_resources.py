@@ -9,7 +9,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from bench._system.resources import available_memory, usable_cores
+from bench._system.resources import available_memory, count_usable_cores
 from bench.config.profile import load_profile
 from bench.execution.executors import slots
 
@@ -32,7 +32,7 @@ def test_a_quota_counts_like_fewer_cores(
     for name, text in files.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text)
-    assert usable_cores(tmp_path) == expected
+    assert count_usable_cores(tmp_path) == expected
 
 
 def test_there_is_a_worker_for_every_core_of_the_job(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -53,7 +53,7 @@ def test_a_quota_of_cgroup_v1(tmp_path, monkeypatch):
     quotas |= {"cpu.cfs_quota_us": "-1", "cpu.cfs_period_us": "100000"}
     write_files(tmp_path / "sys/fs/cgroup/cpu", quotas)
     write_files(tmp_path, {"proc/self/cgroup": "4:memory:/other\n3:cpu,cpuacct:/job\n"})
-    assert usable_cores(tmp_path) == 3
+    assert count_usable_cores(tmp_path) == 3
 
 
 @pytest.mark.parametrize(
@@ -80,4 +80,4 @@ def test_without_affinity_proc_and_control_groups_the_whole_machine_counts(tmp_p
     monkeypatch.delattr(os, "sched_getaffinity")
     monkeypatch.setattr(os, "cpu_count", lambda: 10)
     monkeypatch.setattr("psutil.virtual_memory", lambda: SimpleNamespace(available=9000))
-    assert (usable_cores(tmp_path), available_memory(tmp_path)) == (10, 9000)
+    assert (count_usable_cores(tmp_path), available_memory(tmp_path)) == (10, 9000)

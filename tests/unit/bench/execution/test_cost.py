@@ -13,7 +13,7 @@ import torch
 from torch import nn
 from torch.utils.flop_counter import FlopCounterMode
 
-from bench.config.provenance import provenance
+from bench.config.provenance import collect_provenance
 from bench.execution.cost import Footprint, Meter
 from bench.execution.executors.processes import MEMORY
 from bench.execution.flop_counter import operations
@@ -260,7 +260,7 @@ def test_what_another_program_takes_is_unknown() -> None:
 
 
 def test_provenance_names_versions() -> None:
-    facts = provenance()
+    facts = collect_provenance()
     assert (
         facts["packages"]["torch"] == torch.__version__.split("+")[0] or facts["packages"]["torch"] == torch.__version__
     )

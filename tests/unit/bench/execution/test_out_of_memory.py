@@ -12,7 +12,7 @@ import torch
 
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
-from bench.config.settings import identity
+from bench.config.settings import cache_key_settings
 from bench.errors import ConfigError
 from bench.execution.methods import is_out_of_memory, next_offload
 from bench.execution.worker import Worker
@@ -137,7 +137,7 @@ def test_offload_names_the_same_video(file: str, tmp_path: Path) -> None:
         _, spec = worker(file, tmp_path, "hungry", f"methods.hungry.offload={option}")
         keys.append([cell.key for cell in spec.cells])
     assert keys[0] == keys[1]
-    assert identity({"offload": "model", "steps": 4}) == {"steps": 4}
+    assert cache_key_settings({"offload": "model", "steps": 4}) == {"steps": 4}
 
 
 def test_a_video_is_tried_until_no_option_saves_more(file: str, tmp_path: Path) -> None:

@@ -16,8 +16,16 @@ import pytest
 import torch
 
 from bench.cli import main
-from bench.config.catalog import load_file
-from bench.errors import LONGEST, ConfigError, MethodFailure, MetricFailure, interruptible, sanitized, wrap_errors
+from bench.config.catalog import load_plugin_file
+from bench.errors import (
+    MAX_MESSAGE_LENGTH,
+    ConfigError,
+    MethodFailure,
+    MetricFailure,
+    interruptible,
+    sanitize,
+    wrap_errors,
+)
 from bench.execution.contracts import checked_score
 from bench.execution.isolation import contained, plugin_step
 from metrics.api import Score
@@ -55,8 +63,11 @@ def test_errors_of_ours_pass_as_they_are() -> None:
 
 
 def test_text_is_bounded() -> None:
-    assert sanitized("a" * (LONGEST + 1)) == f"{'a' * LONGEST} … ({LONGEST + 1} characters)"
-    assert sanitized("ä €\n") == "ä €\n"
+    assert (
+        sanitize("a" * (MAX_MESSAGE_LENGTH + 1))
+        == f"{'a' * MAX_MESSAGE_LENGTH} … ({MAX_MESSAGE_LENGTH + 1} characters)"
+    )
+    assert sanitize("ä €\n") == "ä €\n"
 
 
 def test_only_a_signal_is_an_interrupt() -> None:
@@ -243,7 +254,7 @@ class M:
 """
     (tmp_path / "plugin.py").write_text(source)
     try:
-        load_file(str(tmp_path / "plugin.py"))
+        load_plugin_file(str(tmp_path / "plugin.py"))
         assert Path.cwd() == before
         with contained(0, 1, []):
             assert torch.get_default_dtype() == torch.float32

@@ -10,9 +10,9 @@ import pytest
 import torch
 
 from bench.config.catalog import find_plugins
-from bench.config.profile import Run, load_profile
+from bench.config.profile import RunSettings, load_profile
 from bench.config.prompt import Prompt
-from bench.errors import BenchError, ConfigError, PassingError, StoreError
+from bench.errors import BenchError, ConfigError, StoreError, TransientStorageError
 from bench.execution.cost import machine_facts
 from bench.execution.executors import slots
 from bench.execution.executors.gpus import VISIBLE, gpu_shares, refuse_missing_gpu, visible_gpus
@@ -48,7 +48,7 @@ class Mortal:
         task = future.result()
         key = task.cell.key if task else ""
         if key.startswith("hindered"):
-            raise PassingError(key)
+            raise TransientStorageError(key)
         if key == "unwritable":
             raise StoreError("disk full")
         if self.pool.deadly.get(key, 0):
@@ -213,7 +213,7 @@ def test_workers_that_do_not_fit_are_refused(gpus: str, per_worker: float, worke
         gpu_shares(tuple(gpus), per_worker, workers)
 
 
-def run_of(*overrides: str) -> Run:
+def run_of(*overrides: str) -> RunSettings:
     return load_profile("mini", [f"run.{text}" for text in overrides]).run
 
 

@@ -131,7 +131,7 @@ def test_scores_by_another_version_of_the_detector_are_stale_and_not_compared(
     catalog, metrics = find_plugins(), {"scuts": {"rule": rule}}
 
     def scored(method: str, installed: str) -> Record:
-        monkeypatch.setattr("bench.config.settings.installed", {"scenedetect-headless": installed}.get)
+        monkeypatch.setattr("bench.config.settings.installed_version", {"scenedetect-headless": installed}.get)
         board = Scorer(catalog).begin(metrics, "", 8.0)
         board.update(FRAMES)
         scores = board.scores(())

@@ -118,7 +118,7 @@ def test_a_dry_run_does_not_announce_that_stillness_is_skipped():
 
 def test_the_list_of_metrics_names_raft_for_every_metric_that_runs_it():
     catalog = find_plugins()
-    weights = {row[0]: row[-1] for row in listing.metrics(catalog)}
+    weights = {row[0]: row[-1] for row in listing.list_metrics(catalog)}
     for name in ("mawe", "seams", "dynamic_degree", "motion_drift", "chunk_discontinuity"):
         assert weights[name].endswith("RAFT")
     assert weights["stillness"].endswith("RAFT (optional)")

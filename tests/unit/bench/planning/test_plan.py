@@ -9,12 +9,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from bench.config.catalog import find_plugins, load_file
+from bench.config.catalog import find_plugins, load_plugin_file
 from bench.config.profile import Profile, load_profile
 from bench.config.settings import (
     NOT_INSTALLED,
-    identity,
-    locations,
+    cache_key_settings,
+    list_weight_locations,
     matches_settings,
     resolve_settings,
     score_settings,
@@ -195,7 +195,7 @@ def test_the_group_of_vbench_long_reads_clips_and_names_no_other_weights() -> No
 
 
 def test_settings_come_from_section_then_run_then_default(grey: str) -> None:
-    (plugin,), _ = load_file(grey)
+    (plugin,), _ = load_plugin_file(grey)
     offered = {"device": "cuda", "weights_dir": "", "dtype": "float16"}
     assert resolve_settings(plugin.cls, {"level": 7}, offered, "m") == {"level": 7, "device": "cuda", "weights_dir": ""}
     assert resolve_settings(plugin.cls, {"device": "cpu"}, offered, "m")["device"] == "cpu"
@@ -247,15 +247,15 @@ def test_prompts_are_chosen_by_number_all_or_file(prompts: str) -> None:
 
 
 def test_identity_forgets_what_does_not_decide_numbers() -> None:
-    assert identity({"device": "cuda:3", "weights_dir": "/w", "steps": 4}) == {"device": "cuda", "steps": 4}
-    assert identity({"weights": "mini:none_such"}) == {"weights": "mini:none_such#missing"}
+    assert cache_key_settings({"device": "cuda:3", "weights_dir": "/w", "steps": 4}) == {"device": "cuda", "steps": 4}
+    assert cache_key_settings({"weights": "mini:none_such"}) == {"weights": "mini:none_such#missing"}
 
 
 def test_weights_of_metrics_become_paths_or_say_how_to_get_them() -> None:
     assert with_local_weights("mawe", {"flow": "dis", "size": 3}, "") == {"flow": "dis", "size": 3}
     with pytest.raises(MissingWeightsError, match="none_such"):
         with_local_weights("mawe", {"weights": "mini:none_such"}, "")
-    assert locations({"a": {"weights": "mini:x", "n": 3}, "b": {"w": "hub:y"}}) == {
+    assert list_weight_locations({"a": {"weights": "mini:x", "n": 3}, "b": {"w": "hub:y"}}) == {
         "a.weights": "mini:x",
         "b.w": "hub:y",
     }

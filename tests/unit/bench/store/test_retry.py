@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from bench.errors import MetricFailure, PassingError, StoreError, wrap_errors
+from bench.errors import MetricFailure, StoreError, TransientStorageError, wrap_errors
 from bench.store.files import patient, storage_error
 
 
@@ -22,7 +22,7 @@ def library(code: int) -> None:
 
 @pytest.mark.parametrize(("code", "passing"), [(errno.ESTALE, True), (errno.EMFILE, True), (errno.ENOENT, False)])
 def test_an_error_of_the_system_is_found_behind_that_of_a_library(code: int, passing: bool) -> None:
-    wanted = PassingError if passing else MetricFailure
+    wanted = TransientStorageError if passing else MetricFailure
     with pytest.raises(wanted, match="clip raised ValueError"), wrap_errors(MetricFailure, "clip"):
         library(code)
 
