@@ -171,9 +171,11 @@ def wrap_errors(error: type[BenchError], who: str, passing: tuple[type[Exception
         raise
     except BaseException as cause:  # the cell boundary: nothing a method, a metric or a plugin raises may end a run
         _end_if_interrupted(cause)
-        from metrics.errors import left_out  # here: a `metrics.py` of the caller's may hide the package, and is named
+        from metrics.errors import (
+            missing_package_hint,  # here: a `metrics.py` of the caller's may hide the package, and is named
+        )
 
-        sentence = f"{who} {left_out(cause) or f'raised {_named(cause)}{_place(cause)}'}"
+        sentence = f"{who} {missing_package_hint(cause) or f'raised {_named(cause)}{_place(cause)}'}"
         raise_if_transient(cause, sentence)
         raise error(sentence) from cause
 

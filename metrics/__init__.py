@@ -34,11 +34,11 @@ from pathlib import Path
 import numpy as np
 
 from metrics._compat import install as _install_deprecated_names
-from metrics.api import Accumulator, AssumedRate, Frames, Metric, MetricInfo, Score, Series, metric
+from metrics.api import Accumulator, AssumedFps, Frames, Metric, MetricInfo, Score, Series, metric
 from metrics.errors import MetricError, SettingError, VideoError, WeightsError
 from metrics.features.base import FeatureReader, TrackReader
 from metrics.per_frame import PerFrame
-from metrics.registry import BUILT_IN, GROUPS, chosen_metrics
+from metrics.registry import BUILT_IN, GROUPS, resolve_metrics
 
 
 def score(
@@ -78,7 +78,7 @@ def score(
 
     if num_frames is not None and num_frames < 2:
         raise SettingError(f"num_frames must be 2 or more, not {num_frames!r}: a video has at least two frames")
-    named = chosen_metrics(metrics, profile)
+    named = resolve_metrics(metrics, profile)
     store = FeatureCache(default_folder()) if cache else None
     scored = score_file(video, named, prompt, seams, num_frames, store)
     if flags := scored.condition.flags():
@@ -102,7 +102,7 @@ def score_frames(
     Args:
         frames: one uint8 RGB array [T, H, W, 3], T >= 2, or an iterable of such arrays or of single frames [H, W, 3];
             an iterable is read once and never held in memory as a whole.
-        fps: frames per second, 0.01 to 1000; a `metrics.api.AssumedRate` if it is unknown, so that metrics that count
+        fps: frames per second, 0.01 to 1000; a `metrics.api.AssumedFps` if it is unknown, so that metrics that count
             seconds give no value.
 
     The other arguments, warnings and errors are those of `score`.
@@ -114,8 +114,8 @@ def score_frames(
     slowest, fastest = PLAUSIBLE_FPS
     if not isinstance(fps, float | int | np.number) or not slowest <= fps <= fastest:
         raise SettingError(f"fps must be a number from {slowest:g} to {fastest:g}, not {fps!r}")
-    named = chosen_metrics(metrics, profile)
-    scorer = VideoScorer({}, prompt, fps if isinstance(fps, AssumedRate) else float(fps))
+    named = resolve_metrics(metrics, profile)
+    scorer = VideoScorer({}, prompt, fps if isinstance(fps, AssumedFps) else float(fps))
     lacking = scorer.add_all(named)
     for name, score in lacking.items():
         warnings.warn(f"{name} is not scored: {score.reason}", stacklevel=2)

@@ -45,17 +45,17 @@ __all__ = [
     "DIRECTIONS",
     "INPUTS",
     "Accumulator",
-    "AssumedRate",
-    "ChangingText",
+    "AssumedFps",
     "Frames",
-    "ManyVideos",
     "Metric",
     "MetricInfo",
     "Part",
-    "Resolving",
+    "PromptSchedule",
     "Score",
     "Series",
-    "StyledText",
+    "StyledPrompt",
+    "SupportsBatchedWindows",
+    "SupportsResolvedSettings",
     "mean_or_none",
     "metric",
     "row_means",
@@ -79,7 +79,7 @@ BESIDE = "fps, reference"
 """Inputs of a metric that compares a video with that of a reference run; see `metrics.fidelity`."""
 
 
-class ChangingText(str):
+class PromptSchedule(str):
     """A prompt that changes during the video; as a string it is the first text, so that every metric can read it.
 
     `changes` holds (first frame, text) of every later one, by rising frame.
@@ -92,7 +92,7 @@ class ChangingText(str):
 
     changes: tuple[tuple[int, str], ...]
 
-    def __new__(cls, first: str, changes: tuple[tuple[int, str], ...]) -> ChangingText:
+    def __new__(cls, first: str, changes: tuple[tuple[int, str], ...]) -> PromptSchedule:
         made = super().__new__(cls, first)
         made.changes = changes
         return made
@@ -115,7 +115,7 @@ class ChangingText(str):
     in_force = active_text_index  # the name of earlier releases, which plugins may call
 
 
-class StyledText(str):
+class StyledPrompt(str):
     """A prompt with the phrase that names its style; as a string it is the prompt, so that every metric can read it.
 
     Example:
@@ -126,7 +126,7 @@ class StyledText(str):
 
     style: str
 
-    def __new__(cls, prompt: str, style: str) -> StyledText:
+    def __new__(cls, prompt: str, style: str) -> StyledPrompt:
         made = super().__new__(cls, prompt)
         made.style = style
         return made
@@ -138,7 +138,7 @@ class StyledText(str):
         return f"StyledText({str(self)!r}, {self.style!r})"
 
 
-class AssumedRate(float):
+class AssumedFps(float):
     """The rate assumed for a video that states none; as a number it is that rate, so that every metric can read it.
 
     Metrics whose value depends on the rate return None with a reason.
@@ -226,7 +226,7 @@ class Metric(Protocol):
 
         Args:
             prompt: the text the video was made from; may be empty, and a metric that needs it then gives None.
-            fps: frames per second, > 0; an `AssumedRate` where the video states none.
+            fps: frames per second, > 0; an `AssumedFps` where the video states none.
         """
         ...
 
@@ -240,7 +240,7 @@ class Metric(Protocol):
 
 
 @runtime_checkable
-class ManyVideos(Protocol):
+class SupportsBatchedWindows(Protocol):
     """Optional second form of `Metric.window`, for reports of thousands of videos; a metric without it is complete."""
 
     def windows(self, series: Mapping[str, NDArray[np.float64]], start: int, stop: int) -> NDArray[np.float64]:
@@ -255,7 +255,7 @@ class ManyVideos(Protocol):
 
 
 @runtime_checkable
-class Resolving(Protocol):
+class SupportsResolvedSettings(Protocol):
     """Optional part of a metric whose settings do not say all that decides its values."""
 
     def resolved(self) -> Mapping[str, str]:
@@ -266,7 +266,7 @@ class Resolving(Protocol):
         ...
 
 
-M = TypeVar("M")
+MetricT = TypeVar("M")
 
 
 def metric(
@@ -280,7 +280,7 @@ def metric(
     package: str = "",
     reads: str = INPUTS,
     same_series: tuple[str, ...] = (),
-) -> Callable[[type[M]], type[M]]:
+) -> Callable[[type[MetricT]], type[MetricT]]:
     """Declares a class as a metric: sets its `info` (see `MetricInfo` for the arguments).
 
     Raises:
@@ -295,7 +295,7 @@ def metric(
         raise ValueError(f"metric {name!r}: reads must be {INPUTS!r}, one of them, or empty, not {reads!r}")
     info = MetricInfo(name, title, unit, better, version, definition, package, reads, same_series)
 
-    def stamp(cls: type[M]) -> type[M]:
+    def stamp(cls: type[MetricT]) -> type[MetricT]:
         cls.info = info  # type: ignore[attr-defined]
         return cls
 

@@ -21,7 +21,7 @@ def frame_chunks(frames: Frames | Iterable[Frames]) -> Iterator[Frames]:
     size: tuple[int, ...] = ()
     count = 0
     for part in [frames] if isinstance(frames, np.ndarray) else frames:
-        chunk = _checked(part, count)
+        chunk = _validate_chunk(part, count)
         if size and chunk.shape[1:] != size:
             what = f"{chunk.shape[1]} x {chunk.shape[2]} pixels, the frames before it {size[0]} x {size[1]}"
             raise VideoError("resized", f"frame {count} has {what}: give frames of one size")
@@ -33,7 +33,7 @@ def frame_chunks(frames: Frames | Iterable[Frames]) -> Iterator[Frames]:
         raise VideoError("no-frames" if not count else "one-frame", f"{count} frames given: a video has at least two")
 
 
-def _checked(part: object, position: int) -> Frames:
+def _validate_chunk(part: object, position: int) -> Frames:
     """Returns one array as [t, H, W, 3]; `position` is the index of its first frame, for the message."""
     if not isinstance(part, np.ndarray):
         what = type(part).__name__

@@ -6,15 +6,15 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 __all__ = [
-    "FULL_INSTALLATION",
-    "INSTALL_ALL",
+    "FULL_INSTALL_COMMAND",
+    "FULL_INSTALL_HINT",
     "NETWORK_PACKAGES",
     "MetricError",
     "SettingError",
     "VideoError",
     "WeightsError",
-    "left_out",
-    "networks_for",
+    "explain_missing_packages",
+    "missing_package_hint",
 ]
 
 NETWORK_PACKAGES = frozenset(
@@ -22,9 +22,9 @@ NETWORK_PACKAGES = frozenset(
 )
 """Packages that the light installation leaves out: only networks need them."""
 
-FULL_INSTALLATION = "pip install -c constraints.txt ."
+FULL_INSTALL_COMMAND = "pip install -c constraints.txt ."
 
-INSTALL_ALL = f"`{FULL_INSTALLATION}` in a clone installs everything"
+FULL_INSTALL_HINT = f"`{FULL_INSTALL_COMMAND}` in a clone installs everything"
 
 
 class MetricError(Exception):
@@ -55,19 +55,19 @@ class VideoError(MetricError):
 
 
 @contextmanager
-def networks_for(who: str) -> Iterator[None]:
+def explain_missing_packages(who: str) -> Iterator[None]:
     """Returns a context in which a package that only networks need is missing as weights are: with what to do."""
     try:
         yield
     except ModuleNotFoundError as error:
-        if not (hint := left_out(error)):
+        if not (hint := missing_package_hint(error)):
             raise
         raise WeightsError(f"{who} {hint}") from error
 
 
-def left_out(error: BaseException) -> str:
+def missing_package_hint(error: BaseException) -> str:
     """Returns what an import error means where the light installation leaves out a package; empty for any other."""
     package = (error.name or "").partition(".")[0] if isinstance(error, ModuleNotFoundError) else ""
     if package not in NETWORK_PACKAGES:
         return ""
-    return f"needs {package}, which the light installation leaves out: {INSTALL_ALL}"
+    return f"needs {package}, which the light installation leaves out: {FULL_INSTALL_HINT}"

@@ -30,9 +30,9 @@ from metrics.errors import MetricError
 from metrics.features.base import FrameBuffer, listed
 from metrics.features.buffers import FrameRows
 
-__all__ = ["FRAMES_AT_ONCE", "NO_PARTS", "Columns", "Measurement", "PerFrame", "SeriesMean", "Windowed"]
+__all__ = ["FRAMES_PER_BATCH", "NO_PARTS", "Columns", "PerFrame", "PerFrameAccumulator", "SeriesMean", "WindowedMetric"]
 
-FRAMES_AT_ONCE = 16
+FRAMES_PER_BATCH = 16
 """Frames that `measure` sees together, always but at the end of a video: a network may round by how many there are."""
 
 Columns = Mapping[str, NDArray[np.float64]]
@@ -41,7 +41,7 @@ Columns = Mapping[str, NDArray[np.float64]]
 NO_PARTS: Mapping[str, Part] = MappingProxyType({})
 
 
-class Windowed(ABC):
+class WindowedMetric(ABC):
     """A metric that says what any stretch of a video scores, of many videos at once."""
 
     info: ClassVar[MetricInfo]
@@ -56,7 +56,7 @@ class Windowed(ABC):
         return value if np.isfinite(value) else None
 
 
-class SeriesMean(Windowed):
+class SeriesMean(WindowedMetric):
     """A metric that is the mean of one series.
 
     Attributes:
@@ -102,15 +102,15 @@ class PerFrame(SeriesMean):
     def measure(self, frames: Frames) -> ArrayLike:
         """Returns a number for each frame [T], NaN for one without; `frames` are uint8 [T, H, W, 3], RGB."""
 
-    def begin(self, prompt: str, fps: float) -> Measurement:
-        return Measurement(self)
+    def begin(self, prompt: str, fps: float) -> PerFrameAccumulator:
+        return PerFrameAccumulator(self)
 
 
-class Measurement:
+class PerFrameAccumulator:
     """A metric's numbers of one video."""
 
     def __init__(self, metric: PerFrame) -> None:
-        self._metric, self._buffer, self._values = metric, FrameBuffer(FRAMES_AT_ONCE), FrameRows(np.float64)
+        self._metric, self._buffer, self._values = metric, FrameBuffer(FRAMES_PER_BATCH), FrameRows(np.float64)
 
     def update(self, frames: Frames) -> None:
         self._measure(self._buffer.push(frames))

@@ -12,24 +12,24 @@ from metrics.errors import SettingError, WeightsError
 
 __all__ = [
     "BUILT_IN",
-    "DEFAULT",
-    "GROUP",
+    "DEFAULT_METRICS",
     "GROUPS",
-    "PROFILES",
+    "METRIC_ENTRY_POINT_GROUP",
+    "PROFILE_ENTRY_POINT_GROUP",
     "RESERVED_METRICS",
-    "announced",
-    "chosen_metrics",
+    "find_entry_points",
     "metric_entry_points",
+    "resolve_metrics",
 ]
 
-DEFAULT = ("mawe", "scuts")
+DEFAULT_METRICS = ("mawe", "scuts")
 """Metrics of `metrics.score` where none are named."""
 
 
-GROUP = "bench.metrics"
+METRIC_ENTRY_POINT_GROUP = "bench.metrics"
 """The entry-point group in which a package announces its metrics; see docs/adding-a-method.md."""
 
-PROFILES = "bench.profiles"
+PROFILE_ENTRY_POINT_GROUP = "bench.profiles"
 """The entry-point group in which a package announces the settings that its profiles give to metrics.
 
 Its entries are functions: `metrics_of(profile, names)` returns metrics by name, those of the profile if `names` is
@@ -44,7 +44,7 @@ BUILT_IN: Mapping[str, str] = MappingProxyType(
         "chunk_discontinuity": "metrics.motion.chunk_discontinuity:ChunkDiscontinuity",
         "clip": "metrics.alignment.clip:ClipScore",
         "collapse": "metrics.continuity.repetition:SinkCollapse",
-        "color_drift": "metrics.appearance.color_drift:ColourDrift",
+        "color_drift": "metrics.appearance.color_drift:ColorDrift",
         "degradation": "metrics.stability.degradation:Degradation",
         "dynamic_degree": "metrics.vbench.dynamic_degree:DynamicDegree",
         "exposure": "metrics.appearance.exposure:Exposure",
@@ -96,7 +96,7 @@ RESERVED_METRICS = frozenset({"clip", "mawe", "scuts", "seams", "stillness"})
 """Names reserved since 0.1.0. Later built-in names are not reserved, because a plugin may already use them."""
 
 
-def announced(group: str) -> EntryPoints:
+def find_entry_points(group: str) -> EntryPoints:
     """Returns the entry points that the installed packages have in a group."""
     return entry_points(group=group)
 
@@ -106,8 +106,8 @@ def metric_entry_points() -> dict[str, EntryPoint]:
 
     An installed metric takes precedence over a built-in one of the same name, except for `RESERVED_METRICS`.
     """
-    installed = {entry.name: entry for entry in announced(GROUP)}
-    built_in = {name: EntryPoint(name, target, GROUP) for name, target in BUILT_IN.items()}
+    installed = {entry.name: entry for entry in find_entry_points(METRIC_ENTRY_POINT_GROUP)}
+    built_in = {name: EntryPoint(name, target, METRIC_ENTRY_POINT_GROUP) for name, target in BUILT_IN.items()}
     overrides = {
         name: entry
         for name, entry in installed.items()
@@ -117,36 +117,36 @@ def metric_entry_points() -> dict[str, EntryPoint]:
     return installed | built_in | overrides
 
 
-def chosen_metrics(metrics: Sequence[str | Metric] | None, profile: str = "") -> dict[str, Metric | WeightsError]:
+def resolve_metrics(metrics: Sequence[str | Metric] | None, profile: str = "") -> dict[str, Metric | WeightsError]:
     """Returns metrics by name, with an error in place of each that is known to lack its weights.
 
     Args:
-        metrics: names, and metric objects; None for those of the profile, or for `DEFAULT` without one.
+        metrics: names, and metric objects; None for those of the profile, or for `DEFAULT_METRICS` without one.
         profile: gives the metrics that are named their settings; empty for those of their classes.
     """
     if metrics is None:
-        return _of_profile(profile, ()) if profile else chosen_metrics(DEFAULT)
+        return _load_profile_metrics(profile, ()) if profile else resolve_metrics(DEFAULT_METRICS)
     given = [metric if isinstance(metric, str) else metric.info.name for metric in metrics]
     own = {metric.info.name: metric for metric in metrics if not isinstance(metric, str)}
     names = [metric for metric in metrics if isinstance(metric, str)]
-    found = _of_profile(profile, names) if profile and names else {}
+    found = _load_profile_metrics(profile, names) if profile and names else {}
     if twice := [name for name in given if given.count(name) > 1] + [name for name in found if name in own]:
         raise SettingError(f"two metrics are called {twice[0]!r}: score them in two calls")
     if profile:
         return {**found, **own}
-    return {name: own[name] if name in own else _constructed(name) for name in given}
+    return {name: own[name] if name in own else _create_metric(name) for name in given}
 
 
-def _of_profile(profile: str, names: Sequence[str]) -> dict[str, Metric | WeightsError]:
-    """Returns metrics with the settings and weights of a profile; see `PROFILES`."""
-    found = next(iter(announced(PROFILES)), None)
+def _load_profile_metrics(profile: str, names: Sequence[str]) -> dict[str, Metric | WeightsError]:
+    """Returns metrics with the settings and weights of a profile; see `PROFILE_ENTRY_POINT_GROUP`."""
+    found = next(iter(find_entry_points(PROFILE_ENTRY_POINT_GROUP)), None)
     if found is None:
         raise SettingError(f"no installed package knows the profile {profile!r}: install longvideo-bench with pip")
     chosen: dict[str, Metric | WeightsError] = found.load()(profile, names)
     return chosen
 
 
-def _constructed(name: str) -> Metric:
+def _create_metric(name: str) -> Metric:
     known = metric_entry_points()
     if name not in known:
         raise SettingError(f"no metric is called {name!r}: choose from {', '.join(sorted(known))}")

@@ -13,15 +13,15 @@ import numpy as np
 
 from metrics.api import Accumulator, Frames, Metric, Score
 from metrics.decoding.prefetch import read_ahead
-from metrics.errors import WeightsError, networks_for
+from metrics.errors import WeightsError, explain_missing_packages
 from metrics.features.base import Arrays, Feature, FeaturePass, FeatureReader, PreparingPass, VideoFacts
 
-__all__ = ["HELPERS", "Prepared", "VideoScorer"]
+__all__ = ["PREPROCESSING_THREADS", "PreparedInputs", "VideoScorer"]
 
-Prepared = Mapping[Feature, Future[Any]]
+PreparedInputs = Mapping[Feature, Future[Any]]
 """Work of other threads on the frames of one chunk, by feature."""
 
-HELPERS = 2
+PREPROCESSING_THREADS = 2
 """Threads that prepare frames: as many as keep up with one that decodes them."""
 
 
@@ -53,7 +53,7 @@ class VideoScorer:
 
     def add(self, name: str, metric: Metric) -> None:
         """Adds a metric before the first frames; one that raises here, for want of weights perhaps, is left out."""
-        with self.step(name), networks_for(name):
+        with self.step(name), explain_missing_packages(name):
             if isinstance(metric, FeatureReader):
                 features = [feature for feature in metric.features_at(self._fps) if feature not in self.tables]
                 new = [feature for feature in features if feature not in self._passes]
@@ -83,26 +83,26 @@ class VideoScorer:
 
     def read(self, chunks: Iterator[Frames]) -> int:
         """Takes all frames of a video, which other threads decode and prepare a chunk ahead; returns their number."""
-        with closing(read_ahead(self._preparing(chunks))) as ready:
+        with closing(read_ahead(self._prepare_ahead(chunks))) as ready:
             for frames, prepared in ready:
                 self.update(frames, prepared)
         return self._num_frames
 
-    def _preparing(self, chunks: Iterator[Frames]) -> Iterator[tuple[Frames, Prepared]]:
+    def _prepare_ahead(self, chunks: Iterator[Frames]) -> Iterator[tuple[Frames, PreparedInputs]]:
         """Yields each chunk with what is being prepared of it; that begins once the chunk before is prepared."""
         passes = {feature: pass_ for feature, pass_ in self._passes.items() if isinstance(pass_, PreparingPass)}
-        begun: Prepared = {}
-        with ThreadPoolExecutor(HELPERS) as helpers:
+        begun: PreparedInputs = {}
+        with ThreadPoolExecutor(PREPROCESSING_THREADS) as helpers:
             for frames in map(np.ascontiguousarray, chunks):
                 wait(begun.values())
                 begun = {feature: helpers.submit(pass_.prepare, frames) for feature, pass_ in passes.items()}
                 yield frames, begun
 
-    def update(self, frames: Frames, prepared: Prepared | None = None) -> None:
+    def update(self, frames: Frames, prepared: PreparedInputs | None = None) -> None:
         """Takes the next frames."""
         self._num_frames += len(frames)
         frames = np.ascontiguousarray(frames)
-        for feature, pass_ in self._open_passes():
+        for feature, pass_ in self._active_passes():
             with self.step(*self._readers[feature]):
                 if prepared and isinstance(pass_, PreparingPass):
                     pass_.take(prepared[feature].result())
@@ -116,7 +116,7 @@ class VideoScorer:
 
     def compute(self, seams: Sequence[int] = ()) -> dict[str, Score]:
         """Returns the score of every metric; called once, see `metrics.api.Accumulator.compute`."""
-        for feature, pass_ in self._open_passes():
+        for feature, pass_ in self._active_passes():
             with self.step(*self._readers[feature]):
                 self.tables[feature] = pass_.arrays()
         video = VideoFacts(self._prompt, self._fps, self._num_frames, tuple(seams))
@@ -143,6 +143,6 @@ class VideoScorer:
         finally:
             self.seconds[names[0]] += time.perf_counter() - begin
 
-    def _open_passes(self) -> Iterator[tuple[Feature, FeaturePass]]:
+    def _active_passes(self) -> Iterator[tuple[Feature, FeaturePass]]:
         """Yields the features that a metric still reads."""
         return ((f, pass_) for f, pass_ in self._passes.items() if not self.failed.issuperset(self._readers[f]))

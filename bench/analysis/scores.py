@@ -50,7 +50,7 @@ from bench.planning.grid import content_key
 from bench.store.bundles import open_records
 from bench.store.records import Record, StoredScore, read_record
 from metrics.api import BESIDE, MetricInfo
-from metrics.reference.fidelity import IDENTICAL
+from metrics.reference.fidelity import IDENTICAL_PSNR
 from metrics.vbench.scale import RANGES, final_scale
 
 __all__ = ["Scores"]
@@ -150,7 +150,7 @@ def _windows(
         reader = partial(WindowReader, with_settings_of(scores[0], cls), [s.series for s in scores], together=complete)
         found = [*readings(reader(), len(videos), layout, prefixes)]
         if cls.info.unit == DECIBELS:  # identical frames have no level, so there is no difference from theirs
-            levels = readings(reader(below=IDENTICAL), len(videos), layout, prefixes)
+            levels = readings(reader(below=IDENTICAL_PSNR), len(videos), layout, prefixes)
             found = [other if one[0] in DIFFERENCES else one for one, other in zip(found, levels, strict=True)]
         if cls.info.reads == BESIDE:
             found += first_seconds(reader(), layout.num_frames, fps)

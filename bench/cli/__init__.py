@@ -66,11 +66,11 @@ def main(arguments: Sequence[str] | None = None) -> None:
         log_message(f"error: {error}")
         sys.exit(ConfigError.exit_code)
     except ModuleNotFoundError as error:
-        from metrics.errors import left_out
+        from metrics.errors import missing_package_hint
 
-        if not left_out(error):
+        if not missing_package_hint(error):
             raise
-        log_message(f"error: this command {left_out(error)}")
+        log_message(f"error: this command {missing_package_hint(error)}")
         sys.exit(ConfigError.exit_code)
 
 

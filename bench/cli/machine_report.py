@@ -14,7 +14,7 @@ from bench.planning.grid import metric_settings, plan
 from bench.planning.readiness import Machine, disk_gb, metrics_without_weights, obstacles
 from bench.reporting.terminal.text_table import text_table
 from generators.weights import Weights, fetch_command, find_weights, weights_table
-from metrics.errors import INSTALL_ALL
+from metrics.errors import FULL_INSTALL_HINT
 
 WIDTH = 100
 """Columns of the table of weights."""
@@ -58,7 +58,7 @@ def _first_obstacle(name: str, catalog: Catalog, profile: Profile, machine: Mach
 
 def _gpu() -> str:
     if not find_spec("torch"):
-        return f"no torch, so no network runs: {INSTALL_ALL}"
+        return f"no torch, so no network runs: {FULL_INSTALL_HINT}"
     import torch
 
     if not torch.cuda.is_available():

@@ -31,7 +31,7 @@ from bench.config.profile import Profile, Settings, convert_setting, load_profil
 from bench.errors import ConfigError, PluginError, wrap_errors
 from generators.api import NAME_PATTERN, MethodInfo
 from metrics.api import MetricInfo
-from metrics.registry import GROUPS, RESERVED_METRICS, announced, metric_entry_points
+from metrics.registry import GROUPS, RESERVED_METRICS, find_entry_points, metric_entry_points
 
 DEFAULT_GROUPS = ("table", "floor")
 """The groups that `all` means in every profile."""
@@ -226,13 +226,13 @@ def find_plugins(files: Sequence[str] = ()) -> Catalog:
     """Returns the installed methods and metrics and those of plugin files."""
     broken: dict[str, str] = {}
     entries: dict[str, EntryPoint] = {}
-    for entry in announced("bench.methods"):
+    for entry in find_entry_points("bench.methods"):
         # An installed method takes precedence over a built-in one, unless the name is reserved.
         if entry.name not in entries or entry.module.startswith(BUILT_IN_PREFIXES) == (entry.name in RESERVED_NAMES):
             entries[entry.name] = entry
     methods = _described("method", entries, MethodInfo, broken)
     metrics = _described("metric", metric_entry_points(), MetricInfo, broken)
-    classes = _installed("method class", announced("bench.method_classes"), broken)
+    classes = _installed("method class", find_entry_points("bench.method_classes"), broken)
     for file in files:
         found_methods, found_metrics = load_plugin_file(file)
         _add(methods, found_methods, file)

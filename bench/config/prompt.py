@@ -17,7 +17,7 @@ from functools import lru_cache
 
 from bench._system.console import normalize_nfc
 from generators.api import TextChange
-from metrics.api import ChangingText, StyledText
+from metrics.api import PromptSchedule, StyledPrompt
 
 
 @dataclass(frozen=True)
@@ -62,11 +62,11 @@ class Prompt:
     def scored_text(self) -> str:
         """The text for metrics, changes or style included."""
         if self.style:
-            return StyledText(self.score_prompt or self.text, self.style)
+            return StyledPrompt(self.score_prompt or self.text, self.style)
         if self.score_prompt:
             return self.score_prompt
         changes = tuple((change.at, change.text) for change in self.changes)
-        return ChangingText(self.text, changes) if changes else self.text
+        return PromptSchedule(self.text, changes) if changes else self.text
 
 
 @lru_cache(maxsize=100_000)  # every row and seed has the same texts
@@ -92,9 +92,9 @@ def serialize_prompt(text: str) -> str:
         >>> stored_text(ChangingText("rain", ((240, "sun"),)))
         'rain\n[240] sun'
     """
-    if isinstance(text, StyledText):
+    if isinstance(text, StyledPrompt):
         return f"{text}\n[style] {text.style}"
-    changes = text.changes if isinstance(text, ChangingText) else ()
+    changes = text.changes if isinstance(text, PromptSchedule) else ()
     return "\n".join([str(text), *(f"[{at}] {later}" for at, later in changes)])
 
 

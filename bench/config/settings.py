@@ -30,7 +30,7 @@ from bench.config.provenance import installed_version
 from bench.errors import ConfigError, PluginError, wrap_errors
 from generators.weights import MissingWeightsError, resolve_weights
 from metrics._compat.signatures import rename_arguments
-from metrics.api import MetricInfo, Resolving
+from metrics.api import MetricInfo, SupportsResolvedSettings
 from metrics.runtime.availability import OMITTED
 
 OFFLOAD = "offload"
@@ -150,15 +150,15 @@ def score_settings(metric: Plugin[MetricInfo], settings: Settings) -> dict[str, 
 
 
 def resolve_key_settings(metric: Plugin[MetricInfo], settings: Settings) -> dict[str, Any]:
-    """Returns `cache_key_settings` as it reads after JSON, and what the metric adds or says instead: `metrics.api.Resolving`."""
+    """Returns `cache_key_settings` as it reads after JSON, and what the metric adds or says instead: `metrics.api.SupportsResolvedSettings`."""
     own: dict[str, Any] = json.loads(json.dumps(cache_key_settings(settings), default=list))
-    if not issubclass(metric.cls, Resolving):
+    if not issubclass(metric.cls, SupportsResolvedSettings):
         return own
     try:
         local = with_local_weights(metric.info.name, settings, "")
     except MissingWeightsError:  # what weights decide is open without them, and a score cannot be computed either
         local = dict(settings)
-    made: Resolving = construct(metric.cls, local, metric.info.name)
+    made: SupportsResolvedSettings = construct(metric.cls, local, metric.info.name)
     return own | dict(made.resolved())
 
 

@@ -23,8 +23,8 @@ from bench.planning.task import Task, Wanted
 from bench.store.cell import Cell
 from bench.store.records import Record, StoredScore
 from bench.store.store import Store
-from metrics.per_frame import FRAMES_AT_ONCE
-from metrics.reference.fidelity import NO_REFERENCE, PIXELS_AT_ONCE
+from metrics.per_frame import FRAMES_PER_BATCH
+from metrics.reference.fidelity import NO_REFERENCE, PIXELS_PER_BATCH
 
 MEMORY_BUDGET = 3 * 2**30
 """Bytes that all threads may use together. One thread always runs, even if it needs more."""
@@ -129,7 +129,7 @@ def thread_count(frame_pixels: int, with_lpips: bool, cores: int) -> int:
     """
     per_thread = DECODING_BYTES_PER_PIXEL * frame_pixels
     if with_lpips:
-        batch_pixels = max(frame_pixels, min(FRAMES_AT_ONCE * frame_pixels, PIXELS_AT_ONCE))
+        batch_pixels = max(frame_pixels, min(FRAMES_PER_BATCH * frame_pixels, PIXELS_PER_BATCH))
         per_thread += LPIPS_BYTES_PER_PIXEL * batch_pixels
     return max(1, min(cores, MEMORY_BUDGET // max(1, per_thread)))
 

@@ -26,8 +26,8 @@ from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
 from bench.store.store import Store
 from generators.api import Frames
-from metrics.api import AssumedRate, Score
-from metrics.errors import networks_for
+from metrics.api import AssumedFps, Score
+from metrics.errors import explain_missing_packages
 from metrics.reference.fidelity import Fidelity, Reference
 
 NO_PARTNER = "none"
@@ -50,7 +50,7 @@ class PairScorer:
             try:
                 settings = with_local_weights(name, self._grid.metrics[name], self._grid.profile.run.weights_dir)
                 metric: Fidelity = construct(self._catalog.metrics[name].cls, settings, name)
-                with networks_for(name):
+                with explain_missing_packages(name):
                     metric.beside(None, 1.0)
                 self._metrics[name] = metric
             except MISSING as missing:
@@ -132,7 +132,7 @@ def compare(
     Where they cannot be compared, their frames are not read to the end.
     """
     with closing(video[1]) as frames, closing(reference[1]) as others:
-        fps = stated_rate(video[0]) or AssumedRate(video[0].fps)
+        fps = stated_rate(video[0]) or AssumedFps(video[0].fps)
         comparison = metric.beside(Reference(others, stated_rate(reference[0]) or None), fps)
         for chunk in frames:
             comparison.update(chunk)

@@ -25,7 +25,7 @@ from bench.execution.isolation import plugin_step, put_back
 from bench.store.records import StoredScore
 from generators.weights import MissingWeightsError
 from metrics.api import Frames, Metric
-from metrics.errors import WeightsError, networks_for
+from metrics.errors import WeightsError, explain_missing_packages
 from metrics.features.cache import KeptFeatures
 from metrics.features.flow_statistics import DisStatisticsPass
 from metrics.runtime.availability import OMITTED, HasOptionalPart
@@ -110,7 +110,7 @@ class ScoredVideo(VideoScorer):
     def add(self, name: str, metric: Metric) -> None:
         """Adds a metric, and what the cache knows of the features it reads."""
         if self._features is not None:
-            with self.step(name), networks_for(name):
+            with self.step(name), explain_missing_packages(name):
                 self.tables |= self._features.find({name: metric}, self._fps)
         if name not in self.failed:
             super().add(name, metric)

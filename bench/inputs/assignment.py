@@ -20,7 +20,7 @@ from bench.store.cell import Positional
 from bench.store.run_info import RunInfo
 from generators.api import TextChange
 from generators.seeds import LARGEST_SEED, parse_seed
-from metrics.decoding.sources import absolute
+from metrics.decoding.sources import absolute_path
 
 
 @dataclass(frozen=True)
@@ -137,7 +137,7 @@ def _prompt_of(video: VideoEntry) -> Prompt:
 
 def _distinct_names(paths: Sequence[str]) -> dict[str, str]:
     """Returns a name for every video of a row without prompts by path: the stem, or more of the path."""
-    places = {path: absolute(path) for path in paths}
+    places = {path: absolute_path(path) for path in paths}
     shared = os.path.commonpath([place.parent for place in places.values()])
     below = {path: place.relative_to(shared).as_posix() for path, place in places.items()}
     names: dict[str, str] = {}

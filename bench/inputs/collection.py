@@ -30,7 +30,7 @@ from bench.inputs.prompt_lists import ListedPrompt, caption_of, read_prompts, re
 from bench.inputs.prompt_schedules import whole_number
 from bench.inputs.table_reader import ENDINGS
 from bench.inputs.unknown_columns import merged_models_warning
-from metrics.decoding.sources import absolute, stored_file
+from metrics.decoding.sources import absolute_path, stored_file
 
 KINDS = CATEGORIES | {"group", "kind", "method", "model", "type"}
 """Names of columns that say which prompts a folder has; others, such as `winner`, may have its name by chance."""
@@ -76,7 +76,7 @@ def collect(
     videos = []
     for found in words:
         if found.metadata is not None:
-            listed = _with_metadata(_videos(found), absolute(found.word), found.metadata, score_prompt)
+            listed = _with_metadata(_videos(found), absolute_path(found.word), found.metadata, score_prompt)
             videos += _checked_manifest(listed, str(found.metadata))
         elif found.prompts is not None:
             entries = read_prompts(str(found.prompts), score_prompt)
@@ -120,7 +120,7 @@ def _listed(
 
     An `id` in both says whose is which; else those of each row are paired as in a folder.
     """
-    folder = absolute(Path(manifest).parent)
+    folder = absolute_path(Path(manifest).parent)
     videos = [replace(video, folder=folder) for video in read_manifest(Path(manifest))]
     if not prompts:
         return scored_by(score_prompt, videos, "videos")
@@ -196,11 +196,11 @@ def _with_metadata(
 ) -> list[VideoEntry]:
     """Returns the videos that the table in a folder names, then those of the folder that it does not."""
     named = [
-        replace(video, folder=folder) if folder in absolute(video.path).parents else video
+        replace(video, folder=folder) if folder in absolute_path(video.path).parents else video
         for video in read_manifest(metadata)
     ]
-    known = {absolute(entry.path) for entry in named}
-    others = [video for video in videos if absolute(video.path) not in known]
+    known = {absolute_path(entry.path) for entry in named}
+    others = [video for video in videos if absolute_path(video.path) not in known]
     if others:
         unnamed = _names_of([video.path for video in others])
         log_message(f"warning: {escape_text(str(metadata))} does not name {unnamed}: scored without a prompt")

@@ -19,7 +19,7 @@ from bench.inputs.pairing.by_list import by_list
 from bench.inputs.pairing.by_pattern import read_fields
 from bench.inputs.pairing.types import Listing, Pairing, Videos
 from generators.seeds import parse_seed
-from metrics.decoding.sources import absolute
+from metrics.decoding.sources import absolute_path
 
 BY_METADATA = "the prompts stored in the files"
 
@@ -59,7 +59,7 @@ def with_pattern_seed(video: VideoEntry, pattern: str) -> VideoEntry:
 
 def _name(video: VideoEntry) -> str:
     """Return the path of a video below the folder of its row, without the file extension."""
-    path = absolute(video.path)
+    path = absolute_path(video.path)
     name = path.relative_to(video.row_folder) if video.row_folder in path.parents else Path(path.name)
     return str(name if path.is_dir() else name.with_name(name.stem))
 

@@ -26,9 +26,9 @@ from bench.inputs.file_names import called_after_prompts
 from bench.inputs.table_reader import ENDINGS
 from bench.store.files import is_visible
 from metrics.decoding.arrays import array_videos
-from metrics.decoding.images import PICTURES
+from metrics.decoding.images import IMAGE_EXTENSIONS
 from metrics.decoding.natural_order import natural_order
-from metrics.decoding.sources import ARRAYS, absolute, stored_file
+from metrics.decoding.sources import ARRAY_EXTENSIONS, absolute_path, stored_file
 from metrics.errors import VideoError
 
 VIDEOS = frozenset(
@@ -92,7 +92,7 @@ def _unpack_arrays(videos: Iterable[str]) -> list[str]:
     unpacked = []
     for video in videos:
         inside = [video]
-        if Path(video).suffix.lower() in ARRAYS:
+        if Path(video).suffix.lower() in ARRAY_EXTENSIONS:
             with suppress(VideoError):  # Scoring reports this error for the file.
                 inside = list(map(str, array_videos(Path(video))))
         unpacked += inside
@@ -119,7 +119,7 @@ def _videos_in(folder: Path) -> Sequence[str]:
     files = [entry for entry in entries if not entry.is_dir()]
     videos = [file for file in files if file.suffix.lower() in VIDEOS or (file.is_symlink() and not file.exists())]
     covered = {video.stem for video in videos}
-    pictures = [file for file in files if file.suffix.lower() in PICTURES and file.stem not in covered]
+    pictures = [file for file in files if file.suffix.lower() in IMAGE_EXTENSIONS and file.stem not in covered]
     if videos and pictures:
         endings = " ".join(sorted({f"'{folder}/*{video.suffix}'" for video in videos}))
         raise ConfigError(
@@ -131,7 +131,7 @@ def _videos_in(folder: Path) -> Sequence[str]:
     found = [*map(str, videos or pictures or filter(_holds_pictures, entries))]
     found = found or [video for entry in entries for video in _videos_in(entry)]
     # Arrays next to other videos are usually latents or features, so they count only if there is nothing else.
-    return natural_order(found or [str(file) for file in files if file.suffix.lower() in ARRAYS]).names
+    return natural_order(found or [str(file) for file in files if file.suffix.lower() in ARRAY_EXTENSIONS]).names
 
 
 def _moves(picture: Path) -> bool:
@@ -143,7 +143,7 @@ def _moves(picture: Path) -> bool:
 
 
 def _holds_pictures(folder: Path) -> bool:
-    return any(entry.suffix.lower() in PICTURES for entry in entries_of(folder))
+    return any(entry.suffix.lower() in IMAGE_EXTENSIONS for entry in entries_of(folder))
 
 
 def _table_in(folder: Path, names: Collection[str]) -> Path | None:
@@ -199,10 +199,10 @@ def row_folders(word: str, videos: Sequence[str]) -> list[Path]:
     That is the folder that it names, or the part of a pattern before its wildcards; where these stand for folders of
     several models, with several videos each, it is the model's.
     """
-    root, depth = absolute(_split(word)[0]), _depth_of_models(word)
-    if root not in absolute(videos[0]).parents:
-        return [absolute(video).parent for video in videos]
-    models = [root.joinpath(*absolute(video).relative_to(root).parts[:depth]) for video in videos] if depth else []
+    root, depth = absolute_path(_split(word)[0]), _depth_of_models(word)
+    if root not in absolute_path(videos[0]).parents:
+        return [absolute_path(video).parent for video in videos]
+    models = [root.joinpath(*absolute_path(video).relative_to(root).parts[:depth]) for video in videos] if depth else []
     return models if len({*models}) < len(models) else [root] * len(videos)
 
 

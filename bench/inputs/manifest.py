@@ -28,7 +28,7 @@ from bench.inputs.folders import VIDEOS
 from bench.inputs.prompt_schedules import CHUNKS, TimedText, frame_rate, texts_of, whole_number
 from bench.inputs.table_reader import Row, UnknownColumnsError, read_table
 from bench.inputs.text_prompts import is_file
-from metrics.decoding.sources import absolute
+from metrics.decoding.sources import absolute_path
 
 COLUMNS = ("path", "prompt", "method", "seed")
 """The columns of a manifest that every release reads by these names; all others are carried along."""
@@ -88,7 +88,7 @@ class VideoEntry:
     @property
     def row_folder(self) -> Path:
         """The folder after which its row is called."""
-        return self.folder or absolute(self.path).parent
+        return self.folder or absolute_path(self.path).parent
 
 
 def read_manifest(path: Path) -> list[VideoEntry]:

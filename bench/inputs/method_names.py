@@ -21,7 +21,7 @@ from bench.errors import ConfigError
 from bench.inputs.file_names import called_after_prompts, held_texts, says_prompt
 from bench.inputs.manifest import VideoEntry
 from bench.inputs.pairing import Videos
-from metrics.decoding.sources import absolute
+from metrics.decoding.sources import absolute_path
 
 LONGEST = 64
 """Letters that the name of a row may have; it names a folder."""
@@ -56,7 +56,7 @@ def _folder_titles(videos: Sequence[VideoEntry], taken: Mapping[str, Collection[
     folders = _above_prompts([video.row_folder for video in videos], videos)
     files: dict[Path, set[Path]] = defaultdict(set)
     for video, folder in zip(videos, folders, strict=True):
-        files[folder].add(absolute(video.path))
+        files[folder].add(absolute_path(video.path))
     titles = _told_apart(sorted(set(folders)))
     for folder, title in titles.items():
         others = {titles[other] for other in titles if other != folder}
@@ -166,7 +166,7 @@ def by_model(videos: Sequence[VideoEntry], prompts: Sequence[str]) -> list[tuple
     places: dict[Path, list[int]] = {}
     for i, video in enumerate(videos):
         places.setdefault(_first_above(video.row_folder, of_prompts), []).append(i)
-    paths = {folder: [absolute(videos[i].path) for i in own] for folder, own in places.items()}
+    paths = {folder: [absolute_path(videos[i].path) for i in own] for folder, own in places.items()}
     return [
         (Videos(folder.name, _names(own, folder, prompts), tuple(map(str, own))), places[folder])
         for folder, own in paths.items()

@@ -25,7 +25,7 @@ from bench.inputs.prompt_schedules import whole_number
 from bench.inputs.table_reader import Row, read_table
 from bench.store.cell import Cell
 from bench.store.records import LARGEST, ChunkTime
-from metrics.decoding.sources import absolute
+from metrics.decoding.sources import absolute_path
 
 TIMING = Columns("list of chunk times", ("path", "seconds", "frames", "hardware"), ("path",))
 
@@ -58,7 +58,7 @@ def timing_of(file: Path, cells: Iterable[Cell]) -> dict[str, Timing]:
     found, strange = dict[str, Timing](), list[str]()
     for name, timing in read_timing(file).items():
         wanted = PurePath(name.replace("\\", "/"))
-        whole = {str(absolute(file.parent / wanted)), str(absolute(str(wanted)))}
+        whole = {str(absolute_path(file.parent / wanted)), str(absolute_path(str(wanted)))}
         fits = sorted(whole & called[PurePath(wanted.name)] or called[wanted])
         where = f"{TIMING.kind} {escape_text(str(file))}: {escape_text(name)!r}"
         if len(fits) > 1:

@@ -29,7 +29,7 @@ from bench.store.run_info import RunInfo, generated_rows
 from bench.store.store import Store
 from metrics.decoding import FrameFormat, probe
 from metrics.decoding.headers import count_frames, read_header
-from metrics.decoding.sources import absolute, stored_file
+from metrics.decoding.sources import absolute_path, stored_file
 from metrics.errors import VideoError
 
 LOOKED_AT = 8
@@ -47,7 +47,7 @@ def row_places(store: Store, videos: Sequence[VideoEntry]) -> dict[str, set[Path
                 places[name].add(path)
             if record.status == "ok" and not is_there(stored_file(path)):
                 gone[record.video_bytes].append(record)
-    given = [absolute(video.path) for video in videos] if gone else []
+    given = [absolute_path(video.path) for video in videos] if gone else []
     for path in filter(Path.is_file, given):
         for record in gone.get(size_on_disk(path), []):
             if digest_of(path) == record.video_sha256:
@@ -161,7 +161,7 @@ def _cells(
     notes = []
     order = {row: number for number, row in enumerate(dict.fromkeys(place.row for place in places))}
     for place in sorted(places, key=lambda place: order[place.row]):
-        path = str(absolute(place.video.path))
+        path = str(absolute_path(place.video.path))
         hashed = _hashed(Path(path), options, store)
         external = ExternalVideo(
             path,

@@ -11,7 +11,7 @@ from bench.config.settings import construct, with_local_weights
 from bench.planning.readiness import missing_weights
 from generators.weights import MissingWeightsError, Weights, fetch_command, required_weights
 from metrics.api import MetricInfo
-from metrics.errors import FULL_INSTALLATION
+from metrics.errors import FULL_INSTALL_COMMAND
 from metrics.runtime.availability import HasOptionalPart, is_torch_installed
 
 
@@ -51,7 +51,7 @@ def explain_missing_models(
 
     whole = [name for name in covered if name in skipped]
     parts = [f"the {omitted[name]} of {name}" for name in covered if name not in skipped]
-    commands = [] if has_torch else [FULL_INSTALLATION]
+    commands = [] if has_torch else [FULL_INSTALL_COMMAND]
     if to_fetch := _choose_fetch_arguments(downloads):
         commands.append(fetch_command(to_fetch, weights_dir))
     cause = "pretrained weights are missing" if has_torch else "the light installation has no torch"

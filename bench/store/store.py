@@ -41,7 +41,7 @@ from bench.store.records import Record, read_record, with_finished_scores, write
 from bench.store.run_info import RunInfo, read_info, write_info
 from generators.api import Frames, InitialChunk
 from metrics.decoding import read_frames
-from metrics.decoding.sources import written_path
+from metrics.decoding.sources import find_existing_spelling
 from metrics.errors import VideoError
 
 START_FORMAT = 1
@@ -379,7 +379,7 @@ def open_store(location: str, records: bool = True) -> Store:
     """
     if "://" in location:
         return Store(location, ObjectStorage(location, records))
-    folder = written_path(Path(location))
+    folder = find_existing_spelling(Path(location))
     return Store(folder, EarlierScores(folder) if holds_earlier_scores(folder) else None)
 
 

@@ -17,7 +17,7 @@ from generators.api import Frames
 from generators.mini.faults import change_background, splice_clips
 from generators.mini.grammar import Scene, random_scene
 from generators.mini.renderer import FPS, Clip
-from metrics.continuity.scuts import LOOK_AROUND, MIN_SCENE_LEN, SceneCuts
+from metrics.continuity.scuts import DETECTOR_WINDOW_WIDTH, MIN_SCENE_LEN, SceneCuts
 
 CUT_FRAMES = 96
 """Frames of a video: room for five scenes of the detector's shortest length."""
@@ -62,7 +62,7 @@ def cut_table(rows: pd.DataFrame) -> pd.DataFrame:
 
 def random_cuts(rng: np.random.Generator, count: int) -> tuple[int, ...]:
     """Returns cuts in random places, no scene shorter than the detector's documented minimum, ascending."""
-    spare = CUT_FRAMES - (count + 1) * MIN_SCENE_LEN - LOOK_AROUND
+    spare = CUT_FRAMES - (count + 1) * MIN_SCENE_LEN - DETECTOR_WINDOW_WIDTH
     extra = np.sort(rng.integers(0, spare + 1, count))
     return tuple(int(cut) for cut in extra + MIN_SCENE_LEN * np.arange(1, count + 1))
 

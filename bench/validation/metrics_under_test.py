@@ -19,7 +19,7 @@ from generators.weights import find_weights, resolve_weights, weights_table
 from metrics.aggregation.drift import DRIFTS
 from metrics.alignment.clip import ClipScore
 from metrics.api import Metric, Score, mean_or_none
-from metrics.appearance.color_drift import ColourDrift
+from metrics.appearance.color_drift import ColorDrift
 from metrics.appearance.exposure import Exposure
 from metrics.continuity.repetition import Repetition, SinkCollapse
 from metrics.continuity.scuts import SceneCuts
@@ -146,7 +146,7 @@ def instruments(network: bool = False) -> dict[str, Metric]:
         "flickering": Flickering(),
         "collapse": SinkCollapse(),
         "repetition": Repetition(),
-        "colours": ColourDrift(),
+        "colours": ColorDrift(),
         "clip": ClipScore(weights=clip),
         "background": BackgroundConsistency(weights=clip),
         "background_long": BackgroundConsistencyLong(weights=clip),

@@ -26,7 +26,7 @@ from bench.analysis.temporal.single_video import SUBJECT_WEIGHTS
 from bench.analysis.temporal.subject_change import SUBJECT, final_distance
 from bench.validation.markdown import markdown_table
 from generators.weights import resolve_weights
-from metrics.appearance.directional_change import one_way
+from metrics.appearance.directional_change import directional_change
 from metrics.decoding import VideoReader
 from metrics.features.networks import DinoFeatures
 
@@ -62,7 +62,7 @@ def measure_video(indices: NDArray[np.int64], features: NDArray[np.float32]) -> 
     """Return the statistics of the current rule (`distance`) and of the rule of release 0.2.0 for one video."""
     directions = features / np.linalg.norm(features, axis=1, keepdims=True)
     similarity = interpolate_series((directions[1:] @ directions[0]).tolist(), indices.tolist())
-    progress = interpolate_series(one_way(directions)[1:].tolist(), indices.tolist())
+    progress = interpolate_series(directional_change(directions)[1:].tolist(), indices.tolist())
     earlier_findings = list(find_one_way_change({SUBJECT: {"one_way": progress}}, jumps=()))
     return {
         "distance": final_distance(np.array(similarity)),

@@ -6,7 +6,15 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import pairwise
 
-from metrics.aggregation.drift import DRIFTS, ENDS_SECONDS, PREFIXES, VDE_CHUNKS, WindowValue, theil_sen, window_value
+from metrics.aggregation.drift import (
+    DRIFTS,
+    END_SECONDS,
+    PREFIX_LENGTHS,
+    VDE_CHUNKS,
+    WindowValue,
+    theil_sen,
+    window_value,
+)
 from metrics.api import Metric, Series
 
 start_end_15 = DRIFTS["start_end_15"].read
@@ -61,13 +69,13 @@ def sliding(metric: Metric, series: Series, num_frames: int, width: int, step: i
     return [_score_range(metric, series, start, start + width) for start in range(0, num_frames - width + 1, step)]
 
 
-def prefixes(metric: Metric, series: Series, num_frames: int, stops: Sequence[int] = PREFIXES) -> list[Point]:
+def prefixes(metric: Metric, series: Series, num_frames: int, stops: Sequence[int] = PREFIX_LENGTHS) -> list[Point]:
     """Return the score of the first `stop` frames, for every stop within the video."""
     return [_score_range(metric, series, 0, stop) for stop in stops if stop <= num_frames]
 
 
 def first_against_last(
-    metric: Metric, series: Series, num_frames: int, fps: float, seconds: float = ENDS_SECONDS
+    metric: Metric, series: Series, num_frames: int, fps: float, seconds: float = END_SECONDS
 ) -> Ends | None:
     """Return the scores of the first and the last seconds, or None if the two would overlap."""
     width = round(seconds * fps)

@@ -10,7 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from metrics.aggregation.totals import Formula, Total, totals
-from metrics.continuity.repetition import LEAST_DISTANCE
+from metrics.continuity.repetition import MIN_DISTANCE
 from metrics.registry import GROUPS
 from metrics.vbench.totals import LONG, QUALITY, SEMANTIC, weighted
 
@@ -86,6 +86,6 @@ def slope(values: NDArray[np.float64], fps: float) -> float:
 def largest_fall(distances: Sequence[float]) -> tuple[float, int]:
     """Return the largest drop below the running maximum, in percent of the overall maximum, and its index."""
     values = np.asarray(distances, dtype=np.float64)
-    falls = (np.maximum.accumulate(values) - values) / max(values.max(), LEAST_DISTANCE)
+    falls = (np.maximum.accumulate(values) - values) / max(values.max(), MIN_DISTANCE)
     index = int(falls.argmax())
     return 100 * float(falls[index]), index

@@ -12,8 +12,8 @@ from metrics.decoding.prefetch import read_ahead
 from metrics.errors import WeightsError
 from metrics.flow.api import FlowStream
 from metrics.flow.estimators import load_estimator
-from metrics.registry import chosen_metrics
-from metrics.runtime.weights import sha256_of
+from metrics.registry import resolve_metrics
+from metrics.runtime.weights import file_sha256
 
 Prepared = Mapping[Any, Future[Any]]
 Submit = Callable[..., Future[Any]]
@@ -35,7 +35,7 @@ class PtlFlow:
     def __init__(self, name: str, checkpoint: str, device: str) -> None:
         self._estimator = load_estimator(f"ptlflow:{name}", checkpoint, device)
         self.device = device
-        self.weights_sha256 = sha256_of(Path(checkpoint))
+        self.weights_sha256 = file_sha256(Path(checkpoint))
 
     def stream(self) -> FlowStream:
         return self._estimator.stream()
@@ -44,7 +44,7 @@ class PtlFlow:
 def metrics_by_name(metrics: Sequence[str | Metric]) -> dict[str, Metric]:
     """Return metric objects by name, in the given order."""
     found = {}
-    for name, metric in chosen_metrics(metrics).items():
+    for name, metric in resolve_metrics(metrics).items():
         if isinstance(metric, WeightsError):
             raise metric
         found[name] = metric

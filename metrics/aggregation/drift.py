@@ -29,41 +29,41 @@ from metrics.api import Metric, Series
 
 __all__ = [
     "DRIFTS",
-    "ENDS_SECONDS",
-    "END_SHARE",
-    "MOST_POINTS",
-    "PREFIXES",
+    "END_FRACTION",
+    "END_SECONDS",
+    "MAX_SLOPE_POINTS",
+    "PREFIX_LENGTHS",
     "SEGMENT_SECONDS",
     "VDE_CHUNKS",
     "WINDOW_SECONDS",
     "DriftDefinition",
     "WindowValue",
+    "bind_window",
+    "edge_length",
     "first_and_last_5s",
     "frames_of_5s",
-    "portion",
     "segment_starts",
     "slope_10s",
     "theil_sen",
     "vde",
     "vde_even",
     "why_undefined",
-    "window_of",
     "window_value",
 ]
 
-PREFIXES = (120, 140, 160, 180, 200, 220, 240)
+PREFIX_LENGTHS = (120, 140, 160, 180, 200, 220, 240)
 """Frames of the growing prefixes. Source: StreamingT2V (arXiv:2403.14773 v2), stability curves, and its table's 240."""
 
-MOST_POINTS = 1000
+MAX_SLOPE_POINTS = 1000
 """Largest number of points that a slope is fitted to: memory grows with its square."""
 
 WindowValue = Callable[[int, int], float | None]
 """Value of a quantity on frames start <= i < stop of one video, None where it is undefined there."""
 
-END_SHARE = 0.15
+END_FRACTION = 0.15
 """Share of the frames at either end. Source: FramePack (arXiv:2504.12626), equation 7."""
 
-ENDS_SECONDS = 5.0
+END_SECONDS = 5.0
 """Length of either end. Source: Rolling Forcing (arXiv:2509.25161), tables 1 and 2."""
 
 WINDOW_SECONDS = 2.0
@@ -107,7 +107,7 @@ def window_value(metric: Metric, series: Series, start: int, stop: int) -> float
 
 
 @lru_cache(maxsize=4)  # one length after the other, thousands of times
-def _pairs(points: int) -> tuple[NDArray[np.int64], NDArray[np.int64]]:
+def _pair_indices(points: int) -> tuple[NDArray[np.int64], NDArray[np.int64]]:
     """Returns both places of every pair of points."""
     first, second = np.triu_indices(points, k=1)
     return first, second
@@ -117,7 +117,7 @@ def theil_sen(x: Sequence[float], y: Sequence[float]) -> float | None:
     """Returns the median of the slopes between all pairs of points, None where no two points differ in x.
 
     One outlier, such as a single exploded pair, does not move it; up to 29 % of the points may be arbitrary. Of more
-    than `MOST_POINTS` points only every second, third, ... is taken: all pairs of an hour's would fill the memory.
+    than `MAX_SLOPE_POINTS` points only every second, third, ... is taken: all pairs of an hour's would fill the memory.
 
     Example:
         >>> theil_sen([0, 1, 2, 3], [0.0, 2.0, 400.0, 6.0])
@@ -125,9 +125,9 @@ def theil_sen(x: Sequence[float], y: Sequence[float]) -> float | None:
 
     Source: Sen, Estimates of the regression coefficient based on Kendall's tau, J. Am. Stat. Assoc. 63 (1968).
     """
-    every = -(-len(x) // MOST_POINTS) or 1
+    every = -(-len(x) // MAX_SLOPE_POINTS) or 1
     xs, ys = np.asarray(x[::every], dtype=np.float64), np.asarray(y[::every], dtype=np.float64)
-    i, j = _pairs(len(xs))
+    i, j = _pair_indices(len(xs))
     distinct = xs[i] != xs[j]
     if not distinct.any():
         return None
@@ -149,19 +149,19 @@ def why_undefined(definition: DriftDefinition, num_frames: int, fps: float) -> s
     return "the metric has no value on a stretch that it compares, or is 0 on the first one"
 
 
-def window_of(metric: Metric, series: Series) -> WindowValue:
+def bind_window(metric: Metric, series: Series) -> WindowValue:
     """Returns a function of (start, stop) that gives the metric's value on these frames of a video."""
     return lambda start, stop: window_value(metric, series, start, stop)
 
 
-def portion(num_frames: int) -> int:
+def edge_length(num_frames: int) -> int:
     """Returns how many frames are 15 % of a video: rounded down, at least one."""
-    return max(1, int(END_SHARE * num_frames))
+    return max(1, int(END_FRACTION * num_frames))
 
 
 def frames_of_5s(num_frames: int, fps: float) -> int | None:
     """Returns how many frames are 5 s of a video, None where it is shorter or states no frame rate."""
-    width = round(ENDS_SECONDS * fps)
+    width = round(END_SECONDS * fps)
     return width if 1 <= width <= num_frames and num_frames >= 2 else None
 
 
@@ -229,7 +229,7 @@ def segment_starts(num_frames: int, fps: float, seconds: float = SEGMENT_SECONDS
     return list(range(0, num_frames, max(1, round(seconds * fps)))) if fps else []
 
 
-def _reduced(
+def _make_drift_reader(
     stretches: Callable[[int, float], list[tuple[int, int]]], reduce: Callable[[Sequence[float]], float]
 ) -> Callable[[WindowValue, int, float], float | None]:
     """Returns the drift that is reduced from the values on some stretches; None where one of them is undefined.
@@ -249,7 +249,7 @@ def _reduced(
 
 
 def _ends_of_15_percent(num_frames: int, fps: float) -> list[tuple[int, int]]:
-    width = portion(num_frames)
+    width = edge_length(num_frames)
     return [(0, width), (num_frames - width, num_frames)] if num_frames > 1 else []
 
 
@@ -269,23 +269,23 @@ def _windows_of_2s(num_frames: int, fps: float) -> list[tuple[int, int]]:
     return [(start, start + width) for start in range(0, num_frames - width + 1, width)] if width else []
 
 
-def _tenths(num_frames: int, fps: float) -> list[tuple[int, int]]:
+def _vde_windows(num_frames: int, fps: float) -> list[tuple[int, int]]:
     width = num_frames // VDE_CHUNKS
     return [(i * width, (i + 1) * width) for i in range(VDE_CHUNKS)] if width else []
 
 
-def _halves_apart(values: Sequence[float]) -> float:
+def _difference_of_halves(values: Sequence[float]) -> float:
     """Returns the distance between the means of the first and of the second half."""
     half = len(values) // 2
     return abs(float(np.mean(values[half:]) - np.mean(values[:half])))
 
 
-def _spread(values: Sequence[float], lost: Literal[0, 1] = 0) -> float:
+def _standard_deviation(values: Sequence[float], lost: Literal[0, 1] = 0) -> float:
     """Returns the standard deviation with n - lost in the denominator."""
     return float(np.std(values, ddof=lost)) if len(values) > 1 else inf
 
 
-_DIP = "A dip in the middle, and a video that is constantly bad."
+_MISSES_DIP = "A dip in the middle, and a video that is constantly bad."
 
 DRIFTS: Mapping[str, DriftDefinition] = MappingProxyType(
     {
@@ -295,17 +295,17 @@ DRIFTS: Mapping[str, DriftDefinition] = MappingProxyType(
                 "start_end_15",
                 "first 15 % against last 15 %",
                 "lower",
-                _DIP,
+                _MISSES_DIP,
                 "FramePack (arXiv:2504.12626), equation 7; HeliosBench (`eval/5`) uses the same frames.",
-                _reduced(_ends_of_15_percent, _halves_apart),
+                _make_drift_reader(_ends_of_15_percent, _difference_of_halves),
             ),
             DriftDefinition(
                 "first_last_5s",
                 "first 5 s against last 5 s",
                 "lower",
-                _DIP + " Ends overlap in videos under 10 s.",
+                _MISSES_DIP + " Ends overlap in videos under 10 s.",
                 "Rolling Forcing (arXiv:2509.25161), tables 1 and 2; whether it is absolute per video is not said.",
-                _reduced(_ends_of_5s, _halves_apart),
+                _make_drift_reader(_ends_of_5s, _difference_of_halves),
                 in_seconds=True,
             ),
             DriftDefinition(
@@ -314,7 +314,7 @@ DRIFTS: Mapping[str, DriftDefinition] = MappingProxyType(
                 "lower",
                 "Direction and order: a steady fall and random wobble score alike.",
                 "Reward Forcing (arXiv:2512.04678), section 4; n or n - 1 is not said.",
-                _reduced(_windows_of_2s, _spread),
+                _make_drift_reader(_windows_of_2s, _standard_deviation),
                 in_seconds=True,
             ),
             DriftDefinition(
@@ -323,7 +323,7 @@ DRIFTS: Mapping[str, DriftDefinition] = MappingProxyType(
                 "lower",
                 "Direction and order: a steady fall and random wobble score alike.",
                 "Reward Forcing (arXiv:2512.04678), section 4, with n - 1.",
-                _reduced(_windows_of_2s, lambda values: _spread(values, 1)),
+                _make_drift_reader(_windows_of_2s, lambda values: _standard_deviation(values, 1)),
                 in_seconds=True,
             ),
             DriftDefinition(
@@ -333,7 +333,7 @@ DRIFTS: Mapping[str, DriftDefinition] = MappingProxyType(
                 "Late damage: the second of ten chunks weighs nine times the last one, so early damage is what it "
                 "punishes and a late collapse is nearly free. Not normalised: more chunks, larger number.",
                 "LV-Bench in alibaba-damo-academy/Inferix, `LV-Bench/vde.py`, linear weights.",
-                _reduced(_tenths, vde),
+                _make_drift_reader(_vde_windows, vde),
             ),
             DriftDefinition(
                 "vde_log",
@@ -341,7 +341,7 @@ DRIFTS: Mapping[str, DriftDefinition] = MappingProxyType(
                 "lower",
                 "The last chunk altogether: its weight is ln 1 = 0.",
                 "LV-Bench in alibaba-damo-academy/Inferix, `LV-Bench/vde.py`, logarithmic weights.",
-                _reduced(_tenths, lambda scores: vde(scores, "log")),
+                _make_drift_reader(_vde_windows, lambda scores: vde(scores, "log")),
             ),
             DriftDefinition(
                 "vde_even",
@@ -349,15 +349,15 @@ DRIFTS: Mapping[str, DriftDefinition] = MappingProxyType(
                 "lower",
                 "When the damage happens; and all of it where the first chunk is already bad.",
                 "Ours: the published error with even weights, divided by their sum.",
-                _reduced(_tenths, vde_even),
+                _make_drift_reader(_vde_windows, vde_even),
             ),
             DriftDefinition(
                 "helios_8_frames",
                 "HeliosBench's eight frames at either end",
                 "lower",
-                _DIP + " Eight frames an end, so flicker shows as drift.",
+                _MISSES_DIP + " Eight frames an end, so flicker shows as drift.",
                 "HeliosBench in PKU-YuanGroup/Helios, `eval/utils/utils.py:190-248`.",
-                _reduced(_helios_frames, _halves_apart),
+                _make_drift_reader(_helios_frames, _difference_of_halves),
             ),
             DriftDefinition(
                 "slope_10s",

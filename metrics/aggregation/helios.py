@@ -37,7 +37,7 @@ def eight_frames_at_both_ends(num_frames: int) -> tuple[list[int], list[int]]:
     return first, last
 
 
-def _falling(first: float, step: float) -> tuple[float, ...]:
+def _descending_thresholds(first: float, step: float) -> tuple[float, ...]:
     """Returns nine thresholds from the first one down; a negative step goes up."""
     return tuple(round(first - step * i, 2) for i in range(9))
 
@@ -45,14 +45,14 @@ def _falling(first: float, step: float) -> tuple[float, ...]:
 THRESHOLDS: Mapping[str, tuple[float, ...]] = MappingProxyType(
     {
         "aesthetic": (0.70, 0.65, 0.60, 0.55, 0.50, 0.45, 0.40, 0.45, 0.40),  # the repeats are theirs: 3, 2 never occur
-        "motion_amplitude": _falling(0.45, 0.05),
-        "motion_smoothness": _falling(0.99, 0.01),
-        "semantic": _falling(0.30, 0.01),
+        "motion_amplitude": _descending_thresholds(0.45, 0.05),
+        "motion_smoothness": _descending_thresholds(0.99, 0.01),
+        "semantic": _descending_thresholds(0.30, 0.01),
         "naturalness": (0.65, 0.60, 0.55, 0.50, 0.45, 0.40, 0.30, 0.25, 0.20),
-        "drifting_aesthetic": _falling(0.01, -0.01),
-        "drifting_motion_smoothness": _falling(0.01, -0.01),
-        "drifting_semantic": _falling(0.01, -0.01),
-        "drifting_naturalness": _falling(0.06, -0.02),
+        "drifting_aesthetic": _descending_thresholds(0.01, -0.01),
+        "drifting_motion_smoothness": _descending_thresholds(0.01, -0.01),
+        "drifting_semantic": _descending_thresholds(0.01, -0.01),
+        "drifting_naturalness": _descending_thresholds(0.06, -0.02),
     }
 )
 """What earns 10, 9 … 2 in long videos. Source: PKU-YuanGroup/Helios, `eval/9_merge_all_scores.py`."""

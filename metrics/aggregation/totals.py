@@ -41,11 +41,11 @@ class Formula:
 
     def of(self, columns: Mapping[str, float]) -> float:
         """Returns the total of columns that are all there."""
-        terms = (weight * self._stretched(name, columns[name]) for name, weight in self.weights.items())
+        terms = (weight * self._rescale(name, columns[name]) for name, weight in self.weights.items())
         total = math.fsum(terms) / (math.fsum(self.weights.values()) if self.divisor is None else self.divisor)
         return total if self.steps is None else min(max(math.ceil(total), self.steps[0]), self.steps[1])
 
-    def _stretched(self, name: str, value: float) -> float:
+    def _rescale(self, name: str, value: float) -> float:
         if name not in self.ranges:
             return value
         low, high = self.ranges[name]

@@ -14,16 +14,16 @@ from typing import Any, TypeVar
 import numpy as np
 from numpy.typing import NDArray
 
-from metrics.api import ChangingText, Part, Score, mean_or_none, metric
+from metrics.api import Part, PromptSchedule, Score, mean_or_none, metric
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, listed
 from metrics.features.clip import ClipFeatures, ClipSettings
 from metrics.per_frame import SeriesMean
 
-__all__ = ["NO_DIRECTION", "ClipScore", "Float", "unit"]
+__all__ = ["ZERO_NORM_REASON", "ClipScore", "FloatT", "l2_normalize"]
 
-Float = TypeVar("Float", bound=np.floating[Any])
+FloatT = TypeVar("Float", bound=np.floating[Any])
 
-NO_DIRECTION = "some features have length zero, and with it no direction to compare"
+ZERO_NORM_REASON = "some features have length zero, and with it no direction to compare"
 """Reason of an undefined cosine."""
 
 
@@ -56,7 +56,7 @@ class ClipScore(ClipSettings, SeriesMean, FeatureReader):
 
     preprocess: str = ""
     column = "cosine"
-    undefined = NO_DIRECTION
+    undefined = ZERO_NORM_REASON
 
     def __post_init__(self) -> None:
         self._feature()  # raises SettingError for an unknown setting
@@ -87,8 +87,8 @@ class ClipScore(ClipSettings, SeriesMean, FeatureReader):
             parts["max_tokens"] = int(features["max_tokens"][0])
         if not video.prompt.strip():
             return Score(None, parts, {"cosine": []}, "the CLIP score compares frames with a prompt, and there is none")
-        image, text = unit(features["image"]), unit(features["text"])
-        if isinstance(video.prompt, ChangingText):  # each frame is compared with its own text
+        image, text = l2_normalize(features["image"]), l2_normalize(features["text"])
+        if isinstance(video.prompt, PromptSchedule):  # each frame is compared with its own text
             parts["texts"] = len(text)
             cosine = (image * text[video.prompt.active_text_index(len(image))]).sum(axis=-1)
         else:
@@ -99,7 +99,7 @@ class ClipScore(ClipSettings, SeriesMean, FeatureReader):
         return self.scored(cosine, parts)
 
 
-def unit(features: NDArray[Float]) -> NDArray[Float]:
+def l2_normalize(features: NDArray[FloatT]) -> NDArray[FloatT]:
     """Returns the features scaled to length one, along the last axis; NaN where they have no length.
 
     Example:
@@ -109,5 +109,5 @@ def unit(features: NDArray[Float]) -> NDArray[Float]:
     length = np.linalg.norm(features, axis=-1, keepdims=True)
     length[length == 0] = np.nan
     with np.errstate(invalid="ignore"):
-        scaled: NDArray[Float] = features / length
+        scaled: NDArray[FloatT] = features / length
     return scaled

@@ -13,36 +13,36 @@ from __future__ import annotations
 import numpy as np
 from numpy.typing import NDArray
 
-ROUNDING = np.float32(1 / 6)
+ROUNDING_VARIANCE = np.float32(1 / 6)
 """Variance of the difference of two grey levels that were rounded."""
 
-ROUNDS = 4
+REWEIGHTING_ROUNDS = 4
 """How often places are weighted anew."""
 
-BLOCK = 256
+FRAMES_PER_BLOCK = 256
 """Frames whose errors are summed at once, so that the memory does not grow with the video."""
 
-Float = NDArray[np.float32]
+FloatArray = NDArray[np.float32]
 
 
-def colour_course(thumbnails: NDArray[np.uint8]) -> NDArray[np.float64]:
+def color_trajectory(thumbnails: NDArray[np.uint8]) -> NDArray[np.float64]:
     """Returns the mean colour of the first frame, and what it becomes by changes that all places share, [T, 3], 0..1.
 
     From one frame to the next, a shift and a zoom explain what the camera does (least squares on the gradients). Of the
     rest, a place counts the less, the more it usually changes, and the less again where it changes more than that.
     """
     noise = np.ones(thumbnails.shape[1:], np.float32).reshape(-1, 3)
-    starts = range(0, len(thumbnails) - 1, BLOCK)
-    steps: list[Float] = []
-    for _ in range(ROUNDS if starts else 0):
-        found = [_steps(thumbnails[at : at + BLOCK + 1], noise) for at in starts]
+    starts = range(0, len(thumbnails) - 1, FRAMES_PER_BLOCK)
+    steps: list[FloatArray] = []
+    for _ in range(REWEIGHTING_ROUNDS if starts else 0):
+        found = [_estimate_color_steps(thumbnails[at : at + FRAMES_PER_BLOCK + 1], noise) for at in starts]
         steps = [step for block, _ in found for step in block]
-        noise = np.sum([squares for _, squares in found], axis=0) / (len(thumbnails) - 1) + ROUNDING
+        noise = np.sum([squares for _, squares in found], axis=0) / (len(thumbnails) - 1) + ROUNDING_VARIANCE
     course: NDArray[np.float64] = np.cumsum([thumbnails[0].mean(axis=(0, 1)), *steps], axis=0) / 255
     return course
 
 
-def _steps(thumbnails: NDArray[np.uint8], noise: Float) -> tuple[Float, Float]:
+def _estimate_color_steps(thumbnails: NDArray[np.uint8], noise: FloatArray) -> tuple[FloatArray, FloatArray]:
     """Returns the change of colour from frame to frame [T - 1, 3], and the summed squared errors of places [P, 3]."""
     frames = thumbnails.astype(np.float32)
     change = np.diff(frames, axis=0)
@@ -51,18 +51,20 @@ def _steps(thumbnails: NDArray[np.uint8], noise: Float) -> tuple[Float, Float]:
     zoom = y[:, None, None] * down + x[:, None] * right
     motion = np.stack([down, right, zoom], axis=-1).reshape(len(change), -1, 3, 3)
     change = change.reshape(len(change), -1, 3)
-    _, errors = _fit(change, motion, np.reciprocal(noise)[None])
-    steps, errors = _fit(change, motion, np.reciprocal(noise + errors**2))
+    _, errors = _fit_offset_and_motion(change, motion, np.reciprocal(noise)[None])
+    steps, errors = _fit_offset_and_motion(change, motion, np.reciprocal(noise + errors**2))
     return steps, (errors**2).sum(axis=0)
 
 
-def _fit(change: Float, motion: Float, weights: Float) -> tuple[Float, Float]:
+def _fit_offset_and_motion(
+    change: FloatArray, motion: FloatArray, weights: FloatArray
+) -> tuple[FloatArray, FloatArray]:
     """Returns the offsets [T, 3] and errors [T, P, 3] of a weighted least-squares fit: offset + motion · speed.
 
     `motion` is what each kind of motion does to a place, [T, P, 3, K].
     """
     # NumPy is slow at broadcasting and summing along axes of length 3. `stack` and `einsum` give the same bits faster.
-    shares: Float = weights / np.einsum("tpc->tc", weights)[:, None]
+    shares: FloatArray = weights / np.einsum("tpc->tc", weights)[:, None]
     level = np.einsum("tpc->tc", shares * change)
     slopes = np.einsum("tpck->tck", np.stack([shares] * motion.shape[-1], axis=-1) * motion)
     change, motion = change - level[:, None], motion - slopes[:, None]

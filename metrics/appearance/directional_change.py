@@ -15,25 +15,25 @@ from __future__ import annotations
 import numpy as np
 from numpy.typing import NDArray
 
-from metrics.aggregation.drift import portion
+from metrics.aggregation.drift import edge_length
 
-SHADES = 6
+BINS_PER_CHANNEL = 6
 """Shades of each channel that a palette tells apart."""
 
-SOFTNESS = 0.8
+BIN_SIGMA = 0.8
 """Standard deviation, in shades, with which a colour counts for its neighbours, too: so it changes without steps."""
 
-BLOCK = 256
+FRAMES_PER_BLOCK = 256
 """Frames at a time, so that the memory for shades does not grow with the video."""
 
 
-def one_way(features: NDArray[np.floating]) -> NDArray[np.float64]:
+def directional_change(features: NDArray[np.floating]) -> NDArray[np.float64]:
     """Returns how far each frame [T, D] has gone from the mean of the first 15 % of the frames to that of the last.
 
     The unit is the root mean square distance of all frames from their mean, which is 0 here: the variance of the result
     is the share of all change that lies on this way.
     """
-    ends = portion(len(features))
+    ends = edge_length(len(features))
     way = features[-ends:].mean(axis=0) - features[:ends].mean(axis=0)
     from_mean = features - features.mean(axis=0)
     spread = np.sqrt(np.square(from_mean).sum(axis=1).mean())
@@ -42,14 +42,19 @@ def one_way(features: NDArray[np.floating]) -> NDArray[np.float64]:
     return gone / length if length else gone
 
 
-def palettes(thumbnails: NDArray[np.uint8]) -> NDArray[np.float32]:
+def soft_color_histograms(thumbnails: NDArray[np.uint8]) -> NDArray[np.float32]:
     """Returns the square root of how much of each frame has which colour, wherever it is, [T, SHADES ** 3]."""
-    return np.concatenate([_palettes(thumbnails[at : at + BLOCK]) for at in range(0, len(thumbnails), BLOCK)])
+    return np.concatenate(
+        [
+            _block_histograms(thumbnails[at : at + FRAMES_PER_BLOCK])
+            for at in range(0, len(thumbnails), FRAMES_PER_BLOCK)
+        ]
+    )
 
 
-def _palettes(thumbnails: NDArray[np.uint8]) -> NDArray[np.float32]:
-    levels = np.arange(256, dtype=np.float32)[:, None] * ((SHADES - 1) / 255)
-    shades = np.exp(-np.square((levels - np.arange(SHADES, dtype=np.float32)) / SOFTNESS) / 2)
+def _block_histograms(thumbnails: NDArray[np.uint8]) -> NDArray[np.float32]:
+    levels = np.arange(256, dtype=np.float32)[:, None] * ((BINS_PER_CHANNEL - 1) / 255)
+    shades = np.exp(-np.square((levels - np.arange(BINS_PER_CHANNEL, dtype=np.float32)) / BIN_SIGMA) / 2)
     shades /= shades.sum(axis=-1, keepdims=True)
     red, green, blue = np.moveaxis(shades[thumbnails.reshape(len(thumbnails), -1, 3)], 2, 0)
     both = (red[..., :, None] * green[..., None, :]).reshape(*red.shape[:2], -1)

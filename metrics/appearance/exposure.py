@@ -18,26 +18,26 @@ from dataclasses import dataclass
 import numpy as np
 from numpy.typing import NDArray
 
-from metrics.aggregation.drift import portion
-from metrics.api import AssumedRate, Part, Score, metric, row_means
-from metrics.appearance.color_trajectory import colour_course
-from metrics.appearance.directional_change import one_way, palettes
+from metrics.aggregation.drift import edge_length
+from metrics.api import AssumedFps, Part, Score, metric, row_means
+from metrics.appearance.color_trajectory import color_trajectory
+from metrics.appearance.directional_change import directional_change, soft_color_histograms
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, listed
 from metrics.features.frame_statistics import DETAIL, EXPOSURE, LUMA, FrameStatistics, frame_columns
-from metrics.per_frame import Columns, Windowed
+from metrics.per_frame import Columns, WindowedMetric
 
-__all__ = ["COLUMNS", "COUNTED", "DIGITS", "Exposure", "changes"]
+__all__ = ["FRAME_STATISTICS", "SCORED_CHANGES", "SERIES_DECIMALS", "Exposure", "start_to_end_changes"]
 
-COLUMNS = ("exposure", "thumbnail", "detail")
+FRAME_STATISTICS = ("exposure", "thumbnail", "detail")
 """Frame statistics that it reads."""
 
-COUNTED = ("luma", "saturation", "clipped")
+SCORED_CHANGES = ("luma", "saturation", "clipped")
 """Changes of which the largest is the score."""
 
-WARMTH, TINT = (1.0, 0.0, -1.0), (-0.5, 1.0, -0.5)
+WARMTH_WEIGHTS, TINT_WEIGHTS = (1.0, 0.0, -1.0), (-0.5, 1.0, -0.5)
 """Weights of R, G, B: red against blue, and green against both."""
 
-DIGITS = 5
+SERIES_DECIMALS = 5
 """Digits after the point in the series for the list of breaks: more would only make records larger."""
 
 
@@ -51,7 +51,7 @@ DIGITS = 5
     reads="fps",
 )
 @dataclass
-class Exposure(Windowed, FeatureReader):
+class Exposure(WindowedMetric, FeatureReader):
     """Drift of exposure: 100 times the largest change, first 15 % of the frames against the last, of three quantities.
 
     The quantities are mean luma, mean saturation, and the share of clipped pixels (high and low together), each 0..1.
@@ -60,51 +60,51 @@ class Exposure(Windowed, FeatureReader):
 
     Series, one value per frame: `luma`, `saturation`, `clipped_high`, `clipped_low`, `contrast`; and, for the list of
     breaks alone, `brightness`, `warmth` (red minus blue) and `tint` (green minus the mean of both) of the
-    `colour_course`, `mean_warmth` and `mean_tint` of the whole picture, `edge_width` in pixels, `noise` in grey levels,
+    `color_trajectory`, `mean_warmth` and `mean_tint` of the whole picture, `edge_width` in pixels, `noise` in grey levels,
     and `palette`, how far the colours have gone from the first to the last (`metrics.appearance.directional_change`).
 
     Source: ours; ends as FramePack (arXiv:2504.12626), equation 7.
     """
 
     def features(self) -> tuple[Feature, ...]:
-        return tuple(map(FrameStatistics, COLUMNS))
+        return tuple(map(FrameStatistics, FRAME_STATISTICS))
 
     def windows(self, series: Columns, start: int, stop: int) -> NDArray[np.float64]:
         if stop - start < 2:
             return np.full(len(series["luma"]), np.nan)
-        change = changes({name: series[name][:, start:stop] for name in EXPOSURE})
-        largest: NDArray[np.float64] = np.max(np.abs([change[name] for name in COUNTED]), axis=0)
+        change = start_to_end_changes({name: series[name][:, start:stop] for name in EXPOSURE})
+        largest: NDArray[np.float64] = np.max(np.abs([change[name] for name in SCORED_CHANGES]), axis=0)
         return 100 * largest
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
-        frame = frame_columns(tables, *COLUMNS)
+        frame = frame_columns(tables, *FRAME_STATISTICS)
         columns = frame["exposure"]
         series = {name: listed(columns[:, i]) for i, name in enumerate(EXPOSURE)}
-        course, mean = colour_course(frame["thumbnail"]), frame["thumbnail"].mean(axis=(1, 2)) / 255
+        course, mean = color_trajectory(frame["thumbnail"]), frame["thumbnail"].mean(axis=(1, 2)) / 255
         for_breaks = {
             "brightness": course @ LUMA,
-            "warmth": course @ WARMTH,
-            "tint": course @ TINT,
-            "mean_warmth": mean @ WARMTH,
-            "mean_tint": mean @ TINT,
+            "warmth": course @ WARMTH_WEIGHTS,
+            "tint": course @ TINT_WEIGHTS,
+            "mean_warmth": mean @ WARMTH_WEIGHTS,
+            "mean_tint": mean @ TINT_WEIGHTS,
             **dict(zip(DETAIL, frame["detail"].T, strict=True)),
-            "palette": one_way(palettes(frame["thumbnail"])),
+            "palette": directional_change(soft_color_histograms(frame["thumbnail"])),
         }
-        series |= {name: listed(values.round(DIGITS)) for name, values in for_breaks.items()}
+        series |= {name: listed(values.round(SERIES_DECIMALS)) for name, values in for_breaks.items()}
         if len(columns) < 2:
             return Score(None, {}, series, "exposure drift compares both ends of a video and needs two frames")
         value = self.window(series, 0, video.num_frames)
-        change = changes({name: columns[None, :, i] for i, name in enumerate(EXPOSURE)})
+        change = start_to_end_changes({name: columns[None, :, i] for i, name in enumerate(EXPOSURE)})
         parts: dict[str, Part] = {f"{name}_change": float(amount[0]) for name, amount in change.items()}
-        known, seconds = not isinstance(video.fps, AssumedRate), np.arange(len(columns)) / video.fps
+        known, seconds = not isinstance(video.fps, AssumedFps), np.arange(len(columns)) / video.fps
         for i, name in enumerate(EXPOSURE):
             slope = float(np.polynomial.polynomial.polyfit(seconds, columns[:, i], 1)[1])
             parts[f"{name}_per_10s"] = 10 * slope if known else None
-        return Score(value, parts | {"frames_per_end": portion(video.num_frames)}, series)
+        return Score(value, parts | {"frames_per_end": edge_length(video.num_frames)}, series)
 
 
-def changes(columns: Columns) -> dict[str, NDArray[np.float64]]:
+def start_to_end_changes(columns: Columns) -> dict[str, NDArray[np.float64]]:
     """Returns the mean of the last 15 % minus that of the first 15 %, by name; "clipped" is high and low together."""
-    width = portion(columns["luma"].shape[1])
+    width = edge_length(columns["luma"].shape[1])
     change = {name: row_means(v[:, -width:]) - row_means(v[:, :width]) for name, v in columns.items()}
     return change | {"clipped": change["clipped_high"] + change["clipped_low"]}

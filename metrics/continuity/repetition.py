@@ -20,12 +20,12 @@ from metrics.api import Part, Score, Series, metric
 from metrics.errors import SettingError
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, listed
 from metrics.features.frame_statistics import ANCHORS, THUMBNAIL, FrameStatistics, frame_columns
-from metrics.per_frame import Columns, Windowed
+from metrics.per_frame import Columns, WindowedMetric
 
 __all__ = [
-    "LEAST_DISTANCE",
-    "SHORTEST_LAG",
-    "Repeat",
+    "MIN_DISTANCE",
+    "MIN_LAG",
+    "NoRepeatResult",
     "Repetition",
     "SinkCollapse",
     "lag_distances",
@@ -33,13 +33,13 @@ __all__ = [
     "norepeat",
 ]
 
-LEAST_DISTANCE = 1.0
+MIN_DISTANCE = 1.0
 """Smallest distance that a fall is divided by, in grey levels: coding alone changes a frozen video by less."""
 
-SHORTEST_LAG = 16
+MIN_LAG = 16
 """Shortest lag that counts as a repetition, in frames: quicker ones are flicker."""
 
-_BLOCK = 512
+_FRAMES_PER_BLOCK = 512
 """Frames whose distances to as many others are computed at once; bounds memory."""
 
 
@@ -53,7 +53,7 @@ _BLOCK = 512
     reads="",
 )
 @dataclass
-class SinkCollapse(Windowed, FeatureReader):
+class SinkCollapse(WindowedMetric, FeatureReader):
     """Sink collapse: by how much a video falls back towards its first frames, in percent.
 
     The distance of a frame to the first ones is the mean root mean square difference; the score is its largest fall
@@ -82,7 +82,7 @@ class SinkCollapse(Windowed, FeatureReader):
         if distances.shape[1] < 2:
             return np.full(len(distances), np.nan)
         falls = np.maximum.accumulate(distances, axis=1) - distances
-        largest: NDArray[np.float64] = (falls / np.maximum(distances.max(axis=1)[:, None], LEAST_DISTANCE)).max(axis=1)
+        largest: NDArray[np.float64] = (falls / np.maximum(distances.max(axis=1)[:, None], MIN_DISTANCE)).max(axis=1)
         return 100 * largest
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
@@ -115,7 +115,7 @@ class Repetition(FeatureReader):
 
     The mean difference between frames one lag apart grows with the lag while a video goes on, and falls where it comes
     back: the score is the largest share that it loses of its largest value at any shorter lag. Lags go from
-    `SHORTEST_LAG` frames (a third of a shorter video) to seven eighths of the video, on 16 x 16 thumbnails, whose
+    `MIN_LAG` frames (a third of a shorter video) to seven eighths of the video, on 16 x 16 thumbnails, whose
     differences are smaller than those of whole frames. What never comes near itself scores 0, and so does a frozen
     video, which never leaves (`stillness` sees it). `parts` holds the lag, the distance there and the largest at a
     shorter lag. An honest swing repeats, too: the score points at a lag to look at and ranks nothing.
@@ -161,10 +161,10 @@ def lag_distances(frames: NDArray[np.uint8]) -> NDArray[np.float64]:
     num_lags = max(0, num_frames - max(8, num_frames // 8) + 1)
     sums = np.zeros(num_frames)
     pictures = frames.reshape(num_frames, -1)
-    for top in range(0, num_frames, _BLOCK):
-        rows = pictures[top : top + _BLOCK].astype(np.float64)
-        for left in range(top, min(top + _BLOCK + num_lags, num_frames), _BLOCK):
-            distances = _rms(rows, pictures[left : left + _BLOCK].astype(np.float64))
+    for top in range(0, num_frames, _FRAMES_PER_BLOCK):
+        rows = pictures[top : top + _FRAMES_PER_BLOCK].astype(np.float64)
+        for left in range(top, min(top + _FRAMES_PER_BLOCK + num_lags, num_frames), _FRAMES_PER_BLOCK):
+            distances = _pairwise_rms(rows, pictures[left : left + _FRAMES_PER_BLOCK].astype(np.float64))
             for row, others in enumerate(distances):
                 skipped = max(0, top + row - left)  # a pair counts once, by its earlier frame
                 lag = left + skipped - (top + row)
@@ -172,7 +172,7 @@ def lag_distances(frames: NDArray[np.uint8]) -> NDArray[np.float64]:
     return sums[:num_lags] / (num_frames - np.arange(num_lags))
 
 
-def _rms(rows: NDArray[np.float64], columns: NDArray[np.float64]) -> NDArray[np.float64]:
+def _pairwise_rms(rows: NDArray[np.float64], columns: NDArray[np.float64]) -> NDArray[np.float64]:
     """Returns the root mean square difference of every row to every other, from whole numbers and so exact sums."""
     squares = np.square(rows).sum(axis=1)[:, None] + np.square(columns).sum(axis=1) - 2 * (rows @ columns.T)
     distances: NDArray[np.float64] = np.sqrt(squares / rows.shape[1])
@@ -182,21 +182,21 @@ def _rms(rows: NDArray[np.float64], columns: NDArray[np.float64]) -> NDArray[np.
 def largest_return(by_lag: Sequence[float | None], num_frames: int) -> tuple[float, int] | None:
     """Returns by how many percent frames are nearer than the farthest of a shorter lag, and at which lag they are most.
 
-    None where no lag is long enough to be a repetition. A distance below `LEAST_DISTANCE` is measured by that: a codec
+    None where no lag is long enough to be a repetition. A distance below `MIN_DISTANCE` is measured by that: a codec
     does as much to a frozen picture.
     """
-    shortest = max(1, min(SHORTEST_LAG, num_frames // 3))
+    shortest = max(1, min(MIN_LAG, num_frames // 3))
     distances = np.array([distance for distance in by_lag if distance is not None])
     if len(distances) <= shortest:
         return None
     farthest = np.maximum.accumulate(distances)
-    falls = (farthest - distances) / np.maximum(farthest, LEAST_DISTANCE)
+    falls = (farthest - distances) / np.maximum(farthest, MIN_DISTANCE)
     lag = shortest + int(falls[shortest:].argmax())
     return 100 * float(falls[lag]), lag
 
 
 @dataclass(frozen=True)
-class Repeat:
+class NoRepeatResult:
     """How far a video is from repeating its beginning.
 
     Attributes:
@@ -212,7 +212,7 @@ class Repeat:
     l2: float
 
 
-def norepeat(frames: NDArray[np.uint8], expected: int, radius: int) -> Repeat | None:
+def norepeat(frames: NDArray[np.uint8], expected: int, radius: int) -> NoRepeatResult | None:
     """Returns NoRepeat of frames [T, H, W, 3] within `radius` of a model's expected period; None if they are too few.
 
     Source: RIFLEx (arXiv:2502.15894), appendix D; search radius and scale are not stated there.
@@ -224,4 +224,4 @@ def norepeat(frames: NDArray[np.uint8], expected: int, radius: int) -> Repeat | 
     start = min(around, key=lambda frame: float(np.linalg.norm(pictures[frame] - pictures[0])))
     length = min(start, len(frames) - start)
     apart = float(np.linalg.norm(pictures[start : start + length] - pictures[:length], axis=1).mean())
-    return Repeat(start, length, apart / pictures.shape[1] ** 0.5, apart / 255)
+    return NoRepeatResult(start, length, apart / pictures.shape[1] ** 0.5, apart / 255)

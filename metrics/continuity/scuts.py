@@ -28,12 +28,12 @@ if TYPE_CHECKING:
     import numpy as np
     from numpy.typing import NDArray
 
-__all__ = ["DETECTOR_PACKAGE", "EFFECTIVE_WIDTH", "LOOK_AROUND", "MIN_SCENE_LEN", "SceneCuts"]
+__all__ = ["DETECTOR_PACKAGE", "DETECTOR_WINDOW_WIDTH", "EFFECTIVE_WIDTH", "MIN_SCENE_LEN", "SceneCuts"]
 
 DETECTOR_PACKAGE = "scenedetect-headless"
 """The distribution of PySceneDetect without windows on the screen."""
 
-LOOK_AROUND = 2
+DETECTOR_WINDOW_WIDTH = 2
 """Frames the detector averages over on either side (its `window_width`): no cut is found closer to an end."""
 
 MIN_SCENE_LEN = 15
@@ -74,22 +74,22 @@ class SceneCuts:
         if self.rule not in ("installed", "0.6.2"):
             raise SettingError(f"SCuts has the rules 'installed' and '0.6.2', not {self.rule!r}")
 
-    def begin(self, prompt: str, fps: float) -> _Detection:
-        return _Detection(self, fps)
+    def begin(self, prompt: str, fps: float) -> _CutAccumulator:
+        return _CutAccumulator(self, fps)
 
     def window(self, series: Series, start: int, stop: int) -> float | None:
         """Returns the number of cuts that the detector learns of in frames start <= i < stop, None for fewer than two.
 
-        It learns of a cut `LOOK_AROUND` frames behind it. So a prefix has what the detector finds in the shortened
+        It learns of a cut `DETECTOR_WINDOW_WIDTH` frames behind it. So a prefix has what the detector finds in the shortened
         video, exactly, and of windows that follow each other every cut is in one: that which it begins, or, where it
         lies in the last two frames of a window, the next one.
         """
         if stop - start < 2:
             return None
-        return float(sum(start <= cut + LOOK_AROUND < stop for cut in series["cuts"] if cut is not None))
+        return float(sum(start <= cut + DETECTOR_WINDOW_WIDTH < stop for cut in series["cuts"] if cut is not None))
 
 
-class _Detection:
+class _CutAccumulator:
     """The detector on one video."""
 
     preserves_frames = True  # spares `VideoScorer` a copy of every frame
@@ -117,7 +117,7 @@ class _Detection:
     def compute(self, seams: Sequence[int] = ()) -> Score:
         from importlib.metadata import version
 
-        cuts = self._cuts if self._metric.rule == "installed" else _apart(self._cuts, MIN_SCENE_LEN)
+        cuts = self._cuts if self._metric.rule == "installed" else _enforce_min_scene_length(self._cuts, MIN_SCENE_LEN)
         series = {"cuts": [float(cut) for cut in cuts]}
         parts: dict[str, Part] = {
             "rule": self._metric.rule,
@@ -145,7 +145,7 @@ class _Detection:
         return cv2.resize(frame, (self._scaled[1], self._scaled[0]), interpolation=cv2.INTER_LINEAR)
 
 
-def _apart(cuts: Sequence[int], shortest: int) -> list[int]:
+def _enforce_min_scene_length(cuts: Sequence[int], shortest: int) -> list[int]:
     """Returns the cuts without those closer than the shortest length to the last one kept; the first is always kept.
 
     Example:

@@ -23,7 +23,7 @@ from typing import ClassVar
 import numpy as np
 from numpy.typing import NDArray
 
-from metrics.alignment.clip import NO_DIRECTION, unit
+from metrics.alignment.clip import ZERO_NORM_REASON, l2_normalize
 from metrics.api import Part, Score, Series, mean_or_none, metric
 from metrics.continuity.seam_search import guess_boundaries
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, listed
@@ -33,18 +33,18 @@ from metrics.features.frame_statistics import FrameStatistics, frame_columns
 from metrics.flow import NO_FLOW
 from metrics.runtime.availability import OMITTED, OptionalPart
 
-__all__ = ["FLOORS", "LUMA", "Seams", "Signals", "contrasts", "pair_signals"]
+__all__ = ["LUMA_WEIGHTS", "NOISE_FLOORS", "Seams", "Signals", "pair_signals", "seam_contrasts"]
 
 Signals = Mapping[str, NDArray[np.float64]]
 """Named signals [P], one value >= 0 per frame pair, larger where consecutive frames differ more."""
 
-FLOORS = MappingProxyType(
+NOISE_FLOORS = MappingProxyType(
     {"warp_error": 1.0, "flow_change": 0.1, "difference": 0.5, "luminance": 0.5, "colour": 0.5, "clip": 0.005}
 )
 """What is added to numerator and denominator of a contrast, in units of the signal (grey levels² per channel, pixels,
 grey levels, grey levels, grey levels, 1 - cosine): jumps below it are invisible, and their ratio means nothing."""
 
-LUMA = np.array([0.299, 0.587, 0.114])
+LUMA_WEIGHTS = np.array([0.299, 0.587, 0.114])
 """Weights of R, G, B in luminance. Source: ITU-R BT.601."""
 
 
@@ -138,26 +138,26 @@ class Seams(FlowSettings, FeatureReader):
         clip = self._available_clip
         image = None if clip is None else tables[clip]["image"]
         if image is not None and not image.any(axis=1).all():
-            return Score(None, {}, {"seam": [], "contrast": []}, NO_DIRECTION)
+            return Score(None, {}, {"seam": [], "contrast": []}, ZERO_NORM_REASON)
         if not np.isfinite(tables[self.flow_feature()]["motion"]).all():
             return Score(None, {}, {"seam": [], "contrast": []}, NO_FLOW)
         signals = pair_signals(tables[self.flow_feature()], frame_columns(tables, "colour", "difference"), image)
         seams = sorted({seam for seam in video.seams if 0 < seam < video.num_frames})
         if not seams:
-            return self._undeclared(signals, video.num_frames)
-        series = contrasts(signals, seams, video.num_frames)
+            return self._guess_seams(signals, video.num_frames)
+        series = seam_contrasts(signals, seams, video.num_frames)
         value = self.window(series, 0, video.num_frames)
         reason = "" if value is not None else "no chunk has a frame pair inside of it to compare its boundaries with"
-        return Score(value, _summary(series), series, reason)
+        return Score(value, _summarize_contrasts(series), series, reason)
 
-    def _undeclared(self, signals: Signals, num_frames: int) -> Score:
+    def _guess_seams(self, signals: Signals, num_frames: int) -> Score:
         """Returns a score without a value, with boundaries estimated from the video in `parts`."""
         reason = "no chunk boundaries are declared"
-        guess = guess_boundaries(signals, FLOORS)
+        guess = guess_boundaries(signals, NOISE_FLOORS)
         empty: dict[str, list[float | None]] = {"seam": [], "contrast": []}
         if guess is None:
             return Score(None, {"guess": "none found"}, empty, reason)
-        series = contrasts(signals, guess.boundaries, num_frames)
+        series = seam_contrasts(signals, guess.boundaries, num_frames)
         parts: dict[str, Part] = {
             "guess": "boundaries " + ",".join(map(str, guess.boundaries)),
             "guess_period": guess.period,
@@ -170,21 +170,21 @@ class Seams(FlowSettings, FeatureReader):
 def pair_signals(pairs: Arrays, frame: Arrays, image: NDArray[np.float32] | None) -> Signals:
     """Returns every signal of a video; those that need CLIP features [T, D] only where they are given."""
     colour = frame["colour"].astype(np.float64)
-    luminance = colour @ LUMA
+    luminance = colour @ LUMA_WEIGHTS
     signals = {
         "warp_error": pairs["warp_error"].astype(np.float64),
-        "flow_change": _both_sides(pairs["flow_change"].astype(np.float64)),
+        "flow_change": _min_neighbor_change(pairs["flow_change"].astype(np.float64)),
         "difference": frame["difference"].astype(np.float64),
         "luminance": np.abs(np.diff(luminance)),
         "colour": np.linalg.norm(np.diff(colour - luminance[:, None], axis=0), axis=1),
     }
     if image is not None:
-        features = unit(image).astype(np.float64)
+        features = l2_normalize(image).astype(np.float64)
         signals["clip"] = np.maximum(0.0, 1.0 - (features[1:] * features[:-1]).sum(axis=1))
     return signals
 
 
-def _both_sides(change: NDArray[np.float64]) -> NDArray[np.float64]:
+def _min_neighbor_change(change: NDArray[np.float64]) -> NDArray[np.float64]:
     """Returns the smaller of each flow's differences to its two neighbours.
 
     A jump makes one odd flow and two large differences; only the odd flow itself is large on both sides.
@@ -194,7 +194,7 @@ def _both_sides(change: NDArray[np.float64]) -> NDArray[np.float64]:
     return smaller
 
 
-def contrasts(signals: Signals, seams: Sequence[int], num_frames: int) -> dict[str, list[float | None]]:
+def seam_contrasts(signals: Signals, seams: Sequence[int], num_frames: int) -> dict[str, list[float | None]]:
     """Returns `seam`, `contrast` and the contrast in every signal, one entry per boundary; None where undefined.
 
     With s the signal across a boundary, m its median inside of both chunks and f the floor of the signal, the contrast
@@ -215,7 +215,7 @@ def contrasts(signals: Signals, seams: Sequence[int], num_frames: int) -> dict[s
         inside = np.r_[before : seam - 1, seam : after - 1].astype(int)  # pair p joins frames p and p + 1
         if len(inside):
             table[i] = [
-                (signal[seam - 1] + FLOORS[name]) / (np.median(signal[inside]) + FLOORS[name])
+                (signal[seam - 1] + NOISE_FLOORS[name]) / (np.median(signal[inside]) + NOISE_FLOORS[name])
                 for name, signal in signals.items()
             ]
     series["contrast"] = listed(np.exp(np.log(table).mean(axis=1)))
@@ -223,7 +223,7 @@ def contrasts(signals: Signals, seams: Sequence[int], num_frames: int) -> dict[s
     return series
 
 
-def _summary(series: Mapping[str, Sequence[float | None]]) -> dict[str, Part]:
+def _summarize_contrasts(series: Mapping[str, Sequence[float | None]]) -> dict[str, Part]:
     """Returns counts, the mean contrast in every signal, and the worst boundary by name."""
     parts: dict[str, Part] = {"seams": len(series["seam"]), "boundaries": "declared"}
     for name in series:

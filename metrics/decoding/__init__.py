@@ -5,7 +5,7 @@ docs/scoring.md has the rules.
 
 from metrics.decoding.images import frame_files
 from metrics.decoding.reader import READER_VERSION, FrameFormat, Probe, VideoReader, probe, read_frames
-from metrics.decoding.sources import DEFAULT_FPS, END_UNKNOWN, PLAUSIBLE_FPS, UNEVEN, Condition, source_kind
+from metrics.decoding.sources import DEFAULT_FPS, END_UNKNOWN, PLAUSIBLE_FPS, UNEVEN_FPS_PREFIX, Condition, source_kind
 from metrics.errors import VideoError
 
 __all__ = [
@@ -13,7 +13,7 @@ __all__ = [
     "END_UNKNOWN",
     "PLAUSIBLE_FPS",
     "READER_VERSION",
-    "UNEVEN",
+    "UNEVEN_FPS_PREFIX",
     "Condition",
     "FrameFormat",
     "Probe",

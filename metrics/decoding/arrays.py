@@ -21,7 +21,7 @@ import numpy as np
 from numpy.lib import format as npy
 from numpy.typing import NDArray
 
-from metrics.decoding.sources import Condition, Picture, refuse_large, stored_file
+from metrics.decoding.sources import Condition, RgbFrame, check_frame_size, stored_file
 from metrics.errors import VideoError
 
 MAX_VIDEOS = 1000
@@ -73,11 +73,11 @@ def find_array(path: Path) -> StoredArray:
     return videos[path.name]
 
 
-def array_pictures(path: Path, condition: Condition) -> Iterator[Picture]:
+def read_array_frames(path: Path, condition: Condition) -> Iterator[RgbFrame]:
     """Yield the frames of a video in a NumPy file. Only the layout [3, T, H, W] is loaded all at once."""
     video = find_array(path)
     frame_size = [size for axis, size in enumerate(video.shape) if axis != video.channel_axis][1:]
-    refuse_large(path, *reversed(frame_size))
+    check_frame_size(path, *reversed(frame_size))
     condition.lossy = False
     for block in _read_blocks(path, video, whole=video.channel_axis == 0):
         for frame in np.moveaxis(block, video.channel_axis, -1):
@@ -156,7 +156,7 @@ def _read_blocks(path: Path, video: StoredArray, whole: bool) -> Iterator[NDArra
             yield np.frombuffer(values, video.dtype).reshape(shape)
 
 
-def _to_uint8(frame: NDArray[Any], path: Path) -> Picture:
+def _to_uint8(frame: NDArray[Any], path: Path) -> RgbFrame:
     if frame.dtype == np.uint8:
         return frame
     low, high = frame.min(), frame.max()

@@ -15,15 +15,15 @@ from typing import Any
 import numpy as np
 from av.filter import Graph
 
-from metrics.decoding.sources import Picture
+from metrics.decoding.sources import RgbFrame
 
-EXACT = "bicubic+accurate_rnd+full_chroma_int+bitexact"
+EXACT_SCALE_FLAGS = "bicubic+accurate_rnd+full_chroma_int+bitexact"
 """Flags of FFmpeg's filter `scale`."""
 
-DRAFT = "bilinear"
+DRAFT_SCALE_FLAGS = "bilinear"
 """Its flags for previews."""
 
-PLANES = "gbrp"
+PLANAR_RGB_FORMAT = "gbrp"
 """FFmpeg's name of planes of green, blue and red."""
 
 
@@ -40,17 +40,21 @@ class RgbConverter:
         self._graph: Any = None
         self._fits: tuple[object, ...] | None = None
 
-    def convert(self, frame: Any) -> Picture:
+    def convert(self, frame: Any) -> RgbFrame:
         """Returns a frame of PyAV as RGB [H, W, 3], as it is stored."""
         looks = frame.width, frame.height, frame.format.name, frame.colorspace, frame.color_range
         if looks != self._fits:
-            self._graph, self._fits = _graph(frame, self._draft_side), looks
+            self._graph, self._fits = _build_filter_graph(frame, self._draft_side), looks
         self._graph.push(frame)
         converted = self._graph.pull()
-        return _packed(converted) if converted.format.name == PLANES else np.asarray(converted.to_ndarray(), np.uint8)
+        return (
+            _pack_planes(converted)
+            if converted.format.name == PLANAR_RGB_FORMAT
+            else np.asarray(converted.to_ndarray(), np.uint8)
+        )
 
 
-def _packed(frame: Any) -> Picture:
+def _pack_planes(frame: Any) -> RgbFrame:
     """Returns planes of green, blue and red as RGB [H, W, 3]."""
     import cv2
 
@@ -60,13 +64,13 @@ def _packed(frame: Any) -> Picture:
     return np.asarray(cv2.merge([red, green, blue]), np.uint8)
 
 
-def _graph(frame: Any, draft_side: int) -> Any:
+def _build_filter_graph(frame: Any, draft_side: int) -> Any:
     """Returns a graph that converts frames like this one: to planes where chroma is converted, else to packed RGB."""
-    target = "rgb24" if frame.format.is_rgb or len(frame.format.components) < 3 else PLANES
-    scaling = f"flags={EXACT}"
+    target = "rgb24" if frame.format.is_rgb or len(frame.format.components) < 3 else PLANAR_RGB_FORMAT
+    scaling = f"flags={EXACT_SCALE_FLAGS}"
     if 0 < draft_side < (longest := max(frame.width, frame.height)):
         width, height = (max(2, 2 * round(side * draft_side / longest / 2)) for side in (frame.width, frame.height))
-        scaling = f"w={width}:h={height}:flags={DRAFT}"
+        scaling = f"w={width}:h={height}:flags={DRAFT_SCALE_FLAGS}"
     graph = Graph()
     graph.threads = 1  # sharing one frame among threads costs CPU time that other videos can use
     graph.link_nodes(

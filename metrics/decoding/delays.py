@@ -72,11 +72,11 @@ def read_timeline(path: Path) -> Timeline:
         with path.open("rb") as file:
             signature = file.read(12)
             if signature.startswith(b"GIF8"):
-                timeline = replace(timeline_of(list(_gif_delays(file)), GIF_STEP), is_gif=True)
+                timeline = replace(build_timeline(list(_gif_delays(file)), GIF_STEP), is_gif=True)
             elif signature.startswith(b"RIFF") and signature.endswith(b"WEBP"):
-                timeline = timeline_of(list(_webp_delays(file)), MILLISECOND_STEP)
+                timeline = build_timeline(list(_webp_delays(file)), MILLISECOND_STEP)
             elif signature.startswith(b"\x89PNG"):
-                timeline = timeline_of(list(_apng_delays(file)), MILLISECOND_STEP)
+                timeline = build_timeline(list(_apng_delays(file)), MILLISECOND_STEP)
             else:
                 timeline = Timeline()
     except OSError as error:
@@ -90,7 +90,7 @@ def read_timeline(path: Path) -> Timeline:
     return timeline
 
 
-def timeline_of(delays: Sequence[float], step: float) -> Timeline:
+def build_timeline(delays: Sequence[float], step: float) -> Timeline:
     """Return the timeline of frames with these delays, which are rounded to `step`. Both are in milliseconds."""
     stated = [delay for delay in delays if delay > 0]
     if not stated:

@@ -5,13 +5,13 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from metrics.api import AssumedRate
+from metrics.api import AssumedFps
 from metrics.decoding.arrays import find_array
 from metrics.decoding.delays import read_timeline
 from metrics.decoding.images import frame_files
 from metrics.decoding.rates import FrameSelector
 from metrics.decoding.reader import FrameFormat, check_resampling, probe, read_frames
-from metrics.decoding.sources import DEFAULT_FPS, absolute, source_kind
+from metrics.decoding.sources import DEFAULT_FPS, absolute_path, source_kind
 
 
 @dataclass(frozen=True)
@@ -47,13 +47,13 @@ def read_header(path: str | Path) -> Header:
     facts = probe(path)
     kind = source_kind(path)
     if kind == "folder":
-        num_frames, exact = len(frame_files(absolute(path))), True
+        num_frames, exact = len(frame_files(absolute_path(path))), True
     elif kind == "array":
-        num_frames, exact = find_array(absolute(path)).num_frames, True
-    elif repeats := read_timeline(absolute(path)).repeats:
+        num_frames, exact = find_array(absolute_path(path)).num_frames, True
+    elif repeats := read_timeline(absolute_path(path)).repeats:
         num_frames, exact = sum(repeats), True
     elif kind == "container":
-        num_frames, exact = count_packets(absolute(path))
+        num_frames, exact = count_packets(absolute_path(path))
     else:
         num_frames, exact = 1, True  # a still image
     return Header(facts.width, facts.height, facts.fps if facts.fps_known else 0.0, num_frames, exact)
@@ -64,9 +64,9 @@ def read_frame_times(path: str | Path, stated_fps: float = 0.0) -> tuple[float, 
     from metrics.decoding.containers import packet_times
 
     header = read_header(path)
-    fps = stated_fps or header.fps or AssumedRate(DEFAULT_FPS)
-    has_timestamps = source_kind(path) == "container" and not read_timeline(absolute(path)).repeats
-    times = packet_times(absolute(path)) if has_timestamps and header.fps and not stated_fps else []
+    fps = stated_fps or header.fps or AssumedFps(DEFAULT_FPS)
+    has_timestamps = source_kind(path) == "container" and not read_timeline(absolute_path(path)).repeats
+    times = packet_times(absolute_path(path)) if has_timestamps and header.fps and not stated_fps else []
     return fps, times or [index / fps for index in range(header.num_frames)]
 
 
@@ -79,5 +79,5 @@ def count_frames(path: str | Path, wanted: FrameFormat | None = None) -> int:
     if not wanted.rate:
         return header.num_frames
     fps, times = read_frame_times(path, wanted.stated_fps)
-    check_resampling(absolute(path), fps, wanted.rate)
+    check_resampling(absolute_path(path), fps, wanted.rate)
     return sum(map(FrameSelector(fps, wanted.rate).keeps, times))

@@ -14,55 +14,65 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from metrics.decoding.natural_order import natural_order
-from metrics.decoding.sources import Condition, Picture, refuse_large
+from metrics.decoding.sources import Condition, RgbFrame, check_frame_size
 from metrics.errors import VideoError
 
 if TYPE_CHECKING:
     from PIL.Image import Image
 
-PICTURES = frozenset({".bmp", ".jpeg", ".jpg", ".png", ".ppm", ".tif", ".tiff", ".webp"})
+IMAGE_EXTENSIONS = frozenset({".bmp", ".jpeg", ".jpg", ".png", ".ppm", ".tif", ".tiff", ".webp"})
 """File name endings of the pictures in a folder of frames; whatever else lies there is ignored."""
 
-LOSSY = frozenset({".jpeg", ".jpg", ".webp"})
+LOSSY_EXTENSIONS = frozenset({".jpeg", ".jpg", ".webp"})
 """Endings of pictures that were compressed; a WebP without loss is rare, and its name does not tell."""
 
 RUN_ID_DIGITS = 9
 """A number with this many digits before the frame counter is a timestamp or seed, and identifies a series."""
 
-UNREADABLE = (OSError, SyntaxError, ValueError, EOFError, KeyError, IndexError, OverflowError, struct.error, zlib.error)
+PILLOW_ERRORS = (
+    OSError,
+    SyntaxError,
+    ValueError,
+    EOFError,
+    KeyError,
+    IndexError,
+    OverflowError,
+    struct.error,
+    zlib.error,
+)
 """Errors of Pillow at broken files."""
 
 
-def folder_pictures(folder: Path, condition: Condition) -> Iterator[Picture]:
+def read_folder_frames(folder: Path, condition: Condition) -> Iterator[RgbFrame]:
     """Yields the pictures of a folder in their order."""
     files = frame_files(folder)
-    condition.lossy = any(file.suffix.lower() in LOSSY for file in files)
+    condition.lossy = any(file.suffix.lower() in LOSSY_EXTENSIONS for file in files)
     for file in files:
-        with _opened(file, "not-a-video") as picture:
+        with _open_image(file, "not-a-video") as picture:
             if getattr(picture, "is_animated", False):
                 advice = "give a frame a file, or it as the video"
                 raise VideoError("not-a-video", f"{file} holds several pictures: {advice}")
-            yield _rgb(picture, file)
+            yield _to_upright_rgb(picture, file)
     condition.end_known = True
 
 
-def moving_pictures(path: Path, condition: Condition) -> Iterator[Picture]:
+def read_animation_frames(path: Path, condition: Condition) -> Iterator[RgbFrame]:
     """Yields the pictures of an animation, put together on its canvas as they are shown."""
     from PIL import ImageSequence
 
-    condition.lossy = path.suffix.lower() in LOSSY
-    with _opened(path, "truncated") as picture:
+    condition.lossy = path.suffix.lower() in LOSSY_EXTENSIONS
+    with _open_image(path, "truncated") as picture:
         hidden = int(picture.info.get("default_image", False))  # for viewers that cannot animate
         for frame in islice(ImageSequence.Iterator(picture), hidden, None):
-            yield _rgb(frame.copy(), path)
+            yield _to_upright_rgb(frame.copy(), path)
     condition.end_known = True
 
 
-def verified_gif_pictures(path: Path, pictures: Iterator[Picture]) -> Iterator[Picture]:
+def verify_gif_frames(path: Path, pictures: Iterator[RgbFrame]) -> Iterator[RgbFrame]:
     """Yield FFmpeg's frames of a GIF while Pillow decodes the file too, because FFmpeg conceals corrupt GIF data."""
     from PIL import ImageSequence
 
-    with _opened(path, "truncated") as image:
+    with _open_image(path, "truncated") as image:
         for picture, frame in zip_longest(pictures, ImageSequence.Iterator(image)):
             if picture is None or frame is None:
                 raise VideoError("truncated", f"{path} is corrupt: not all of its frames can be decoded")
@@ -74,13 +84,13 @@ def frame_files(folder: Path) -> list[Path]:
     """Returns the picture files of a folder in the order of the numbers in their names (2 before 10)."""
     held = [path for path in folder.iterdir() if not path.name.startswith(".")]
     files = sorted(path for path in held if not path.is_dir())
-    frames = [file for file in files if file.suffix.lower() in PICTURES]
+    frames = [file for file in files if file.suffix.lower() in IMAGE_EXTENSIONS]
     if not frames:
         others = sorted({file.suffix.lower() or "files without an ending" for file in files})
         what = f"It holds {', '.join(others[:5])}." if others else "It is empty."
         if held and not files:
             what = f"It holds folders: name what lies in them, such as '{folder}/*/*.mp4' or '{folder}/*/'."
-        wanted = ", ".join(sorted(PICTURES))
+        wanted = ", ".join(sorted(IMAGE_EXTENSIONS))
         raise VideoError("no-frames", f"{folder} holds no pictures to read as frames ({wanted}). {what}")
     by_stem: dict[str, str] = {}
     for file in frames:
@@ -127,29 +137,29 @@ def _name_pattern(stem: str) -> str:
 
 
 @contextmanager
-def _opened(file: Path, reason: str) -> Iterator[Image]:
+def _open_image(file: Path, reason: str) -> Iterator[Image]:
     """Gives a picture; Pillow's errors come out as ours, with this reason."""
     from PIL import Image
 
     try:
         with Image.open(file) as picture:
-            refuse_large(file, *picture.size)
+            check_frame_size(file, *picture.size)
             yield picture
-    except (*UNREADABLE, Image.DecompressionBombError) as error:
+    except (*PILLOW_ERRORS, Image.DecompressionBombError) as error:
         raise VideoError(reason, f"{file} is not a readable picture: {error}") from error
 
 
-def _rgb(picture: Image, file: Path) -> Picture:
+def _to_upright_rgb(picture: Image, file: Path) -> RgbFrame:
     """Returns a picture upright, as 8-bit RGB [H, W, 3]; transparent pixels keep the colour stored under them."""
     from PIL import ImageOps
 
     upright = ImageOps.exif_transpose(picture)
     if picture.mode[0] not in "IF":
         return np.asarray(upright.convert("RGB"))
-    return _grey_levels(np.asarray(upright), picture, file)[..., None].repeat(3, axis=2)
+    return _gray_to_uint8(np.asarray(upright), picture, file)[..., None].repeat(3, axis=2)
 
 
-def _grey_levels(values: np.ndarray, picture: Image, file: Path) -> np.ndarray:
+def _gray_to_uint8(values: np.ndarray, picture: Image, file: Path) -> np.ndarray:
     """Returns 0..255 of a deep grey picture: the high byte of 12 or 16 bits, or real numbers from 0 to 1 scaled."""
     from PIL.TiffImagePlugin import BITSPERSAMPLE, TiffImageFile
 

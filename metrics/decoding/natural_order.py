@@ -23,7 +23,7 @@ from fractions import Fraction
 from itertools import pairwise
 from pathlib import PurePath
 
-_WHOLE = re.compile(r"([0-9]+)")
+_INTEGER = re.compile(r"([0-9]+)")
 _DECIMAL = re.compile(r"([0-9]+(?:\.[0-9]+)?)")
 
 SortKey = tuple[tuple[str | Decimal, ...], ...]
@@ -45,11 +45,11 @@ class NaturalOrder:
 
 def natural_order(names: Sequence[str]) -> NaturalOrder:
     """Returns names, or paths, in the order of the numbers in them."""
-    by_whole, by_decimal = _sorted(names, _WHOLE), _sorted(names, _DECIMAL)
+    by_whole, by_decimal = _sort_names(names, _INTEGER), _sort_names(names, _DECIMAL)
     if by_whole == by_decimal:
-        return NaturalOrder(by_whole, _tie(by_whole, _WHOLE))
-    tied = _tie(by_whole, _WHOLE), _tie(by_decimal, _DECIMAL)
-    whole = not tied[0] and (bool(tied[1]) or _has_equal_steps(by_whole, _WHOLE))
+        return NaturalOrder(by_whole, _describe_tie(by_whole, _INTEGER))
+    tied = _describe_tie(by_whole, _INTEGER), _describe_tie(by_decimal, _DECIMAL)
+    whole = not tied[0] and (bool(tied[1]) or _has_equal_steps(by_whole, _INTEGER))
     decimal = not tied[1] and (bool(tied[0]) or _has_equal_steps(by_decimal, _DECIMAL))
     if whole != decimal:
         return NaturalOrder(by_whole if whole else by_decimal, "")
@@ -57,25 +57,25 @@ def natural_order(names: Sequence[str]) -> NaturalOrder:
     return NaturalOrder(by_whole, f"the dots in {first!r} and {second!r} can be decimal points or separators")
 
 
-def _sorted(names: Sequence[str], numbers: re.Pattern[str]) -> tuple[str, ...]:
-    return tuple(sorted(names, key=lambda name: (_key(name, numbers), name)))
+def _sort_names(names: Sequence[str], numbers: re.Pattern[str]) -> tuple[str, ...]:
+    return tuple(sorted(names, key=lambda name: (_sort_key(name, numbers), name)))
 
 
-def _key(name: str, numbers: re.Pattern[str]) -> SortKey:
+def _sort_key(name: str, numbers: re.Pattern[str]) -> SortKey:
     """Returns what names are compared by. The ending comes last: else "t0.png" would follow "t0.5.png"."""
     path = PurePath(name)
     last = (path.stem, path.suffix) if any(map(str.isalpha, path.suffix)) else (path.name, "")
-    return tuple(_pieces(part, numbers) for part in (*path.parts[:-1], *last))
+    return tuple(_split_numbers(part, numbers) for part in (*path.parts[:-1], *last))
 
 
-def _pieces(text: str, numbers: re.Pattern[str]) -> tuple[str | Decimal, ...]:
+def _split_numbers(text: str, numbers: re.Pattern[str]) -> tuple[str | Decimal, ...]:
     convert: tuple[Callable[[str], str], type[Decimal]] = str, Decimal
     return tuple(convert[i % 2](piece) for i, piece in enumerate(numbers.split(text)))
 
 
-def _tie(ordered: Sequence[str], numbers: re.Pattern[str]) -> str:
+def _describe_tie(ordered: Sequence[str], numbers: re.Pattern[str]) -> str:
     for one, other in pairwise(ordered):
-        if one != other and _key(one, numbers) == _key(other, numbers):
+        if one != other and _sort_key(one, numbers) == _sort_key(other, numbers):
             return f"{one!r} and {other!r} carry the same number"
     return ""
 
@@ -85,7 +85,7 @@ def _has_equal_steps(ordered: Sequence[str], numbers: re.Pattern[str]) -> bool:
 
     Seconds are rounded in names (0.333, 0.667, 1): steps of decimals may differ by two units in the last place.
     """
-    flat = [[piece for part in _key(name, numbers) for piece in part] for name in ordered]
+    flat = [[piece for part in _sort_key(name, numbers) for piece in part] for name in ordered]
     if len({len(pieces) for pieces in flat}) != 1:
         return False
     moving = [column for column in zip(*flat, strict=True) if len(set(column)) > 1]

@@ -11,12 +11,12 @@ from pathlib import Path
 
 import numpy as np
 
-from metrics.api import AssumedRate, Frames
-from metrics.decoding.arrays import array_pictures
+from metrics.api import AssumedFps, Frames
+from metrics.decoding.arrays import read_array_frames
 from metrics.decoding.delays import Timeline, read_timeline
-from metrics.decoding.images import folder_pictures, moving_pictures, verified_gif_pictures
+from metrics.decoding.images import read_animation_frames, read_folder_frames, verify_gif_frames
 from metrics.decoding.rates import FrameSelector, frame_stride, same_rate
-from metrics.decoding.sources import DEFAULT_FPS, EVEN, Condition, Picture, absolute, source_kind
+from metrics.decoding.sources import DEFAULT_FPS, EVEN_FPS_TOLERANCE, Condition, RgbFrame, absolute_path, source_kind
 from metrics.errors import VideoError
 
 CHUNK_PIXELS = 2**28
@@ -28,7 +28,7 @@ READER_VERSION = 2
 
 @dataclass(frozen=True)
 class Probe:
-    """Frame rate and size of a video; without a stated rate, `fps` is `DEFAULT_FPS` as an `AssumedRate`."""
+    """Frame rate and size of a video; without a stated rate, `fps` is `DEFAULT_FPS` as an `AssumedFps`."""
 
     fps: float
     height: int
@@ -62,7 +62,7 @@ class FrameFormat:
         size = f"{self.width}x{self.height}" if self.width else ""
         return ", ".join(filter(None, [size, f"{self.rate:g} fps" if self.rate else ""]))
 
-    def fitted(self, picture: Picture) -> Picture:
+    def fitted(self, picture: RgbFrame) -> RgbFrame:
         """Returns a picture in this size."""
         from PIL import Image, ImageOps
 
@@ -84,16 +84,16 @@ class VideoReader:
     """
 
     def __init__(self, path: str | Path, max_damaged: int | None = None, *, draft_side: int = 0) -> None:
-        self._path = absolute(path)
+        self._path = absolute_path(path)
         self.condition = Condition()
-        self._pictures = _read_pictures(self._path, source_kind(path), self.condition, max_damaged, draft_side)
+        self._pictures = _decode_frames(self._path, source_kind(path), self.condition, max_damaged, draft_side)
 
     def probe(self) -> Probe:
         """Returns rate and size, from the header and the first frame; called before `frames`."""
         first, rate = next(self._pictures), self.condition.rate
         self._pictures = chain([first], self._pictures)
         height, width = first.shape[:2]
-        return Probe(rate or AssumedRate(DEFAULT_FPS), height, width, rate is not None, self.condition.lossy)
+        return Probe(rate or AssumedFps(DEFAULT_FPS), height, width, rate is not None, self.condition.lossy)
 
     def cache_key(self, content: str, wanted: FrameFormat | None = None) -> str:
         """Return the name of these frames in the feature cache, given the file's content hash. Call `probe` first."""
@@ -111,7 +111,7 @@ class VideoReader:
             wanted: size and rate to which they are brought first; None for those of the file.
         """
         wanted = wanted or FrameFormat()
-        pictures = islice(map(wanted.fitted, self._picked(wanted) if wanted.rate else self._pictures), num_frames)
+        pictures = islice(map(wanted.fitted, self._resample(wanted) if wanted.rate else self._pictures), num_frames)
         for first in pictures:
             size = max(1, min(chunk, CHUNK_PIXELS // math.prod(first.shape[:2])))
             frames, count = np.empty((size, *first.shape), np.uint8), 0
@@ -120,7 +120,7 @@ class VideoReader:
                 count += 1
             yield frames[:count]
 
-    def _picked(self, wanted: FrameFormat) -> Iterator[Picture]:
+    def _resample(self, wanted: FrameFormat) -> Iterator[RgbFrame]:
         """Yield the frame nearest to each tick of the wanted frame rate."""
         fps = wanted.stated_fps or self.probe().fps
         check_resampling(self._path, fps, wanted.rate)
@@ -135,7 +135,7 @@ class VideoReader:
 
 def check_resampling(path: Path, fps: float, rate: float) -> None:
     """Raise `VideoError` unless a video with the frame rate `fps` can be resampled to `rate`."""
-    if isinstance(fps, AssumedRate):
+    if isinstance(fps, AssumedFps):
         raise VideoError("no-rate", f"{path} states no frame rate, by which frames are picked: state it (--fps)")
     if fps < rate and not same_rate(fps, rate):
         raise VideoError(
@@ -145,40 +145,40 @@ def check_resampling(path: Path, fps: float, rate: float) -> None:
         )
 
 
-def _read_pictures(
+def _decode_frames(
     path: Path, kind: str, condition: Condition, max_damaged: int | None, draft_side: int
-) -> Iterator[Picture]:
+) -> Iterator[RgbFrame]:
     """Yield every frame of a video, at least one.
 
     This is not a method of `VideoReader`: a reader that stops early would be in a reference cycle with its generator,
     and would keep the file and the decoder's buffers until the garbage collector runs.
     """
-    from metrics.decoding.containers import container_pictures
+    from metrics.decoding.containers import read_container_frames
 
-    sources: dict[str, Callable[[Path, Condition], Iterator[Picture]]] = {
-        "folder": folder_pictures,
-        "animation": moving_pictures,
-        "array": array_pictures,
-        "container": partial(container_pictures, draft_side=draft_side),
+    sources: dict[str, Callable[[Path, Condition], Iterator[RgbFrame]]] = {
+        "folder": read_folder_frames,
+        "animation": read_animation_frames,
+        "array": read_array_frames,
+        "container": partial(read_container_frames, draft_side=draft_side),
     }
     pictures = sources[kind](path, condition)
     if kind in ("animation", "container") and (timeline := read_timeline(path)).repeats:
         if timeline.is_gif:
-            pictures = verified_gif_pictures(path, pictures)
+            pictures = verify_gif_frames(path, pictures)
         pictures = _expand_held_frames(pictures, timeline, condition)
     size = None
     for picture in pictures:
-        _check_damage(path, condition, max_damaged)
+        _check_corrupt_frames(path, condition, max_damaged)
         if size not in (None, picture.shape):
             raise VideoError("resized", f"the frames of {path} differ in size: re-encode it at one size")
         size = picture.shape
         yield picture
     if size is None:
         raise VideoError("no-frames", f"{path} holds no frames that can be decoded")
-    _check_damage(path, condition, max_damaged)
+    _check_corrupt_frames(path, condition, max_damaged)
 
 
-def _expand_held_frames(pictures: Iterator[Picture], timeline: Timeline, condition: Condition) -> Iterator[Picture]:
+def _expand_held_frames(pictures: Iterator[RgbFrame], timeline: Timeline, condition: Condition) -> Iterator[RgbFrame]:
     """Yield each frame of an animated image as often as it is displayed, and set the frame rate from the delays."""
     condition.repeated = timeline.repeated
     for picture, count in zip(pictures, chain(timeline.repeats, repeat(1)), strict=False):
@@ -190,11 +190,11 @@ def _expand_held_frames(pictures: Iterator[Picture], timeline: Timeline, conditi
     condition.pause = 0.0
     if timeline.fps and timeline.repeated:
         shown = sum(timeline.repeats) / timeline.seconds
-        if abs(shown / timeline.fps - 1) > EVEN:
+        if abs(shown / timeline.fps - 1) > EVEN_FPS_TOLERANCE:
             condition.uneven = (timeline.fps, shown)
 
 
-def _check_damage(path: Path, condition: Condition, max_damaged: int | None) -> None:
+def _check_corrupt_frames(path: Path, condition: Condition, max_damaged: int | None) -> None:
     if max_damaged is not None and condition.damaged > max_damaged:
         raise VideoError("damaged", f"{path} has more damaged frames than the {max_damaged} that are allowed")
 

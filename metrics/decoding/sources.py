@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 
 from metrics.errors import VideoError
 
-Picture = NDArray[np.uint8]
+RgbFrame = NDArray[np.uint8]
 """One upright frame, RGB [H, W, 3]."""
 
 DEFAULT_FPS = 10.0
@@ -23,22 +23,22 @@ DEFAULT_FPS = 10.0
 PLAUSIBLE_FPS = (0.01, 1000.0)
 """What an average rate is believed between: of DV, for one, FFmpeg computes an average of 60000."""
 
-MOST_PIXELS = 8192 * 8192
+MAX_FRAME_PIXELS = 8192 * 8192
 """Pixels of the largest frame that is read, twice those of 8K: one of 15,872 x 15,872 takes gigabytes to convert."""
 
-_PLAYLISTS = (b"#EXTM3U", b"ffconcat version", b"<MPD", b"v=0\r\n", b"v=0\n", b"[playlist]")
-_STREAMS = (Path("/dev"), Path("/dev/fd"), Path("/proc/self/fd"))
+_PLAYLIST_SIGNATURES = (b"#EXTM3U", b"ffconcat version", b"<MPD", b"v=0\r\n", b"v=0\n", b"[playlist]")
+_DEVICE_FOLDERS = (Path("/dev"), Path("/dev/fd"), Path("/proc/self/fd"))
 
-UNEVEN = "states"
+UNEVEN_FPS_PREFIX = "states"
 """First word of the flag of a video whose frames do not keep the rate that its container states."""
 
 IRREGULAR_STEPS = "irregular steps"
 """Start of the flag of a video that was resampled to a frame rate that does not divide its own."""
 
-EVEN = 0.05
+EVEN_FPS_TOLERANCE = 0.05
 """Largest relative difference of stated and shown rate that is rounding: times of short videos are coarse."""
 
-ARRAYS = frozenset({".npy", ".npz"})
+ARRAY_EXTENSIONS = frozenset({".npy", ".npz"})
 """File extensions of videos saved by NumPy."""
 
 END_UNKNOWN = "completeness unknown"
@@ -82,46 +82,46 @@ class Condition:
         if self.end_known is False:
             flags.append(END_UNKNOWN)
         if self.uneven:
-            flags.append(f"{UNEVEN} {{:.4g}} fps, shows {{:.3g}}".format(*self.uneven))
+            flags.append(f"{UNEVEN_FPS_PREFIX} {{:.4g}} fps, shows {{:.3g}}".format(*self.uneven))
         elif self.pause:
-            flags.append(f"{UNEVEN} {self.rate:.4g} fps, holds a frame for {self.pause:.1f} s")
+            flags.append(f"{UNEVEN_FPS_PREFIX} {self.rate:.4g} fps, holds a frame for {self.pause:.1f} s")
         if self.irregular:
             flags.append(f"{IRREGULAR_STEPS} from {self.irregular[0]:.4g} to {self.irregular[1]:.4g} fps")
         return tuple(flags)
 
 
-def absolute(path: str | Path) -> Path:
-    """Returns the `written_path` that no library takes for an address: names may hold colons, as "file:x.mp4" does."""
-    return written_path(Path(os.path.abspath(path)))  # noqa: PTH100 - Path.absolute keeps "..", resolve() follows links
+def absolute_path(path: str | Path) -> Path:
+    """Returns the `find_existing_spelling` that no library takes for an address: names may hold colons, as "file:x.mp4" does."""
+    return find_existing_spelling(Path(os.path.abspath(path)))  # noqa: PTH100 - Path.absolute keeps "..", resolve() follows links
 
 
-def written_path(path: Path) -> Path:
+def find_existing_spelling(path: Path) -> Path:
     """Returns the path itself if it exists, else the one that differs in the form of letters or slashes only, if any.
 
     A Mac writes "é" as two characters, other systems as one, and Windows puts backslashes between folders.
     """
-    spellings = (_on_disk(Path(text)) for text in (str(path), str(path).replace("\\", "/")))
+    spellings = (_match_unicode_form(Path(text)) for text in (str(path), str(path).replace("\\", "/")))
     return next(filter(os.path.lexists, spellings), path)
 
 
-def _on_disk(path: Path) -> Path:
+def _match_unicode_form(path: Path) -> Path:
     """Returns a path with every name as the disk has it, as far as names are the same in composed letters (NFC)."""
     if str(path).isascii() or os.path.lexists(path):
         return path
-    folder, name = _on_disk(path.parent), unicodedata.normalize("NFC", path.name)
+    folder, name = _match_unicode_form(path.parent), unicodedata.normalize("NFC", path.name)
     alike = (there for there in folder.glob("*") if unicodedata.normalize("NFC", there.name) == name)
     return next(alike, folder / path.name)
 
 
 def stored_file(path: Path) -> Path:
     """Return the file or folder that stores a video: the path itself, except for one of several videos in an array."""
-    return path.parent if path.parent.suffix.lower() in ARRAYS and path.parent.is_file() else path
+    return path.parent if path.parent.suffix.lower() in ARRAY_EXTENSIONS and path.parent.is_file() else path
 
 
-def refuse_large(path: Path, width: int, height: int) -> None:
-    """Raises VideoError if a frame has more than `MOST_PIXELS`."""
-    if width * height > MOST_PIXELS:
-        sizes = f"{width} x {height} pixels, more than {MOST_PIXELS**0.5:.0f} x {MOST_PIXELS**0.5:.0f}"
+def check_frame_size(path: Path, width: int, height: int) -> None:
+    """Raises VideoError if a frame has more than `MAX_FRAME_PIXELS`."""
+    if width * height > MAX_FRAME_PIXELS:
+        sizes = f"{width} x {height} pixels, more than {MAX_FRAME_PIXELS**0.5:.0f} x {MAX_FRAME_PIXELS**0.5:.0f}"
         raise VideoError("too-large", f"{path}: its frames have {sizes}: save it smaller")
 
 
@@ -132,12 +132,12 @@ def source_kind(path: str | Path) -> Literal["folder", "animation", "array", "co
 
     Others are a `VideoError`, playlists too, which would read other files.
     """
-    path = stored_file(absolute(path))
+    path = stored_file(absolute_path(path))
     try:
         mode = path.stat().st_mode
         if stat.S_ISDIR(mode):
             return "folder"
-        if not stat.S_ISREG(mode) or path.parent in _STREAMS:
+        if not stat.S_ISREG(mode) or path.parent in _DEVICE_FOLDERS:
             raise VideoError("not-a-file", f"{path} is a device, a pipe or a socket: save the video as a file first")
         with path.open("rb") as file:
             head = file.read(1024)
@@ -149,10 +149,10 @@ def source_kind(path: str | Path) -> Literal["folder", "animation", "array", "co
         raise VideoError("unreadable", f"{path} cannot be opened: {error}") from error
     if not head:
         raise VideoError("empty", f"{path} has no bytes in it")
-    if path.suffix.lower() in ARRAYS:
+    if path.suffix.lower() in ARRAY_EXTENSIONS:
         return "array"
     text = head.lstrip(b" \t\r\n\xef\xbb\xbf")
-    if text.startswith(_PLAYLISTS) or (text.startswith(b"<?xml") and b"<MPD" in text):
+    if text.startswith(_PLAYLIST_SIGNATURES) or (text.startswith(b"<?xml") and b"<MPD" in text):
         raise VideoError("not-a-video", f"{path} is a playlist: give the videos it names")
     is_webp = head[:4] == b"RIFF" and head[8:12] == b"WEBP"
     return "animation" if is_webp or head.startswith(b"\x89PNG\r\n\x1a\n") else "container"

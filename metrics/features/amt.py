@@ -27,7 +27,7 @@ from metrics.features.buffers import DeviceRows
 from metrics.features.preprocessing import padded, uploaded
 from metrics.flow.raft_streaming import cells_of, look_up, window_of
 from metrics.runtime.precision import full_float32
-from metrics.runtime.weights import load_weights, weights_file
+from metrics.runtime.weights import load_weights, require_weights_file
 
 CONTEXT = (20, 32, 44, 56)
 """Channels of the context features at levels 1 to 4."""
@@ -51,7 +51,7 @@ SMALLEST_SIDE = 113
 def load(weights: str, device: str) -> Loaded:
     """Returns the loaded feature."""
     network = AmtS()
-    load_weights(network, weights_file(weights, "AMT-S", "amt-s.pth"), "AMT-S", entry="state_dict")
+    load_weights(network, require_weights_file(weights, "AMT-S", "amt-s.pth"), "AMT-S", entry="state_dict")
     network.eval().to(device)
     return Loaded(lambda prompt: InterpolationPass(network, device))
 

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from metrics.errors import SettingError, WeightsError
 from metrics.features.hub_models import HUB, folder_of, name_of, needs_lowercase
 from metrics.runtime.availability import is_openai_clip_missing, is_torch_installed
-from metrics.runtime.weights import identity_of
+from metrics.runtime.weights import fingerprint_files
 
 if TYPE_CHECKING:
     from metrics.features.clip_network import ClipNetwork
@@ -146,12 +146,12 @@ class ClipFeatures(ClipSettings):
         """Returns the hashes of local weights; a published tag is its own name."""
         if self._of_transformers():
             folder = folder_of(self.model)
-            return identity_of(*sorted(folder.glob("model*.safetensors"))) if folder is not None else "missing"
+            return fingerprint_files(*sorted(folder.glob("model*.safetensors"))) if folder is not None else "missing"
         if self.weights:
             folder = Path(self.weights)
-            return identity_of(folder / "open_clip_model.safetensors", folder / "open_clip_config.json")
+            return fingerprint_files(folder / "open_clip_model.safetensors", folder / "open_clip_config.json")
         local = Path(self.pretrained)
-        return identity_of(local) if local.is_file() else "published"
+        return fingerprint_files(local) if local.is_file() else "published"
 
 
 def _described(config: Path) -> Mapping[str, object]:

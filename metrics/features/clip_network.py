@@ -16,12 +16,12 @@ from PIL import Image
 from torch import Tensor
 from torchvision.transforms.functional import InterpolationMode, center_crop, resize
 
-from metrics.api import ChangingText, Frames, StyledText
+from metrics.api import Frames, PromptSchedule, StyledPrompt
 from metrics.errors import WeightsError
 from metrics.features.base import Arrays, FramePass
 from metrics.features.hub_models import folder_of, name_of, needs_lowercase, refusal
 from metrics.features.preprocessing import normalised, sent, uploaded
-from metrics.runtime.library_logging import quiet_transformers, without_logs
+from metrics.runtime.library_logging import mute_logging, quiet_transformers
 from metrics.runtime.weights import load_pretrained
 
 FRAMES_PER_BATCH = 16
@@ -86,7 +86,7 @@ class OpenClip(ClipNetwork):
         self._as_vbench, self._dtype, self._device = resize_mode is None, dtype, device
         name = f"local-dir:{weights}" if weights else model
         try:
-            with without_logs():
+            with mute_logging():
                 self._model = open_clip.create_model(
                     name,
                     pretrained=None if weights else pretrained,
@@ -197,7 +197,7 @@ class ClipFeaturesPass(FramePass):
         truncated: bool [1], whether the prompt was cut off.
         max_tokens: int [1], the length it was cut to; only if it was.
         activation, scale, bias: [1], those of `ClipNetwork`; `bias` of a sigmoid model alone.
-        style: float32 [D], of a `StyledText` alone: raw text features of the name of the style.
+        style: float32 [D], of a `StyledPrompt` alone: raw text features of the name of the style.
     """
 
     def __init__(self, network: ClipNetwork, prompt: str) -> None:
@@ -206,9 +206,9 @@ class ClipFeaturesPass(FramePass):
 
     def arrays(self) -> Arrays:
         prompt, network = self._prompt, self._network
-        texts = prompt.texts if isinstance(prompt, ChangingText) else (prompt,)
+        texts = prompt.texts if isinstance(prompt, PromptSchedule) else (prompt,)
         encoded, cut = zip(*map(network.text, texts), strict=True)
-        text = torch.stack(encoded) if isinstance(prompt, ChangingText) else encoded[0]
+        text = torch.stack(encoded) if isinstance(prompt, PromptSchedule) else encoded[0]
         self._empty = (0, text.shape[-1])
         arrays = {
             **super().arrays(),
@@ -221,7 +221,7 @@ class ClipFeaturesPass(FramePass):
             arrays["max_tokens"] = np.array([network.max_tokens])
         if network.bias is not None:
             arrays["bias"] = np.array([network.bias], np.float32)
-        if isinstance(prompt, StyledText):
+        if isinstance(prompt, StyledPrompt):
             arrays["style"] = network.text(prompt.style)[0].cpu().numpy()
         return arrays
 

@@ -18,7 +18,7 @@ from metrics.api import Frames
 from metrics.errors import WeightsError
 from metrics.features.base import FramePass, Loaded
 from metrics.features.preprocessing import normalised, uploaded
-from metrics.runtime.weights import load_pretrained, network_file, read_tensors, stated_config
+from metrics.runtime.weights import load_pretrained, read_model_config, read_tensors, resolve_weights_file
 
 MEAN, STD = (0.485, 0.456, 0.406), (0.229, 0.224, 0.225)
 """Mean and standard deviation of ImageNet's channels. Source: facebookresearch/dino, `eval_knn.py`."""
@@ -67,7 +67,7 @@ def load_dino(weights: str, device: str) -> Network:
     A folder whose `config.json` says "clip_vision_model" or "dinov2" holds a network of transformers (the miniature
     image encoder stands in for DINO so); everything else is a transformer under DINO's names.
     """
-    file = network_file(weights)
+    file = resolve_weights_file(weights)
     if not file.is_file():
         raise WeightsError(
             f'no DINO weights at "{weights}": run `python -m bench fetch vbench`, or name a folder with '
@@ -75,7 +75,7 @@ def load_dino(weights: str, device: str) -> Network:
         )
     import transformers
 
-    described = stated_config(file)
+    described = read_model_config(file)
     if described.get("model_type") == "dinov2":  # it scales the position table in its own way
         dinov2 = load_pretrained(transformers.Dinov2Model, file.parent).float().to(device)
         # `pooler_output` is a view that would keep the features of all patches alive.

@@ -16,7 +16,7 @@ from torch.nn import functional
 from metrics.api import Frames
 from metrics.features.base import FramePass, Loaded
 from metrics.features.preprocessing import uploaded
-from metrics.runtime.weights import load_weights, stated_config, weights_file
+from metrics.runtime.weights import load_weights, read_model_config, require_weights_file
 
 PATCH = 32
 """Side of a patch, pixels."""
@@ -38,8 +38,8 @@ LONGEST_SIDE = 512
 
 def load(weights: str, device: str) -> Loaded:
     """Returns the loaded feature."""
-    file = weights_file(weights, "MUSIQ", "musiq_spaq_ckpt-358bb6af.pth")
-    network = Musiq(**stated_config(file))
+    file = require_weights_file(weights, "MUSIQ", "musiq_spaq_ckpt-358bb6af.pth")
+    network = Musiq(**read_model_config(file))
     load_weights(network, file, "MUSIQ")
     network.eval().to(device)
     scores = torch.inference_mode()(lambda frames: network(pictures(frames, device)))

@@ -25,7 +25,7 @@ from metrics.api import Frames
 from metrics.features.base import Arrays
 from metrics.features.preprocessing import normalised, uploaded
 from metrics.runtime.precision import full_float32
-from metrics.runtime.weights import load_weights, stated_config, weights_file
+from metrics.runtime.weights import load_weights, read_model_config, require_weights_file
 
 FRAMES, SIDE, PATCH = 8, 224, 14
 """Pictures that the network takes, their side and that of a patch in pixels."""
@@ -41,8 +41,8 @@ HELD_FRAMES = 400
 
 def load(weights: str, device: str) -> ViClip:
     """Returns the loaded feature."""
-    file = weights_file(weights, "ViCLIP", "ViClip-InternVid-10M-FLT.pth", "overall_consistency")
-    stated = stated_config(file)
+    file = require_weights_file(weights, "ViCLIP", "ViClip-InternVid-10M-FLT.pth", "overall_consistency")
+    stated = read_model_config(file)
     network = ViClip(Sizes(**{size.name: stated[size.name] for size in fields(Sizes) if size.name in stated}))
     load_weights(network, file, "ViCLIP", entry="model")
     return network.eval().to(device)

@@ -15,8 +15,8 @@ from metrics.flow import VBENCH_ESTIMATORS, deciding_library
 from metrics.flow.api import FlowEstimator, FlowPairs, FlowStream
 from metrics.flow.dis import DenseInverseSearch
 from metrics.flow.raft import FILES, RELEASES, load_raft, load_released_raft
-from metrics.runtime.library_logging import without_logs
-from metrics.runtime.weights import identity_of
+from metrics.runtime.library_logging import mute_logging
+from metrics.runtime.weights import fingerprint_files
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -110,9 +110,9 @@ def weights_identity(flow: str, weights: str) -> str:
     if library := deciding_library(flow):
         return " ".join(f"{name} {version}" for name, version in library.items())
     if flow == "mini":
-        return identity_of(*(Path(weights) / name for name in FILES))
+        return fingerprint_files(*(Path(weights) / name for name in FILES))
     if weights:
-        return identity_of(Path(weights))
+        return fingerprint_files(Path(weights))
     return RELEASES[flow].sha256_prefix if flow in ("raft_large", "raft_small") else ""
 
 
@@ -196,7 +196,7 @@ def _quietly() -> Iterator[None]:
 
     logger.disable("ptlflow")
     try:
-        with without_logs(), warnings.catch_warnings(action="ignore"), contextlib.redirect_stdout(io.StringIO()):
+        with mute_logging(), warnings.catch_warnings(action="ignore"), contextlib.redirect_stdout(io.StringIO()):
             yield
     finally:
         logger.enable("ptlflow")

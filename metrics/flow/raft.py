@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from metrics.errors import SettingError, WeightsError
 from metrics.runtime.availability import find_torch_checkpoints
-from metrics.runtime.weights import load_weights, read_tensors, released_file
+from metrics.runtime.weights import load_weights, read_tensors, require_torchvision_file
 
 if TYPE_CHECKING:
     from torchvision.models import WeightsEnum
@@ -169,14 +169,14 @@ def released(network: str) -> WeightsEnum:
 
 
 def load_released_raft(network: str, weights: str = "") -> RAFT:
-    """Returns a released RAFT in evaluation mode; arguments as for `released` and `released_file`."""
+    """Returns a released RAFT in evaluation mode; arguments as for `released` and `require_torchvision_file`."""
     release = RELEASES[network]
     fetch = f"run `python -m bench fetch {release.metric}` where there is a network, or " if release.metric else ""
     advice = (
         f"{fetch}get {release.file_name} ({release.megabytes} MB, SHA-256 starting {release.sha256_prefix}) from "
         f"{release.url} and put it into {find_torch_checkpoints()}, or name the file as `flow_weights`"
     )
-    file = released_file(release.file_name, weights, advice)
+    file = require_torchvision_file(release.file_name, weights, advice)
 
     from torchvision.models import optical_flow
 

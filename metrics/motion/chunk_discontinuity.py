@@ -57,8 +57,8 @@ class ChunkDiscontinuity(VBenchFlow):
 
     jumps: int = 0
 
-    def begin(self, prompt: str, fps: float) -> _Motion:
-        return _Motion(self, self.network)
+    def begin(self, prompt: str, fps: float) -> _MotionAccumulator:
+        return _MotionAccumulator(self, self.network)
 
     def window(self, series: Series, start: int, stop: int) -> float | None:
         """Returns the value of the pairs inside of frames start <= i < stop, with their share of the fastest pairs."""
@@ -70,7 +70,7 @@ class ChunkDiscontinuity(VBenchFlow):
         return float(inside[-jumps:].mean() / inside.mean())
 
 
-class _Motion:
+class _MotionAccumulator:
     """Mean length of the flow between the frames of one video."""
 
     def __init__(self, metric: ChunkDiscontinuity, network: RaftFlow) -> None:

@@ -26,7 +26,7 @@ from metrics.api import Part, Score, metric, row_means
 from metrics.errors import SettingError
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, listed
 from metrics.features.flow_statistics import FlowSettings
-from metrics.per_frame import Columns, Windowed
+from metrics.per_frame import Columns, WindowedMetric
 
 __all__ = ["Mawe"]
 
@@ -42,7 +42,7 @@ __all__ = ["Mawe"]
     reads="",
 )
 @dataclass
-class Mawe(FlowSettings, Windowed, FeatureReader):
+class Mawe(FlowSettings, WindowedMetric, FeatureReader):
     """The motion-aware warp error.
 
     Series (index i is the pair of frames i and i + 1): `warp_error`, `motion`, `motion_squared`, `known` (see
@@ -85,7 +85,7 @@ class Mawe(FlowSettings, Windowed, FeatureReader):
         coeff = self.coeff if self.mode == "official" else None
         parts: dict[str, Part] = {"mode": self.mode, "coeff": coeff, "flow": self.flow, "size": self.size}
         parts["flow_pass"] = self.flow_feature().identity(video.prompt)
-        parts |= _counts(pairs) | _readings(pairs, self.coeff)
+        parts |= _count_unusual_pairs(pairs) | _summarize_pairs(pairs, self.coeff)
         return Score(value, parts, series, "" if value is not None else _why_undefined(pairs))
 
 
@@ -95,7 +95,7 @@ def _ratio_of_means(above: NDArray[np.float64], below: NDArray[np.float64]) -> f
     return float(value) if np.isfinite(value) else None
 
 
-def _counts(pairs: Arrays) -> dict[str, Part]:
+def _count_unusual_pairs(pairs: Arrays) -> dict[str, Part]:
     """Returns how many pairs are unusual: a few of them can decide a mean of ratios."""
     warp_error, motion, known = pairs["warp_error"], pairs["motion"], pairs["known"]
     return {
@@ -108,7 +108,7 @@ def _counts(pairs: Arrays) -> dict[str, Part]:
     }
 
 
-def _readings(pairs: Arrays, coeff: float) -> dict[str, Part]:
+def _summarize_pairs(pairs: Arrays, coeff: float) -> dict[str, Part]:
     """Returns the values of all definitions, and the spread of the ratios of pairs; None where undefined."""
     warp_error, motion = pairs["warp_error"].astype(np.float64), pairs["motion"].astype(np.float64)
     with np.errstate(divide="ignore", invalid="ignore"):
@@ -129,7 +129,7 @@ def _readings(pairs: Arrays, coeff: float) -> dict[str, Part]:
 
 
 def _why_undefined(pairs: Arrays) -> str:
-    counts = _counts(pairs)
+    counts = _count_unusual_pairs(pairs)
     if not counts["pairs"]:
         return "MAWE compares consecutive frames and needs at least two"
     if counts["nonfinite_pairs"]:

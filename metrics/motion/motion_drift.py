@@ -15,7 +15,7 @@ from functools import cached_property
 import numpy as np
 from numpy.typing import NDArray
 
-from metrics.api import AssumedRate, Frames, Part, Score, Series, metric
+from metrics.api import AssumedFps, Frames, Part, Score, Series, metric
 from metrics.vbench.dynamic_degree import DynamicDegree, VBenchFlow
 
 __all__ = ["MotionDrift"]
@@ -53,8 +53,8 @@ class MotionDrift(VBenchFlow):
         """The measure of both ends."""
         return DynamicDegree(self.flow, self.flow_weights, self.flow_precision, self.device)
 
-    def begin(self, prompt: str, fps: float) -> _Ends:
-        return _Ends(self, fps)
+    def begin(self, prompt: str, fps: float) -> _EndsAccumulator:
+        return _EndsAccumulator(self, fps)
 
     def window(self, series: Series, start: int, stop: int) -> float | None:
         """Returns the value of the whole video; None for a part of it, whose ends were not judged."""
@@ -64,7 +64,7 @@ class MotionDrift(VBenchFlow):
         return 0.0 if first and not last else 100.0
 
 
-class _Ends:
+class _EndsAccumulator:
     """The first seconds of a video, judged as they come, and the newest ones."""
 
     def __init__(self, metric: MotionDrift, fps: float) -> None:
@@ -85,7 +85,7 @@ class _Ends:
             last.update(frame[None])
         scores = self._first.compute(), last.compute()
         answers = [score.parts.get("dynamic") for score in scores]
-        if None in answers or isinstance(self._fps, AssumedRate):
+        if None in answers or isinstance(self._fps, AssumedFps):
             reason = next((score.reason for score in scores if score.reason), "")
             return Score(None, {}, {"moves": [], "ends": []}, reason)
         parts: dict[str, Part] = {

@@ -28,12 +28,12 @@ from metrics.runtime.availability import OMITTED, OptionalPart
 __all__ = [
     "FLOOR_PERCENTILE",
     "FROZEN_DIFFERENCE",
-    "LONGEST_PERIOD",
+    "MAX_LOOP_PERIOD",
+    "MIN_LOOP_FRACTION",
     "REPEAT_DIFFERENCE",
-    "REPEAT_SHARE",
     "Stillness",
-    "correlate",
-    "repetition",
+    "consecutive_correlations",
+    "detect_loop",
 ]
 
 FROZEN_DIFFERENCE = 0.25
@@ -42,10 +42,10 @@ FROZEN_DIFFERENCE = 0.25
 REPEAT_DIFFERENCE = 1.5
 """Mean absolute difference of thumbnails, in grey levels, up to which two frames show the same."""
 
-REPEAT_SHARE = 0.5
+MIN_LOOP_FRACTION = 0.5
 """Share of frames that must have been shown before, one period earlier, for a video to count as a loop."""
 
-LONGEST_PERIOD = 600
+MAX_LOOP_PERIOD = 600
 """Longest period searched for, in frames: the time grows with its square. `metrics.repetition` sees longer loops."""
 
 FLOOR_PERCENTILE = 10
@@ -67,7 +67,7 @@ class Stillness(FlowSettings, SeriesMean, FeatureReader):
     """Share of frame pairs that are frozen, in percent; loops and the motion floor stand in `parts`.
 
     A pair is frozen when its frames differ by no more than `FROZEN_DIFFERENCE` on average. `parts` also holds the
-    longest frozen span, the share of frames that repeat an earlier one and the period of that (up to `LONGEST_PERIOD`),
+    longest frozen span, the share of frames that repeat an earlier one and the period of that (up to `MAX_LOOP_PERIOD`),
     the motion floor, and `flag`: "frozen" (half of the pairs or more), "loop", or "".
 
     Series (index i is the pair of frames i and i + 1): `frozen` (0 or 1), `difference` (grey levels), and
@@ -101,7 +101,7 @@ class Stillness(FlowSettings, SeriesMean, FeatureReader):
         frozen = frame["difference"] <= FROZEN_DIFFERENCE
         score = self.scored(frozen)
         spans = (len(list(span)) for still, span in groupby(frozen.tolist()) if still)
-        repeated, period = repetition(frame["thumbnail"])
+        repeated, period = detect_loop(frame["thumbnail"])
         parts: dict[str, Part] = {
             "longest_frozen_span": max(spans, default=0),
             "repeated_share": repeated,
@@ -116,12 +116,12 @@ class Stillness(FlowSettings, SeriesMean, FeatureReader):
             parts["motion_floor"] = float(np.percentile(finite, FLOOR_PERCENTILE)) if len(finite) else None
         series = {
             "difference": listed(frame["difference"]),
-            "correlation": listed(correlate(frame["thumbnail"]).round(2)),
+            "correlation": listed(consecutive_correlations(frame["thumbnail"]).round(2)),
         }
         return replace(score, parts=parts, series={**score.series, **series})
 
 
-def correlate(thumbnails: NDArray[np.uint8]) -> NDArray[np.float64]:
+def consecutive_correlations(thumbnails: NDArray[np.uint8]) -> NDArray[np.float64]:
     """Return the correlation of the gray levels of each thumbnail with the next one, or 0 if either is uniform.
 
     Example:
@@ -137,12 +137,12 @@ def correlate(thumbnails: NDArray[np.uint8]) -> NDArray[np.float64]:
     return correlations
 
 
-def repetition(thumbnails: NDArray[np.uint8]) -> tuple[float, int | None]:
+def detect_loop(thumbnails: NDArray[np.uint8]) -> tuple[float, int | None]:
     """Returns the share of frames that show what was shown one period before, and the period where that is a loop.
 
     A frame repeats another one only if the picture was different halfway between them, so that a frozen video is not
     called a loop. The share is the largest over all periods; the period is the shortest that comes close to it, and
-    None where the share is below `REPEAT_SHARE`.
+    None where the share is below `MIN_LOOP_FRACTION`.
 
     Example:
         >>> levels = np.tile(np.arange(0, 80, 10, dtype=np.uint8), 3)
@@ -150,14 +150,14 @@ def repetition(thumbnails: NDArray[np.uint8]) -> tuple[float, int | None]:
         (1.0, 8)
     """
     pictures = thumbnails.reshape(len(thumbnails), -1)
-    shares = [_repeated(pictures, period) for period in range(2, min(LONGEST_PERIOD, len(pictures) // 2) + 1)]
+    shares = [_repeated_fraction(pictures, period) for period in range(2, min(MAX_LOOP_PERIOD, len(pictures) // 2) + 1)]
     best = max(shares, default=0.0)
-    if best < REPEAT_SHARE:
+    if best < MIN_LOOP_FRACTION:
         return best, None
     return best, 2 + next(i for i, share in enumerate(shares) if share >= 0.95 * best)
 
 
-def _repeated(pictures: NDArray[np.uint8], period: int) -> float:
+def _repeated_fraction(pictures: NDArray[np.uint8], period: int) -> float:
     """Returns the fraction of the frames from index `period` on that repeat the frame one period earlier."""
     same = _mean_differences(pictures[period:], pictures[:-period]) <= REPEAT_DIFFERENCE
     candidates = period + np.flatnonzero(same)

@@ -22,66 +22,68 @@ from typing import TYPE_CHECKING, ClassVar
 import numpy as np
 from numpy.typing import NDArray
 
-from metrics.api import BESIDE, AssumedRate, Frames, Part, Score, metric
+from metrics.api import BESIDE, AssumedFps, Frames, Part, Score, metric
 from metrics.errors import WeightsError
 from metrics.features.base import FrameBuffer, batches
 from metrics.features.buffers import FrameRows
-from metrics.per_frame import FRAMES_AT_ONCE, SeriesMean
-from metrics.runtime.weights import read_tensors, released_file
+from metrics.per_frame import FRAMES_PER_BATCH, SeriesMean
+from metrics.runtime.weights import read_tensors, require_torchvision_file
 
 if TYPE_CHECKING:
     import torch
 
 __all__ = [
-    "ALEXNET",
-    "CAPPED",
-    "IDENTICAL",
+    "ALEXNET_FILE",
+    "FRAME_PSNR_CAP",
+    "IDENTICAL_PSNR",
+    "LPIPS_MIN_SIDE",
     "NO_REFERENCE",
-    "PEAK",
-    "PIXELS_AT_ONCE",
-    "SMALLEST_SIDE",
-    "STABLE",
-    "STRIP",
+    "PEAK_VALUE",
+    "PIXELS_PER_BATCH",
+    "SSIM_C1_C2",
+    "SSIM_STRIP_ROWS",
     "Comparison",
     "Fidelity",
     "Lpips",
     "Psnr",
     "Reference",
     "Ssim",
-    "decibels",
+    "mse_to_psnr",
 ]
 
-PEAK = 255.0
+PEAK_VALUE = 255.0
 """The largest value of a pixel."""
 
 SSIM_SIDE, SSIM_SIGMA = 11, 1.5
 """Side and standard deviation of the Gaussian window of SSIM, in pixels. Source: Wang et al. 2004, section III-C."""
 
-STABLE = ((0.01 * PEAK) ** 2, (0.03 * PEAK) ** 2)
+SSIM_C1_C2 = ((0.01 * PEAK_VALUE) ** 2, (0.03 * PEAK_VALUE) ** 2)
 """What keeps SSIM defined in flat areas, for brightness and for contrast. Source: likewise."""
 
-ALEXNET = "alexnet-owt-7be5be79.pth"
+ALEXNET_FILE = "alexnet-owt-7be5be79.pth"
 """Source: torchvision, `AlexNet_Weights.IMAGENET1K_V1`."""
 
-IDENTICAL = 200.0
+IDENTICAL_PSNR = 200.0
 """PSNR of equal videos in dB: more than one wrong value in the longest video leaves (255² x 10^15 values: 198 dB)."""
 
-CAPPED = 100.0
+FRAME_PSNR_CAP = 100.0
 """Most that one frame counts in `mean_of_frames`. Source: TeaCache, `eval/teacache/common_metrics`."""
 
-PIXELS_AT_ONCE = 2**22
+PIXELS_PER_BATCH = 2**22
 """Pixels of the frames that are compared together, such as sixteen of 512 x 512: LPIPS takes 260 bytes for each."""
 
-STRIP = 256
+SSIM_STRIP_ROWS = 256
 """Rows of a frame whose structure is compared together: as floats, a whole frame of 8K takes gigabytes."""
 
-SMALLEST_SIDE = 31
+LPIPS_MIN_SIDE = 31
 """Shortest side of a frame whose five layers of AlexNet are not empty."""
 
 NO_REFERENCE = "there is no video to compare with: name the row of the reference run, --reference"
 """Why a video has no fidelity where nobody says to what."""
 
-SHORTER, LONGER = (f"the reference is {word}: score both with the same --frames" for word in ("shorter", "longer"))
+REFERENCE_SHORTER, REFERENCE_LONGER = (
+    f"the reference is {word}: score both with the same --frames" for word in ("shorter", "longer")
+)
 
 
 @dataclass(frozen=True)
@@ -140,13 +142,13 @@ class Comparison:
     def __init__(self, metric: Fidelity, reference: Reference | None, fps: float) -> None:
         self._metric, self._values = metric, FrameRows(np.float64)
         self._chunks: Iterable[Frames] = [] if reference is None else reference.frames
-        self.refused = NO_REFERENCE if reference is None else _other_rate(fps, reference.fps)
+        self.refused = NO_REFERENCE if reference is None else _describe_fps_mismatch(fps, reference.fps)
         self._buffer: FrameBuffer | None = None
         self._reference: Iterator[Frames] = iter(())
 
     def update(self, frames: Frames) -> None:
         if self._buffer is None:
-            size = max(1, min(FRAMES_AT_ONCE, PIXELS_AT_ONCE // frames[0, :, :, 0].size))
+            size = max(1, min(FRAMES_PER_BATCH, PIXELS_PER_BATCH // frames[0, :, :, 0].size))
             self._buffer, self._reference = FrameBuffer(size), batches(self._chunks, size)
         if not self.refused:
             self._compare(self._buffer.push(frames))
@@ -154,7 +156,7 @@ class Comparison:
     def compute(self, seams: Sequence[int] = ()) -> Score:
         self._compare([] if self._buffer is None else self._buffer.rest())
         if not self.refused and next(self._reference, None) is not None:
-            self.refused = LONGER
+            self.refused = REFERENCE_LONGER
         if self.refused:
             return Score(None, {}, {self._metric.column: []}, self.refused)
         values = self._values.array((0,))
@@ -163,24 +165,24 @@ class Comparison:
     def _compare(self, batches: Sequence[Frames]) -> None:
         for frames in batches:
             reference = next(self._reference, frames[:0])
-            self.refused = self.refused or _other_frames(frames, reference, self._metric.smallest)
+            self.refused = self.refused or _describe_frame_mismatch(frames, reference, self._metric.smallest)
             if self.refused:
                 return
             self._values.append(self._metric.compare(frames, reference))
 
 
-def _other_rate(fps: float, reference: float | None) -> str:
+def _describe_fps_mismatch(fps: float, reference: float | None) -> str:
     """Returns why videos of these rates cannot be compared frame by frame; empty if they can."""
     from metrics.decoding.rates import common_rate, same_rate
 
-    if reference is None or isinstance(fps, AssumedRate) or same_rate(fps, reference):
+    if reference is None or isinstance(fps, AssumedFps) or same_rate(fps, reference):
         return ""
     divisor = common_rate([fps, reference])
     option = "--rate" if divisor is None else f"--rate {divisor:.6g}"
     return f"its rate is {fps:g}, that of the reference {reference:g}: score both with the same {option}"
 
 
-def _other_frames(frames: Frames, reference: Frames, smallest: int) -> str:
+def _describe_frame_mismatch(frames: Frames, reference: Frames, smallest: int) -> str:
     """Returns why these frames cannot be compared; empty if they can."""
     own, other = (f"{shape[2]}x{shape[1]}" for shape in (frames.shape, reference.shape))
     if own != other:
@@ -188,7 +190,7 @@ def _other_frames(frames: Frames, reference: Frames, smallest: int) -> str:
     if min(frames.shape[1:3]) < smallest:
         return f"its frames of {own} are too small: {smallest} pixels a side are needed"
     if len(frames) != len(reference):
-        return LONGER if len(reference) > len(frames) else SHORTER
+        return REFERENCE_LONGER if len(reference) > len(frames) else REFERENCE_SHORTER
     return ""
 
 
@@ -206,7 +208,7 @@ class Psnr(Fidelity):
     """PSNR of the mean squared error of a window or of the whole video, over all pixels and channels.
 
     A mean of the frames' own values has no end once one frame is equal, and the usual way out, a cap, makes the same
-    video 18 dB better or worse; the mean error needs neither. Equal videos have `IDENTICAL`. `parts` holds the capped
+    video 18 dB better or worse; the mean error needs neither. Equal videos have `IDENTICAL_PSNR`. `parts` holds the capped
     mean as `mean_of_frames`, for tables that print it.
 
     Series: `error`, the mean squared difference of each frame in squared grey levels.
@@ -220,10 +222,13 @@ class Psnr(Fidelity):
         return np.array([cv2.norm(a, b, cv2.NORM_L2SQR) / a.size for a, b in zip(frames, reference, strict=True)])
 
     def scaled(self, mean: NDArray[np.float64]) -> NDArray[np.float64]:
-        return np.minimum(decibels(mean), IDENTICAL)
+        return np.minimum(mse_to_psnr(mean), IDENTICAL_PSNR)
 
     def parts(self, values: NDArray[np.float64]) -> dict[str, Part]:
-        return {**super().parts(values), "mean_of_frames": float(np.minimum(decibels(values), CAPPED).mean())}
+        return {
+            **super().parts(values),
+            "mean_of_frames": float(np.minimum(mse_to_psnr(values), FRAME_PSNR_CAP).mean()),
+        }
 
 
 @metric(
@@ -253,9 +258,9 @@ class Ssim(Fidelity):
         border = SSIM_SIDE - 1
         height, width = frames.shape[1] - border, frames.shape[2] - border
         total = np.zeros(len(frames))
-        for top in range(0, height, STRIP):
-            rows = slice(top, top + STRIP + border)
-            total += [_similarities(a[rows], b[rows]).sum() for a, b in zip(frames, reference, strict=True)]
+        for top in range(0, height, SSIM_STRIP_ROWS):
+            rows = slice(top, top + SSIM_STRIP_ROWS + border)
+            total += [_ssim_map(a[rows], b[rows]).sum() for a, b in zip(frames, reference, strict=True)]
         return np.asarray(total / (height * width * 3), dtype=np.float64)
 
 
@@ -283,7 +288,7 @@ class Lpips(Fidelity):
     """
 
     column: ClassVar[str] = "distance"
-    smallest: ClassVar[int] = SMALLEST_SIDE
+    smallest: ClassVar[int] = LPIPS_MIN_SIDE
     weights: str = ""
     device: str = "cpu"
 
@@ -304,11 +309,13 @@ class Lpips(Fidelity):
     @cached_property
     def _network(self) -> torch.nn.Module:
         """LPIPS v0.1 with AlexNet; nothing is downloaded."""
-        way = f"run `python -m bench fetch lpips` where there is a network, or name the file {ALEXNET} as `weights`"
+        way = (
+            f"run `python -m bench fetch lpips` where there is a network, or name the file {ALEXNET_FILE} as `weights`"
+        )
         if find_spec("lpips") is None:
             extra = "pip install 'longvideo-bench[fidelity]'"
-            raise WeightsError(f"LPIPS needs an extra, {extra}, and the weights {ALEXNET}: {way}")
-        released = read_tensors(released_file(ALEXNET, self.weights, way))
+            raise WeightsError(f"LPIPS needs an extra, {extra}, and the weights {ALEXNET_FILE}: {way}")
+        released = read_tensors(require_torchvision_file(ALEXNET_FILE, self.weights, way))
 
         import lpips  # imports torch, so it comes after the check for weights
         import torch
@@ -324,13 +331,13 @@ class Lpips(Fidelity):
         return placed
 
 
-def decibels(errors: NDArray[np.float64]) -> NDArray[np.float64]:
+def mse_to_psnr(errors: NDArray[np.float64]) -> NDArray[np.float64]:
     """Returns the peak signal-to-noise ratio of mean squared errors, infinite where there is none."""
     with np.errstate(divide="ignore"):
-        return np.asarray(10 * np.log10(PEAK**2 / errors), dtype=np.float64)
+        return np.asarray(10 * np.log10(PEAK_VALUE**2 / errors), dtype=np.float64)
 
 
-def _similarities(frame: NDArray[np.uint8], reference: NDArray[np.uint8]) -> NDArray[np.float64]:
+def _ssim_map(frame: NDArray[np.uint8], reference: NDArray[np.uint8]) -> NDArray[np.float64]:
     """Returns the similarity around every inner pixel, by channel."""
     import cv2
 
@@ -344,6 +351,6 @@ def _similarities(frame: NDArray[np.uint8], reference: NDArray[np.uint8]) -> NDA
     mean_a, mean_b = local(a), local(b)
     product, squares = mean_a * mean_b, mean_a**2 + mean_b**2
     covariance, variances = local(a * b) - product, local(a**2 + b**2) - squares
-    brightness, contrast = STABLE
+    brightness, contrast = SSIM_C1_C2
     similar = (2 * product + brightness) * (2 * covariance + contrast)
     return np.asarray(similar / ((squares + brightness) * (variances + contrast)), dtype=np.float64)

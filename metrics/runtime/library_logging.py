@@ -24,7 +24,7 @@ def quiet_transformers() -> Iterator[None]:
 
 
 @contextmanager
-def without_logs() -> Iterator[None]:
+def mute_logging() -> Iterator[None]:
     """Mutes all loggers that have no level of their own; what fails is raised all the same."""
     root = logging.getLogger()
     level = root.level

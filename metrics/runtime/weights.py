@@ -18,32 +18,32 @@ if TYPE_CHECKING:
     from torch import Tensor, nn
 
 
-def sha256_of(path: Path) -> str:
+def file_sha256(path: Path) -> str:
     """Returns the SHA-256 of a file's bytes, as hexadecimal digits."""
     with path.open("rb") as stream:
         return hashlib.file_digest(stream, "sha256").hexdigest()
 
 
-def identity_of(*files: Path) -> str:
+def fingerprint_files(*files: Path) -> str:
     """Returns the SHA-256 of each file, or "missing", as one line.
 
     A configuration beside weights changes what they compute, so it belongs among the files.
     """
-    return " ".join(_kept_sha256(file, file.stat().st_mtime_ns) if file.is_file() else "missing" for file in files)
+    return " ".join(_cached_sha256(file, file.stat().st_mtime_ns) if file.is_file() else "missing" for file in files)
 
 
 @lru_cache(maxsize=64)  # asked for every video
-def _kept_sha256(file: Path, _changed: int) -> str:
-    return sha256_of(file)
+def _cached_sha256(file: Path, _changed: int) -> str:
+    return file_sha256(file)
 
 
-def network_file(weights: str) -> Path:
+def resolve_weights_file(weights: str) -> Path:
     """Returns the file that `weights` names, or `model.safetensors` in that folder."""
     path = Path(weights)
     return path / "model.safetensors" if path.is_dir() else path
 
 
-def weights_file(weights: str, network: str, released: str, fetch: str = "vbench") -> Path:
+def require_weights_file(weights: str, network: str, released: str, fetch: str = "vbench") -> Path:
     """Returns the file that a setting names; an error says what `fetch` brings the released one."""
     if Path(weights).is_file():
         return Path(weights)
@@ -51,13 +51,13 @@ def weights_file(weights: str, network: str, released: str, fetch: str = "vbench
     raise WeightsError(f'no {network} weights at "{weights}": {way}')
 
 
-def stated_config(file: Path) -> dict[str, Any]:
+def read_model_config(file: Path) -> dict[str, Any]:
     """Returns the `config.json` beside a file of weights; empty without one."""
     beside = file.with_name("config.json")
     return json.loads(beside.read_text(encoding="utf-8")) if beside.is_file() else {}
 
 
-def released_file(name: str, weights: str, advice: str) -> Path:
+def require_torchvision_file(name: str, weights: str, advice: str) -> Path:
     """Returns a file that torchvision released, after checking its bytes; nothing is downloaded.
 
     Args:
@@ -68,7 +68,7 @@ def released_file(name: str, weights: str, advice: str) -> Path:
     path = Path(weights or find_torch_checkpoints() / name)
     if not path.is_file():
         raise WeightsError(f"no weights at {path}: {advice}")
-    if not (sha256 := sha256_of(path)).startswith(Path(name).stem.rsplit("-", 1)[-1]):
+    if not (sha256 := file_sha256(path)).startswith(Path(name).stem.rsplit("-", 1)[-1]):
         raise WeightsError(f"{path} is not the released {name}, its SHA-256 is {sha256}: {advice}")
     return path
 

@@ -18,7 +18,7 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from metrics.api import AssumedRate, Part, Score, Series, metric
+from metrics.api import AssumedFps, Part, Score, Series, metric
 from metrics.decoding import DEFAULT_FPS
 from metrics.features.base import Arrays, Feature, FeaturePass, FeatureReader, VideoFacts, listed
 from metrics.stability.calibration import (
@@ -167,7 +167,7 @@ class Degradation(SeverityReader):
         parts: dict[str, Part] = {
             "variant": assessment.variant,
             "onset_frame": onset,
-            "onset_seconds": None if onset is None or isinstance(video.fps, AssumedRate) else onset / video.fps,
+            "onset_seconds": None if onset is None or isinstance(video.fps, AssumedFps) else onset / video.fps,
             "kinds": "" if onset is None else assessment.kinds,
         }
         return Score(self.window(assessment.series, 0, video.num_frames), parts, assessment.series)

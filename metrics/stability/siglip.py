@@ -18,7 +18,7 @@ from metrics.errors import WeightsError
 from metrics.features.base import Arrays
 from metrics.features.buffers import FrameRows
 from metrics.features.hub_models import folder_of
-from metrics.runtime.weights import identity_of, load_pretrained
+from metrics.runtime.weights import fingerprint_files, load_pretrained
 from metrics.stability.sampling import SAMPLES_PER_SECOND, FrameSampler, Image
 from metrics.stability.variants import SIGLIP, SIGLIP_FILES, SIGLIP_REVISION, SIGLIP_SHA256
 
@@ -50,7 +50,7 @@ def find_checkpoint(model: str) -> Path:
     names = [f"{SIGLIP}@{SIGLIP_REVISION}", model] if model == SIGLIP else [model]
     for folder in map(folder_of, names):
         if folder is not None and all((folder / name).is_file() for name in SIGLIP_FILES):
-            if identity_of(folder / "model.safetensors") != SIGLIP_SHA256:
+            if fingerprint_files(folder / "model.safetensors") != SIGLIP_SHA256:
                 raise WeightsError(f"{folder} is not the SigLIP checkpoint that `degradation` was fitted for. {advice}")
             return folder
     raise WeightsError(f"The SigLIP weights were not found ({model}). {advice}")

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from metrics.api import AssumedRate, Part, Score, Series, metric
+from metrics.api import AssumedFps, Part, Score, Series, metric
 from metrics.features.base import VideoFacts
 from metrics.stability.degradation import Assessment, SeverityReader
 from metrics.stability.severity import find_onset
@@ -47,7 +47,7 @@ class StableTime(SeverityReader):
         return ((stop if onset is None else onset) - start) / fps
 
     def build_score(self, assessment: Assessment, video: VideoFacts) -> Score:
-        if isinstance(video.fps, AssumedRate):
+        if isinstance(video.fps, AssumedFps):
             return Score(None, {"variant": assessment.variant}, reason=UNKNOWN_RATE)
         series = {**assessment.series, "fps": [float(video.fps)]}
         onset = find_onset(series)

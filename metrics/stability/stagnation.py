@@ -17,7 +17,7 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from metrics.api import AssumedRate, Part, Score, Series, metric
+from metrics.api import AssumedFps, Part, Score, Series, metric
 from metrics.decoding import DEFAULT_FPS
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, listed
 from metrics.stability.calibration import load_calibration
@@ -78,7 +78,7 @@ class Stagnation(FeatureReader):
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
         if video.num_frames < 2:
             return Score(None, reason=TOO_SHORT)
-        if isinstance(video.fps, AssumedRate):
+        if isinstance(video.fps, AssumedFps):
             return Score(None, reason=UNKNOWN_RATE)
         statistics = tables[ImageStatistics(video.fps)]
         similarity = measure_similarity(statistics, video.fps)

@@ -20,13 +20,13 @@ from dataclasses import dataclass, replace
 import numpy as np
 from numpy.typing import NDArray
 
-from metrics.alignment.clip import NO_DIRECTION, unit
+from metrics.alignment.clip import ZERO_NORM_REASON, l2_normalize
 from metrics.api import Part, Score, metric, row_means
-from metrics.appearance.directional_change import one_way
+from metrics.appearance.directional_change import directional_change
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, listed
 from metrics.features.clip import ClipFeatures, ClipSettings
 from metrics.features.networks import DinoFeatures
-from metrics.per_frame import Columns, Windowed
+from metrics.per_frame import Columns, WindowedMetric
 
 __all__ = ["DIGITS", "LAGS", "BackgroundConsistency", "SubjectConsistency", "consistency", "lag_curve", "similarities"]
 
@@ -37,7 +37,7 @@ DIGITS = 5
 """Digits after the point in the series for the list of breaks: more would only make records larger."""
 
 
-class _Consistency(Windowed, FeatureReader):
+class _Consistency(WindowedMetric, FeatureReader):
     """Base of both consistencies, which differ in the feature they read."""
 
     @abstractmethod
@@ -66,7 +66,7 @@ class _Consistency(Windowed, FeatureReader):
         parts: dict[str, Part] = {f"lag_{lag}": cosine for lag, cosine in lag_curve(features).items()}
         parts |= _collapse_parts(found["first"])
         if value is None:
-            return Score(None, parts, series, NO_DIRECTION)
+            return Score(None, parts, series, ZERO_NORM_REASON)
         return Score(value, parts, series)
 
 
@@ -87,7 +87,7 @@ class SubjectConsistency(_Consistency):
     frame above its lowest value so far, with its frame (sink collapse seen by DINO).
 
     Series (index i is frame i + 1): `previous` and `first`, cosines -1..1, which the value clamps at 0; and, for the
-    list of breaks alone, `one_way` (see `metrics.appearance.directional_change`).
+    list of breaks alone, `directional_change` (see `metrics.appearance.directional_change`).
 
     Attributes:
         weights: folder with `model.safetensors` of DINO ViT-B/16, or a `.pth` file.
@@ -107,7 +107,7 @@ class SubjectConsistency(_Consistency):
         if len(features) < 2:
             return score
         lengths = np.linalg.norm(features, axis=1, keepdims=True)
-        gone = one_way(features / np.maximum(lengths, np.finfo(np.float32).tiny))
+        gone = directional_change(features / np.maximum(lengths, np.finfo(np.float32).tiny))
         return replace(score, series={**score.series, "one_way": listed(gone[1:].round(DIGITS))})
 
 
@@ -141,7 +141,7 @@ def similarities(features: NDArray[np.floating]) -> dict[str, NDArray[np.float64
 
     NaN where a feature [T, D] has no length.
     """
-    directions = unit(features.astype(np.float64))
+    directions = l2_normalize(features.astype(np.float64))
     return {"previous": (directions[1:] * directions[:-1]).sum(axis=1), "first": directions[1:] @ directions[0]}
 
 
@@ -165,7 +165,7 @@ def lag_curve(features: NDArray[np.floating], lags: Sequence[int] = LAGS) -> dic
         >>> curve[1], curve[2], curve[4]
         (0.0, 1.0, None)
     """
-    directions = unit(features.astype(np.float64))
+    directions = l2_normalize(features.astype(np.float64))
     curve: dict[int, float | None] = {}
     for lag in lags:
         pairs = (directions[lag:] * directions[:-lag]).sum(axis=1)

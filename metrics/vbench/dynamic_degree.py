@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 import numpy as np
 from numpy.typing import NDArray
 
-from metrics.api import AssumedRate, Frames, MetricInfo, Part, Score, Series, mean_or_none, metric
+from metrics.api import AssumedFps, Frames, MetricInfo, Part, Score, Series, mean_or_none, metric
 from metrics.features.base import Arrays, Loaded, listed
 from metrics.features.buffers import DeviceRows
 from metrics.features.preprocessing import padded, uploaded
@@ -150,7 +150,7 @@ class DynamicDegree(VBenchFlow):
     """
 
     def begin(self, prompt: str, fps: float) -> _SampledFlow:
-        return _SampledFlow(self, self.network, None if isinstance(fps, AssumedRate) else sampling_step(fps))
+        return _SampledFlow(self, self.network, None if isinstance(fps, AssumedFps) else sampling_step(fps))
 
     def window(self, series: Series, start: int, stop: int) -> float | None:
         """Returns the value of the sampled pairs inside of frames start <= i < stop, None without any."""

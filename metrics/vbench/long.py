@@ -18,8 +18,8 @@ from typing import ClassVar, Literal
 
 import numpy as np
 
-from metrics.alignment.clip import NO_DIRECTION
-from metrics.api import AssumedRate, Part, Score, Series, mean_or_none, metric
+from metrics.alignment.clip import ZERO_NORM_REASON
+from metrics.api import AssumedFps, Part, Score, Series, mean_or_none, metric
 from metrics.errors import SettingError
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, listed
 from metrics.features.clip import ClipFeatures, ClipSettings
@@ -92,7 +92,7 @@ class _LongConsistency(FeatureReader):
         empty: dict[str, list[float | None]] = {name: [] for name in names}
         if len(within) < 2:
             return Score(None, {}, empty, "consistency compares frames and needs two of them")
-        if isinstance(video.fps, AssumedRate):
+        if isinstance(video.fps, AssumedFps):
             return Score(None, {}, empty, "the video states no frame rate, and clips are two seconds long")
         spans = clip_spans(len(within), video.fps)
         first_frames = similarities(between[[start for start, _ in spans]])
@@ -111,7 +111,7 @@ class _LongConsistency(FeatureReader):
             "clip_to_clip": clip_to_clip,
             "mapped": None if clip_to_clip is None else remapped(clip_to_clip, self.table),
         }
-        reason = "" if value is not None else NO_DIRECTION
+        reason = "" if value is not None else ZERO_NORM_REASON
         return Score(value, parts, series, reason)
 
 

@@ -17,7 +17,7 @@ from pathlib import Path
 import numpy as np
 from numpy.typing import NDArray
 
-from metrics.alignment.clip import NO_DIRECTION, unit
+from metrics.alignment.clip import ZERO_NORM_REASON, l2_normalize
 from metrics.api import Score, metric
 from metrics.errors import WeightsError
 from metrics.features.base import Arrays, Feature, FeaturePass, FeatureReader, VideoFacts
@@ -86,7 +86,7 @@ class AestheticQuality(ClipSettings, SeriesMean, FeatureReader):
     model: str = "ViT-L-14-quickgelu"
     head: str = ""
     column = "score"
-    undefined = NO_DIRECTION
+    undefined = ZERO_NORM_REASON
 
     def features(self) -> tuple[Feature, ...]:
         return (self._feature(),)
@@ -117,4 +117,4 @@ class AestheticQuality(ClipSettings, SeriesMean, FeatureReader):
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
         weight, bias = self._linear
-        return self.scored(unit(tables[self._feature()]["image"]) @ weight + bias)
+        return self.scored(l2_normalize(tables[self._feature()]["image"]) @ weight + bias)

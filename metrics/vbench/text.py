@@ -11,8 +11,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from metrics.alignment.clip import NO_DIRECTION, unit
-from metrics.api import ChangingText, Part, Score, Series, StyledText, metric
+from metrics.alignment.clip import ZERO_NORM_REASON, l2_normalize
+from metrics.api import Part, PromptSchedule, Score, Series, StyledPrompt, metric
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, listed
 from metrics.features.clip import ClipSettings
 from metrics.features.networks import ViClipFeatures
@@ -59,11 +59,11 @@ class OverallConsistency(FeatureReader):
         nothing: Series = {"cosine": [], "frames": []}
         if not video.prompt.strip():
             return Score(None, parts, nothing, "ViCLIP compares the video with a prompt, and there is none")
-        if isinstance(video.prompt, ChangingText):
+        if isinstance(video.prompt, PromptSchedule):
             return Score(None, parts, nothing, "the prompt changes on the way, and ViCLIP compares the whole with one")
-        cosine = listed((unit(found["video"]) @ unit(found["text"])).reshape(1))
+        cosine = listed((l2_normalize(found["video"]) @ l2_normalize(found["text"])).reshape(1))
         series: Series = {"cosine": cosine, "frames": [float(video.num_frames)]}
-        return Score(cosine[0], parts, series, "" if cosine[0] is not None else NO_DIRECTION)
+        return Score(cosine[0], parts, series, "" if cosine[0] is not None else ZERO_NORM_REASON)
 
 
 @metric(
@@ -84,7 +84,7 @@ class AppearanceStyle(ClipSettings, SeriesMean, FeatureReader):
     """
 
     column = "score"
-    undefined = NO_DIRECTION
+    undefined = ZERO_NORM_REASON
 
     def features(self) -> tuple[Feature, ...]:
         return (self.clip_feature(),)
@@ -94,12 +94,12 @@ class AppearanceStyle(ClipSettings, SeriesMean, FeatureReader):
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
         found = tables[self.clip_feature()]
-        if not isinstance(video.prompt, StyledText):
+        if not isinstance(video.prompt, StyledPrompt):
             return Score(
                 None,
                 {},
                 {"score": []},
                 'no style is named: write `style` beside the prompt in its list, such as "Van Gogh style"',
             )
-        scores = found["scale"] * (unit(found["image"]) @ unit(found["style"])) / 100
+        scores = found["scale"] * (l2_normalize(found["image"]) @ l2_normalize(found["style"])) / 100
         return self.scored(scores, {"style": video.prompt.style})

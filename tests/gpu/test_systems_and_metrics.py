@@ -18,7 +18,7 @@ from bench.config.profile import VideoSettings, load_profile
 from bench.config.settings import construct, resolve_settings
 from bench.execution.check import sample_start
 from generators.api import Request
-from metrics.api import Metric, StyledText
+from metrics.api import Metric, StyledPrompt
 from metrics.features.amt import AmtS
 from metrics.scoring import VideoScorer
 from metrics.vbench.smoothness import MotionSmoothness
@@ -94,6 +94,6 @@ def on(metric: Any, device: str) -> Any:
 def values(metrics: Mapping[str, Metric]) -> dict[str, float]:
     """Returns the scores of five frames of a moving texture, NaN where there is none."""
     texture = np.random.default_rng(0).integers(0, 256, (24, 48, 3), np.uint8).repeat(8, 0).repeat(8, 1)
-    scorer = VideoScorer(metrics, StyledText("a red disc in watercolour", "watercolour"), 8.0)
+    scorer = VideoScorer(metrics, StyledPrompt("a red disc in watercolour", "watercolour"), 8.0)
     scorer.update(np.stack([texture[:128, 2 * i : 2 * i + 128] for i in range(5)]))
     return {name: float("nan") if score.value is None else score.value for name, score in scorer.compute([3]).items()}

@@ -122,4 +122,4 @@ def small_scorers(patch: pytest.MonkeyPatch) -> None:
         return path.stem.rsplit("-", 1)[-1]
 
     patch.setattr("torch.hub.download_url_to_file", download)
-    patch.setattr("metrics.runtime.weights.sha256_of", stated)
+    patch.setattr("metrics.runtime.weights.file_sha256", stated)

@@ -9,7 +9,7 @@ import pytest
 import torch
 
 from metrics import score
-from metrics.appearance.color_drift import ColourDrift
+from metrics.appearance.color_drift import ColorDrift
 from metrics.flow.api import FlowPairs
 from metrics.motion.chunk_discontinuity import ChunkDiscontinuity
 from metrics.motion.motion_drift import MotionDrift
@@ -27,9 +27,9 @@ def test_colour_drift(name: str) -> None:
     expected = COLOURS["clips"][name]
     assert found.value == pytest.approx(100 * (1 - expected["whole"]["l1"] / 2), abs=1e-6)
     for end in (1, 8):
-        own = ColourDrift().window(found.series, 0, end)
+        own = ColorDrift().window(found.series, 0, end)
         assert own == pytest.approx(100 * (1 - expected[f"end_{end}"]["l1"] / 2), abs=1e-6)
-    assert ColourDrift().window(found.series, 1, 4) is None
+    assert ColorDrift().window(found.series, 1, 4) is None
 
 
 class Positions:

@@ -12,7 +12,7 @@ import pytest
 from metrics import WeightsError, score
 from metrics.decoding import reader
 from metrics.reference import fidelity
-from metrics.reference.fidelity import ALEXNET, IDENTICAL, Fidelity, Lpips, Psnr, Ssim
+from metrics.reference.fidelity import ALEXNET_FILE, IDENTICAL_PSNR, Fidelity, Lpips, Psnr, Ssim
 from tests.conftest import golden
 from tests.parity.quality_networks import fill_quality
 
@@ -32,11 +32,11 @@ def test_psnr_is_that_of_the_mean_error(name: str) -> None:
     expected = VALUES["pairs"][name]
     value, errors, parts = scored(name, Psnr(str(REFERENCE)))
     np.testing.assert_allclose(errors, expected["per_frame"]["mse_0_255"], rtol=1e-6)
-    assert value == (IDENTICAL if name == "equal" else pytest.approx(expected["own_whole"]["psnr"], rel=1e-6))
+    assert value == (IDENTICAL_PSNR if name == "equal" else pytest.approx(expected["own_whole"]["psnr"], rel=1e-6))
     assert parts["mean_of_frames"] == pytest.approx(expected["scripts"]["teacache"]["psnr"], abs=1e-3)
     for window in expected["own_windows_1s"]:
         own = Psnr().window({"error": errors.tolist()}, *window["frames"])
-        assert own == (IDENTICAL if window["psnr"] == "inf" else pytest.approx(window["psnr"], rel=1e-6))
+        assert own == (IDENTICAL_PSNR if window["psnr"] == "inf" else pytest.approx(window["psnr"], rel=1e-6))
 
 
 def test_the_two_videos_may_come_in_different_chunks(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -55,7 +55,7 @@ def test_ssim_has_a_gaussian_window_and_no_border(name: str) -> None:
 
 def test_a_large_frame_is_compared_strip_by_strip(monkeypatch: pytest.MonkeyPatch) -> None:
     whole, _, _ = scored("noisy", Ssim(str(REFERENCE)))
-    monkeypatch.setattr(fidelity, "STRIP", 7)
+    monkeypatch.setattr(fidelity, "SSIM_STRIP_ROWS", 7)
     assert scored("noisy", Ssim(str(REFERENCE)))[0] == pytest.approx(whole, rel=1e-12)
 
 
@@ -65,7 +65,7 @@ def test_missing_weights_are_named_with_the_line_that_fetches_them(
 ) -> None:
     if package == "missing":
         monkeypatch.setitem(sys.modules, "lpips", None)
-    with pytest.raises(WeightsError, match=f"python -m bench fetch lpips.*{ALEXNET}"):
+    with pytest.raises(WeightsError, match=f"python -m bench fetch lpips.*{ALEXNET_FILE}"):
         Lpips(weights="nowhere.pth").begin("", 8.0)
 
 
@@ -79,14 +79,14 @@ def alexnet(tmp_path_factory: pytest.TempPathFactory) -> Path:
     seed, gains = (VALUES["networks"]["alexnet"][key] for key in ("seed", "gains"))
     network = alexnet(weights=None)
     fill_quality().fill(network.features, seed, gains)
-    file = tmp_path_factory.mktemp("weights") / ALEXNET
+    file = tmp_path_factory.mktemp("weights") / ALEXNET_FILE
     torch.save(network.state_dict(), file)
     return file
 
 
 @pytest.mark.parametrize("name", ["equal", "noisy", "hue", "jump"])
 def test_lpips_is_that_of_its_authors(name: str, alexnet: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("metrics.runtime.weights.sha256_of", lambda path: "7be5be79")
+    monkeypatch.setattr("metrics.runtime.weights.file_sha256", lambda path: "7be5be79")
     expected = VALUES["pairs"][name]
     value, distances, _ = scored(name, Lpips(str(REFERENCE), weights=str(alexnet)))
     np.testing.assert_allclose(distances, expected["per_frame"]["lpips_alex"], atol=1e-6)

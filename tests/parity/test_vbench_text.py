@@ -9,7 +9,7 @@ from open_clip import OPENAI_DATASET_MEAN as MEAN
 from open_clip import OPENAI_DATASET_STD as STD
 from safetensors.torch import load_file
 
-from metrics.api import StyledText
+from metrics.api import StyledPrompt
 from metrics.decoding import read_frames
 from metrics.features.networks import ViClipFeatures
 from metrics.features.viclip import ViClip, middle_frames
@@ -133,7 +133,7 @@ def test_appearance_style(io, styled_io, clip):
     metric, frames = AppearanceStyle(weights=str(STYLED.parent)), frames_of(clip, io)
     (feature,) = metric.features()
     for number, style in enumerate(APPEARANCE["styles"]):
-        scorer = VideoScorer({"it": metric}, StyledText(f"a boat, {style}", style), 8.0)
+        scorer = VideoScorer({"it": metric}, StyledPrompt(f"a boat, {style}", style), 8.0)
         for start in range(0, len(frames), 5):
             scorer.update(frames[start : start + 5])
         score = scorer.compute()["it"]

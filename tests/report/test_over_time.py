@@ -26,7 +26,7 @@ from bench.reporting.figures.plots import (
 from bench.reporting.folder import ReportFolder
 from bench.store.records import Record, StoredScore
 from bench.store.store import Store
-from metrics.aggregation.drift import PREFIXES
+from metrics.aggregation.drift import PREFIX_LENGTHS
 from tests.report.sample import NUM_FRAMES, PLUGIN, PROMPTS, read_csv, record, run_info
 from tests.support.reports import report_of
 
@@ -76,9 +76,9 @@ def test_means_over_time_show_where_they_are_not_over_all_videos(report: Path) -
 
 
 def test_windows_are_the_papers_and_reach_the_end_of_longer_videos() -> None:
-    assert prefix_lengths(240, 240) == (30, 60, 90, *PREFIXES)
-    assert prefix_lengths(240, 1200) == (30, 60, 90, *PREFIXES, 400, 560, 720, 880, 1040, 1200)
-    assert prefix_lengths(241, 241)[3:] == (*PREFIXES, 241)
+    assert prefix_lengths(240, 240) == (30, 60, 90, *PREFIX_LENGTHS)
+    assert prefix_lengths(240, 1200) == (30, 60, 90, *PREFIX_LENGTHS, 400, 560, 720, 880, 1040, 1200)
+    assert prefix_lengths(241, 241)[3:] == (*PREFIX_LENGTHS, 241)
     assert prefix_lengths(150, 150)[-2:] == (120, 140)
     assert prefix_lengths(2, 2) == (2,)
 

@@ -13,7 +13,7 @@ import pandas as pd
 from bench.analysis.results import Results
 from bench.analysis.temporal.windows import SPANS
 from bench.execution.reference_scoring import refusals
-from metrics.reference.fidelity import IDENTICAL
+from metrics.reference.fidelity import IDENTICAL_PSNR
 
 FOLLOWS = 25.0
 """PSNR in dB above which a second still shows the same: a picture moved by two pixels has some 22, H.264 leaves 39."""
@@ -45,7 +45,7 @@ def followed(results: Results) -> Iterator[str]:
 def _follows(results: Results, method: str, seconds: pd.DataFrame, name: str) -> str:
     """Returns how long a row follows the reference `name`: until the first second whose PSNR is below `FOLLOWS`."""
     records = [r for r in results.finished(method) if "psnr" in r.scores and r.scores["psnr"].value is not None]
-    if all(record.scores["psnr"].value == IDENTICAL for record in records):
+    if all(record.scores["psnr"].value == IDENTICAL_PSNR for record in records):
         return f"is identical to {name}"
     parted = min(seconds["window"][seconds["mean"] < FOLLOWS], default=None)
     if parted == 0:

@@ -26,7 +26,7 @@ from bench.store.external_videos import ASSUMED_RATE, first_frames, stated_rate
 from bench.store.records import UNNAMED_RELEASES, Record, StoredScore
 from bench.store.run_info import EXTERNAL
 from generators.api import MethodInfo
-from metrics.decoding import END_UNKNOWN, UNEVEN
+from metrics.decoding import END_UNKNOWN, UNEVEN_FPS_PREFIX
 from metrics.decoding.sources import IRREGULAR_STEPS
 
 STILLNESS = "stillness"
@@ -294,7 +294,7 @@ DETAILS: Mapping[FlagKind, Callable[[Record], object]] = {
     FlagKind.UNKNOWN_END: lambda record: END_UNKNOWN in record.flags,
     FlagKind.ASSUMED_FRAME_RATE: lambda record: ASSUMED_RATE in record.flags,
     FlagKind.VARIABLE_FRAME_RATE: lambda record: next(
-        (flag for flag in record.flags if flag.startswith(f"{UNEVEN} ")), ""
+        (flag for flag in record.flags if flag.startswith(f"{UNEVEN_FPS_PREFIX} ")), ""
     ),
     FlagKind.IRREGULAR_STEPS: lambda record: next(
         (flag for flag in record.flags if flag.startswith(IRREGULAR_STEPS)), ""

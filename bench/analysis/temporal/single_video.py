@@ -14,12 +14,12 @@ from bench.analysis.temporal.breaks import Break, find_breaks
 from bench.analysis.temporal.sampled_subject import CroppedSubjectConsistency, SubjectAtAGlance
 from bench.analysis.temporal.subject_change import SUBJECT
 from generators.weights import MissingWeightsError, resolve_weights
-from metrics.api import AssumedRate, Metric
-from metrics.errors import WeightsError, networks_for
+from metrics.api import AssumedFps, Metric
+from metrics.errors import WeightsError, explain_missing_packages
 from metrics.features.networks import transnet_version
 from metrics.files import ScoredFile, score_file
 from metrics.motion.stillness import Stillness
-from metrics.registry import chosen_metrics
+from metrics.registry import resolve_metrics
 
 MEASURED = ("scuts", "exposure", "collapse")
 """Metrics without weights whose series show breaks, beside `stillness` without its flow."""
@@ -60,21 +60,21 @@ def scored_breaks(
         *(["tcuts"] if networks and transnet_version() != "missing" else []),
         *(["clip"] if prompt else []),
     ]
-    metrics = chosen_metrics([Stillness(flow=""), *names], profile)
+    metrics = resolve_metrics([Stillness(flow=""), *names], profile)
     if networks:
         metrics[SUBJECT] = _subject(profile)
     scored = score_file(video, metrics, prompt, seams, num_frames)
-    rate = 0.0 if isinstance(scored.probe.fps, AssumedRate) else scored.probe.fps
+    rate = 0.0 if isinstance(scored.probe.fps, AssumedFps) else scored.probe.fps
     return scored, find_breaks(scored.scores, rate, seams)
 
 
 def _subject(profile: str) -> Metric | WeightsError:
     """Returns subject consistency at a glance, with the network of a profile or a small one."""
     if profile:
-        metric = chosen_metrics([SUBJECT], profile)[SUBJECT]
+        metric = resolve_metrics([SUBJECT], profile)[SUBJECT]
         return metric if isinstance(metric, WeightsError) else SubjectAtAGlance(metric)
     try:
-        with networks_for(SUBJECT):
+        with explain_missing_packages(SUBJECT):
             if find_spec("torch") is None:  # weights that are fetched for the light installation are in vain
                 raise ModuleNotFoundError(name="torch")
         return SubjectAtAGlance(CroppedSubjectConsistency(str(resolve_weights(SUBJECT_WEIGHTS))))

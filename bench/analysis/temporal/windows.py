@@ -27,15 +27,15 @@ from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
 from metrics.aggregation.drift import (
     DRIFTS,
-    PREFIXES,
+    PREFIX_LENGTHS,
     WindowValue,
     frames_of_5s,
     segment_starts,
     theil_sen,
     window_value,
 )
-from metrics.api import ManyVideos, Metric, Series
-from metrics.per_frame import Windowed
+from metrics.api import Metric, Series, SupportsBatchedWindows
+from metrics.per_frame import WindowedMetric
 
 LOCAL_FRAMES = 16
 """Length of the sliding window in frames: one chunk of most methods."""
@@ -129,14 +129,14 @@ def _published_lengths(num_frames: int) -> tuple[int, ...]:
     Fewer than two of the paper's windows make no curve; the same fractions of the video's length (1/2 to 1) then do.
     Behind the paper's longest window as many even steps as the paper's lead to the end of the video.
     """
-    longest, steps = PREFIXES[-1], len(PREFIXES) - 1
+    longest, steps = PREFIX_LENGTHS[-1], len(PREFIX_LENGTHS) - 1
     if num_frames > longest:
         beyond = {round(longest + (num_frames - longest) * step / steps) for step in range(1, steps + 1)}
-        return (*PREFIXES, *sorted(beyond - {longest}))
-    fitting = tuple(n for n in PREFIXES if n <= num_frames)
+        return (*PREFIX_LENGTHS, *sorted(beyond - {longest}))
+    fitting = tuple(n for n in PREFIX_LENGTHS if n <= num_frames)
     if len(fitting) >= 2:
         return fitting
-    return tuple(sorted({max(2, round(n * num_frames / longest)) for n in PREFIXES}))
+    return tuple(sorted({max(2, round(n * num_frames / longest)) for n in PREFIX_LENGTHS}))
 
 
 def with_settings_of(score: StoredScore, cls: type[Any]) -> Metric:
@@ -167,7 +167,9 @@ class WindowReader:
     def __init__(self, metric: Metric, series: Sequence[Series], *, together: bool, below: float = math.inf) -> None:
         self._metric, self._series, self._below = metric, series, below
         self._columns = {}
-        if (together or isinstance(metric, Windowed)) and _offers_windows(metric):  # ours read undefined values, too
+        if (together or isinstance(metric, WindowedMetric)) and _offers_windows(
+            metric
+        ):  # ours read undefined values, too
             self._columns = {name: np.array([s[name] for s in series], dtype=np.float64) for name in series[0]}
         self._known: dict[tuple[int, int], Array] = {}
         self._listed: dict[tuple[int, int], list[float | None]] = {}
@@ -176,7 +178,7 @@ class WindowReader:
         """Returns the score of frames start <= i < stop of each video; NaN where it is undefined."""
         found = self._known.get((start, stop))
         if found is None:
-            if self._columns and isinstance(self._metric, ManyVideos):
+            if self._columns and isinstance(self._metric, SupportsBatchedWindows):
                 found = self._metric.windows(self._columns, start, stop)
             else:
                 one_by_one = [window_value(self._metric, series, start, stop) for series in self._series]

@@ -14,7 +14,7 @@ from bench.inputs.file_names import letters, runs_of
 from bench.inputs.pairing.types import BY_LIST, Listing, Pairing, Videos
 from bench.inputs.prompt_schedules import whole_number
 from bench.inputs.text_prompts import is_file
-from metrics.decoding.images import PICTURES
+from metrics.decoding.images import IMAGE_EXTENSIONS
 
 Key = TypeVar("Key")
 
@@ -133,7 +133,7 @@ def _unique_prompts(pairs: Iterable[tuple[Key, str]]) -> dict[Key, str]:
 
 def _names_inputs(column: str, cells: Sequence[str]) -> bool:
     """Return whether a column lists conditioning images, source videos or references."""
-    return bool(set(runs_of(column)) & SOURCES) or any(cell.lower().endswith(tuple(PICTURES)) for cell in cells)
+    return bool(set(runs_of(column)) & SOURCES) or any(cell.lower().endswith(tuple(IMAGE_EXTENSIONS)) for cell in cells)
 
 
 def _suffixes(path: str) -> list[tuple[str, ...]]:

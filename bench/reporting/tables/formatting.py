@@ -19,7 +19,7 @@ from bench.analysis.leaderboard.rows import Block, TableRow
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.stats.intervals import DECIBELS, Summary
 from metrics.api import MetricInfo
-from metrics.reference.fidelity import IDENTICAL
+from metrics.reference.fidelity import IDENTICAL_PSNR
 
 ARROWS = {"lower": "↓", "higher": "↑", "neither": ""}
 
@@ -35,7 +35,7 @@ FINE_UNITS = frozenset({"cosine", "cosine, fused", "0..1", "1 - difference / 255
 
 def is_identical(value: float, unit: str) -> bool:
     """Returns whether a number stands for videos that equal their reference: it is no measurement to print or draw."""
-    return unit == DECIBELS and value > IDENTICAL - 1
+    return unit == DECIBELS and value > IDENTICAL_PSNR - 1
 
 
 def shown_value(value: float | None, unit: str = "") -> str:

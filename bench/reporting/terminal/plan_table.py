@@ -20,7 +20,7 @@ from bench.planning.references import ReferencePairs
 from bench.reporting.export.csv_text import printed
 from bench.reporting.terminal.text_table import text_table
 from bench.store.cell import Cell
-from metrics.decoding.sources import absolute
+from metrics.decoding.sources import absolute_path
 
 ENDS = 20
 """Videos of a long plan that are shown at either end."""
@@ -44,7 +44,7 @@ def plan_table(grid: Grid, videos: Sequence[VideoEntry], compact: bool = False) 
         compact: whether to abbreviate the paths and list only the first `COMPACT_MODELS` models.
     """
     usual = (videos[0].paired_by, videos[0].listed)
-    others = {str(absolute(v.path)): (v.paired_by, v.listed) for v in videos if (v.paired_by, v.listed) != usual}
+    others = {str(absolute_path(v.path)): (v.paired_by, v.listed) for v in videos if (v.paired_by, v.listed) != usual}
     rows = [("row", "videos", "prompts", "first video", "its prompt", "paired by")]
     for method in grid.methods:
         cells = [cell for cell in grid.cells if cell.method == method and cell.external is not None]

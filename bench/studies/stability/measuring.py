@@ -15,7 +15,7 @@ from metrics.features.base import VideoFacts
 from metrics.features.cache import FeatureCache, KeptFeatures, content_hash
 from metrics.files import score_file
 from metrics.motion.stillness import Stillness
-from metrics.registry import chosen_metrics
+from metrics.registry import resolve_metrics
 from metrics.scoring import VideoScorer
 from metrics.stability.degradation import Degradation, VideoChanges
 from metrics.stability.pixel_changes import Curve
@@ -67,7 +67,7 @@ def measure_video(folder: Path, label: Label, metric: Degradation, cache: Featur
 
 def score_baselines(path: Path, cache: FeatureCache) -> dict[str, float]:
     """Return the values of the other weight-free metrics, with signs chosen so that larger is worse."""
-    metrics = chosen_metrics([*BASELINES, Stillness(flow="")])
+    metrics = resolve_metrics([*BASELINES, Stillness(flow="")])
     scores = score_file(path, metrics, cache=cache).scores
     return {
         name: _orient(metric, scores[name].value)

@@ -21,7 +21,7 @@ from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.execution.reference_scoring import compare
 from bench.store.records import Record, StoredScore
-from metrics.reference.fidelity import IDENTICAL, NO_REFERENCE, Psnr
+from metrics.reference.fidelity import IDENTICAL_PSNR, NO_REFERENCE, Psnr
 from tests.support.tiny_grid import call
 
 TEXTURE = np.random.default_rng(0).integers(0, 200, (32, 48, 3), dtype=np.uint8)
@@ -52,7 +52,7 @@ def scored(rows: Path, *names: str, **options: object) -> dict[str, list[float |
 
 def test_every_row_is_compared_with_the_reference(rows: Path) -> None:
     found = scored(rows, "int4", "same", reference=rows / "bf16", prompts=["a boat", "a fox"])
-    assert found["same"] == [IDENTICAL] * 2
+    assert found["same"] == [IDENTICAL_PSNR] * 2
     assert found["int4"] == pytest.approx([10 * np.log10(255**2 / 2)] * 2)  # half of the frames are 2 levels off
     assert np.isnan(found["bf16"]).all()
 
@@ -91,7 +91,7 @@ def test_videos_without_prompts_pair_by_their_names_in_the_report_too(rows: Path
 
 def test_a_reference_that_was_scored_before_is_named_by_its_row(rows: Path) -> None:
     scored(rows, "bf16")
-    assert scored(rows, "same", reference="bf16")["same"] == [IDENTICAL] * 2
+    assert scored(rows, "same", reference="bf16")["same"] == [IDENTICAL_PSNR] * 2
     with pytest.raises(ConfigError, match="--reference other: name one of the rows, bf16, same, int4"):
         scored(rows, "int4", reference="other")
 
@@ -103,7 +103,7 @@ def test_another_video_of_the_reference_is_compared_anew(rows: Path) -> None:
     (rows / "bf16" / "fox").rmdir()
     video(rows / "bf16" / "fox", added=4)
     found = scored(rows, "same", reference=rows / "bf16")["same"]
-    assert sorted(found) == [pytest.approx(10 * np.log10(255**2 / 8)), IDENTICAL]
+    assert sorted(found) == [pytest.approx(10 * np.log10(255**2 / 8)), IDENTICAL_PSNR]
 
 
 @pytest.mark.parametrize(
@@ -214,7 +214,7 @@ def test_scores_against_a_replaced_reference_are_left_out(rows: Path, blank_figu
     shutil.rmtree(rows / "bf16" / "fox")
     video(rows / "bf16" / "fox", added=4)
     table = score([rows / "bf16"], metrics="scuts", out=rows / "out")
-    assert table.query("method == 'same' and metric == 'psnr'").value.dropna().tolist() == [IDENTICAL]
+    assert table.query("method == 'same' and metric == 'psnr'").value.dropna().tolist() == [IDENTICAL_PSNR]
     assert "same: scores against videos that bf16 has no more are left out" in report(rows / "out").read_text()
     assert call("verify", str(rows / "out")) == 0
 

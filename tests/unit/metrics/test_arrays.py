@@ -18,7 +18,7 @@ from bench.store.ffv1 import VideoWriter
 from generators.weights import resolve_weights
 from metrics import Score, SettingError, VideoError, WeightsError, score, score_frames
 from metrics.alignment.clip import ClipScore
-from metrics.api import AssumedRate, ChangingText
+from metrics.api import AssumedFps, PromptSchedule
 from metrics.features.base import Feature
 from metrics.features.networks import DinoFeatures, MusiqScores
 from metrics.motion.mawe import Mawe
@@ -159,7 +159,7 @@ def test_an_assumed_rate_stays_one() -> None:
     frames = moving(20)
     chosen = [DynamicDegree(flow="mini", flow_weights=str(resolve_weights("mini:raft")))]
     assert score_frames(frames, 10, metrics=chosen)["dynamic_degree"].value is not None
-    assert "no frame rate" in score_frames(frames, AssumedRate(10), metrics=chosen)["dynamic_degree"].reason
+    assert "no frame rate" in score_frames(frames, AssumedFps(10), metrics=chosen)["dynamic_degree"].reason
 
 
 @pytest.mark.parametrize("num_frames", [1, 0, -1])
@@ -174,7 +174,7 @@ def test_a_file_that_is_not_sound_is_warned_of() -> None:
 
 
 def test_a_changing_text_can_be_copied_and_sent() -> None:
-    text = ChangingText("rain", ((2, "sunshine"),))
+    text = PromptSchedule("rain", ((2, "sunshine"),))
     for again in (copy.copy(text), copy.deepcopy(text), pickle.loads(pickle.dumps(text))):
         assert (again, again.changes) == (text, text.changes)
 

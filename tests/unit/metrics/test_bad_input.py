@@ -6,7 +6,7 @@ import torch
 
 from metrics.aggregation.drift import DRIFTS, why_undefined
 from metrics.alignment.clip import ClipScore
-from metrics.api import AssumedRate, StyledText
+from metrics.api import AssumedFps, StyledPrompt
 from metrics.appearance.exposure import Exposure
 from metrics.continuity.seams import Seams
 from metrics.errors import SettingError
@@ -39,7 +39,7 @@ def moving(num_frames, side=64):
 
 def undefined(metrics, frames, fps=FPS):
     """Returns the reasons of the metrics that have no value; all others have a finite one and no reason."""
-    scorer = VideoScorer(metrics, StyledText("a red disc in watercolour", "watercolour"), fps)
+    scorer = VideoScorer(metrics, StyledPrompt("a red disc in watercolour", "watercolour"), fps)
     scorer.update(frames)
     scores = scorer.compute([seam for seam in SEAMS if seam < len(frames)])
     reasons = {}
@@ -70,14 +70,14 @@ def test_of_one_frame_nothing_is_known_but_what_it_shows(metrics):
 
 
 def test_without_a_rate_nothing_is_said_that_depends_on_it(metrics):
-    reasons = undefined(metrics, moving(NUM_FRAMES), AssumedRate(10.0))
+    reasons = undefined(metrics, moving(NUM_FRAMES), AssumedFps(10.0))
     assert set(reasons) == {"dynamic_degree", "subject_consistency_long", "background_consistency_long"}
     for name, reason in reasons.items():
         assert "states no frame rate" in reason, name
 
 
 def test_exposure_has_no_slope_without_a_rate():
-    accumulators = [Exposure().begin("", fps) for fps in (10.0, AssumedRate(10.0))]
+    accumulators = [Exposure().begin("", fps) for fps in (10.0, AssumedFps(10.0))]
     for accumulator in accumulators:
         accumulator.update(moving(NUM_FRAMES))
     stated, assumed = (accumulator.compute() for accumulator in accumulators)

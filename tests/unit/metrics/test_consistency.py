@@ -9,7 +9,7 @@ from safetensors.torch import save_file
 from transformers import Dinov2Config, Dinov2ForImageClassification, Dinov2Model
 
 from generators.weights import resolve_weights
-from metrics.aggregation.drift import DRIFTS, window_of
+from metrics.aggregation.drift import DRIFTS, bind_window
 from metrics.errors import WeightsError
 from metrics.features.base import VideoFacts
 from metrics.features.dino import VisionTransformer, load_dino, position_table, sizes_of
@@ -156,7 +156,7 @@ def long_series(num_frames, fps=10.0):
 @pytest.mark.parametrize("metric", [SubjectConsistencyLong(), BackgroundConsistencyLong()])
 @pytest.mark.parametrize("num_frames", [45, 200, 600])
 def test_a_video_that_stays_as_it_is_shows_no_drift_of_long_consistency(metric, num_frames):
-    window = window_of(metric, long_series(num_frames))
+    window = bind_window(metric, long_series(num_frames))
     found = {name: drift.read(window, num_frames, 10.0) for name, drift in DRIFTS.items()}
     assert {name: value for name, value in found.items() if value not in (None, pytest.approx(0))} == {}
     if num_frames == 600:

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from metrics import MetricError, PerFrame, metric, score_frames
-from metrics.aggregation.drift import DRIFTS, window_of
+from metrics.aggregation.drift import DRIFTS, bind_window
 
 
 @metric(name="grey", title="Grey", unit="0..255", better="lower", version="1")
@@ -42,7 +42,7 @@ def test_it_has_a_series_windows_curves_and_drift():
     assert score.series == {"value": [2.0 * level for level in levels]}
     assert score.value == metric.window(score.series, 0, 40) == 41
     assert [metric.window(score.series, start, start + 20) for start in (0, 20)] == [21, 61]
-    assert DRIFTS["start_end_15"].read(window_of(metric, score.series), 40, 10.0) == 68
+    assert DRIFTS["start_end_15"].read(bind_window(metric, score.series), 40, 10.0) == 68
 
 
 @pytest.mark.parametrize("pieces", [1, 3, 35])

@@ -201,7 +201,7 @@ def test_one_frame_gives_no_value_but_reasons(everything):
 
 
 def test_one_bad_pair_shows_in_the_parts():
-    from metrics.motion.mawe import _counts, _readings
+    from metrics.motion.mawe import _count_unusual_pairs, _summarize_pairs
 
     pairs = {
         "warp_error": np.float32([4, 4, 0, 0]),
@@ -210,7 +210,7 @@ def test_one_bad_pair_shows_in_the_parts():
         "known": np.array([9, 9, 0, 9]),
         "cells": np.array([9]),
     }
-    counts, readings = _counts(pairs), _readings(pairs, 1.0)
+    counts, readings = _count_unusual_pairs(pairs), _summarize_pairs(pairs, 1.0)
     assert counts == {
         "pairs": 4,
         "zero_motion_pairs": 1,

@@ -3,13 +3,13 @@
 import numpy as np
 import pytest
 
-from metrics.aggregation.drift import first_and_last_5s, theil_sen, window_of
+from metrics.aggregation.drift import bind_window, first_and_last_5s, theil_sen
 from metrics.alignment.clip import ClipScore
 from metrics.continuity.seam_search import guess_boundaries
 from metrics.continuity.seams import Seams
 from metrics.features.cache import FeatureCache
 from metrics.files import score_file
-from metrics.motion.stillness import Stillness, repetition
+from metrics.motion.stillness import Stillness, detect_loop
 from metrics.scoring import VideoScorer
 from tests.conftest import handed
 
@@ -110,16 +110,16 @@ def test_a_freeze_in_the_second_half_is_half():
 
 def test_repetition_needs_two_periods():
     thumbnails = np.random.default_rng(0).integers(0, 256, (10, 4, 4, 3), dtype=np.uint8)
-    assert repetition(thumbnails)[1] is None
-    assert repetition(np.concatenate([thumbnails, thumbnails])) == (1.0, 10)
-    assert repetition(thumbnails[:1]) == (0.0, None)
+    assert detect_loop(thumbnails)[1] is None
+    assert detect_loop(np.concatenate([thumbnails, thumbnails])) == (1.0, 10)
+    assert detect_loop(thumbnails[:1]) == (0.0, None)
 
 
 def test_both_ends_are_read_from_the_series():
     cosine = [0.3] * 60 + [0.1] * 60
     metric = ClipScore()
     series = {"cosine": cosine}
-    window = window_of(metric, series)
+    window = bind_window(metric, series)
     assert first_and_last_5s(window, 120, fps=8.0) == pytest.approx((30, 10))
     assert first_and_last_5s(window, 70, fps=8.0) == pytest.approx((30, 25))  # 40 frames an end: ten are in both
     assert first_and_last_5s(window, 39, fps=8.0) is None

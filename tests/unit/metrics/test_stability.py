@@ -4,7 +4,7 @@ import cv2
 import numpy as np
 import pytest
 
-from metrics.api import AssumedRate
+from metrics.api import AssumedFps
 from metrics.errors import SettingError, WeightsError
 from metrics.features.cache import FeatureCache, KeptFeatures
 from metrics.scoring import VideoScorer
@@ -122,7 +122,7 @@ def test_a_single_frame_has_a_reason_and_no_value(metric):
 
 def test_without_a_frame_rate_nothing_is_reported_in_seconds():
     frames = degrade(make_still(0, 10), "darkening", 4, 6)
-    degradation, stable_time, stagnation = (score_frames(metric(), frames, AssumedRate(FPS)) for metric in METRICS)
+    degradation, stable_time, stagnation = (score_frames(metric(), frames, AssumedFps(FPS)) for metric in METRICS)
     assert degradation.parts["onset_frame"] is not None
     assert degradation.parts["onset_seconds"] is None
     assert stable_time.value is stagnation.value is None

@@ -11,7 +11,7 @@ from bench import score
 from bench.config.prompt import Prompt, serialize_prompt
 from bench.errors import ConfigError
 from bench.inputs.prompt_lists import load_prompts
-from metrics.api import StyledText
+from metrics.api import StyledPrompt
 from tests.conftest import golden
 
 TEXT, STYLE = "A boat at sea, Van Gogh style", "Van Gogh style"
@@ -35,7 +35,7 @@ FORMS = {
 def test_lists_name_styles(tmp_path: Path, name: str) -> None:
     (tmp_path / name).write_text(FORMS[name])
     first, *others = load_prompts(str(tmp_path / name)).prompts
-    assert isinstance(first.scored_text, StyledText)
+    assert isinstance(first.scored_text, StyledPrompt)
     assert (first.scored_text, first.scored_text.style) == (TEXT, STYLE)
     assert [prompt.style for prompt in others] == [""] * len(others)
 

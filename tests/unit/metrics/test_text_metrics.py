@@ -10,7 +10,7 @@ import torch
 
 from generators.weights import resolve_weights
 from metrics.alignment.clip import ClipScore
-from metrics.api import ChangingText, StyledText
+from metrics.api import PromptSchedule, StyledPrompt
 from metrics.errors import WeightsError
 from metrics.features import viclip
 from metrics.features.networks import ViClipFeatures
@@ -69,7 +69,7 @@ def test_waiting_frames_leave_the_memory(released, monkeypatch):
 
 
 @pytest.mark.parametrize(
-    ("prompt", "words"), [(" ", "there is none"), (ChangingText("rain", ((4, "sunshine"),)), "changes on the way")]
+    ("prompt", "words"), [(" ", "there is none"), (PromptSchedule("rain", ((4, "sunshine"),)), "changes on the way")]
 )
 def test_without_one_text_there_is_no_overall_consistency(released, prompt, words):
     metric = OverallConsistency(released)
@@ -89,7 +89,7 @@ def test_a_text_of_more_than_thirty_tokens_is_marked(released):
 
 def test_the_style_shares_the_pass_of_the_clip_score():
     metrics = {"clip": ClipScore(weights=CLIP), "style": AppearanceStyle(weights=CLIP)}
-    prompt = StyledText("a red disc, in watercolour", "watercolour")
+    prompt = StyledPrompt("a red disc, in watercolour", "watercolour")
     found, tables = scores(metrics, prompt, moving(5))
     assert len(tables) == 1
     assert found["clip"] == scores({"clip": metrics["clip"]}, str(prompt), moving(5))[0]["clip"]
@@ -104,9 +104,9 @@ def test_without_a_style_there_is_no_appearance_style():
 
 
 def test_the_style_is_part_of_the_name_in_the_cache_and_survives_copies():
-    text = StyledText("a boat", "Van Gogh style")
+    text = StyledPrompt("a boat", "Van Gogh style")
     (feature,) = AppearanceStyle(weights=CLIP).features()
-    names = {feature.identity(prompt) for prompt in ("a boat", text, StyledText("a boat", "by Hokusai"))}
+    names = {feature.identity(prompt) for prompt in ("a boat", text, StyledPrompt("a boat", "by Hokusai"))}
     assert len(names) == 3
     for again in (copy.deepcopy(text), pickle.loads(pickle.dumps(text))):
         assert (again, again.style) == (text, text.style)

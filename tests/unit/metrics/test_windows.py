@@ -5,7 +5,7 @@ import pytest
 
 from bench.analysis.temporal.windows import WindowReader
 from metrics.alignment.clip import ClipScore
-from metrics.api import ManyVideos
+from metrics.api import SupportsBatchedWindows
 from metrics.appearance.exposure import Exposure
 from metrics.continuity.repetition import SinkCollapse
 from metrics.motion.mawe import Mawe
@@ -39,7 +39,7 @@ METRICS = (
 @pytest.mark.parametrize("metric", METRICS, ids=lambda metric: metric.info.name)
 @pytest.mark.parametrize("window", [(0, FRAMES), (5, 21), (39, 40), (7, 7), (30, 46)])
 def test_many_videos_score_as_one_by_one(metric, window) -> None:
-    assert isinstance(metric, ManyVideos)
+    assert isinstance(metric, SupportsBatchedWindows)
     rng = np.random.default_rng(0)
     series = {name: rng.uniform(-0.2, 1, size=(VIDEOS, FRAMES)) for name in SERIES[metric.info.name]}
     series |= {"motion": np.abs(series["motion"])} if "motion" in series else {}

@@ -24,7 +24,7 @@ from bench.planning.grid import Grid, plan, run_info, run_name
 from bench.store.records import Record
 from generators.api import MethodInfo, Request, TextChange
 from metrics.alignment.clip import ClipScore
-from metrics.api import ChangingText
+from metrics.api import PromptSchedule
 from metrics.features.base import VideoFacts
 from tests.conftest import REPOSITORY
 
@@ -210,9 +210,9 @@ def test_clip_compares_every_frame_with_the_text_in_force() -> None:
         return list(metric.read({feature: arrays | {"text": text}}, VideoFacts(prompt, 8.0, 4)).series["cosine"])
 
     assert series(eye[0], "rain") == [1.0, 1.0, 0.0, 0.0]
-    assert series(eye, ChangingText("rain", ((2, "sun"),))) == [1.0, 1.0, 1.0, 1.0]
-    assert series(eye, ChangingText("rain", ((3, "sun"),))) == [1.0, 1.0, 0.0, 1.0]
-    assert repr(ChangingText("rain", ((3, "sun"),))) != repr("rain")  # kept features are named by it
+    assert series(eye, PromptSchedule("rain", ((2, "sun"),))) == [1.0, 1.0, 1.0, 1.0]
+    assert series(eye, PromptSchedule("rain", ((3, "sun"),))) == [1.0, 1.0, 0.0, 1.0]
+    assert repr(PromptSchedule("rain", ((3, "sun"),))) != repr("rain")  # kept features are named by it
 
 
 def test_a_row_says_that_its_system_cannot_switch_and_that_it_was_not_run_here() -> None:

@@ -62,7 +62,7 @@ def test_every_kind_of_video_has_the_limit(tmp_path: Path, name: str, monkeypatc
     else:
         raw_avi(path)
     assert sum(map(len, read_frames(path))) > 1
-    monkeypatch.setattr(sources, "MOST_PIXELS", SIDE * SIDE - 1)
+    monkeypatch.setattr(sources, "MAX_FRAME_PIXELS", SIDE * SIDE - 1)
     with pytest.raises(VideoError, match="16 x 16 pixels"):
         list(read_frames(path))
 

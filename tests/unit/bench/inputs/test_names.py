@@ -21,7 +21,7 @@ from bench.reporting.terminal.text_table import text_table
 from bench.store.store import Store, latest
 from bench.store.verify import verify
 from metrics.decoding import probe
-from metrics.decoding.sources import written_path
+from metrics.decoding.sources import find_existing_spelling
 from metrics.errors import VideoError
 from tests.support.reports import report_of
 from tests.support.stores import PROMPTS, info, record, run
@@ -67,9 +67,9 @@ def test_letters_in_two_forms_are_one_text_and_one_file(tmp_path: Path) -> None:
     assert row_name(composed) == row_name(apart)
     (tmp_path / apart).mkdir()
     (tmp_path / apart / "é.mp4").touch()
-    assert written_path(tmp_path / composed / "e\u0301.mp4") == tmp_path / apart / "é.mp4"
-    assert written_path(tmp_path / f"{composed}\\é.mp4").exists()
-    assert written_path(tmp_path / "è.mp4") == tmp_path / "è.mp4"
+    assert find_existing_spelling(tmp_path / composed / "e\u0301.mp4") == tmp_path / apart / "é.mp4"
+    assert find_existing_spelling(tmp_path / f"{composed}\\é.mp4").exists()
+    assert find_existing_spelling(tmp_path / "è.mp4") == tmp_path / "è.mp4"
 
 
 def test_shards_of_two_machines_are_one_row(tmp_path: Path) -> None:

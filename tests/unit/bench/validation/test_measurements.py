@@ -23,7 +23,7 @@ from bench.validation.verdicts import answers
 from generators.mini.faults import STRENGTH_UNITS
 from metrics import BUILT_IN
 from metrics.aggregation.drift import DRIFTS
-from metrics.continuity.scuts import LOOK_AROUND, MIN_SCENE_LEN, SceneCuts
+from metrics.continuity.scuts import DETECTOR_WINDOW_WIDTH, MIN_SCENE_LEN, SceneCuts
 from metrics.motion.stillness import Stillness
 from tests.conftest import REPOSITORY
 from tests.unit.bench.validation.test_verdicts import answer_of
@@ -54,7 +54,7 @@ def test_random_cuts_respect_the_shortest_scene(count):
         edges = np.array([0, *cuts, CUT_FRAMES])
         assert len(cuts) == count
         assert np.diff(edges).min() >= MIN_SCENE_LEN
-        assert not cuts or cuts[-1] <= CUT_FRAMES - LOOK_AROUND - MIN_SCENE_LEN
+        assert not cuts or cuts[-1] <= CUT_FRAMES - DETECTOR_WINDOW_WIDTH - MIN_SCENE_LEN
 
 
 def test_precision_and_recall_count_exact_frames():

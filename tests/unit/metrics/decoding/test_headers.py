@@ -35,13 +35,13 @@ def decoded_length(path, wanted=None):
 def decoded(monkeypatch):
     """The path of every frame that is decoded from a container."""
     paths = []
-    convert = containers._picture
+    convert = containers._to_upright_rgb
 
     def record(frame, converter, path):
         paths.append(path)
         return convert(frame, converter, path)
 
-    monkeypatch.setattr(containers, "_picture", record)
+    monkeypatch.setattr(containers, "_to_upright_rgb", record)
     return paths
 
 

@@ -9,7 +9,7 @@ from PIL import Image
 
 from bench.planning.common_format import Make, options_that_make_alike
 from metrics.decoding import FrameFormat, VideoReader, probe, read_frames
-from metrics.decoding.delays import timeline_of
+from metrics.decoding.delays import build_timeline
 from metrics.decoding.headers import count_frames, read_header
 from metrics.decoding.rates import GIF_STEP, MILLISECOND_STEP, same_rate, with_rounding
 from metrics.decoding.revisions import change_since_first_revision
@@ -72,7 +72,7 @@ def test_held_frames_are_expanded(tmp_path, extension, fps, rounding):
     ],
 )
 def test_only_long_delays_count_as_held(delays, repeats):
-    assert list(timeline_of(delays, GIF_STEP).repeats) == repeats
+    assert list(build_timeline(delays, GIF_STEP).repeats) == repeats
 
 
 def test_expansion_past_the_limit_is_rejected(tmp_path):

@@ -28,7 +28,7 @@ from bench.cli import main
 from generators.video_files import write_clip
 from metrics import SettingError, WeightsError, score_frames
 from metrics.alignment.clip import ClipScore
-from metrics.api import StyledText
+from metrics.api import StyledPrompt
 from metrics.vbench.text import AppearanceStyle
 from tests.support.hub import Hub, hub_of
 from tests.support.small_metrics import CLIP
@@ -82,7 +82,7 @@ def test_a_text_beyond_the_models_own_length_is_said_to_be_cut(siglip: Path) -> 
 
 
 def test_other_metrics_read_the_same_model(siglip: Path) -> None:
-    prompt = StyledText("a red ball, two green discs", "two green discs")
+    prompt = StyledPrompt("a red ball, two green discs", "two green discs")
     assert score_frames(frames(2), 10, prompt, [AppearanceStyle(model=str(siglip))])["appearance_style"].value
 
 

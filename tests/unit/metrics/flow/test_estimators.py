@@ -205,7 +205,7 @@ def test_a_released_file_is_checked_by_hash_and_read_as_data(monkeypatch, tmp_pa
     torch.save(model.state_dict(), path)
     with pytest.raises(WeightsError, match=r"is not the released raft_small_C_T_V2-01064c6d\.pth"):
         load_estimator("raft_small", str(path))
-    monkeypatch.setattr("metrics.runtime.weights.sha256_of", lambda path: "01064c6d")
+    monkeypatch.setattr("metrics.runtime.weights.file_sha256", lambda path: "01064c6d")
     frames = resize_frames(moving(2, 128), 0)
     assert torch.equal(flow_of(load_estimator("raft_small", str(path)), frames), flow_of(RaftFlow(model), frames))
 
