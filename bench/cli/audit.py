@@ -26,7 +26,7 @@ def audit(table: str, profile: str, named: tuple[str, ...]) -> None:
     from bench.analysis.protocols.printed_tables import read_cells
     from bench.config.profile import load_profile
     from bench.config.protocol import get_protocol, packaged_protocols
-    from bench.reporting.terminal.text_table import text_table
+    from bench.reporting.terminal.text_table import format_text_table
 
     protocol, profiles = get_protocol(load_profile(profile)), ", ".join(packaged_protocols())
     if protocol is None:
@@ -41,5 +41,5 @@ def audit(table: str, profile: str, named: tuple[str, ...]) -> None:
         notes = [*notes, f"Not checked, for lack of a total or of one of its columns: {', '.join(unchecked)}."]
     wrong = sum(check.verdict == auditing.WRONG for check in checks)
     result = f"{wrong} of {len(checks)} totals do not come out." if wrong else f"All {len(checks)} totals come out."
-    print_output("\n".join([text_table([auditing.Check._fields, *checks]), "", *notes, result]))
+    print_output("\n".join([format_text_table([auditing.Check._fields, *checks]), "", *notes, result]))
     sys.exit(BenchError.exit_code if wrong else 0)

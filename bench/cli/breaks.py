@@ -23,15 +23,15 @@ def breaks(video: Path, prompt: str, seams: str, profile: str) -> None:
     from bench.analysis.temporal.single_video import scored_breaks
     from bench.analysis.temporal.stability import read_stability
     from bench.planning.scoring_settings import boundaries
-    from bench.reporting.tables.breaks import breaks_text, not_looked_for
+    from bench.reporting.tables.breaks import describe_skipped_checks, format_breaks
 
     scored, found = scored_breaks(video, prompt, boundaries(seams, None, None), profile)
     fps = scored.probe.fps if scored.probe.fps_known else 0.0
     if stability := read_stability(scored.scores, scored.num_frames, fps):
         print_output(f"{describe_video(stability)}\n")
-    print_output(breaks_text(found))
+    print_output(format_breaks(found))
     if scored.scores["stillness"].value == 100:
         print_output("The video is frozen from its first frame to its last.")
     lacking = {name: scored.scores[name].reason for name in scored.lacking}
-    for sentence in not_looked_for(lacking | ({} if prompt else {"clip": "pass the prompt with --prompt"})):
+    for sentence in describe_skipped_checks(lacking | ({} if prompt else {"clip": "pass the prompt with --prompt"})):
         log_message(sentence)

@@ -64,13 +64,13 @@ def compare(
     if new is None:
         if reference:
             raise ConfigError(f"--reference compares the videos of two versions: name the new one behind {old}")
-        print_output(version_tables.power_text(old, power_of(open_sides(old), options)))
+        print_output(version_tables.format_power_table(old, power_of(open_sides(old), options)))
         return
     gate = fail_if_worse or reference or bool(margins)
     files = (
-        ("--json", json_path, ".json", version_tables.version_json),
-        ("--junit", junit, ".xml", version_tables.version_junit),
-        ("--markdown", markdown, ".md", partial(version_tables.version_markdown, gate=gate)),
+        ("--json", json_path, ".json", version_tables.format_comparison_json),
+        ("--junit", junit, ".xml", version_tables.format_comparison_junit),
+        ("--markdown", markdown, ".md", partial(version_tables.format_comparison_markdown, gate=gate)),
     )
     for option, name, ending, _ in files:
         if name is not None and name != STANDARD_OUTPUT:
@@ -87,5 +87,5 @@ def compare(
         elif name is not None:
             with replacing(Path(name)) as temporary:
                 temporary.write_text(layout(found), encoding="utf-8")
-    (log_message if printed else print_output)(version_tables.version_text(found, gate))
+    (log_message if printed else print_output)(version_tables.format_comparison_text(found, gate))
     sys.exit(BenchError.exit_code if gate and found.failures else 0)

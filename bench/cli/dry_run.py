@@ -15,8 +15,8 @@ from bench.execution.executors.scaling import plan_workers
 from bench.planning.prepare import PreparedWork
 from bench.planning.readiness import Machine, lacking, metrics_without_weights
 from bench.planning.task import todo
-from bench.reporting.terminal.plan_table import near
-from bench.reporting.terminal.text_table import text_table
+from bench.reporting.terminal.plan_table import format_path
+from bench.reporting.terminal.text_table import format_text_table
 from bench.store.store import Store
 
 MISSING_NAMED = 5
@@ -51,7 +51,7 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
         cost = costs.get(method)
         figures = (f"{cost.making:.1f}", f"{cost.megabytes:.1f}") if cost else ("-", "-")
         rows.append((names[method], str(count), str(making[method]), str(scoring[method]), *figures))
-    yield text_table(rows)
+    yield format_text_table(rows)
     tasks = making.total() + scoring.total()
     workers, words = describe_workers(grid.profile.run, tasks)
     if work.scale_workers and (budget := plan_workers(grid, store, left.tasks)):
@@ -78,7 +78,7 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
         yield f"expected: {spent}{unknown}"
         yield from metrics_without_weights(grid.metrics, grid.profile.run.weights_dir)
     if missing:
-        paths = abbreviate([escape_text(near(video.path)) for video in missing], MISSING_NAMED)
+        paths = abbreviate([escape_text(format_path(video.path)) for video in missing], MISSING_NAMED)
         yield f"{len(missing)} videos are missing or cannot be read: {paths}; check the paths"
 
 

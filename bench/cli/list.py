@@ -19,7 +19,7 @@ def list_(what: str, name: str, plugins: tuple[str, ...], profile: str) -> None:
     from bench.cli import listing
     from bench.config.catalog import find_plugins
     from bench.config.profile import load_profile, packaged_sections
-    from bench.reporting.terminal.text_table import text_table
+    from bench.reporting.terminal.text_table import format_text_table
 
     def methods() -> listing.Rows:
         chosen = load_profile(profile or "mini")
@@ -40,4 +40,4 @@ def list_(what: str, name: str, plugins: tuple[str, ...], profile: str) -> None:
         "prompts": listing.list_prompt_sets,
         "profiles": listing.list_profiles,
     }[what]()
-    print_output(text_table(rows))
+    print_output(format_text_table(rows))

@@ -12,7 +12,7 @@ from bench.config.provenance import PACKAGES, collect_provenance, installed_vers
 from bench.errors import BenchError
 from bench.planning.grid import metric_settings, plan
 from bench.planning.readiness import Machine, disk_gb, metrics_without_weights, obstacles
-from bench.reporting.terminal.text_table import text_table
+from bench.reporting.terminal.text_table import format_text_table
 from generators.weights import Weights, fetch_command, find_weights, weights_table
 from metrics.errors import FULL_INSTALL_HINT
 
@@ -26,7 +26,9 @@ def describe_machine(catalog: Catalog, profile: Profile) -> Iterator[str]:
     yield f"python {facts['python']} on {facts['platform']} ({facts['machine']}), {facts['cpus']} cores"
     yield f"{_gpu()}\n"
     yield (
-        text_table([("package", "version"), *((name, installed_version(name) or "MISSING") for name in PACKAGES)])
+        format_text_table(
+            [("package", "version"), *((name, installed_version(name) or "MISSING") for name in PACKAGES)]
+        )
         + "\n"
     )
     yield from _released(weights_dir)
@@ -34,7 +36,7 @@ def describe_machine(catalog: Catalog, profile: Profile) -> Iterator[str]:
     machine = Machine.this(profile.run.device)
     names = sorted(catalog.with_sections(profile.methods).methods)
     rows = [(name, _first_obstacle(name, catalog, profile, machine)) for name in names]
-    yield text_table([("method", f"with profile {profile.name}"), *rows])
+    yield format_text_table([("method", f"with profile {profile.name}"), *rows])
     yield from metrics_without_weights(metric_settings(catalog, profile), weights_dir)
 
 
@@ -73,7 +75,7 @@ def _released(weights_dir: str) -> Iterator[str]:
         (e.repository, f"{e.size_gb:g}", e.methods[0], "present" if find_weights(e, weights_dir) else "missing")
         for e in weights_table()
     ]
-    head, *lines = text_table([("released weights", "GB", "NAME", "state"), *rows]).splitlines()
+    head, *lines = format_text_table([("released weights", "GB", "NAME", "state"), *rows]).splitlines()
     yield head
     for line, entry in zip(lines, weights_table(), strict=True):
         yield line

@@ -12,7 +12,7 @@ from bench._system.console import escape_lines, escape_text, log_message, stderr
 from bench.errors import BenchError
 from bench.execution.run import Progress
 from bench.planning.task import Outcome, Task
-from bench.reporting.terminal.plan_table import SCREEN_VIDEOS, near
+from bench.reporting.terminal.plan_table import SCREEN_VIDEOS, format_path
 
 if TYPE_CHECKING:
     from rich.progress import Progress as Bar
@@ -117,7 +117,7 @@ def show_spinner(what: str) -> AbstractContextManager[Any]:
 def _title(task: Task) -> str:
     cell = task.cell
     if cell.external is not None:
-        return near(cell.external.path)
+        return format_path(cell.external.path)
     return f"{'' if task.kind == 'start' else f'{cell.method} · '}{cell.prompt.id} · seed {cell.seed}"
 
 

@@ -38,7 +38,7 @@ def report(runs: tuple[str, ...], out: str | None, quiet: bool, **chosen: Any) -
     from bench.analysis.leaderboard.report import ReportOptions
     from bench.cli.progress import show_spinner
     from bench.reporting import write_report
-    from bench.reporting.terminal.summary import TERMINAL_TABLE
+    from bench.reporting.terminal.summary import TERMINAL_TABLE_FILE
     from bench.store.bundles import open_runs
 
     folder, options = Path(out) if runs and out else None, ReportOptions(**chosen)
@@ -46,7 +46,7 @@ def report(runs: tuple[str, ...], out: str | None, quiet: bool, **chosen: Any) -
         with show_spinner("writing tables, curves and previews"):
             page = write_report(*stores, folder=folder, options=options)
             address = stores[0].published(page)
-        if not quiet and (table := (page.parent / TERMINAL_TABLE).read_text(encoding="utf-8")):
+        if not quiet and (table := (page.parent / TERMINAL_TABLE_FILE).read_text(encoding="utf-8")):
             tex = "protocol.tex" if (page.parent / "protocol.tex").is_file() else "table1.tex"
             others = [name for name in ("stability.tex", "survival.pdf") if (page.parent / name).is_file()]
             beside = f" (beside it: {', '.join(others)})" if others else ""

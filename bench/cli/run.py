@@ -43,7 +43,7 @@ def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, **options: Any) ->
     from bench.execution.run import execute
     from bench.planning.options import RunOptions
     from bench.planning.prepare import prepare_run
-    from bench.reporting.terminal.summary import run_table
+    from bench.reporting.terminal.summary import format_run_summary
 
     chosen = RunOptions(seeds=parse_seeds(seeds), metrics=split_commas(metrics), **as_overrides(options))
     work = prepare_run(chosen)
@@ -51,7 +51,7 @@ def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, **options: Any) ->
         for line in describe_dry_run(work):
             print_output(line)
         return
-    table = partial(run_table, work.store)
+    table = partial(format_run_summary, work.store)
     try:
         summary = execute(work, ProgressDisplay(None if quiet else table))
     except KeyboardInterrupt:

@@ -105,7 +105,7 @@ def score(
     from bench.inputs.prompt_schedules import frame_rate, frame_size
     from bench.planning.options import ScoreOptions
     from bench.planning.scoring_settings import boundaries, scoring_folder
-    from bench.reporting.terminal.plan_table import pairs_table
+    from bench.reporting.terminal.plan_table import format_pairs
     from bench.store.files import check_output
 
     width, height = frame_size(size, "--size")
@@ -125,7 +125,7 @@ def score(
     work, summary = score_videos(chosen, None if dry_run else ProgressDisplay())
     if summary is not None:
         _conclude(work.part, work.store, summary, json_path)
-    print_output(pairs_table(work.part, work.pairs))
+    print_output(format_pairs(work.part, work.pairs))
     for line in describe_dry_run(work):
         print_output(line)
 
@@ -140,15 +140,15 @@ def score_videos(options: ScoreOptions, progress: Progress | None) -> tuple[Prep
     from bench.inputs.reference_paths import with_reference
     from bench.inputs.timing import timing_of
     from bench.planning.prepare import prepare_scoring
-    from bench.reporting.terminal.plan_table import SCREEN_VIDEOS, plan_table, reference_summary
+    from bench.reporting.terminal.plan_table import SCREEN_VIDEOS, format_plan, summarize_reference_pairs
 
     named = with_reference(with_matched_folders(options.paths), options.reference)
     videos = collect(named, options.prompts, options.manifest, options.score_prompt, options.names)
     work = prepare_scoring(videos, options, use_fetched=True)
     ready = timing_of(Path(options.timing), work.grid.cells) if options.timing else {}
     compact = progress is not None and stderr_is_terminal() and len(videos) > SCREEN_VIDEOS
-    log_message(plan_table(work.grid, videos, compact))
-    for line in reference_summary(work.grid, work.pairs):
+    log_message(format_plan(work.grid, videos, compact))
+    for line in summarize_reference_pairs(work.grid, work.pairs):
         log_message(line)
     if progress is None:
         return work, None
@@ -175,7 +175,7 @@ def _print_results(records: Sequence[Record], metrics: Sequence[MetricInfo], sto
 
     next_step = f"{store}: {summary.sentence()}. Next: python -m bench report --out {shlex.quote(str(store))}"
     if len(records) <= SCREEN_VIDEOS or not sys.stdout.isatty():
-        print_output(scores_table.results_table(records, metrics))
+        print_output(scores_table.format_score_tables(records, metrics))
         print_output(next_step)
         return
     print_output(scores_table.format_model_table(records, metrics))
@@ -196,9 +196,9 @@ def _conclude(grid: Grid, store: Store, summary: RunSummary, json_path: Path | N
     known = {metric.name: metric for metric in store.info().metrics}
     metrics = [known[name] for name in grid.metrics]
     records = [record for cell in grid.cells if (record := store.outline(cell)) is not None]
-    for hint in scores_table.without_weights(records):
+    for hint in scores_table.suggest_weightless_options(records):
         log_message(hint)
-    for warning in scores_table.damage(records):
+    for warning in scores_table.describe_corrupt_videos(records):
         log_message(f"warning: {warning}")
     if detector := describe_detector(records):
         log_message(detector)
@@ -206,4 +206,4 @@ def _conclude(grid: Grid, store: Store, summary: RunSummary, json_path: Path | N
     earlier = Path(store.location, "scores.json")  # release 0.1.0 (d6e5b39) wrote one: it must not keep old numbers
     for path in filter(None, (json_path, earlier if earlier.is_file() else None)):  # last: a full disk takes no table
         scores_table.write_results(path, list(_found(grid, store)), metrics)
-    sys.exit(summary.exit_code or int(bool(grid.cells) and not scores_table.any_score(records)))
+    sys.exit(summary.exit_code or int(bool(grid.cells) and not scores_table.has_any_score(records)))

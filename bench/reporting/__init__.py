@@ -39,20 +39,20 @@ def write_report(
     """
     from bench.analysis.leaderboard.report import ReportOptions
     from bench.analysis.sources import gather
-    from bench.reporting.export.workbook import check_workbook
-    from bench.reporting.write import write
+    from bench.reporting.export.workbook import require_openpyxl
+    from bench.reporting.write import write_report_files
     from bench.store.files import check_output
 
     options = options or ReportOptions()
     if options.drift and options.scale:
         raise ConfigError("--drift and --scale both choose the columns of Table 1: give one of them")
     if options.xlsx:
-        check_workbook()
+        require_openpyxl()
     folder = folder or stores[0].path / "report"
     if options.bundle is not None:
         check_output(options.bundle, "--bundle", ".zip", made=folder)
     try:
-        return write(sources or gather(stores, options.methods, options.imports), folder, options)
+        return write_report_files(sources or gather(stores, options.methods, options.imports), folder, options)
     except OSError as cause:
         raise StoreError(
             f"{folder}: the report cannot be written ({cause.strerror or cause}); make room, or choose another --out"

@@ -17,11 +17,11 @@ from pathlib import Path
 from bench.errors import StoreError
 from bench.store.files import read_json, replacing, write_json
 
-LISTING = ".files.json"
+FILE_LIST = ".files.json"
 """Name of the list of what a report wrote, in its folder."""
 
 
-FOLDERS = ("vbench", "videos")
+SUBFOLDERS = ("vbench", "videos")
 """Folders in that of a report."""
 
 
@@ -45,7 +45,7 @@ class ReportFolder:
             raise StoreError(
                 f"{path}: cannot be written ({cause.strerror}); make the folder of the run writable"
             ) from cause
-        for name in FOLDERS:
+        for name in SUBFOLDERS:
             if (path / name).is_symlink():
                 (path / name).unlink()
 
@@ -63,7 +63,7 @@ class ReportFolder:
         with self.replacing(name) as temporary:
             temporary.write_text(text, encoding="utf-8")
 
-    def keeps(self, name: str) -> bool:
+    def keep_existing(self, name: str) -> bool:
         """Returns whether an earlier report left this file; it belongs to this one, too, then."""
         path = self.path / name
         there = path.is_file() and not path.is_symlink()
@@ -71,12 +71,12 @@ class ReportFolder:
             self.written.add(name)
         return there
 
-    def drop_others(self) -> None:
+    def remove_stale_files(self) -> None:
         """Removes what the report before wrote and this one did not, as for rows that are left out.
 
         Files of others stay: a list in the folder says which are the report's. A damaged one says nothing.
         """
-        listing, earlier = self.path / LISTING, []
+        listing, earlier = self.path / FILE_LIST, []
         with suppress(StoreError):
             earlier = read_json(listing).get("files", [])
         for name in set(map(str, earlier if isinstance(earlier, list) else ())) - self.written:

@@ -23,11 +23,13 @@ from bench.analysis.stats.intervals import NO_SUMMARY, Summary
 from bench.analysis.stats.significance import SIGNIFICANT
 from bench.analysis.temporal.windows import column_name
 from bench.reporting.tables import formatting as tables
-from bench.reporting.tables.first_seconds import first_seconds
+from bench.reporting.tables.first_seconds import build_first_seconds_table
 from metrics.aggregation.drift import DRIFTS, SEGMENT_SECONDS
 from metrics.api import MetricInfo
 
-_MARKDOWN = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;"} | {char: f"\\{char}" for char in "\\|*_`[]$~"})
+_MARKDOWN_ESCAPES = str.maketrans(
+    {"&": "&amp;", "<": "&lt;", ">": "&gt;"} | {char: f"\\{char}" for char in "\\|*_`[]$~"}
+)
 
 
 class Markdown(Markup):
@@ -35,7 +37,7 @@ class Markdown(Markup):
 
 
 @cache  # and with it the templates that it has compiled
-def environment(*, autoescape: bool, **options: Any) -> Environment:
+def create_environment(*, autoescape: bool, **options: Any) -> Environment:
     """Returns an environment whose templates know the functions that show numbers; `options` are those of Jinja."""
     made = Environment(
         autoescape=autoescape,  # noqa: S701 - Markdown and LaTeX have filters of their own
@@ -46,13 +48,20 @@ def environment(*, autoescape: bool, **options: Any) -> Environment:
         **options,
     )
     shared = (
-        *(tables.blocks, tables.by_hardware, tables.cost_heads, tables.costly, tables.head, tables.name),
-        *(tables.published, tables.score_cell, tables.videos),
+        *(
+            tables.group_by_block,
+            tables.group_by_hardware,
+            tables.select_cost_headers,
+            tables.format_cost_label,
+            tables.format_header,
+            tables.format_model_name,
+        ),
+        *(tables.format_published, tables.format_score, tables.format_video_count),
     )
     made.globals |= {function.__name__: function for function in shared}
     made.globals |= {
-        "shown": tables.shown_value,
-        "cost": tables.shown_cost,
+        "shown": tables.format_value,
+        "cost": tables.format_cost,
         "block_titles": tables.BLOCK_TITLES,
         "reference_titles": tables.REFERENCE_TITLES,
         "making_costs": MAKING_COSTS,
@@ -62,49 +71,51 @@ def environment(*, autoescape: bool, **options: Any) -> Environment:
     return made
 
 
-def markdown_template(name: str) -> Template:
+def load_markdown_template(name: str) -> Template:
     """Returns a template of a Markdown file: it escapes whatever is put into it and is no `Markdown`."""
-    made = environment(autoescape=True, keep_trailing_newline=True, finalize=_as_markdown)
-    made.filters |= {"note": markdown_note, "code": _code}
+    made = create_environment(autoescape=True, keep_trailing_newline=True, finalize=_to_markdown)
+    made.filters |= {"note": format_markdown_note, "code": _format_code}
     return made.get_template(name)
 
 
-def markdown_text(text: str) -> str:
+def escape_markdown(text: str) -> str:
     """Returns a text from outside as Markdown that shows it literally, on one line."""
-    return escape_text(" ".join(text.splitlines())).translate(_MARKDOWN)
+    return escape_text(" ".join(text.splitlines())).translate(_MARKDOWN_ESCAPES)
 
 
-def markdown_note(note: str) -> Markdown:
+def format_markdown_note(note: str) -> Markdown:
     """Returns a note as Markdown: what stands between backticks is code, where nothing is escaped."""
-    return Markdown("").join(_code(piece) if code else _as_markdown(piece) for piece, code in split_code(note))
+    return Markdown("").join(_format_code(piece) if code else _to_markdown(piece) for piece, code in split_code(note))
 
 
-def _code(text: str) -> Markdown:
+def _format_code(text: str) -> Markdown:
     return Markdown(f"`{without_backticks(to_one_line(text))}`")
 
 
-def _as_markdown(value: object) -> Markup:
-    return value if isinstance(value, Markup) else Markdown(markdown_text(str(value)))
+def _to_markdown(value: object) -> Markup:
+    return value if isinstance(value, Markup) else Markdown(escape_markdown(str(value)))
 
 
-def markdown(report: Report) -> str:
+def format_results_markdown(report: Report) -> str:
     """Returns Table 1 as Markdown: the main results, scores, costs, then the notes."""
-    return markdown_template("table1.md.j2").render(report=report, score=_score, first_seconds=first_seconds(report))
+    return load_markdown_template("table1.md.j2").render(
+        report=report, score=_format_score, first_seconds=build_first_seconds_table(report)
+    )
 
 
-def _score(row: TableRow, column: MetricInfo) -> Markdown:
-    cell = tables.score_cell(row, column)
+def _format_score(row: TableRow, column: MetricInfo) -> Markdown:
+    cell = tables.format_score(row, column)
     number = {"best": f"**{cell.number}**", "second": f"<u>{cell.number}</u>"}.get(cell.mark, cell.number)
     return Markdown(" ".join(filter(None, (number, cell.sign, cell.beside))))
 
 
-def drift_markdown(report: Report) -> str:
+def format_drift_markdown(report: Report) -> str:
     """Returns the drifts and segments as Markdown: one table per metric, and the blind spots of each definition."""
     read = report.summary[report.summary["reading"].isin(["segment", *DRIFTS])]
     known = report.drift_tests.dropna(subset=["p_holm"])
     tested = {column: (own["p_holm"] < SIGNIFICANT).tolist() for column, own in known.groupby("metric")}
     named = read.groupby("reading", observed=True)["metric"].unique()
-    return markdown_template("drift.md.j2").render(
+    return load_markdown_template("drift.md.j2").render(
         report=report,
         means=summaries(read, ["segment", *DRIFTS]),
         column_name=column_name,
@@ -115,11 +126,11 @@ def drift_markdown(report: Report) -> str:
         most_segments=max(read["window"][read["reading"] == "segment"] + 1, default=0),
         changing=any(record.prompt.changes for record in report.results.records),
         seconds=SEGMENT_SECONDS,
-        shown_mean=shown_mean,
+        shown_mean=format_mean_text,
     )
 
 
-def shown_mean(summary: Summary | None, row: TableRow, unit: str = "") -> str:
+def format_mean_text(summary: Summary | None, row: TableRow, unit: str = "") -> str:
     """Returns a mean of a row with what stands beside it; `unit` as for `formatting.shown_value`."""
-    cell = tables.mean_cell(summary or NO_SUMMARY, row.ok, unit)
+    cell = tables.format_mean(summary or NO_SUMMARY, row.ok, unit)
     return f"{cell.number} {cell.beside}".strip()

@@ -12,7 +12,7 @@ from pathlib import Path
 import pandas as pd
 from matplotlib.figure import Figure
 
-from bench.reporting.figures.plots import house_style
+from bench.reporting.figures.plots import report_style
 
 FRAMES = (120, 140, 160, 180, 200, 220)
 
@@ -60,7 +60,7 @@ def main() -> None:
     parser.add_argument("--out", type=Path, default=Path("docs/mini/curves.png"))
     options = parser.parse_args()
     table = pd.read_csv(options.report / "table1.csv")
-    with house_style():
+    with report_style():
         figure = draw(pd.read_csv(options.report / "curves.csv"), [*table.method[table.ranked]])
         figure.savefig(options.out, dpi=130, metadata={"Software": None})
 

@@ -14,10 +14,10 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from bench.analysis.sources import Sources, gather
-from bench.reporting.export.bundle import content, zipped
-from bench.reporting.export.redact_paths import shortener
+from bench.reporting.export.bundle import encode_json, write_zip
+from bench.reporting.export.redact_paths import create_redactor
 from bench.reporting.folder import ReportFolder
-from bench.reporting.html.previews import make_previews
+from bench.reporting.html.previews import write_previews
 from bench.store.records import Record, StoredScore
 from bench.store.store import open_store
 
@@ -51,18 +51,18 @@ def shown_videos(sources: Sources, prompts: int) -> Collection[str]:
 def publish(run: str, prompts: int, target: Path) -> None:
     """Packs a run with the videos of so many prompts."""
     sources = gather([open_store(run)])
-    short = shortener(sources)
+    short = create_redactor(sources)
     made_by = {
         name: sources.info.provenance[name] for name in ("packages", "python") if name in sources.info.provenance
     }
-    files = {"run.json": content(replace(short.info(sources.info), provenance=made_by))}
-    files |= {f"cells/{r.method}/{r.key}.json": content(short.record(without_times(r))) for r in sources.records}
+    files = {"run.json": encode_json(replace(short.info(sources.info), provenance=made_by))}
+    files |= {f"cells/{r.method}/{r.key}.json": encode_json(short.record(without_times(r))) for r in sources.records}
     with TemporaryDirectory() as scratch:
         folder = ReportFolder(Path(scratch))
-        made = make_previews(sources, shown_videos(sources, prompts), folder)
+        made = write_previews(sources, shown_videos(sources, prompts), folder)
         for preview in made.by_key.values():
             files[f"report/{preview.file}"] = (folder.path / preview.file).read_bytes()
-    zipped(files, sources.info.name, target, zipfile.ZIP_LZMA)
+    write_zip(files, sources.info.name, target, zipfile.ZIP_LZMA)
 
 
 def main() -> None:

@@ -9,7 +9,7 @@ import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from bench.reporting.figures.plots import COLOURS, LOG_FROM, MARKERS, empty_figure, house_style
+from bench.reporting.figures.plots import COLORS, LOG_SCALE_RATIO, MARKERS, create_figure, report_style
 from bench.validation.metrics_under_test import MEASUREMENTS, READINGS
 from bench.validation.severity_sweep import STRENGTHS
 from generators.mini.faults import STRENGTH_UNITS
@@ -23,7 +23,7 @@ PANELS = 4
 
 def draw_dose_figures(doses: pd.DataFrame, answers: pd.DataFrame, folder: Path) -> None:
     """Writes `METRIC-doses.png` for every metric that was measured into an existing folder."""
-    with house_style():
+    with report_style():
         for metric in dict.fromkeys(reading.metric for reading in MEASUREMENTS):
             if names := drawn_readings(answers, metric):
                 figure = _dose_figure(doses, answers, names)
@@ -39,7 +39,7 @@ def drawn_readings(answers: pd.DataFrame, metric: str) -> list[str]:
 def _dose_figure(doses: pd.DataFrame, answers: pd.DataFrame, names: Sequence[str]) -> Figure:
     """Draws one panel per fault: median and quartiles over scenes against the dose."""
     rows = -(-len(STRENGTHS) // PANELS)
-    figure = empty_figure(11.0, 2.8 * rows)
+    figure = create_figure(11.0, 2.8 * rows)
     grid = figure.add_gridspec(rows, PANELS, left=0.06, right=0.99, top=0.96, bottom=0.1, wspace=0.26, hspace=0.62)
     verdicts = answers[answers.reading == names[0]].set_index("fault").verdict
     for place, fault in enumerate(STRENGTHS):
@@ -60,7 +60,7 @@ def _dose_figure(doses: pd.DataFrame, answers: pd.DataFrame, names: Sequence[str
 def _plot_doses(axes: Axes, rows: pd.DataFrame, title: str, index: int) -> None:
     low, middle, high = (rows.groupby("dose").value.quantile(part) for part in (0.25, 0.5, 0.75))
     x = range(len(middle))
-    axes.plot(x, middle, marker=MARKERS[index], markersize=4, color=COLOURS[index], label=title)
-    axes.fill_between(x, low, high, color=COLOURS[index], alpha=0.15, linewidth=0)
-    if 0 < LOG_FROM * middle.min() < middle.max():
+    axes.plot(x, middle, marker=MARKERS[index], markersize=4, color=COLORS[index], label=title)
+    axes.fill_between(x, low, high, color=COLORS[index], alpha=0.15, linewidth=0)
+    if 0 < LOG_SCALE_RATIO * middle.min() < middle.max():
         axes.set_yscale("log")

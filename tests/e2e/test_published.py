@@ -6,7 +6,7 @@ import pytest
 from bench.analysis.dataframes.comparisons import by_place, significant
 from bench.analysis.sources import gather
 from bench.analysis.stats.intervals import summarise_rows
-from bench.reporting.templates import markdown
+from bench.reporting.templates import format_results_markdown
 from bench.store.bundles import unpack
 from bench.studies.readme import short_table
 from tests.conftest import REPOSITORY
@@ -38,7 +38,7 @@ def test_a_bundle_says_itself_which_rows_are_floors_and_which_make_their_own_fir
 
 def test_the_readme_shows_its_table_and_its_answer(data):
     readme = (REPOSITORY / "README.md").read_text(encoding="utf-8")
-    assert short_table(markdown(data)) in readme
+    assert short_table(format_results_markdown(data)) in readme
     assert data.headline[0].removesuffix(".") in " ".join(readme.split())
 
 

@@ -28,9 +28,9 @@ from bench.cli import main
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError, StoreError
 from bench.reporting import write_report
-from bench.reporting.folder import LISTING
-from bench.reporting.html.page_data import as_script
-from bench.reporting.html.previews import PREVIEW_GROUP, encode_preview, preview_size
+from bench.reporting.folder import FILE_LIST
+from bench.reporting.html.page_data import to_script_json
+from bench.reporting.html.previews import KEYFRAME_INTERVAL, compute_preview_size, encode_preview
 from bench.store.bundles import unpack
 from bench.store.ffv1 import VideoWriter
 from bench.store.files import file_digest
@@ -88,7 +88,7 @@ def store(tmp_path: Path) -> Store:
 def test_previews_are_enlarged_by_whole_factors_or_shrunk_and_even(
     size: tuple[int, int], preview: tuple[int, int]
 ) -> None:
-    assert preview_size(*size) == preview
+    assert compute_preview_size(*size) == preview
 
 
 def test_a_preview_starts_at_once_and_seeks_in_short_groups(tmp_path: Path) -> None:
@@ -105,7 +105,7 @@ def test_a_preview_starts_at_once_and_seeks_in_short_groups(tmp_path: Path) -> N
     assert [float(picture.time) for picture in pictures[:3]] == pytest.approx([0.0, 0.1, 0.2])
     keys = [index for index, picture in enumerate(pictures) if picture.key_frame]
     assert keys[0] == 0
-    assert 0 < max(np.diff([*keys, 40])) <= PREVIEW_GROUP
+    assert 0 < max(np.diff([*keys, 40])) <= KEYFRAME_INTERVAL
     grey = [picture.to_ndarray(format="rgb24").mean(axis=(0, 2)) for picture in pictures]
     assert [int(row.reshape(40, 4).mean(axis=1).argmax()) for row in grey] == list(range(40))
 
@@ -122,7 +122,7 @@ def test_previews_are_made_once_and_stale_ones_go(store: Store) -> None:
 
 
 def test_nothing_in_the_data_can_close_its_script() -> None:
-    text = as_script({"a": "</script><!-- & \u2028", "b": [None, 1.5]})
+    text = to_script_json({"a": "</script><!-- & \u2028", "b": [None, 1.5]})
     assert not {"<", ">", "&", "\u2028"} & set(text)
     assert json.loads(text) == {"a": "</script><!-- & \u2028", "b": [None, 1.5]}
 
@@ -330,7 +330,7 @@ def test_a_bundle_holds_what_this_report_wrote_and_nothing_else(store: Store, tm
     own = ("curve-mine.svg", "videos/mine.jpg", "videos/mine.mp4")
     for name in own:
         (tmp_path / "page" / name).write_text("the user's own")
-    listing = tmp_path / "page" / LISTING
+    listing = tmp_path / "page" / FILE_LIST
     stale = json.loads(listing.read_text())["files"]
     assert "together.png" in stale
     (tmp_path / "mine.txt").write_text("the user's own")
@@ -343,12 +343,12 @@ def test_a_bundle_holds_what_this_report_wrote_and_nothing_else(store: Store, tm
     with zipfile.ZipFile(tmp_path / "page" / "one.zip") as bundle:
         packed = {name.removeprefix("report/") for name in bundle.namelist() if name.startswith("report/")}
     there = {p.relative_to(tmp_path / "page").as_posix() for p in (tmp_path / "page").rglob("*") if p.is_file()}
-    assert packed == there - {*own, LISTING, "one.zip"}
+    assert packed == there - {*own, FILE_LIST, "one.zip"}
 
 
 @pytest.mark.parametrize("damage", ["{", "{}", '{"files": 3}'])
 def test_a_damaged_list_of_files_is_made_anew(store: Store, damage: str) -> None:
-    listing = write_report(store).parent / LISTING
+    listing = write_report(store).parent / FILE_LIST
     before = listing.read_text()
     listing.write_text(damage)
     write_report(store)

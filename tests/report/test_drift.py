@@ -11,8 +11,8 @@ from bench.analysis.temporal.windows import column_name
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.reporting.export import data_files
-from bench.reporting.export.csv_text import frame_csv
-from bench.reporting.templates import drift_markdown
+from bench.reporting.export.csv_text import format_csv
+from bench.reporting.templates import format_drift_markdown
 from bench.store.external_videos import ASSUMED_RATE
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import SCHEMA, RunInfo
@@ -66,7 +66,7 @@ def read(info, records, cls=ClipScore, reading="video"):
 
 def rows_of(frame):
     """Returns a table as programs read it."""
-    return list(csv.DictReader(frame_csv(frame).splitlines()))
+    return list(csv.DictReader(format_csv(frame).splitlines()))
 
 
 def drift_tests(data):
@@ -108,7 +108,7 @@ def test_every_definition_of_every_metric_has_a_row_and_a_test(run):
 
 
 def test_csv_has_all_definitions(run):
-    rows = rows_of(data_files.summary_table(read(*run), "drift.csv"))
+    rows = rows_of(data_files.tabulate_summary(read(*run), "drift.csv"))
     assert {row["definition"] for row in rows} == set(DRIFTS)
     assert all(row["metric"] == "clip" for row in rows)
 
@@ -159,7 +159,7 @@ def test_segments_are_those_of_the_texts_or_ten_seconds(run):
     changing = replace(PROMPTS[0], changes=(TextChange(60, "then this"), TextChange(999, "never")))
     records = [replace(r, prompt=changing) if r.prompt == PROMPTS[0] else r for r in records]
     data = read(info, records)
-    found = data_files.segments(data)
+    found = data_files.tabulate_segments(data)
     of = found[(found["method"] == "falling") & (found["prompt"] == changing.id)]
     assert of[["start", "stop", "text"]].values.tolist() == [[0, 60, "prompt 0"], [60, 200, "then this"]]
     first, second = of["value"]
@@ -167,7 +167,7 @@ def test_segments_are_those_of_the_texts_or_ten_seconds(run):
     others = found[found["prompt"] == PROMPTS[1].id]
     assert set(others[["start", "stop"]].itertuples(index=False, name=None)) == {(0, 100), (100, 200)}
     assert len(rows_of(found)) == len(METHODS) * len(PROMPTS) * 2
-    assert "segment 2" in drift_markdown(data)
+    assert "segment 2" in format_drift_markdown(data)
 
 
 def test_table_on_vbenchs_scale(run):
@@ -205,7 +205,7 @@ def test_columns_that_standing_still_wins_name_what_to_read_beside(run):
 
 def test_a_drift_over_fewer_videos_says_over_how_many(survivors):
     data = read(*survivors)
-    steady, falling = markdown_cells(drift_markdown(data))[:2]
+    steady, falling = markdown_cells(format_drift_markdown(data))[:2]
     drifts = dict(zip(DRIFTS, falling[1:], strict=True))
     assert drifts["start_end_15"] == "8.50 (1 of 4)"
     assert drifts["slope_10s"] == "-5.00"  # all four, through the windows that each has, and all alike
@@ -214,7 +214,7 @@ def test_a_drift_over_fewer_videos_says_over_how_many(survivors):
 
 def test_a_segment_over_fewer_videos_says_over_how_many(survivors):
     data = read(*survivors)
-    steady, falling = markdown_cells(drift_markdown(data))[2:]
+    steady, falling = markdown_cells(format_drift_markdown(data))[2:]
     assert falling[2].endswith(" (1 of 4)")
     assert not any(" of " in cell for cell in (falling[1], *steady))
 
@@ -229,12 +229,12 @@ def test_a_pair_without_a_test_is_not_counted_among_the_tests(run):
     early = [r.prompt in PROMPTS[:2] for r in records]
     apart = [without(r, 0) if (r.method == "steady") == e else r for r, e in zip(records, early, strict=True)]
     data = read(info, apart)
-    text = drift_markdown(data)
+    text = format_drift_markdown(data)
     assert f"| *significant pairs*{' | 0 of 0' * len(DRIFTS)} |" in text
 
 
 def test_first_and_last_seconds_are_those_of_the_same_videos(survivors):
-    rows = rows_of(data_files.summary_table(read(*survivors), "drift-ends.csv"))
+    rows = rows_of(data_files.tabulate_summary(read(*survivors), "drift-ends.csv"))
     by = {row["quantity"]: row for row in rows if row["method"] == "falling"}
     assert {quantity: (row["n"], row["undefined"]) for quantity, row in by.items()} == {
         "first": ("1", "3"),
@@ -248,10 +248,10 @@ def test_first_and_last_seconds_are_those_of_the_same_videos(survivors):
 
 def test_every_mean_over_time_has_its_number_of_videos_beside_it(survivors):
     data = read(*survivors)
-    windows = [r for r in rows_of(data_files.summary_table(data, "timelines.csv")) if r["method"] == "falling"]
+    windows = [r for r in rows_of(data_files.tabulate_summary(data, "timelines.csv")) if r["method"] == "falling"]
     counts = {int(row["stop"]) <= FRAMES - 60: (row["n"], row["undefined"]) for row in windows}
     assert counts == {True: ("4", "0"), False: ("1", "3")}
-    (row,) = [r for r in rows_of(data_files.table(data)) if r["method"] == "falling"]
+    (row,) = [r for r in rows_of(data_files.tabulate_results(data)) if r["method"] == "falling"]
     assert row["clip_own_n"] == "1"
 
 
@@ -280,7 +280,7 @@ def test_every_cut_and_the_agreement_of_the_detectors_as_csv(run):
     both, one = cut_at(PROMPTS[0], scuts=[20.0], tcuts=[20.0, 60.0]), cut_at(PROMPTS[1], scuts=[5.0])
     one = replace(one, source="/v/one.mp4")
     data = report_of(run[0], [both, one])
-    rows = rows_of(data_files.cuts(data.results))
+    rows = rows_of(data_files.tabulate_cuts(data.results))
     assert [(row["key"], row["frame"], row["seen_by"]) for row in rows] == [
         (both.key, "20", "both"),
         (both.key, "60", "tcuts"),

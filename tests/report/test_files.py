@@ -22,12 +22,18 @@ from bench.analysis.leaderboard.report import Report
 from bench.analysis.protocols.protocol_table import ProtocolRow, ProtocolTable
 from bench.analysis.stats.intervals import Summary
 from bench.config.protocol import packaged_protocols
-from bench.reporting.export.csv_text import frame_csv
-from bench.reporting.export.data_files import video_scores
-from bench.reporting.html.page import code_as_html
+from bench.reporting.export.csv_text import format_csv
+from bench.reporting.export.data_files import tabulate_video_scores
+from bench.reporting.html.page import format_inline_code
 from bench.reporting.tables import protocol
-from bench.reporting.tables.latex import TexTable, costs_latex, latex, tex, tex_tables
-from bench.reporting.templates import markdown
+from bench.reporting.tables.latex import (
+    TexTable,
+    escape_latex,
+    format_costs_latex,
+    format_results_latex,
+    render_tex_tables,
+)
+from bench.reporting.templates import format_results_markdown
 from bench.store.store import Store
 from metrics.api import MetricInfo
 from tests.report.sample import NUM_FRAMES, PROMPTS, read_csv, record, row, run_info
@@ -37,7 +43,7 @@ from tests.support.reports import report_of
 def test_a_return_in_a_text_does_not_end_a_row_of_the_videos_file() -> None:
     told = pd.DataFrame({"text": ["one\rtwo"], "value": [1.5], "video": [""], "record": ["a/k1.json"]})
     row = {"text": "one\ntwo", "value": "1.5", "key": "k1"}
-    assert list(csv.DictReader(io.StringIO(frame_csv(video_scores(told)), newline=""))) == [row]
+    assert list(csv.DictReader(io.StringIO(format_csv(tabulate_video_scores(told)), newline=""))) == [row]
 
 
 @pytest.mark.parametrize("as_pandas_2", [False, True])
@@ -51,7 +57,7 @@ def test_what_a_row_lacks_of_a_further_column_is_missing_not_the_text_nan(tmp_pa
         with pd.option_context("future.infer_string", not as_pandas_2):
             table = load(store.path)
             assert table["extra.author"].isna().tolist() == [False, False, True, True]
-            authors = [line.rsplit(",", 1)[1] for line in frame_csv(video_scores(table)).splitlines()]
+            authors = [line.rsplit(",", 1)[1] for line in format_csv(tabulate_video_scores(table)).splitlines()]
     assert authors == ["extra.author", "Ada", "Ada", "", ""]
 
 
@@ -80,7 +86,7 @@ def test_latex_is_booktabs_with_everything_escaped(data: Report, report: Path) -
     hostile = replace(
         report_of(info, data.results.records), rows=tuple(replace(r, title="X_1 & {y}") for r in data.rows)
     )
-    text = latex(hostile)
+    text = format_results_latex(hostile)
     assert text.count(r"\toprule") == text.count(r"\bottomrule") == 1
     assert r"X\_1 \& \{y\}" in text
     assert r"a\_b \& 50\%" in text
@@ -118,12 +124,12 @@ def test_latex_compiles_without_an_overfull_box(data: Report, tmp_path: Path, pa
         for row, title in zip(data.rows, TITLES, strict=True)
     )  # fmt: skip
     wide = replace(data, columns=columns, rows=rows)
-    (tmp_path / "table1.tex").write_text(latex(wide))
-    (tmp_path / "costs.tex").write_text(costs_latex(wide))
+    (tmp_path / "table1.tex").write_text(format_results_latex(wide))
+    (tmp_path / "costs.tex").write_text(format_costs_latex(wide))
     vbench = packaged_protocols()["vbench"]
     ours = tuple(ProtocolRow(title, {"total": 81.2, "color": 90.1}, {}, ("color",)) for title in TITLES)
     table = ProtocolTable(vbench, vbench.columns, dict.fromkeys(vbench.columns, "higher"), ours, ("50 % of _it_",))
-    (tmp_path / "protocol.tex").write_text(protocol.latex(table))
+    (tmp_path / "protocol.tex").write_text(protocol.format_protocol_latex(table))
     (tmp_path / "all.tex").write_text(DOCUMENT % page)
     command = ["pdflatex", "-interaction=nonstopmode", "-halt-on-error", "-no-shell-escape", "-draftmode", "all.tex"]
     made = subprocess.run(
@@ -137,21 +143,23 @@ def test_latex_compiles_without_an_overfull_box(data: Report, tmp_path: Path, pa
 def test_latex_leaves_out_a_metric_that_no_row_has_a_value_of(data: Report) -> None:
     empty = Summary(None, None, None, None, None, 0, 3)
     rows = tuple(replace(row, scores={**row.scores, "match": empty}) for row in data.rows)
-    text = latex(replace(data, rows=rows))
+    text = format_results_latex(replace(data, rows=rows))
     assert "Wobble" in text
     assert r"& Match" not in text
 
 
 def test_many_rows_fit_on_a_page_without_their_intervals(data: Report) -> None:
     rows = tuple(replace(data.rows[0], method=f"m{i}", title=f"M {i}") for i in range(40))
-    assert r"\tiny [" in latex(replace(data, rows=rows[:8]))
-    assert r"\tiny [" not in latex(replace(data, rows=rows))
+    assert r"\tiny [" in format_results_latex(replace(data, rows=rows[:8]))
+    assert r"\tiny [" not in format_results_latex(replace(data, rows=rows))
 
 
 def test_a_protocol_in_latex_has_arrows_and_marks_what_is_imported() -> None:
     vbench = packaged_protocols()["vbench"]
     ours = ProtocolRow("Ours", {"total": 81.2, "color": 90.1}, {}, ("color",))
-    text = protocol.latex(ProtocolTable(vbench, vbench.columns, {"total": "higher"}, (ours,), ("too few",)))
+    text = protocol.format_protocol_latex(
+        ProtocolTable(vbench, vbench.columns, {"total": "higher"}, (ours,), ("too few",))
+    )
     assert r"Total $\uparrow$" in text
     assert r"90.10\textdaggerdbl{}" in text
     assert text.index("LaVie") < text.index("Measured here") < text.index("\nOurs &")
@@ -174,8 +182,10 @@ def test_text_of_others_is_no_link_no_entity_and_no_code(data: Report) -> None:
     notes = [note.text for note in found]
     escaped = r"\[Fast\](javascript:alert(1)) b &amp;lt;i&amp;gt; \\\*x\_y"
     assert not any("`z`" in note for note in notes)
-    assert all("<code>z" not in code_as_html(note) for note in notes)
-    text = markdown(replace(data, rows=tuple(rows), footnotes=(*found, Note(NoteKind.OTHER, "see `a_[b]` for x_y"))))
+    assert all("<code>z" not in format_inline_code(note) for note in notes)
+    text = format_results_markdown(
+        replace(data, rows=tuple(rows), footnotes=(*found, Note(NoteKind.OTHER, "see `a_[b]` for x_y")))
+    )
     assert f"| {escaped} \\`z\\` " in text
     assert f"{escaped} 'z'" in text
     assert "[Fast](" not in text.replace(r"\[Fast\](", "")
@@ -183,26 +193,26 @@ def test_text_of_others_is_no_link_no_entity_and_no_code(data: Report) -> None:
 
 
 def test_a_note_of_several_lines_stays_a_comment_in_latex() -> None:
-    text = tex_tables([TexTable("A table", ["a"], [], ["harmless\n\\input{/etc/passwd}\r\\end{document}"])])
+    text = render_tex_tables([TexTable("A table", ["a"], [], ["harmless\n\\input{/etc/passwd}\r\\end{document}"])])
     assert [line[0] for line in text.splitlines() if "input" in line or "document" in line] == ["%"]
 
 
 def test_heads_are_text_in_markdown_and_csv(data: Report) -> None:
     columns = (replace(data.columns[0], title="A | [b](c)", unit="*"), *data.columns[1:])
-    text = markdown(replace(data, columns=columns))
+    text = format_results_markdown(replace(data, columns=columns))
     assert r"| A \| \[b\](c) ↓ |" in text
-    assert frame_csv(pd.DataFrame(columns=["=1+1", "a\x1b[31m"])) == "'=1+1,a\n"
-    assert frame_csv(video_scores(pd.DataFrame({"extra.=1+1": [1], "=2": ["b"], "video": [""], "record": ["k"]}))) == (
-        "extra.=1+1,'=2,key\n1,b,k\n"
-    )
+    assert format_csv(pd.DataFrame(columns=["=1+1", "a\x1b[31m"])) == "'=1+1,a\n"
+    assert format_csv(
+        tabulate_video_scores(pd.DataFrame({"extra.=1+1": [1], "=2": ["b"], "video": [""], "record": ["k"]}))
+    ) == ("extra.=1+1,'=2,key\n1,b,k\n")
 
 
 def test_latex_escapes() -> None:
-    assert tex("a `b`") == r"a \textasciigrave{}b\textasciigrave{}"
-    assert tex("[ours] SVD") == "{[}ours] SVD"
-    assert tex("*new*") == "{*}new{*}"  # a line break before it would take the star for its own
-    assert tex("50% of $x_1 & {y}~\\") == r"50\% of \$x\_1 \& \{y\}\textasciitilde{}\textbackslash{}"
+    assert escape_latex("a `b`") == r"a \textasciigrave{}b\textasciigrave{}"
+    assert escape_latex("[ours] SVD") == "{[}ours] SVD"
+    assert escape_latex("*new*") == "{*}new{*}"  # a line break before it would take the star for its own
+    assert escape_latex("50% of $x_1 & {y}~\\") == r"50\% of \$x\_1 \& \{y\}\textasciitilde{}\textbackslash{}"
 
 
 def test_backticks_become_code_and_the_rest_stays_text() -> None:
-    assert code_as_html("a <b> `x < y` c") == "a &lt;b&gt; <code>x &lt; y</code> c"
+    assert format_inline_code("a <b> `x < y` c") == "a &lt;b&gt; <code>x &lt; y</code> c"

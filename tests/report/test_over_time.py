@@ -16,12 +16,12 @@ from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.reporting import write_report
 from bench.reporting.figures.plots import (
-    COLOURS,
+    COLORS,
     MARKERS,
     _plot_means,
     add_legend,
+    create_figure,
     draw_figures,
-    empty_figure,
 )
 from bench.reporting.folder import ReportFolder
 from bench.store.records import Record, StoredScore
@@ -101,13 +101,13 @@ def test_a_metric_that_cannot_read_its_series_costs_its_curves_only(store: Store
 
 
 def test_markers_tell_methods_of_one_colour_apart() -> None:
-    assert len(set(COLOURS)) == len(COLOURS) >= 14
-    assert len({(COLOURS[i % len(COLOURS)], MARKERS[i % len(MARKERS)]) for i in range(100)}) == 100
+    assert len(set(COLORS)) == len(COLORS) >= 14
+    assert len({(COLORS[i % len(COLORS)], MARKERS[i % len(MARKERS)]) for i in range(100)}) == 100
 
 
 def test_points_over_fewer_videos_are_hollow_and_the_legend_counts_them(data: Report) -> None:
     points = pd.DataFrame({"stop": [10, 20, 30], "mean": [1.0, 2.0, np.nan], "n": [3, 2, 0]})
-    axes = empty_figure(4.0, 3.0).add_subplot()
+    axes = create_figure(4.0, 3.0).add_subplot()
     _plot_means(axes, data, "beta", points["stop"], points)
     _, hollow = axes.get_lines()
     assert (list(hollow.get_xdata()), list(hollow.get_ydata())) == ([20], [2.0])

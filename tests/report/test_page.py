@@ -19,9 +19,9 @@ from bench.analysis.leaderboard.report import ReportOptions
 from bench.config.prompt import Prompt
 from bench.reporting import write_report
 from bench.reporting.figures.contact_sheets import MARGIN, TEXT_WIDTH
-from bench.reporting.figures.plots import can_draw, empty_figure, literal
-from bench.reporting.html.previews import GAP, STRIP_HEIGHT, frames_over_time
-from bench.reporting.tables.latex import tex
+from bench.reporting.figures.plots import can_draw, create_figure, escape_label
+from bench.reporting.html.previews import STRIP_GAP, STRIP_HEIGHT, choose_strip_frames
+from bench.reporting.tables.latex import escape_latex
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from tests.report.sample import NUM_FRAMES, PROMPTS, record, run_info
@@ -42,12 +42,12 @@ def test_what_lacks_a_result_for_one_reason_is_one_line_of_the_page() -> None:
 
 
 def test_a_strip_shows_frames_from_first_to_last(report: Path, store: Store) -> None:
-    indices = frames_over_time(NUM_FRAMES)
+    indices = choose_strip_frames(NUM_FRAMES)
     assert indices == (0, 3, 6, 9, 12, 14, 17, 20, 23)
     page = (report / "index.html").read_text()
     strip = re.findall(r'aria-label="Beta at [^>]*><img src="(videos/[^"]+)"', page)[0]
     pixels = np.asarray(Image.open(report / strip), dtype=int)
-    middles = pixels[48, 48 :: STRIP_HEIGHT + GAP]
+    middles = pixels[48, 48 :: STRIP_HEIGHT + STRIP_GAP]
     assert np.abs(middles - [[10 * index, 40, 90] for index in indices]).max() <= 3
 
 
@@ -79,10 +79,10 @@ def test_a_video_is_linked_as_what_it_is(store: Store, report: Path, tmp_path: P
 
 
 def test_text_of_others_is_no_formula_and_no_missing_letter() -> None:
-    assert tex("Škoda \U0001f600 狐 é $x$ \x07") == "Škoda \U0001f600 狐 é \\$x\\$ \\textbackslash{}x07"
-    figure = empty_figure(2.0, 1.0)
-    figure.suptitle(literal(r"$\frac{$"))
-    assert literal("Ours\n(24 fps)\x1b") == r"Ours (24 fps)\x1b"
+    assert escape_latex("Škoda \U0001f600 狐 é $x$ \x07") == "Škoda \U0001f600 狐 é \\$x\\$ \\textbackslash{}x07"
+    figure = create_figure(2.0, 1.0)
+    figure.suptitle(escape_label(r"$\frac{$"))
+    assert escape_label("Ours\n(24 fps)\x1b") == r"Ours (24 fps)\x1b"
     figure.savefig(io.BytesIO())
     assert can_draw("Škoda, два\nслова")
     assert not can_draw("a hieroglyph: \U00013000")

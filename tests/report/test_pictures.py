@@ -11,9 +11,9 @@ import matplotlib as mpl
 
 from bench.analysis.leaderboard.report import Report
 from bench.reporting import write_report
-from bench.reporting.figures.plots import add_legend, empty_figure, house_style, saved
+from bench.reporting.figures.plots import add_legend, create_figure, report_style, save_figure
 from bench.reporting.folder import ReportFolder
-from bench.reporting.write import with_picture_titles
+from bench.reporting.write import label_toy_models
 from bench.store.store import Store
 
 
@@ -38,10 +38,10 @@ def test_a_report_replaces_links_and_follows_none(store: Store, tmp_path: Path, 
 def test_a_figure_is_the_same_whatever_the_users_settings_say(tmp_path: Path) -> None:
     def drawn(name: str) -> list[bytes]:
         folder = ReportFolder(tmp_path / name)
-        with house_style():
-            figure = empty_figure(3.0, 2.0)
+        with report_style():
+            figure = create_figure(3.0, 2.0)
             figure.add_subplot().plot([1, 2], label="Ours")
-            saved(figure, "lines", "Lines", "lines.csv", folder)
+            save_figure(figure, "lines", "Lines", "lines.csv", folder)
         return [(folder.path / file).read_bytes() for file in ("lines.svg", "lines.pdf")]
 
     plain = drawn("plain")
@@ -50,7 +50,7 @@ def test_a_figure_is_the_same_whatever_the_users_settings_say(tmp_path: Path) ->
 
 
 def test_a_legend_lists_lines_as_they_end_and_titles_that_begin_with_an_underscore() -> None:
-    axes = empty_figure(4.0, 3.0).add_subplot()
+    axes = create_figure(4.0, 3.0).add_subplot()
     for label, values in {"low": [9, 1], "none": [math.nan] * 2, "_v2_final": [0, 5], "mid": [2, math.nan]}.items():
         axes.plot([1, 2], values, label=label)
     axes.plot([1, 2], [2, 3])  # without a name
@@ -59,5 +59,5 @@ def test_a_legend_lists_lines_as_they_end_and_titles_that_begin_with_an_undersco
 
 def test_pictures_call_miniature_systems_so(data: Report) -> None:
     first, *others = data.rows
-    pictured = with_picture_titles(replace(data, rows=(replace(first, is_miniature=True), *others)))
+    pictured = label_toy_models(replace(data, rows=(replace(first, is_miniature=True), *others)))
     assert [row.title for row in pictured.rows] == ["mini Alpha", "Beta", "Gamma", "Delta"]

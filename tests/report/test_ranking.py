@@ -30,11 +30,11 @@ from bench.analysis.temporal.breaks_table import kinds_of_breaks
 from bench.config.catalog import find_plugins
 from bench.config.prompt import Prompt
 from bench.planning.common_format import IRREGULAR, RATE_UNKNOWN
-from bench.reporting.export.csv_text import frame_csv
-from bench.reporting.export.data_files import table, tidy
-from bench.reporting.tables.latex import latex
-from bench.reporting.templates import markdown
-from bench.reporting.terminal.summary import summary_table
+from bench.reporting.export.csv_text import format_csv
+from bench.reporting.export.data_files import tabulate_mean_scores, tabulate_results
+from bench.reporting.tables.latex import format_results_latex
+from bench.reporting.templates import format_results_markdown
+from bench.reporting.terminal.summary import format_summary
 from bench.store.external_videos import ASSUMED_RATE
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import SCHEMA, RunInfo
@@ -263,7 +263,7 @@ def test_every_table_names_a_flow_that_papers_do_not_use(flow: str) -> None:
         replace(r, scores={"mawe": replace(r.scores["mawe"], settings={"flow": flow})}) for r in data.results.records
     ]
     data = report_of(data.info, records)
-    for text in (summary_table(data), markdown(data), latex(data)):
+    for text in (format_summary(data), format_results_markdown(data), format_results_latex(data)):
         assert ("MAWE uses the optical flow" in text) == (flow == "dis")
 
 
@@ -363,9 +363,9 @@ def test_a_row_has_its_title_before_its_first_video() -> None:
 
 def test_videos_that_are_not_made_yet_are_not_called_excluded() -> None:
     data = data_of({"a": [1.0] * 3, "b": [2.0] * 3})
-    assert summary_table(data).splitlines()[0].split() == ["model", "MAWE", "↓"]
+    assert format_summary(data).splitlines()[0].split() == ["model", "MAWE", "↓"]
     rows = [replace(row, planned=row.planned + 2 * (row.method == "b")) for row in data.rows]
-    head, first, second, *_ = summary_table(replace(data, rows=tuple(rows))).splitlines()
+    head, first, second, *_ = format_summary(replace(data, rows=tuple(rows))).splitlines()
     assert head.endswith("↓  not made yet")
     assert (first.split()[-1], second.split()[-1]) == ("0", "2")
 
@@ -373,9 +373,9 @@ def test_videos_that_are_not_made_yet_are_not_called_excluded() -> None:
 @pytest.mark.parametrize("name", ["brightness", "collapse"])
 def test_a_diagnosis_stands_in_the_terminal_if_a_plugin_adds_it_or_nothing_else_was_scored(name: str) -> None:
     alone = data_of({"a": [5.0] * 3}, column=MetricInfo(name, "Found", "px", "neither", "1"))
-    assert summary_table(alone).splitlines()[0].split() == ["model", "Found"]
+    assert format_summary(alone).splitlines()[0].split() == ["model", "Found"]
     beside = replace(alone, columns=(CLIP, *alone.columns), rows=tuple(_with_clip(row) for row in alone.rows))
-    assert ("Found" in summary_table(beside)) is (name == "brightness")
+    assert ("Found" in format_summary(beside)) is (name == "brightness")
 
 
 def _with_clip(row: TableRow) -> TableRow:
@@ -455,12 +455,12 @@ def test_what_is_not_compared_says_so_in_every_table_and_leads_nowhere(changes: 
     assert "Seine" not in said
     reason = {"other size": "resolution", "other rate": "frame rate", "other coding": "compression"}.get(word)
     assert (f"Seine cannot be compared on MAWE: the videos differ in {reason}" in apart) == bool(word)
-    assert f"0.50 {NOT_COMPARED}" in markdown(data)
-    assert r"0.50$\neq$" in latex(data)
+    assert f"0.50 {NOT_COMPARED}" in format_results_markdown(data)
+    assert r"0.50$\neq$" in format_results_latex(data)
     assert f"{NOT_COMPARED}: not compared" in " ".join(data.notes)
-    assert r"$\neq$: not compared" in latex(data)
-    wide = list(csv.DictReader(frame_csv(table(data)).splitlines()))
-    long = list(csv.DictReader(frame_csv(tidy(data)).splitlines()))
+    assert r"$\neq$: not compared" in format_results_latex(data)
+    wide = list(csv.DictReader(format_csv(tabulate_results(data)).splitlines()))
+    long = list(csv.DictReader(format_csv(tabulate_mean_scores(data)).splitlines()))
     for entries, column in ((wide, "mawe_compared"), (long, "compared")):
         assert {entry["method"]: entry[column] for entry in entries} == {
             "svd": "True",
@@ -531,7 +531,7 @@ def test_equal_values_have_no_interval_and_the_notes_say_why() -> None:
     assert row(data, "b").scores["mawe"].low is not None
     assert "bootstrap confidence intervals" in " ".join(data.notes)
     assert "none where all" not in " ".join(data_of({"b": [0.0, 1.0, 2.0, 5.0]}).notes)
-    assert "[0.00, 0.00]" not in markdown(data)
+    assert "[0.00, 0.00]" not in format_results_markdown(data)
 
 
 def test_rows_in_decibels_are_compared_by_the_errors_that_these_stand_for() -> None:
@@ -613,14 +613,20 @@ def test_nobody_is_best_among_rows_that_cannot_be_compared() -> None:
         (as_given(unknown), "they share no prompts; give all the same prompts."),
         (as_given(made, **longer), f"score them with --size 96x64 --rate 10 --frames 24{IRREGULAR}."),
     ):
-        first = summary_table(data).splitlines()[0]
+        first = format_summary(data).splitlines()[0]
         assert first.startswith("A, B and C cannot be compared: ")
         assert first.endswith(why)
         assert not any(row.marks for row in data.rows)
-        for text in (summary_table(data), markdown(data), latex(data), *data.caveats, *data.headline):
+        for text in (
+            format_summary(data),
+            format_results_markdown(data),
+            format_results_latex(data),
+            *data.caveats,
+            *data.headline,
+        ):
             assert "best mean" not in text.lower()
             assert "only ranked" not in text
-    assert summary_table(data).splitlines()[3].endswith("not ranked: another length")
+    assert format_summary(data).splitlines()[3].endswith("not ranked: another length")
 
 
 def test_the_best_mean_over_easier_prompts_is_not_called_best() -> None:
@@ -650,7 +656,7 @@ def test_a_row_that_is_not_ranked_says_why_where_it_stands() -> None:
     ]
     found = report_of(data.info, records)
     assert "Glide is not ranked: all 3 videos loop." in found.headline
-    glide = next(line for line in summary_table(found).splitlines() if line.startswith("Glide "))
+    glide = next(line for line in format_summary(found).splitlines() if line.startswith("Glide "))
     assert glide.endswith("not ranked: all 3 videos loop")
     breaks = [(one.method, one.kind, one.frame) for one in found.results.breaks.itertuples()]
     assert breaks == [("glide", "loop", 12)] * 3
@@ -662,8 +668,8 @@ def test_the_numbers_of_miniature_networks_say_so_above_every_table() -> None:
     data = data_of({"svd": [1.0] * 3, "seine": [2.0] * 3})
     settings = {"methods": {"svd": {"weights": "mini:svd"}, "seine": {"weights": "mini:seine"}}}
     found = report_of(replace(data.info, settings=settings), data.results.records)
-    assert summary_table(found).startswith("Miniature networks, not the released systems.\n")
-    assert "Miniature networks, not the released systems." in latex(found)
+    assert format_summary(found).startswith("Miniature networks, not the released systems.\n")
+    assert "Miniature networks, not the released systems." in format_results_latex(found)
     settings["methods"]["seine"] = {"weights": "hub:seine"}
     found = report_of(replace(data.info, settings=settings), data.results.records)
     assert found.caveats[0] == "Svd: miniature networks, not the released systems."

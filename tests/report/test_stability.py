@@ -13,8 +13,8 @@ from bench.analysis.temporal.timelines import summarize_time_windows
 from bench.reporting import write_report
 from bench.reporting.figures.survival_chart import trace_survival
 from bench.reporting.tables.display import arrange_for_display, find_shared_flags
-from bench.reporting.tables.latex import latex
-from bench.reporting.terminal.summary import summary_table
+from bench.reporting.tables.latex import format_results_latex
+from bench.reporting.terminal.summary import format_summary
 from bench.store.external_videos import ASSUMED_RATE, first_frames
 from bench.store.records import StoredScore
 from bench.store.store import Store
@@ -113,7 +113,7 @@ def test_videos_without_a_frame_rate_have_no_survival_curve():
 
 def test_the_terminal_is_sorted_by_stable_time_and_needs_no_legend():
     report = report_of(*with_stillness(VIDEOS, dict.fromkeys(VIDEOS, 0.0)))
-    text = summary_table(report)
+    text = format_summary(report)
     header, *lines = text.splitlines()
     assert re.split(r"\s\s+", header) == ["model", "Stable time ↑", "Degradation ↓", "Stagnation ↓", "Frozen frames ↓"]
     assert [line.split()[0] for line in lines[:4]] == ["Steady", "Shaky", "Garish", "Blurry"]
@@ -170,7 +170,9 @@ def test_a_curve_is_drawn_as_steps_on_the_shared_time_axis():
 def test_code_follows_the_kind_of_a_flag_or_note_and_not_its_wording():
     report = stability_report(VIDEOS)
     reworded = tuple(replace(note, text=f"Reworded {note.kind.name}.") for note in report.footnotes)
-    caption = next(line for line in latex(replace(report, footnotes=reworded)).splitlines() if "caption" in line)
+    caption = next(
+        line for line in format_results_latex(replace(report, footnotes=reworded)).splitlines() if "caption" in line
+    )
     assert "Reworded INTERVALS." in caption
     assert "Reworded OTHER." not in caption
     flag = Flag("short", "it is short.", kind=FlagKind.TRUNCATED)

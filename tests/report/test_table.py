@@ -14,9 +14,9 @@ from bench.analysis.leaderboard.report import Report
 from bench.reporting import write_report
 from bench.reporting.figures.plots import draw_figures
 from bench.reporting.folder import ReportFolder
-from bench.reporting.tables.formatting import by_hardware, costly, shown_value
-from bench.reporting.tables.latex import costs_latex
-from bench.reporting.templates import markdown
+from bench.reporting.tables.formatting import format_cost_label, format_value, group_by_hardware
+from bench.reporting.tables.latex import format_costs_latex
+from bench.reporting.templates import format_results_markdown
 from bench.store.external_videos import ASSUMED_RATE
 from bench.store.records import ChunkTime, Record, StoredScore
 from bench.store.store import Store
@@ -113,7 +113,7 @@ def test_published_rows_stand_beside_measured_ones() -> None:
     info = run_info(("svd",), Path("none"))
     data = report_of(info, [record("svd", PROMPTS[0], 1.0)])
     assert data.rows[0].published == {"mawe": 857.2, "scuts": 1.1, "clip": 23.95}
-    assert "857.2 / 1.1 / 23.95" in markdown(data)
+    assert "857.2 / 1.1 / 23.95" in format_results_markdown(data)
     assert data.rows[0].group == "I2V"
 
 
@@ -174,7 +174,7 @@ def test_times_that_hold_the_loading_of_weights_say_so(known: dict[str, float | 
         costs = (anew, {**anew, "cold": last})
         made = zip(PROMPTS, costs, strict=False)
         records = [record("a", prompt, 1.0, cost=cost, release=release) for prompt, cost in made]
-        names.append(costly(report_of(info, records).rows[0]))
+        names.append(format_cost_label(report_of(info, records).rows[0]))
     assert names == ["A (with loading)", "A"]
 
 
@@ -183,13 +183,13 @@ def test_costs_of_different_hardware_stand_in_tables_of_their_own(tmp_path: Path
     fast, slow = {"device": "cuda:0 (NVIDIA H100)"}, {"device": "cpu", "processor": "AMD EPYC"}
     records = [record("a", PROMPTS[0], 1.0, machine=fast, chunks=times), record("b", PROMPTS[0], 2.0, machine=slow)]
     data = report_of(run_info(("a", "b", "c"), Path("none")), records)
-    assert [(where, [row.method for row in rows]) for where, rows in by_hardware(data.rows)] == [
+    assert [(where, [row.method for row in rows]) for where, rows in group_by_hardware(data.rows)] == [
         ("NVIDIA H100", ["a"]),
         ("AMD EPYC", ["b"]),
     ]
     first, second = data.rows[:2]
     assert (first.cost["steady_fps"], second.cost["steady_fps"]) == (pytest.approx(16 / 3), None)
-    for text in (markdown(data), costs_latex(data)):
+    for text in (format_results_markdown(data), format_costs_latex(data)):
         assert text.index("Made on NVIDIA H100") < text.index("Made on AMD EPYC")
     drawn = draw_figures(data, ReportFolder(tmp_path))
     assert "NVIDIA H100" in drawn["live-1"].text  # of the other, nobody knows when its chunks were ready
@@ -219,4 +219,4 @@ def test_a_mean_is_never_over_different_hardware() -> None:
     ],
 )
 def test_numbers_as_tables_show_them(value: float | None, text: str) -> None:
-    assert shown_value(value) == text
+    assert format_value(value) == text

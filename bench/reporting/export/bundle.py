@@ -20,25 +20,25 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from bench.analysis.sources import Sources
-from bench.reporting.export.redact_paths import shortener
+from bench.reporting.export.redact_paths import create_redactor
 from bench.reporting.folder import ReportFolder
 from bench.store.bundles import BUNDLE_FORMAT
 from bench.store.files import finite, replacing, visible
 from bench.store.records import Record
 from bench.store.run_info import RunInfo
 
-FIRST_PAGE = """<!doctype html>
+REDIRECT_PAGE = """<!doctype html>
 <html lang="en"><meta charset="utf-8"><title>Report</title>
 <meta http-equiv="refresh" content="0; url=report/index.html">
 <a href="report/index.html">Report</a></html>
 """
 """Leads whoever unpacks a bundle to the report."""
 
-_OLDEST = (1980, 1, 1, 0, 0, 0)
+_FIXED_TIMESTAMP = (1980, 1, 1, 0, 0, 0)
 """Time of every file in a bundle: the same report gives the same bytes."""
 
 
-def pack(sources: Sources, report: ReportFolder, page: str, target: Path) -> None:
+def write_bundle(sources: Sources, report: ReportFolder, page: str, target: Path) -> None:
     """Writes a bundle.
 
     Args:
@@ -50,20 +50,20 @@ def pack(sources: Sources, report: ReportFolder, page: str, target: Path) -> Non
     Raises:
         StoreError: it cannot be written.
     """
-    short = shortener(sources)
+    short = create_redactor(sources)
     files = {"report/index.html": short.text(page).encode()}
     for name in sorted(report.written - {"index.html"}):
         files[f"report/{name}"] = short.file(name, (report.path / name).read_bytes())
-    files["index.html"] = FIRST_PAGE.encode()
-    files |= {"run.json": content(short.info(sources.info))}
-    files |= {f"cells/{r.method}/{r.key}.json": content(short.record(r)) for r in sources.records}
+    files["index.html"] = REDIRECT_PAGE.encode()
+    files |= {"run.json": encode_json(short.info(sources.info))}
+    files |= {f"cells/{r.method}/{r.key}.json": encode_json(short.record(r)) for r in sources.records}
     for store in {id(store): store for store, _ in sources.places.values()}.values():
         for path in visible(store.path / "judgements", "*.json"):
             files[f"judgements/{path.name}"] = path.read_bytes()
-    zipped(files, sources.info.name, target)
+    write_zip(files, sources.info.name, target)
 
 
-def zipped(files: Mapping[str, bytes], run: str, target: Path, compression: int = zipfile.ZIP_DEFLATED) -> None:
+def write_zip(files: Mapping[str, bytes], run: str, target: Path, compression: int = zipfile.ZIP_DEFLATED) -> None:
     """Writes files, by their names in the bundle, and the list of their hashes into one ZIP file.
 
     Args:
@@ -79,13 +79,13 @@ def zipped(files: Mapping[str, bytes], run: str, target: Path, compression: int 
     listing = json.dumps({"format": BUNDLE_FORMAT, "run": run, "files": digests}, indent=1, ensure_ascii=False)
     with replacing(target) as temporary, zipfile.ZipFile(temporary, "w") as bundle:
         for name, file in {"bundle.json": listing.encode(), **files}.items():
-            entry = zipfile.ZipInfo(name, _OLDEST)
+            entry = zipfile.ZipInfo(name, _FIXED_TIMESTAMP)
             entry.external_attr = 0o644 << 16
             small = not name.endswith((".mp4", ".png", ".jpg", ".parquet"))
             bundle.writestr(entry, file, compression if small else zipfile.ZIP_STORED)
 
 
-def content(part: RunInfo | Record) -> bytes:
+def encode_json(part: RunInfo | Record) -> bytes:
     """Returns the JSON of a run's description or of a record."""
     return json.dumps(finite(dataclasses.asdict(part)), indent=1, ensure_ascii=False, allow_nan=False).encode(
         "utf-8", "backslashreplace"

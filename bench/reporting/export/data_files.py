@@ -28,22 +28,22 @@ from bench.store.records import Record
 from metrics.aggregation.drift import DRIFTS
 from metrics.api import MetricInfo
 
-AT_ONCE = 1000
+PARQUET_BATCH_VIDEOS = 1000
 """Videos whose numbers are written together: as Python objects they take a hundred times the memory of the file."""
 
-SUMMARY = {name: name for name in PARTS}
+SUMMARY_COLUMNS = {name: name for name in PARTS}
 
-SUMMARIES: Mapping[str, tuple[Collection[str], Mapping[str, str]]] = {
-    "curves.csv": (["prefix"], {"metric": "metric", "method": "method", "stop": "frames", **SUMMARY}),
+SUMMARY_FILES: Mapping[str, tuple[Collection[str], Mapping[str, str]]] = {
+    "curves.csv": (["prefix"], {"metric": "metric", "method": "method", "stop": "frames", **SUMMARY_COLUMNS}),
     "timelines.csv": (
         ["sliding"],
         {name: name for name in ("metric", "method", "start", "stop", "mean", "n", "undefined")},
     ),
     "drift-ends.csv": (
         ["first", "last", "change", "slope"],
-        {"metric": "metric", "method": "method", "reading": "quantity", **SUMMARY},
+        {"metric": "metric", "method": "method", "reading": "quantity", **SUMMARY_COLUMNS},
     ),
-    "drift.csv": (DRIFTS, {"metric": "metric", "reading": "definition", "method": "method", **SUMMARY}),
+    "drift.csv": (DRIFTS, {"metric": "metric", "reading": "definition", "method": "method", **SUMMARY_COLUMNS}),
     "seams.csv": (
         ["seam"],
         {"method": "method", "start": "frame", "mean": "contrast", **{n: n for n in ("low", "high", "n", "undefined")}},
@@ -52,15 +52,15 @@ SUMMARIES: Mapping[str, tuple[Collection[str], Mapping[str, str]]] = {
 """Selections of the frame `summary` by name of their files: readings, and the head of every column, in order."""
 
 
-def summary_table(report: Report, name: str) -> pd.DataFrame:
-    """Returns one of `SUMMARIES`, sorted by what its first columns name."""
-    readings, heads = SUMMARIES[name]
+def tabulate_summary(report: Report, name: str) -> pd.DataFrame:
+    """Returns one of `SUMMARY_FILES`, sorted by what its first columns name."""
+    readings, heads = SUMMARY_FILES[name]
     rows = report.summary[report.summary["reading"].isin(readings)]
     order = [column for column in heads if column in ("metric", "method", "reading")]
     return rows.sort_values([*order, "window"])[[*heads]].rename(columns=heads)
 
 
-DRIFT_TESTS = (
+DRIFT_TEST_COLUMNS = (
     "metric",
     "definition",
     "first",
@@ -76,16 +76,16 @@ DRIFT_TESTS = (
 )
 
 
-def drift_tests(tests: pd.DataFrame) -> pd.DataFrame:
+def tabulate_drift_tests(tests: pd.DataFrame) -> pd.DataFrame:
     """Returns the tests of drifts, one row per metric, definition and pair of methods."""
     named = tests["metric"].str.partition("@") if len(tests) else pd.DataFrame(columns=[0, 1, 2])
-    return tests.assign(metric=named[0], definition=named[2]).rename(columns={"prompts": "n"})[[*DRIFT_TESTS]]
+    return tests.assign(metric=named[0], definition=named[2]).rename(columns={"prompts": "n"})[[*DRIFT_TEST_COLUMNS]]
 
 
 # -- rows of the table -------------------------------------------------------------------------------------------------
 
 
-def table(report: Report) -> pd.DataFrame:
+def tabulate_results(report: Report) -> pd.DataFrame:
     """Returns Table 1 at full precision, one row per method.
 
     `METRIC_compared` is false where the score may not stand beside those of the other rows; `METRIC_own_mean` are the
@@ -111,14 +111,14 @@ def table(report: Report) -> pd.DataFrame:
     return pd.DataFrame(lines, dtype=object)
 
 
-TIDY = (
+SCORE_ID_COLUMNS = (
     *("run", "profile", "prompt_set", "method", "title", "block", "group"),
     *("metric", "unit", "better", "compared", "settings", "frames"),
 )
 """Columns of `scores.csv` before those of the summary; a table without a metric has them, too."""
 
 
-def tidy(report: Report) -> pd.DataFrame:
+def tabulate_mean_scores(report: Report) -> pd.DataFrame:
     """Returns every mean in tidy form: one row per method, metric and stretch of frames.
 
     `frames` is "all", or "own" for the video without the shared first chunk; `compared` is false where the score may
@@ -137,10 +137,10 @@ def tidy(report: Report) -> pd.DataFrame:
             for frames, summary in (("all", row.scores[column.name]), ("own", without)):
                 if summary is not None:
                     lines.append({**run, **about, "frames": frames, **dataclasses.asdict(summary)})
-    return pd.DataFrame(lines, columns=[*TIDY, *PARTS], dtype=object)
+    return pd.DataFrame(lines, columns=[*SCORE_ID_COLUMNS, *PARTS], dtype=object)
 
 
-def training(report: Report) -> pd.DataFrame:
+def tabulate_training(report: Report) -> pd.DataFrame:
     """Returns the mean scores of every training step, one row per metric and step."""
     lines = [
         {"metric": column.name, "step": step, **dataclasses.asdict(row.scores[column.name])}
@@ -152,39 +152,41 @@ def training(report: Report) -> pd.DataFrame:
 
 # -- what there is to say of single videos -----------------------------------------------------------------------------
 
-NAMES = {"prompt_id": "prompt", "prompt": "prompt_text", "file": "video"}
+VIDEO_COLUMN_NAMES = {"prompt_id": "prompt", "prompt": "prompt_text", "file": "video"}
 """Names of columns of the frame `videos` in these tables."""
 
-KEY = ("key", "video", "prompt_text")
+VIDEO_ID_COLUMNS = ("key", "video", "prompt_text")
 
 
-def beside(results: Results, found: pd.DataFrame, columns: Sequence[str]) -> pd.DataFrame:
+def join_video_columns(results: Results, found: pd.DataFrame, columns: Sequence[str]) -> pd.DataFrame:
     """Returns columns of rows about single videos, whose positions are in `video`, and of the frame `videos`."""
-    named = results.videos.drop(columns="video").rename(columns=NAMES)
+    named = results.videos.drop(columns="video").rename(columns=VIDEO_COLUMN_NAMES)
     own = found.drop(columns="prompt", errors="ignore").rename(columns={"video": "at"}).astype({"at": int})
     return own.join(named[named.columns.difference(own.columns)], on="at")[[*columns]]
 
 
-def cuts(results: Results) -> pd.DataFrame:
+def tabulate_cuts(results: Results) -> pd.DataFrame:
     """Returns every cut of every video, with who sees it; `frame` is the first one after the cut."""
     rows = [(video, *cut) for video, record in enumerate(results.records) for cut in cuts_of(record)]
     found = pd.DataFrame(rows, columns=["video", "frame", "seen_by"])
-    return beside(results, found, ["method", "prompt", "seed", "frame", "seen_by", *KEY])
+    return join_video_columns(results, found, ["method", "prompt", "seed", "frame", "seen_by", *VIDEO_ID_COLUMNS])
 
 
-def chunks(results: Results) -> pd.DataFrame:
+def tabulate_chunks(results: Results) -> pd.DataFrame:
     """Returns when every chunk of every video was ready."""
     rows = [(video, one.seconds, one.frames) for video, record in enumerate(results.records) for one in record.chunks]
     found = pd.DataFrame(rows, columns=["video", "seconds", "frames"])
-    return beside(results, found, ["method", "prompt", "seed", "seconds", "frames", "fps", "hardware", *KEY])
+    return join_video_columns(
+        results, found, ["method", "prompt", "seed", "seconds", "frames", "fps", "hardware", *VIDEO_ID_COLUMNS]
+    )
 
 
-def breaks(results: Results) -> pd.DataFrame:
+def tabulate_video_breaks(results: Results) -> pd.DataFrame:
     """Returns every break of every video, the surest of a video first."""
-    return beside(results, results.breaks, ["method", "prompt", "seed", *FIELDS, *KEY])
+    return join_video_columns(results, results.breaks, ["method", "prompt", "seed", *FIELDS, *VIDEO_ID_COLUMNS])
 
 
-def worst(report: Report) -> pd.DataFrame:
+def tabulate_worst_windows(report: Report) -> pd.DataFrame:
     """Returns the worst window of each metric that ranks, in every row: a mean hides the second of a collapse.
 
     The shared first chunk, which is no work of the method, does not count.
@@ -201,27 +203,27 @@ def worst(report: Report) -> pd.DataFrame:
     chosen = pd.concat(found)
     chosen["seconds"] = chosen["start"] / results.videos["fps"].to_numpy()[chosen["video"]]
     names = ["method", "metric", "value", "start", "stop", "seconds", "seed", "video", "prompt_text"]
-    return beside(results, chosen, names)
+    return join_video_columns(results, chosen, names)
 
 
-def segments(report: Report) -> pd.DataFrame:
+def tabulate_segments(report: Report) -> pd.DataFrame:
     """Returns the score of every segment of every video, in table order; segments are numbered from 1."""
     results = report.results
     found = results.scores[results.scores["reading"] == "segment"]
     found = report.in_order(found, ["metric", "method", "video", "window"])
     prompts = [results.sources.records[video].prompt for video in found["video"]]
-    texts = [text_of_segment(prompt, number) for prompt, number in zip(prompts, found["window"], strict=True)]
+    texts = [get_segment_prompt(prompt, number) for prompt, number in zip(prompts, found["window"], strict=True)]
     names = ["metric", "method", "prompt", "seed", "segment", "start", "stop", "text", "value"]
-    return beside(results, found.assign(segment=found["window"] + 1, text=texts), names)
+    return join_video_columns(results, found.assign(segment=found["window"] + 1, text=texts), names)
 
 
-def text_of_segment(prompt: Prompt, number: int) -> str:
+def get_segment_prompt(prompt: Prompt, number: int) -> str:
     """Returns the text that a segment shows; segments of a prompt with one text all show that one."""
     texts = [prompt.text, *(change.text for change in prompt.changes)]
     return texts[min(number, len(texts) - 1)]
 
 
-def video_scores(scores: pd.DataFrame) -> pd.DataFrame:
+def tabulate_video_scores(scores: pd.DataFrame) -> pd.DataFrame:
     """Returns the table of `load` with the key of every video in place of its files."""
     named = scores.assign(record=[Path(path).stem for path in scores["record"]]).rename(columns={"record": "key"})
     return pd.DataFrame(named.drop(columns="video"))
@@ -251,13 +253,15 @@ def write_parquet(report: Report, path: Path) -> None:
     )
     files = videos["file"].tolist()
     with pq.ParquetWriter(path, schema) as file:
-        for first in range(0, len(records) or 1, AT_ONCE):
-            some = zip(records[first : first + AT_ONCE], files[first : first + AT_ONCE], strict=True)
-            rows = [row for record, where in some for row in _numbers(record, report, where)]
+        for first in range(0, len(records) or 1, PARQUET_BATCH_VIDEOS):
+            some = zip(
+                records[first : first + PARQUET_BATCH_VIDEOS], files[first : first + PARQUET_BATCH_VIDEOS], strict=True
+            )
+            rows = [row for record, where in some for row in _iter_parquet_rows(record, report, where)]
             file.write_table(pa.Table.from_pylist(rows, schema=schema))
 
 
-def _numbers(record: Record, report: Report, where: str) -> Iterator[dict[str, object]]:
+def _iter_parquet_rows(record: Record, report: Report, where: str) -> Iterator[dict[str, object]]:
     video: dict[str, object] = {
         "method": record.method,
         "title": record.title,

@@ -20,22 +20,22 @@ from typing import Any
 
 from bench._system.console import escape_text
 from bench.analysis.sources import Sources
-from bench.reporting.tables.latex import tex
-from bench.reporting.templates import markdown_text
+from bench.reporting.tables.latex import escape_latex
+from bench.reporting.templates import escape_markdown
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import RunInfo
 
-TEXTS = (".csv", ".json", ".md", ".tex", ".txt")
+TEXT_EXTENSIONS = (".csv", ".json", ".md", ".tex", ".txt")
 """Ends of the names of files that may name paths; figures do not."""
 
-FOLDER = re.compile(r"""(?<![\w./:-])/(?:[^\s/"'`<>|,;:()]+/)+""")
+FOLDER_PATTERN = re.compile(r"""(?<![\w./:-])/(?:[^\s/"'`<>|,;:()]+/)+""")
 """Folder in the middle of a text."""
 
-TRACED = re.compile(r'(?<=File ")[^"\n]*[/\\]')
+TRACEBACK_FOLDER_PATTERN = re.compile(r'(?<=File ")[^"\n]*[/\\]')
 """Folder of a file in a traceback, which may be of another machine."""
 
 
-class Shortener:
+class PathRedactor:
     """Shortens paths below some folders to what stands behind the folder.
 
     Args:
@@ -46,7 +46,9 @@ class Shortener:
     def __init__(self, folders: Iterable[str | PurePath], computers: Iterable[str] = ()) -> None:
         self._computers = {name: f"computer {number}" for number, name in enumerate(sorted(set(computers)), 1)}
         whole = {f"{path}{os.sep}" for path in map(PurePath, folders) if path != path.parent}
-        written = {write(path) for path in whole for write in (str, escape_text, html.escape, markdown_text, tex)}
+        written = {
+            write(path) for path in whole for write in (str, escape_text, html.escape, escape_markdown, escape_latex)
+        }
         longest_first = "|".join(map(re.escape, sorted(written, key=len, reverse=True)))
         self._below = re.compile(rf"(?<![\w./-])(?:{longest_first})" if written else r"(?!)")
 
@@ -82,7 +84,7 @@ class Shortener:
 
     def file(self, name: str, content: bytes) -> bytes:
         """Returns the content of a report's file with short paths."""
-        if name.endswith(TEXTS):
+        if name.endswith(TEXT_EXTENSIONS):
             return self.text(content.decode()).encode()
         kinds = {".parquet": self.parquet, ".xlsx": self.workbook}
         return kinds.get(PurePath(name).suffix, lambda figure: figure)(content)
@@ -115,7 +117,7 @@ class Shortener:
         return replace(score, reason=reason, traceback=traceback, settings=self._values(score.settings))
 
     def _traceback(self, text: str) -> str:
-        return self.text(TRACED.sub("", text))
+        return self.text(TRACEBACK_FOLDER_PATTERN.sub("", text))
 
     def _values(self, value: Any) -> Any:
         """Returns a value of JSON with short paths in all its texts."""
@@ -126,29 +128,29 @@ class Shortener:
         return [self._values(item) for item in value] if isinstance(value, list | tuple) else value
 
 
-def shortener(sources: Sources) -> Shortener:
+def create_redactor(sources: Sources) -> PathRedactor:
     """Returns what shortens the paths of a run: of its folders, videos and plugins, and of all that its texts name."""
     runs = {store.path.absolute() for store, _ in sources.places.values()}
     files = {PurePath(record.source) for record in sources.records if record.source}
     files |= set(map(PurePath, sources.info.plugins))
     said = [(r.reason, r.lost, r.extra, [(s.reason, s.settings) for s in r.scores.values()]) for r in sources.records]
-    named = set(_folders([sources.info.settings, sources.info.provenance, *said]))
+    named = set(_find_folders([sources.info.settings, sources.info.provenance, *said]))
     installed = {Path(__file__).resolve().parents[3], Path(sys.prefix)}
     home = os.path.expanduser("~")  # noqa: PTH111 - Path.home raises for a user without one; "~" is left then
-    return Shortener(
+    return PathRedactor(
         {*runs, *(file.parent for file in files), *named, *installed, Path(home), Path.cwd()},
         [node for record in sources.records if (node := record.machine.get("node"))],
     )
 
 
-def _folders(value: Any) -> Iterator[PurePath]:
+def _find_folders(value: Any) -> Iterator[PurePath]:
     """Yields the folders that the texts in a value of JSON name."""
     if isinstance(value, str):
         if value.startswith("/"):
             yield PurePath(value).parent
-        yield from map(PurePath, FOLDER.findall(value))
+        yield from map(PurePath, FOLDER_PATTERN.findall(value))
     elif isinstance(value, Mapping):
-        yield from _folders([*value.values()])
+        yield from _find_folders([*value.values()])
     elif isinstance(value, list | tuple):
         for item in value:
-            yield from _folders(item)
+            yield from _find_folders(item)

@@ -21,7 +21,7 @@ from bench.store.records import StoredScore
 from metrics.vbench.totals import DIMENSIONS
 
 
-def vbench_files(report: Report) -> dict[str, str]:
+def build_vbench_files(report: Report) -> dict[str, str]:
     """Returns the texts of the files by name; says which dimensions a row lacks, which VBench's script counts as 0.
 
     Imported results of others are written, too.
@@ -38,7 +38,9 @@ def vbench_files(report: Report) -> dict[str, str]:
         if not found:
             continue
         metrics = {name: protocol.columns[name].metric or name for name in found}
-        content = {name: [mean, _videos(report.results, method, metrics[name])] for name, mean in found.items()}
+        content = {
+            name: [mean, _list_video_results(report.results, method, metrics[name])] for name, mean in found.items()
+        }
         texts[f"vbench/{method}_eval_results.json"] = json.dumps(content, indent=1, ensure_ascii=False, allow_nan=False)
         if lacking := [name for name in DIMENSIONS if name not in found]:
             log_message(f"note: {row.title} lacks {', '.join(lacking)}, which VBench's script counts as 0")
@@ -47,17 +49,17 @@ def vbench_files(report: Report) -> dict[str, str]:
     return texts
 
 
-def _videos(results: Results, method: str, metric: str) -> list[dict[str, object]]:
+def _list_video_results(results: Results, method: str, metric: str) -> list[dict[str, object]]:
     """Returns the values of single videos as VBench lists them."""
     videos = zip(results.records, results.videos["file"], strict=True)
     own = (
-        (file, video_result(metric, r.scores[metric]))
+        (file, to_vbench_value(metric, r.scores[metric]))
         for r, file in videos
         if r.method == method and metric in r.scores
     )
     return [{"video_path": file, "video_results": result} for file, result in own if result is not None]
 
 
-def video_result(metric: str, score: StoredScore) -> float | bool | None:
+def to_vbench_value(metric: str, score: StoredScore) -> float | bool | None:
     """Returns a score as VBench writes it: imaging quality from 0 to 100, of the dynamic degree yes or no."""
     return bool(score.parts["dynamic"]) if metric == "dynamic_degree" and "dynamic" in score.parts else score.value

@@ -13,19 +13,19 @@ from pathlib import Path
 import pandas as pd
 
 from bench.errors import ConfigError
-from bench.reporting.export.csv_text import FORMULA, printed
+from bench.reporting.export.csv_text import FORMULA_PREFIXES, strip_control_characters
 
-WORKBOOK = "tables.xlsx"
+WORKBOOK_FILE = "tables.xlsx"
 """File name of the workbook in the folder of a report."""
 
-LONGEST_CELL = 32_767
+MAX_CELL_LENGTH = 32_767
 """Characters that a cell of a workbook holds; of a longer text the beginning stands there."""
 
-EXACT = 2**53
+MAX_EXACT_INTEGER = 2**53
 """Largest number whose digits a spreadsheet keeps: larger ones, such as seeds, are texts."""
 
 
-def check_workbook() -> None:
+def require_openpyxl() -> None:
     """Raises ConfigError if the package that writes workbooks is missing."""
     try:
         import openpyxl  # noqa: F401 - whether it is there
@@ -44,20 +44,22 @@ def write_workbook(sheets: Mapping[str, pd.DataFrame], path: Path) -> None:
         sheet.freeze_panes = "A2"
         for row in (tuple(frame.columns), *frame.astype(object).where(frame.notna(), None).itertuples(index=False)):
             cells = []
-            for value in map(_value, row):
+            for value in map(_to_cell_value, row):
                 cell = WriteOnlyCell(sheet, value)
                 if isinstance(value, str):
                     cell.data_type = "s"
-                    cell.quotePrefix = value.startswith(FORMULA)  # a text stays one when somebody edits its cell
+                    cell.quotePrefix = value.startswith(
+                        FORMULA_PREFIXES
+                    )  # a text stays one when somebody edits its cell
                 cells.append(cell)
             sheet.append(cells)
     book.save(path)
 
 
-def _value(value: object) -> object:
+def _to_cell_value(value: object) -> object:
     """Returns what a cell holds: nothing for an undefined number."""
     if isinstance(value, str):
-        return printed(value)[:LONGEST_CELL]
-    if isinstance(value, int) and abs(value) > EXACT:
+        return strip_control_characters(value)[:MAX_CELL_LENGTH]
+    if isinstance(value, int) and abs(value) > MAX_EXACT_INTEGER:
         return str(value)
     return None if isinstance(value, float) and not math.isfinite(value) else value

@@ -10,7 +10,7 @@ from urllib.parse import quote
 import numpy as np
 
 from bench.analysis.leaderboard.report import Report
-from bench.reporting.figures.plots import can_draw, empty_figure, house_style, literal
+from bench.reporting.figures.plots import can_draw, create_figure, escape_label, report_style
 from bench.reporting.folder import ReportFolder
 from bench.reporting.html.previews import STRIP_HEIGHT, Preview, Previews
 from bench.store.records import Record
@@ -34,7 +34,7 @@ def draw_sheets(report: Report, previews: Previews, folder: ReportFolder) -> Non
     """Write a contact sheet for every model, and `together.png` if several models have a video of the first prompt."""
     finished = [record for record in report.results.records if record.status == "ok"]
     together = []
-    with house_style():
+    with report_style():
         for row in report.rows:
             own = [(r, previews.by_key[r.key]) for r in finished if r.method == row.method and r.key in previews.by_key]
             if strips := [(_choose_caption(record), preview) for record, preview in own[:SHEET_VIDEOS]]:
@@ -75,10 +75,10 @@ def _draw_captions(captions: Sequence[str], height: int) -> Image:
     from PIL import Image
 
     width = MARGIN + TEXT_WIDTH
-    figure = empty_figure(width / DPI, height / DPI)
+    figure = create_figure(width / DPI, height / DPI)
     for place, caption in enumerate(captions, start=1):
         middle = 1 - (MARGIN + ROW_PITCH * place - STRIP_HEIGHT / 2) / height
-        lines = "\n".join(_wrap(literal(caption)))
+        lines = "\n".join(_wrap(escape_label(caption)))
         figure.text(MARGIN / width, middle, lines, va="center", fontsize=9, fontweight="bold")
     canvas = FigureCanvasAgg(figure)
     canvas.draw()

@@ -11,7 +11,14 @@ from typing import TYPE_CHECKING
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.stats.survival import SurvivalStep
 from bench.analysis.temporal.stability import ModelStability
-from bench.reporting.figures.plots import Picture, empty_figure, house_style, label_row, look, saved
+from bench.reporting.figures.plots import (
+    SavedFigure,
+    create_figure,
+    format_legend_label,
+    get_method_style,
+    report_style,
+    save_figure,
+)
 from bench.reporting.folder import ReportFolder
 
 if TYPE_CHECKING:
@@ -76,12 +83,12 @@ def choose_ticks(axis_seconds: float) -> list[float]:
     return [number * step for number in range(int(axis_seconds / step) + 1)]
 
 
-def draw_survival(report: Report, folder: ReportFolder) -> Picture:
+def draw_survival(report: Report, folder: ReportFolder) -> SavedFigure:
     """Write `survival.svg` and `survival.pdf`."""
-    with house_style():
+    with report_style():
         figure = _draw_overlay(report) if len(report.stability) <= MAX_BANDS else _draw_panels(report)
         text = "Fraction of videos that have not yet degraded, over time"
-        return saved(figure, "survival", text, "survival.csv", folder)
+        return save_figure(figure, "survival", text, "survival.csv", folder)
 
 
 def _extend_to_end(model: ModelStability) -> list[SurvivalStep]:
@@ -101,12 +108,12 @@ def _trace_steps(xs: Sequence[float], fractions: Sequence[float]) -> list[str]:
 
 
 def _draw_overlay(report: Report) -> Figure:
-    figure = empty_figure(4.4, 3.1)
+    figure = create_figure(4.4, 3.1)
     figure.subplots_adjust(left=0.15, right=0.96, bottom=0.15, top=0.95)
     axes = figure.add_subplot()
     rows = {row.method: row for row in report.rows}
     for model in report.stability:
-        _plot_curve(axes, report, model, label_row(rows[model.row.method]))
+        _plot_curve(axes, report, model, format_legend_label(rows[model.row.method]))
     _format_axes(axes, report)
     axes.set_xlabel("time (s)")
     axes.set_ylabel("videos not yet degraded")
@@ -116,14 +123,14 @@ def _draw_overlay(report: Report) -> Figure:
 def _draw_panels(report: Report) -> Figure:
     panel_rows = math.ceil(len(report.stability) / PANEL_COLUMNS)
     height = PANEL_INCHES[1] * panel_rows + 0.4
-    figure = empty_figure(PANEL_INCHES[0] * PANEL_COLUMNS, height)
+    figure = create_figure(PANEL_INCHES[0] * PANEL_COLUMNS, height)
     figure.subplots_adjust(left=0.09, right=0.98, bottom=0.5 / height, top=1 - 0.3 / height, hspace=0.6, wspace=0.12)
     rows = {row.method: row for row in report.rows}
     for place, model in enumerate(report.stability):
         axes = figure.add_subplot(panel_rows, PANEL_COLUMNS, place + 1)
         _plot_curve(axes, report, model, None)
         _format_axes(axes, report)
-        axes.set_title(label_row(rows[model.row.method]), fontsize=8, pad=4, y=1.0)
+        axes.set_title(format_legend_label(rows[model.row.method]), fontsize=8, pad=4, y=1.0)
         axes.tick_params(labelleft=place % PANEL_COLUMNS == 0, labelsize=8)
     figure.supxlabel("time (s)", fontsize=9)
     figure.supylabel("videos not yet degraded", fontsize=9)
@@ -132,7 +139,7 @@ def _draw_panels(report: Report) -> Figure:
 
 def _plot_curve(axes: Axes, report: Report, model: ModelStability, label: str | None) -> None:
     steps = _extend_to_end(model)
-    color, _ = look(report, model.row.method)
+    color, _ = get_method_style(report, model.row.method)
     seconds = [step.seconds for step in steps]
     low, high = [step.low for step in steps], [step.high for step in steps]
     axes.fill_between(seconds, low, high, step="post", color=color, alpha=0.12, linewidth=0)

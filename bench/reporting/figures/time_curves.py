@@ -9,22 +9,22 @@ import numpy as np
 from bench.analysis.leaderboard.columns import DEGRADATION, STAGNATION
 from bench.analysis.leaderboard.report import Report
 from bench.reporting.figures.plots import (
-    WIDTH,
-    Lines,
-    Picture,
+    FIGURE_WIDTH,
+    ModelCurves,
+    SavedFigure,
+    create_figure,
     create_plot,
-    empty_figure,
-    group_lines,
-    house_style,
-    label_row,
-    literal,
-    look,
-    saved,
+    escape_label,
+    format_legend_label,
+    get_method_style,
+    group_curves,
+    report_style,
+    save_figure,
     use_log_scale_if_wide,
 )
 from bench.reporting.figures.survival_chart import MAX_BANDS
 from bench.reporting.folder import ReportFolder
-from bench.reporting.tables.formatting import head
+from bench.reporting.tables.formatting import format_header
 from metrics.api import MetricInfo
 
 if TYPE_CHECKING:
@@ -40,7 +40,7 @@ SEVERITY_LABELS = ("none", "slight", "clear", "collapse")
 """What the values 0 to 3 of `degradation` mean."""
 
 
-def draw_time_curves(report: Report, windows: pd.DataFrame, folder: ReportFolder) -> dict[str, Picture]:
+def draw_time_curves(report: Report, windows: pd.DataFrame, folder: ReportFolder) -> dict[str, SavedFigure]:
     """Write `window-METRIC.svg` and `.pdf` for every metric that has values over time, in the order of the table.
 
     Args:
@@ -48,29 +48,29 @@ def draw_time_curves(report: Report, windows: pd.DataFrame, folder: ReportFolder
         windows: The result of `bench.analysis.temporal.timelines.summarize_time_windows`.
         folder: The report's folder.
     """
-    by_metric = group_lines(report, windows)
+    by_metric = group_curves(report, windows)
     draw = _draw_lines if sum(row.ok > 0 for row in report.rows) <= MAX_LINES else _draw_heat_map
     pictures = {}
-    with house_style():
+    with report_style():
         for name, metric in report.by_name.items():
             lines = by_metric.get(name, {})
             if not any(line["mean"].count() > 1 for line in lines.values()):
                 continue
             text = f"{metric.title} per time window, by model"
             stem = f"window-{name}"
-            pictures[stem] = saved(draw(report, metric, lines), stem, text, DATA_FILE, folder)
+            pictures[stem] = save_figure(draw(report, metric, lines), stem, text, DATA_FILE, folder)
     return pictures
 
 
-def _draw_lines(report: Report, metric: MetricInfo, lines: Lines) -> Figure:
+def _draw_lines(report: Report, metric: MetricInfo, lines: ModelCurves) -> Figure:
     """Draw a line per model. It is dotted where only some of the model's videos have a value."""
-    figure, axes = create_plot(literal(head(metric)), literal(metric.unit), "time (s)")
+    figure, axes = create_plot(escape_label(format_header(metric)), escape_label(metric.unit), "time (s)")
     for row in (row for row in report.rows if row.method in lines):
         line = lines[row.method]
         seconds = (line["start_seconds"] + line["stop_seconds"]) / 2
-        color, _ = look(report, row.method)
+        color, _ = get_method_style(report, row.method)
         complete = line["mean"].where(line["n"] == line["n"].max())
-        axes.plot(seconds, complete, linewidth=1.6, color=color, label=label_row(row))
+        axes.plot(seconds, complete, linewidth=1.6, color=color, label=format_legend_label(row))
         if complete.count() < line["mean"].count():
             axes.plot(seconds, line["mean"], linewidth=1.2, linestyle=":", color=color)
         if len(lines) <= MAX_BANDS:
@@ -89,7 +89,7 @@ def _draw_lines(report: Report, metric: MetricInfo, lines: Lines) -> Figure:
     return figure
 
 
-def _draw_heat_map(report: Report, metric: MetricInfo, lines: Lines) -> Figure:
+def _draw_heat_map(report: Report, metric: MetricInfo, lines: ModelCurves) -> Figure:
     """Draw a row of colored windows per model. Stronger color is worse."""
     rows = [row for row in report.rows if row.method in lines]
     first = lines[rows[0].method].iloc[0]
@@ -100,15 +100,15 @@ def _draw_heat_map(report: Report, metric: MetricInfo, lines: Lines) -> Figure:
         line = lines[row.method]
         values[place, (line["start_seconds"] / width).round().astype(int)] = line["mean"]
     height = 0.9 + 0.15 * len(rows)
-    figure = empty_figure(WIDTH, height)
+    figure = create_figure(FIGURE_WIDTH, height)
     figure.subplots_adjust(left=0.48, right=0.93, top=1 - 0.4 / height, bottom=0.45 / height)
     axes = figure.add_subplot()
     colors = "YlOrRd" if metric.better == "lower" else "YlOrRd_r"
     extent = (0, count * width, len(rows) - 0.5, -0.5)
     image = axes.imshow(values, cmap=colors, extent=extent, aspect="auto", interpolation="none")
-    axes.set_yticks(range(len(rows)), [label_row(row) for row in rows], fontsize=7)
+    axes.set_yticks(range(len(rows)), [format_legend_label(row) for row in rows], fontsize=7)
     axes.tick_params(axis="y", length=0)
-    axes.set_title(literal(head(metric)))
+    axes.set_title(escape_label(format_header(metric)))
     axes.set_xlabel("time (s)")
     figure.colorbar(image, ax=axes, pad=0.03, aspect=40).outline.set_visible(False)
     return figure

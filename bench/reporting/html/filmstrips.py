@@ -8,7 +8,7 @@ from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.rows import TableRow
 from bench.analysis.temporal.stability import VideoStability, read_record_stability
 from bench.config.prompt import Prompt
-from bench.reporting.html.previews import Preview, Previews, frames_over_time
+from bench.reporting.html.previews import Preview, Previews, choose_strip_frames
 from bench.store.records import Record
 
 JUMP_KINDS = frozenset({"cut", "seam", "loop", "flash"})
@@ -124,7 +124,7 @@ def _build_filmstrip(row: TableRow, record: Record, preview: Preview, breaks: li
         row=row,
         record=record,
         preview=preview,
-        frames=tuple(locate_frame(record, frame) for frame in frames_over_time(record.num_frames)),
+        frames=tuple(locate_frame(record, frame) for frame in choose_strip_frames(record.num_frames)),
         jumps=tuple(moment for moment in breaks if moment.kind in JUMP_KINDS),
         drifts=tuple(moment for moment in breaks if moment.kind not in JUMP_KINDS and stability is None),
         stability=stability,

@@ -24,37 +24,37 @@ from bench.analysis.leaderboard.report import Report
 from bench.analysis.temporal.breaks import KINDS
 from bench.analysis.temporal.breaks_table import kinds_of_breaks
 from bench.reporting.definitions import definitions
-from bench.reporting.figures.plots import Picture, look
+from bench.reporting.figures.plots import SavedFigure, get_method_style
 from bench.reporting.figures.survival_chart import choose_ticks, trace_survival
 from bench.reporting.figures.time_curves import MAX_LINES
 from bench.reporting.html.filmstrips import FilmstripGroup, build_filmstrips
-from bench.reporting.html.page_data import as_script, viewer_data
+from bench.reporting.html.page_data import build_viewer_data, to_script_json
 from bench.reporting.html.previews import Previews
 from bench.reporting.tables import formatting as tables
 from bench.reporting.tables import protocol
-from bench.reporting.tables.breaks import amount
+from bench.reporting.tables.breaks import describe_evidence
 from bench.reporting.tables.display import find_shared_flags
-from bench.reporting.tables.first_seconds import CAPTION, first_seconds
+from bench.reporting.tables.first_seconds import FIRST_SECONDS_CAPTION, build_first_seconds_table
 from bench.reporting.tables.stability import find_lower_bounds
-from bench.reporting.templates import environment
+from bench.reporting.templates import create_environment
 from bench.store.external_videos import stated_rate
 
 SCRIPTS = ("tables.js", "players.js", "compare.js", "judge.js")
 """Scripts of the page, in the order in which they run; none is a module, so that they work from disk."""
 
-MOST_LISTED = 500
+MAX_TABLE_ROWS = 500
 """Most rows of a table that the page shows: files have all of them."""
 
-PROMPTS_NAMED = 8
+MAX_LISTED_PROMPTS = 8
 """Most prompts that the page names where a result is missing for one reason."""
 
 VISIBLE_CURVES = 3
 """Curves that the page shows without a click: one row on a desktop screen."""
 
 
-def page(
+def render_page(
     report: Report,
-    figures: Mapping[str, Picture],
+    figures: Mapping[str, SavedFigure],
     previews: Previews,
     sample: tuple[Collection[str], str],
     links: Mapping[str, str],
@@ -69,22 +69,22 @@ def page(
         links: address of the video itself, by key of its record: lossless if it was made, the original if it was given;
             videos that are not here have none.
     """
-    results, (shown, rule), tied = report.results, sample, tied_by_column(report)
+    results, (shown, rule), tied = report.results, sample, find_ties_with_best(report)
     stored = results.sources.records
-    templates = environment(autoescape=True)
-    templates.filters["coded"] = code_as_html
+    templates = create_environment(autoescape=True)
+    templates.filters["coded"] = format_inline_code
     filmstrips = build_filmstrips(report, previews)
     return templates.get_template("index.html.j2").render(
         report=report,
         info=report.info,
-        figures=figures_by_part(figures),
+        figures=group_figures(figures),
         told={name for name, own in tied.items() if own == {True, False}},
-        first_seconds=first_seconds(report),
-        of_first_seconds=CAPTION,
+        first_seconds=build_first_seconds_table(report),
+        of_first_seconds=FIRST_SECONDS_CAPTION,
         decided={name for name, own in tied.items() if False in own},
         prompts=len({record.prompt_key for record in stored if record.prompt.text}),
-        apart=any(tables.score_cell(row, c).sign == NOT_COMPARED for row in report.rows for c in report.columns),
-        titles={row.method: tables.name(row) for row in report.rows},
+        apart=any(tables.format_score(row, c).sign == NOT_COMPARED for row in report.rows for c in report.columns),
+        titles={row.method: tables.format_model_name(row) for row in report.rows},
         previews=previews,
         links=links,
         filmstrips=filmstrips,
@@ -101,19 +101,19 @@ def page(
         problems=[*problems(report).items()],
         differences=[*significant(report.comparisons).sort_values("p_holm", kind="stable").itertuples()],
         broken=[*kinds_of_breaks(results.breaks).itertuples()],
-        protocol=None if report.protocol is None else protocol.context(report.protocol),
+        protocol=None if report.protocol is None else protocol.build_template_context(report.protocol),
         settings={name: value for name, value in report.info.settings.items() if name not in ("table", "published")},
         definitions=definitions(),
-        colours={row.method: look(report, row.method)[0] for row in report.rows},
-        viewer=as_script(viewer_data(report, previews)),
-        css=_text("page.css"),
-        scripts=[_text(script) for script in SCRIPTS],
-        begun=_in_words(report.info.created),
-        amount=amount,
+        colours={row.method: get_method_style(report, row.method)[0] for row in report.rows},
+        viewer=to_script_json(build_viewer_data(report, previews)),
+        css=_read_asset("page.css"),
+        scripts=[_read_asset(script) for script in SCRIPTS],
+        begun=_format_timestamp(report.info.created),
+        amount=describe_evidence,
         kinds=KINDS,
         max_lines=MAX_LINES,
-        most=MOST_LISTED,
-        named=PROMPTS_NAMED,
+        most=MAX_TABLE_ROWS,
+        named=MAX_LISTED_PROMPTS,
         not_compared=NOT_COMPARED,
         own_start=OWN_START,
         tied=TIED,
@@ -144,7 +144,7 @@ def describe_survival_chart(report: Report, filmstrips: Sequence[FilmstripGroup]
     return {"lines": lines, "ticks": ticks}
 
 
-def figures_by_part(figures: Mapping[str, Picture]) -> dict[str, list[Picture]]:
+def group_figures(figures: Mapping[str, SavedFigure]) -> dict[str, list[SavedFigure]]:
     """Return the figures by the part of the page that shows them. Only "over time" is visible without a click.
 
     Example:
@@ -153,7 +153,7 @@ def figures_by_part(figures: Mapping[str, Picture]) -> dict[str, list[Picture]]:
         (['window-mawe'], ['curve-mawe'], ['live-1'], ['seams'])
     """
     visible = ["training", *[name for name in figures if name.startswith("window-")][:VISIBLE_CURVES]]
-    parts: dict[str, list[Picture]] = {
+    parts: dict[str, list[SavedFigure]] = {
         name: [] for name in ("over time", "curve", "survival", "breaks", "live", "more")
     }
     for name, picture in figures.items():
@@ -162,7 +162,7 @@ def figures_by_part(figures: Mapping[str, Picture]) -> dict[str, list[Picture]]:
     return parts
 
 
-def tied_by_column(report: Report) -> dict[str, set[bool]]:
+def find_ties_with_best(report: Report) -> dict[str, set[bool]]:
     """Returns for each metric with a best mean whether the systems behind the best are tied with it.
 
     Where all of them are, nobody has won and no cell is marked; a sign is of use where some are and others not.
@@ -174,7 +174,7 @@ def tied_by_column(report: Report) -> dict[str, set[bool]]:
     return found
 
 
-def code_as_html(sentence: str) -> Markup:
+def format_inline_code(sentence: str) -> Markup:
     """Returns a sentence as HTML: escaped, with what stands between backticks set as code."""
     return Markup("").join(
         Markup("<code>{}</code>").format(piece) if code else escape(piece) for piece, code in split_code(sentence)
@@ -188,7 +188,7 @@ def _describe_lengths(report: Report) -> str:
     return format_length(lengths) if lengths else ""
 
 
-def _in_words(time: str) -> str:
+def _format_timestamp(time: str) -> str:
     """Returns an ISO 8601 time without its seconds, and as it stands if it is none."""
     try:
         return datetime.fromisoformat(time).strftime("%Y-%m-%d %H:%M %Z").strip()
@@ -196,5 +196,5 @@ def _in_words(time: str) -> str:
         return time
 
 
-def _text(file: str) -> str:
+def _read_asset(file: str) -> str:
     return resources.files("bench.reporting").joinpath("page", file).read_text(encoding="utf-8")

@@ -16,20 +16,20 @@ from bench.analysis.leaderboard.columns import STABLE_TIME
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.temporal.windows import LOCAL_FRAMES
 from bench.config.prompt import Prompt
-from bench.reporting.figures.plots import look
+from bench.reporting.figures.plots import get_method_style
 from bench.reporting.html.filmstrips import index_prompts
 from bench.reporting.html.previews import Previews
-from bench.reporting.tables.formatting import is_identical, name
+from bench.reporting.tables.formatting import format_model_name, is_identical
 from bench.store.records import Record
 
-MOST_POINTS = 120
+MAX_CURVE_POINTS = 120
 """Points of a curve below a video, which is some 200 pixels wide: of more windows every second, third and so on."""
 
-FIGURES = 5
+SIGNIFICANT_DIGITS = 5
 """Significant figures of the numbers in the page; files hold all of them."""
 
 
-def viewer_data(report: Report, previews: Previews) -> dict[str, Any]:
+def build_viewer_data(report: Report, previews: Previews) -> dict[str, Any]:
     """Returns what the players need, by short names: methods, metrics and prompts in the order of the tables.
 
     Videos refer to methods and prompts by position. `lines` holds, per metric, the values of sliding windows,
@@ -42,12 +42,17 @@ def viewer_data(report: Report, previews: Previews) -> dict[str, Any]:
     methods = {row.method: place for place, row in enumerate(report.rows)}
     prompts = {record.prompt_key: record.prompt for record in shown}
     places = index_prompts(report, previews)
-    lines = _lines(report, previews.by_key)
+    lines = _build_curves(report, previews.by_key)
     return {
         "run": report.info.name,
         "created": report.info.created,
         "methods": [
-            {"name": row.method, "title": name(row), "block": row.block, "colour": look(report, row.method)[0]}
+            {
+                "name": row.method,
+                "title": format_model_name(row),
+                "block": row.block,
+                "colour": get_method_style(report, row.method)[0],
+            }
             for row in report.rows
         ],
         "metrics": [
@@ -56,12 +61,12 @@ def viewer_data(report: Report, previews: Previews) -> dict[str, Any]:
         "drawn": sorted(
             {m for own in lines.values() for m, points in own.items() if any(v is not None for _, v in points)}
         ),
-        "prompts": [{"id": prompt.id, "text": _said(prompt)} for prompt in prompts.values()],
+        "prompts": [{"id": prompt.id, "text": _describe_prompt(prompt)} for prompt in prompts.values()],
         "videos": [
             {
                 "method": methods[record.method],
                 "prompt": places[record.prompt_key],
-                **_video(record, report, previews),
+                **_describe_video(record, report, previews),
                 "lines": lines.get(record.key, {}),
                 "breaks": breaks.get(record.key, []),
             }
@@ -70,7 +75,7 @@ def viewer_data(report: Report, previews: Previews) -> dict[str, Any]:
     }
 
 
-def as_script(content: Mapping[str, Any]) -> str:
+def to_script_json(content: Mapping[str, Any]) -> str:
     """Returns JSON that is safe inside a script element: nothing in it can close the element or open another one."""
     text = json.dumps(content, ensure_ascii=False, separators=(",", ":"), allow_nan=False)
     for char in "<>&\u2028\u2029":
@@ -78,7 +83,7 @@ def as_script(content: Mapping[str, Any]) -> str:
     return text
 
 
-def _lines(report: Report, keys: Collection[str]) -> dict[str, dict[str, list[list[float | None]]]]:
+def _build_curves(report: Report, keys: Collection[str]) -> dict[str, dict[str, list[list[float | None]]]]:
     """Returns the scores of sliding windows by record and metric, each with the middle frame of the window."""
     lines: dict[str, dict[str, list[list[float | None]]]] = {}
     shown = [number for number, record in enumerate(report.results.records) if record.key in keys]
@@ -89,19 +94,19 @@ def _lines(report: Report, keys: Collection[str]) -> dict[str, dict[str, list[li
     for video, metric, start, value in zip(*columns, strict=True):
         points = lines.setdefault(report.results.records[video].key, {}).setdefault(metric, [])
         gap = math.isnan(value) or is_identical(value, report.by_name[metric].unit)
-        points.append([start + LOCAL_FRAMES // 2, _short(None if gap else value)])
+        points.append([start + LOCAL_FRAMES // 2, _round_significant(None if gap else value)])
     return {
-        video: {metric: points[:: -(-len(points) // MOST_POINTS)] for metric, points in own.items()}
+        video: {metric: points[:: -(-len(points) // MAX_CURVE_POINTS)] for metric, points in own.items()}
         for video, own in lines.items()
     }
 
 
-def _said(prompt: Prompt) -> str:
+def _describe_prompt(prompt: Prompt) -> str:
     """Returns what a video was made from, and what scores it where that is another text."""
     return f"{prompt.text} (scored by: {prompt.score_prompt})" if prompt.score_prompt else prompt.text
 
 
-def _video(record: Record, report: Report, previews: Previews) -> dict[str, Any]:
+def _describe_video(record: Record, report: Report, previews: Previews) -> dict[str, Any]:
     preview = previews.by_key[record.key]
     return {
         "key": record.key,
@@ -113,9 +118,9 @@ def _video(record: Record, report: Report, previews: Previews) -> dict[str, Any]
         "fps": record.fps,
         "shared": report.results.shared_frames(record),
         "seams": list(record.seams),
-        "scores": {column: _short(value) for column, value in report.values[record.key].items()},
+        "scores": {column: _round_significant(value) for column, value in report.values[record.key].items()},
     }
 
 
-def _short(value: float | None) -> float | None:
-    return None if value is None else float(f"{value:.{FIGURES}g}")
+def _round_significant(value: float | None) -> float | None:
+    return None if value is None else float(f"{value:.{SIGNIFICANT_DIGITS}g}")

@@ -36,19 +36,19 @@ from metrics.errors import VideoError
 PREVIEW_SIDE = 384
 """Longest side of a preview in pixels: four players stand beside each other on a desk's screen."""
 
-ENLARGED = 2
+MAX_UPSCALE = 2
 """Factor by which small videos are enlarged, pixel by pixel: their colours, coded at half the size, stay whole."""
 
-SLOWEST = Fraction(1, 1001)
+MIN_FRAME_RATE = Fraction(1, 1001)
 """Frames a second of a preview, at least: what the player's clock can state."""
 
-PREVIEW_GROUP = 12
+KEYFRAME_INTERVAL = 12
 """Frames per group of pictures: a seek decodes at most so many."""
 
-QUALITY = "28"
+PREVIEW_CRF = "28"
 """Constant rate factor of x264: artefacts of the coding stay below those of the systems."""
 
-STRIP_FRAMES, STRIP_HEIGHT, GAP = 9, 96, 3
+STRIP_FRAMES, STRIP_HEIGHT, STRIP_GAP = 9, 96, 3
 """Frames of a strip, first and last included, their height, and the pixels between them."""
 
 
@@ -82,21 +82,21 @@ class Previews:
     notes: tuple[str, ...]
 
 
-def preview_size(height: int, width: int) -> tuple[int, int]:
+def compute_preview_size(height: int, width: int) -> tuple[int, int]:
     """Returns height and width of the preview of a video: enlarged by a whole factor or shrunk, both even."""
     longest = max(height, width)
-    factor: float = min(ENLARGED, PREVIEW_SIDE // longest) if longest <= PREVIEW_SIDE else PREVIEW_SIDE / longest
+    factor: float = min(MAX_UPSCALE, PREVIEW_SIDE // longest) if longest <= PREVIEW_SIDE else PREVIEW_SIDE / longest
     even = [max(2, 2 * int(side * factor / 2 + 0.5)) for side in (height, width)]
     return even[0], even[1]
 
 
-def frames_over_time(num_frames: int) -> tuple[int, ...]:
+def choose_strip_frames(num_frames: int) -> tuple[int, ...]:
     """Returns the frames of a strip: evenly spaced from the first to the last, all of a very short video."""
     spaced = np.linspace(0, num_frames - 1, num=min(STRIP_FRAMES, num_frames))
     return tuple(int(index) for index in np.round(spaced))
 
 
-def make_previews(sources: Sources, shown: Collection[str], folder: ReportFolder) -> Previews:
+def write_previews(sources: Sources, shown: Collection[str], folder: ReportFolder) -> Previews:
     """Returns the previews of finished videos, made where they are missing.
 
     Args:
@@ -105,17 +105,18 @@ def make_previews(sources: Sources, shown: Collection[str], folder: ReportFolder
         folder: of the report; previews go into `videos/` in it.
     """
     records = [record for record in sources.records if record.status == "ok" and record.key in shown]
-    found = {record.key: _preview_of(record) for record in records}
+    found = {record.key: _plan_preview(record) for record in records}
     # Videos of the same content share a preview, which is made once: two writers would tear it.
     missing = {
         found[record.key].file: record
         for record in records
-        if not all([folder.keeps(found[record.key].file), folder.keeps(found[record.key].strip)])
+        if not all([folder.keep_existing(found[record.key].file), folder.keep_existing(found[record.key].strip)])
     }
     notes = [*sources.changed(record for record in records if found[record.key].file not in missing)]
     with ThreadPoolExecutor(max_workers=count_usable_cores()) as pool:
         jobs = {
-            file: pool.submit(_make, sources, record, found[record.key], folder) for file, record in missing.items()
+            file: pool.submit(_write_preview, sources, record, found[record.key], folder)
+            for file, record in missing.items()
         }
         for file, job in jobs.items():
             try:
@@ -126,17 +127,17 @@ def make_previews(sources: Sources, shown: Collection[str], folder: ReportFolder
     return Previews(found, tuple(notes))
 
 
-def _preview_of(record: Record) -> Preview:
-    height, width = preview_size(record.height, record.width)
-    seconds = tuple(index / record.fps for index in frames_over_time(record.num_frames))
+def _plan_preview(record: Record) -> Preview:
+    height, width = compute_preview_size(record.height, record.width)
+    seconds = tuple(index / record.fps for index in choose_strip_frames(record.num_frames))
     return Preview(preview_file(record), height, width, seconds)
 
 
-def _make(sources: Sources, record: Record, preview: Preview, folder: ReportFolder) -> None:
+def _write_preview(sources: Sources, record: Record, preview: Preview, folder: ReportFolder) -> None:
     """Writes both files of one video: of another folder's preview, or a bundle's, where there is one."""
     import av
 
-    made, wanted = sources.preview(record), frames_over_time(record.num_frames)
+    made, wanted = sources.preview(record), choose_strip_frames(record.num_frames)
     picked: dict[int, Frames] = {}
     try:
         with folder.replacing(preview.file) as film:
@@ -144,7 +145,7 @@ def _make(sources: Sources, record: Record, preview: Preview, folder: ReportFold
                 shutil.copyfile(made, film)
                 picked = {index: _make_thumbnail(frame) for index, frame in pick_frames(film, wanted).items()}
             else:
-                frames = _picking(_decode_for_preview(sources, record), wanted, picked)
+                frames = _collect_thumbnails(_decode_for_preview(sources, record), wanted, picked)
                 encode_preview(frames, film, (preview.height, preview.width), record.fps)
         with folder.replacing(preview.strip) as strip:
             _draw_strip([picked[index] for index in wanted if index in picked], strip)
@@ -166,7 +167,9 @@ def _decode_for_preview(sources: Sources, record: Record) -> Iterator[Frames]:
         raise StoreError(f"{escape_text(str(path))}: {error}") from error
 
 
-def _picking(chunks: Iterable[Frames], wanted: Collection[int], picked: dict[int, Frames]) -> Iterator[Frames]:
+def _collect_thumbnails(
+    chunks: Iterable[Frames], wanted: Collection[int], picked: dict[int, Frames]
+) -> Iterator[Frames]:
     """Yield chunks of frames, and keep thumbnails of the wanted ones by their index."""
     index = 0
     for chunk in chunks:
@@ -190,11 +193,11 @@ def encode_preview(chunks: Iterable[Frames], preview: Path, size: tuple[int, int
     from av.video.reformatter import VideoReformatter
 
     converter = VideoReformatter()  # one for all frames: to set it up takes longer than to code a small frame
-    rate = max(Fraction(fps), SLOWEST).limit_denominator(1001)
+    rate = max(Fraction(fps), MIN_FRAME_RATE).limit_denominator(1001)
     height, width = size
     options = {"movflags": "faststart", "fflags": "bitexact"}
     with av.open(str(preview), "w", format="mp4", options=options) as target:
-        stream = _stream(target, height, width, rate)
+        stream = _add_h264_stream(target, height, width, rate)
         for number, pixels in enumerate(frame for chunk in chunks for frame in chunk):
             picture = av.VideoFrame.from_ndarray(pixels, format="rgb24")
             rule = "POINT" if height >= picture.height else "BILINEAR"
@@ -204,14 +207,14 @@ def encode_preview(chunks: Iterable[Frames], preview: Path, size: tuple[int, int
         target.mux(stream.encode())
 
 
-def _stream(target: Any, height: int, width: int, rate: Fraction) -> Any:
+def _add_h264_stream(target: Any, height: int, width: int, rate: Fraction) -> Any:
     stream = target.add_stream("libx264", rate=rate)
     stream.height, stream.width, stream.pix_fmt = height, width, "yuv420p"
     stream.codec_context.thread_count = 1  # one video per core; and the bytes must not follow the number of cores
-    stream.codec_context.gop_size = PREVIEW_GROUP
+    stream.codec_context.gop_size = KEYFRAME_INTERVAL
     stream.codec_context.options = {
         "preset": "superfast",
-        "crf": QUALITY,
+        "crf": PREVIEW_CRF,
         "bf": "0",  # pictures are coded in the order they are shown: a step of one frame is one picture
         "flags": "bitexact",
     }
@@ -229,8 +232,8 @@ def _make_thumbnail(frame: Frames) -> Frames:
 def _draw_strip(thumbnails: Sequence[Frames], path: Path) -> None:
     from PIL import Image
 
-    pitch = thumbnails[0].shape[1] + GAP
-    row = Image.new("RGB", (len(thumbnails) * pitch - GAP, STRIP_HEIGHT), "white")
+    pitch = thumbnails[0].shape[1] + STRIP_GAP
+    row = Image.new("RGB", (len(thumbnails) * pitch - STRIP_GAP, STRIP_HEIGHT), "white")
     for place, thumbnail in enumerate(thumbnails):
         row.paste(Image.fromarray(thumbnail), (place * pitch, 0))
     row.save(path, format="JPEG", quality=92, subsampling=0)

@@ -11,10 +11,10 @@ from collections.abc import Mapping, Sequence
 
 from bench.analysis.leaderboard.columns import DEGRADATION
 from bench.analysis.temporal.breaks import DRIFTS, GAUGES, KINDS, USUAL, Break
-from bench.reporting.terminal.text_table import text_table
+from bench.reporting.terminal.text_table import format_text_table
 
 
-def breaks_text(found: Sequence[Break]) -> str:
+def format_breaks(found: Sequence[Break]) -> str:
     """Return the breaks of one video as a table, in the order in which they happen."""
     if not found:
         return "No break found."
@@ -25,14 +25,14 @@ def breaks_text(found: Sequence[Break]) -> str:
             one.kind,
             KINDS[one.kind],
             f"{one.certainty:.0%}",
-            amount(one),
+            describe_evidence(one),
         )
         for one in sorted(found, key=lambda one: one.frame)
     ]
-    return text_table([("time", "frame", "kind", "what happens", "confidence", "evidence"), *rows])
+    return format_text_table([("time", "frame", "kind", "what happens", "confidence", "evidence"), *rows])
 
 
-def not_looked_for(lacking: Mapping[str, str]) -> list[str]:
+def describe_skipped_checks(lacking: Mapping[str, str]) -> list[str]:
     """Return a sentence for every check that was skipped, given the reason by metric name.
 
     Example:
@@ -43,7 +43,7 @@ def not_looked_for(lacking: Mapping[str, str]) -> list[str]:
     return [f"Not checked: {checks.get(name, name)} ({reason})." for name, reason in lacking.items()]
 
 
-def amount(one: Break) -> str:
+def describe_evidence(one: Break) -> str:
     """Return the evidence for a break: the metric that shows it, and by how much."""
     if one.unit == USUAL:
         return f"this frame changes {one.size:.2g} times as much as usual"

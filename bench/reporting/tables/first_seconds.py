@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from bench.analysis.leaderboard.fidelity import fidelity_table
 from bench.analysis.leaderboard.report import Report
-from bench.reporting.tables.formatting import shown_value
+from bench.reporting.tables.formatting import format_value
 
-CAPTION = "Distance from the reference in the first seconds, from the mean error over videos"
+FIRST_SECONDS_CAPTION = "Distance from the reference in the first seconds, from the mean error over videos"
 
 
-def first_seconds(report: Report) -> list[tuple[str, ...]]:
+def build_first_seconds_table(report: Report) -> list[tuple[str, ...]]:
     """Returns the heads of the table and its rows, as text; nothing where no video was compared with a reference."""
     fidelity, metrics = fidelity_table(report.results), report.by_name
     places = [*fidelity[["metric", "start_seconds", "stop_seconds"]].drop_duplicates().itertuples(index=False)]
@@ -18,7 +18,7 @@ def first_seconds(report: Report) -> list[tuple[str, ...]]:
     rows = [
         (
             row.title,
-            *(shown_value(values.get((row.method, name, start)), metrics[name].unit) for name, start, _ in places),
+            *(format_value(values.get((row.method, name, start)), metrics[name].unit) for name, start, _ in places),
         )
         for row in report.rows
         if row.method in {*fidelity["method"]}

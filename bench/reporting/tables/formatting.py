@@ -29,7 +29,7 @@ BLOCK_TITLES = {"systems": "Systems", "floors": "Floors", "ceiling": "Ceiling"}
 REFERENCE_TITLES = {"floors": "trivial baseline", "ceiling": "upper bound"}
 """What the page and the terminal call a row that is not a model, by block."""
 
-FINE_UNITS = frozenset({"cosine", "cosine, fused", "0..1", "1 - difference / 255", "1 if equal", "0 if equal"})
+FOUR_DECIMAL_UNITS = frozenset({"cosine", "cosine, fused", "0..1", "1 - difference / 255", "1 if equal", "0 if equal"})
 """Units of metrics that end at 1, where systems differ in the third and fourth decimal."""
 
 
@@ -38,19 +38,19 @@ def is_identical(value: float, unit: str) -> bool:
     return unit == DECIBELS and value > IDENTICAL_PSNR - 1
 
 
-def shown_value(value: float | None, unit: str = "") -> str:
+def format_value(value: float | None, unit: str = "") -> str:
     """Returns a number as tables print it: one decimal from 100 on, two from 0.1 on, two figures below; – if none.
 
     Args:
         value: the number.
-        unit: of its metric; those of `FINE_UNITS` have four decimals.
+        unit: of its metric; those of `FOUR_DECIMAL_UNITS` have four decimals.
     """
     if value is None:
         return "–"
     if is_identical(value, unit):
         return "identical"
     size = abs(value)
-    if unit in FINE_UNITS and (size >= 0.001 or size == 0):
+    if unit in FOUR_DECIMAL_UNITS and (size >= 0.001 or size == 0):
         return f"{value:.4f}"
     if size >= 100:
         return f"{value:.1f}"
@@ -59,23 +59,23 @@ def shown_value(value: float | None, unit: str = "") -> str:
     return f"{value:.2g}"
 
 
-def shown_cost(value: float | None) -> str:
+def format_cost(value: float | None) -> str:
     """Returns a cost as tables print it: nobody pays for less than a thousandth of a second.
 
     Example:
         >>> shown_cost(0.0000081), shown_cost(0.018), shown_cost(0.0)
         ('< 0.001', '0.018', '0.00')
     """
-    return "< 0.001" if value is not None and 0 < value < 0.001 else shown_value(value)
+    return "< 0.001" if value is not None and 0 < value < 0.001 else format_value(value)
 
 
-def head(metric: MetricInfo) -> str:
+def format_header(metric: MetricInfo) -> str:
     """Returns the column head of a metric: its title and an arrow towards better."""
     return f"{metric.title} {ARROWS[metric.better]}".strip()
 
 
 @dataclass(frozen=True)
-class Cell:
+class FormattedScore:
     """A mean as tables show it; every format marks it in its own way.
 
     Attributes:
@@ -101,7 +101,7 @@ class Cell:
         return " ".join(filter(None, (self.interval, median, count)))
 
 
-def mean_cell(summary: Summary, videos: int, unit: str = "", mark: str = "", sign: str = "") -> Cell:
+def format_mean(summary: Summary, videos: int, unit: str = "", mark: str = "", sign: str = "") -> FormattedScore:
     """Returns a mean over some of so many videos as text.
 
     Example:
@@ -109,54 +109,54 @@ def mean_cell(summary: Summary, videos: int, unit: str = "", mark: str = "", sig
         '[51.00, 53.00] (3 of 4)'
     """
     known = summary.low is not None and summary.high is not None
-    ends = f"[{shown_value(summary.low, unit)}, {shown_value(summary.high, unit)}]" if known else ""
+    ends = f"[{format_value(summary.low, unit)}, {format_value(summary.high, unit)}]" if known else ""
     count = "" if summary.n in (0, videos) else f"{summary.n} of {videos}"
-    median = shown_value(summary.median, unit) if summary.rests_on_few else ""
-    return Cell(shown_value(summary.mean, unit), mark, sign, ends, median, count)
+    median = format_value(summary.median, unit) if summary.rests_on_few else ""
+    return FormattedScore(format_value(summary.mean, unit), mark, sign, ends, median, count)
 
 
-def score_cell(row: TableRow, column: MetricInfo) -> Cell:
+def format_score(row: TableRow, column: MetricInfo) -> FormattedScore:
     """Returns the score of a row in a column of Table 1."""
     summary, sign = row.scores[column.name], TIED if column.name in row.tied else ""
     if summary.mean is not None and not row.stands_beside(column.name):
         sign = NOT_COMPARED
-    return mean_cell(summary, row.ok, column.unit, row.marks.get(column.name, ""), sign)
+    return format_mean(summary, row.ok, column.unit, row.marks.get(column.name, ""), sign)
 
 
-def videos(row: TableRow) -> str:
+def format_video_count(row: TableRow) -> str:
     """Returns how many videos exist of those planned, with what became of the others."""
     lost = [(row.failed, "failed"), (row.skipped, "skipped"), (row.pending, "not made yet")]
     rest = ", ".join(f"{number} {what}" for number, what in lost if number)
     return f"{row.ok}/{row.planned}" + (f" ({rest})" if rest else "")
 
 
-def published(row: TableRow) -> str:
+def format_published(row: TableRow) -> str:
     """Returns the published values of a row as "MAWE / SCuts / CLIP", or nothing."""
     return " / ".join(f"{row.published[metric]:g}" for metric in TABLE_1) if row.published else ""
 
 
-def name(row: TableRow) -> str:
+def format_model_name(row: TableRow) -> str:
     """Returns the title of a row, marked if it makes its own first frames."""
     return f"{row.title} {OWN_START}" if row.own_start else row.title
 
 
-def costly(row: TableRow) -> str:
+def format_cost_label(row: TableRow) -> str:
     """Returns the name of a row in a table of costs, which says whose times hold the loading of the weights."""
-    return f"{name(row)} (with loading)" if row.with_loading else name(row)
+    return f"{format_model_name(row)} (with loading)" if row.with_loading else format_model_name(row)
 
 
-def blocks(rows: Sequence[TableRow]) -> Iterator[tuple[Block, list[TableRow]]]:
+def group_by_block(rows: Sequence[TableRow]) -> Iterator[tuple[Block, list[TableRow]]]:
     """Yields the parts of the table in order, each with its rows; rows of one block stand together."""
     for block, members in groupby(rows, key=lambda row: row.block):
         yield block, list(members)
 
 
-def cost_heads(rows: Sequence[TableRow], costs: Mapping[str, str] = COSTS) -> dict[str, str]:
+def select_cost_headers(rows: Sequence[TableRow], costs: Mapping[str, str] = COSTS) -> dict[str, str]:
     """Returns the heads of the cost columns that some row has a value of."""
     return {key: title for key, title in costs.items() if any(row.cost[key] is not None for row in rows)}
 
 
-def by_hardware(rows: Sequence[TableRow]) -> list[tuple[str, list[TableRow]]]:
+def group_by_hardware(rows: Sequence[TableRow]) -> list[tuple[str, list[TableRow]]]:
     """Returns the rows that have videos by the hardware that made these: costs of one group may be compared."""
     found: dict[str, list[TableRow]] = {}
     for row in (row for row in rows if row.ok):

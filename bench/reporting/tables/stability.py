@@ -39,7 +39,7 @@ def format_stability_latex(report: Report) -> str:
     remarks = [report.detector] if report.detector else []
     if STABLE_TIME in by_name:
         remarks.append("A video that does not degrade counts with its whole length, so stable time is a lower bound.")
-    return latex.tex_tables([latex.build_score_table(replace(shown, columns=tuple(columns)), remarks)])
+    return latex.render_tex_tables([latex.build_score_table(replace(shown, columns=tuple(columns)), remarks)])
 
 
 def _has_censored_video(model: ModelStability) -> bool:

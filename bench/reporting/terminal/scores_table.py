@@ -21,28 +21,32 @@ from bench.analysis.scores import scores_of
 from bench.analysis.stats.intervals import NO_SUMMARY, is_defined
 from bench.analysis.temporal.windows import VIDEO
 from bench.config.provenance import current_release
-from bench.reporting.export.csv_text import printed
+from bench.reporting.export.csv_text import strip_control_characters
 from bench.reporting.tables.formatting import is_identical
-from bench.reporting.terminal.plan_table import ENDS, PROMPT_WIDTH, near
-from bench.reporting.terminal.text_table import text_table
+from bench.reporting.terminal.plan_table import PROMPT_WIDTH, VIDEOS_AT_EACH_END, format_path
+from bench.reporting.terminal.text_table import format_text_table
 from bench.store.files import write_json
 from bench.store.records import Record
 from metrics.api import MetricInfo
 from metrics.registry import metric_entry_points
 
-MOST_LISTED = 1000
+MAX_LISTED_VIDEOS = 1000
 """Videos that the terminal lists one by one: nobody reads more, and programs read JSON."""
 
 RESULTS_FORMAT = 1
 """Format of the file that `score --json` writes, in its field `format`; files without it are of the first."""
 
 
-def results_table(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> str:
+def format_score_tables(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> str:
     """Return the per-video table and the per-model table. Of very many videos, only the first and last are listed."""
-    listed = records if len(records) <= MOST_LISTED else [*records[:ENDS], *records[-ENDS:]]
+    listed = (
+        records
+        if len(records) <= MAX_LISTED_VIDEOS
+        else [*records[:VIDEOS_AT_EACH_END], *records[-VIDEOS_AT_EACH_END:]]
+    )
     lines = format_video_table(listed, metrics).splitlines()
     if len(listed) < len(records):
-        lines.insert(1 + ENDS, f"… {len(records) - len(listed)} more: `load` and the report have them …")
+        lines.insert(1 + VIDEOS_AT_EACH_END, f"… {len(records) - len(listed)} more: `load` and the report have them …")
     return "\n".join(lines) + "\n\n" + format_model_table(records, metrics)
 
 
@@ -52,16 +56,16 @@ def format_video_table(records: Sequence[Record], metrics: Sequence[MetricInfo])
     header = ("video", "prompt", "row", "frames", *names, "state")
     videos = [
         (
-            near(record.source),
-            shorten(printed(record.prompt.text), PROMPT_WIDTH, placeholder="…") or "-",
+            format_path(record.source),
+            shorten(strip_control_characters(record.prompt.text), PROMPT_WIDTH, placeholder="…") or "-",
             record.title,
             str(record.num_frames or "-"),
-            *(_shown(_value(record, metric.name), metric.unit) for metric in metrics),
-            "; ".join((_state(record, names), *record.flags)),
+            *(_format_number(_get_value(record, metric.name), metric.unit) for metric in metrics),
+            "; ".join((_get_status(record, names), *record.flags)),
         )
         for record in records
     ]
-    return text_table([header, *videos])
+    return format_text_table([header, *videos])
 
 
 def format_model_table(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> str:
@@ -71,11 +75,11 @@ def format_model_table(records: Sequence[Record], metrics: Sequence[MetricInfo])
         (
             row["title"],
             *(str(row[name]) for name in ("videos", "scored", "excluded")),
-            *(_shown(row["mean"][metric.name], metric.unit) for metric in metrics),
+            *(_format_number(row["mean"][metric.name], metric.unit) for metric in metrics),
         )
-        for row in mean_rows(records, metrics)
+        for row in summarize_models(records, metrics)
     ]
-    return text_table([header, *rows])
+    return format_text_table([header, *rows])
 
 
 def list_failed_videos(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> list[str]:
@@ -85,20 +89,20 @@ def list_failed_videos(records: Sequence[Record], metrics: Sequence[MetricInfo])
         scores = {metric.name: record.scores.get(metric.name) for metric in metrics}
         failed = [name for name, score in scores.items() if score is not None and score.status == "failed"]
         if record.status != "ok":
-            lines.append(f"{record.status}: {near(record.source)}")
+            lines.append(f"{record.status}: {format_path(record.source)}")
         elif failed:
-            lines.append(f"failed: {near(record.source)} ({join_words(failed)})")
+            lines.append(f"failed: {format_path(record.source)} ({join_words(failed)})")
     return lines
 
 
-def mean_rows(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> list[dict[str, Any]]:
+def summarize_models(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> list[dict[str, Any]]:
     """Returns one entry per row, as `score --json` writes it: counts of videos, and mean and gaps by metric."""
     summary = summarised(scores_of(records, metrics, {}, lambda record: 0)[0], metrics, intervals=False)
     of_row = summaries(summary, [VIDEO])
     names, entries = [metric.name for metric in metrics], []
     for method in dict.fromkeys(record.method for record in records):
         own = [record for record in records if record.method == method]
-        done = sum(_state(record, names) == "ok" for record in own)
+        done = sum(_get_status(record, names) == "ok" for record in own)
         counts = {"videos": len(own), "scored": done, "excluded": len(own) - done}
         found = {name: of_row.get((name, method, 0), NO_SUMMARY) for name in names}
         means = {name: summary.mean for name, summary in found.items()}
@@ -108,11 +112,11 @@ def mean_rows(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> list[
 
 
 def write_results(path: Path, records: Sequence[Record], metrics: Sequence[MetricInfo]) -> None:
-    """Writes everything as one JSON file: `rows`, as `mean_rows` gives them, and `videos`, the records.
+    """Writes everything as one JSON file: `rows`, as `summarize_models` gives them, and `videos`, the records.
 
     Release 0.1.0 (d6e5b39) called rows groups, and videos had a `job`, `values` and `seconds`. These are there, too.
     """
-    rows = mean_rows(records, metrics)
+    rows = summarize_models(records, metrics)
     lost = {
         name: score.reason for record in records for name, score in record.scores.items() if score.status == "skipped"
     }
@@ -120,14 +124,14 @@ def write_results(path: Path, records: Sequence[Record], metrics: Sequence[Metri
         "format": RESULTS_FORMAT,
         "release": current_release(),
         "rows": rows,
-        "videos": [dataclasses.asdict(record) | _as_before(record) for record in records],
+        "videos": [dataclasses.asdict(record) | _build_legacy_fields(record) for record in records],
         "groups": [{**row, "method": row["title"]} for row in rows],
         "lost": lost,
     }
     write_json(path, content)
 
 
-def _as_before(record: Record) -> dict[str, Any]:
+def _build_legacy_fields(record: Record) -> dict[str, Any]:
     """Returns the fields of a video that release 0.1.0 (d6e5b39) wrote under other names."""
     relative = os.path.relpath(record.source)
     path = record.source if relative.startswith("..") else relative
@@ -139,7 +143,7 @@ def _as_before(record: Record) -> dict[str, Any]:
     }
 
 
-def without_weights(records: Sequence[Record]) -> list[str]:
+def suggest_weightless_options(records: Sequence[Record]) -> list[str]:
     """Returns a hint for each setting that spares skipped metrics the missing weights."""
     skipped = {
         name: score.settings for record in records for name, score in record.scores.items() if score.status == "skipped"
@@ -159,18 +163,21 @@ def without_weights(records: Sequence[Record]) -> list[str]:
     return hints
 
 
-def damage(records: Sequence[Record]) -> list[str]:
+def describe_corrupt_videos(records: Sequence[Record]) -> list[str]:
     """Returns a sentence per video with damaged frames that was scored all the same."""
     damaged = [record for record in records if record.damaged and record.status == "ok"]
-    return [f"{near(r.source)} is scored with {r.damaged} damaged frames; --max-damaged 0 refuses it" for r in damaged]
+    return [
+        f"{format_path(r.source)} is scored with {r.damaged} damaged frames; --max-damaged 0 refuses it"
+        for r in damaged
+    ]
 
 
-def any_score(records: Sequence[Record]) -> bool:
+def has_any_score(records: Sequence[Record]) -> bool:
     """Returns whether any metric could look at any of the videos."""
     return any(score.status == "ok" for record in records for score in record.scores.values())
 
 
-def _state(record: Record, metrics: Sequence[str]) -> str:
+def _get_status(record: Record, metrics: Sequence[str]) -> str:
     """Returns what became of a video: one without a value by any metric is not "ok", unless it is the reference."""
     values = [record.scores[name].value for name in metrics if name in record.scores]
     if record.status != "ok" or not values or any(map(is_defined, values)):
@@ -178,12 +185,12 @@ def _state(record: Record, metrics: Sequence[str]) -> str:
     return "no score"
 
 
-def _value(record: Record, metric: str) -> float | None:
+def _get_value(record: Record, metric: str) -> float | None:
     score = record.scores.get(metric)
     return score.value if score is not None else None
 
 
-def _shown(value: float | None, unit: str) -> str:
+def _format_number(value: float | None, unit: str) -> str:
     if value is None:
         return "-"
     return "identical" if is_identical(value, unit) else f"{value:.4g}"

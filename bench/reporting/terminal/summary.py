@@ -10,40 +10,40 @@ from bench.analysis.leaderboard.rows import TableRow
 from bench.analysis.results import Results
 from bench.analysis.sources import gather
 from bench.reporting.tables.display import arrange_for_display
-from bench.reporting.tables.formatting import REFERENCE_TITLES, head, score_cell
-from bench.reporting.terminal.text_table import text_table
+from bench.reporting.tables.formatting import REFERENCE_TITLES, format_header, format_score
+from bench.reporting.terminal.text_table import format_text_table
 from bench.store.store import Store
 from metrics.api import MetricInfo
 from metrics.registry import BUILT_IN
 
-TERMINAL_TABLE = "table1.txt"
+TERMINAL_TABLE_FILE = "table1.txt"
 """File name of the table in the folder of a report."""
 
-MOST_COLUMNS = 8
+MAX_TERMINAL_COLUMNS = 8
 """Metrics that fit side by side in a terminal. The page has all of them."""
 
 
-def run_table(store: Store) -> str:
+def format_run_summary(store: Store) -> str:
     """Return the table of everything in a results folder."""
-    return summary_table(short_report(Results(gather([store]))))
+    return format_summary(short_report(Results(gather([store]))))
 
 
-def summary_table(report: Report) -> str:
+def format_summary(report: Report) -> str:
     """Return the caveats, the table and the findings, or "" if there is no metric or no video."""
     report = arrange_for_display(report)
     metrics = _choose_columns(report.columns)
     if not metrics or not any(row.ok for row in report.rows):
         return ""
-    shown = metrics[:MOST_COLUMNS]
+    shown = metrics[:MAX_TERMINAL_COLUMNS]
     columns = [
         ("model", *(row.title for row in report.rows)),
-        *((head(metric), *(_format_score(row, metric) for row in report.rows)) for metric in shown),
+        *((format_header(metric), *(_format_score(row, metric) for row in report.rows)) for metric in shown),
         *_count_videos(report.rows),
     ]
     notes = _write_notes(report, shown)
     if any(notes):
         columns.append(("", *notes))
-    lines = [*report.caveats, text_table(list(zip(*columns, strict=True)))]
+    lines = [*report.caveats, format_text_table(list(zip(*columns, strict=True)))]
     if hidden := len(metrics) - len(shown):
         lines.append(f"{hidden} more {'metric is' if hidden == 1 else 'metrics are'} in the report.")
     lines += ["", *report.headline]
@@ -61,7 +61,7 @@ def _choose_columns(columns: Sequence[MetricInfo]) -> list[MetricInfo]:
 
 
 def _format_score(row: TableRow, column: MetricInfo) -> str:
-    cell = score_cell(row, column)
+    cell = format_score(row, column)
     return f"{cell.number} ({cell.count})" if cell.count else cell.number
 
 

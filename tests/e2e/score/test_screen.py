@@ -6,7 +6,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from bench.reporting.terminal.plan_table import near
+from bench.reporting.terminal.plan_table import format_path
 from bench.store.ffv1 import VideoWriter
 from tests.e2e.score.scoring import PLUGIN, score
 
@@ -64,5 +64,5 @@ def test_a_terminal_lists_a_few_videos(monkeypatch, capsys):
 
 def test_paths_beside_the_working_directory_are_relative(tmp_path, monkeypatch):
     monkeypatch.chdir("clips/model0")
-    assert near(str(tmp_path / "clips/model1/clip0.mkv")) == "../model1/clip0.mkv"
-    assert near("/a.mkv") == "/a.mkv"
+    assert format_path(str(tmp_path / "clips/model1/clip0.mkv")) == "../model1/clip0.mkv"
+    assert format_path("/a.mkv") == "/a.mkv"

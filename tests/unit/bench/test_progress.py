@@ -9,7 +9,7 @@ from bench.cli.progress import ProgressDisplay, show_spinner
 from bench.config.prompt import Prompt
 from bench.execution.summary import RunSummary
 from bench.planning.task import Outcome, Task
-from bench.reporting.terminal.scores_table import without_weights
+from bench.reporting.terminal.scores_table import suggest_weightless_options
 from bench.store.cell import Cell
 from bench.store.records import Record, StoredScore
 
@@ -115,6 +115,6 @@ def test_what_lacks_weights_names_the_setting_that_does_without() -> None:
         "seams": StoredScore(None, status="skipped", settings={"flow": "raft_large", "clip_model": "ViT-B-32"}),
     }
     made = Record("a", "ours", "Ours", Prompt("p1", "a ball"), 0, "ok", num_frames=20, scores=lost)
-    assert without_weights([made]) == [
+    assert suggest_weightless_options([made]) == [
         "To score mawe and seams without weights: --flow dis, which finds motion less exactly",
     ]

@@ -19,7 +19,12 @@ from bench.analysis.regression.runs import NO_BREAKS, open_sides
 from bench.analysis.stats.significance import paired_tests, smallest_change
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
-from bench.reporting.tables.comparison import version_answer, version_junit, version_markdown, version_sentences
+from bench.reporting.tables.comparison import (
+    format_comparison_junit,
+    format_comparison_markdown,
+    list_comparison_notes,
+    summarize_comparison,
+)
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from bench.studies.regression_gate import SOUND, Task, compared, scored
@@ -190,7 +195,7 @@ def test_too_few_prompts_do_not_pass_silently(tmp_path: Path) -> None:
     assert (
         "3 prompts cannot show a loss, however large: it takes 6" in compare(f"{few}:a", f"{few}:b").failures["wobble"]
     )
-    answer = version_answer(compare(f"{few}:a", f"{few}:b"))
+    answer = summarize_comparison(compare(f"{few}:a", f"{few}:b"))
     assert answer == f"3 prompts cannot tell whether {few}:b is worse or better on Wobble."
     assert compare(f"{few}:a", f"{few}:a").passed  # nothing changed at all
 
@@ -281,7 +286,7 @@ def test_scores_of_another_kind_are_not_compared(old: Path, tmp_path: Path) -> N
     assert "scale = 2.0" in found.failures["wobble"][0]
     longer = compare(old, rows(tmp_path / "longer", values, frames=20))
     assert "different lengths" in longer.failures["wobble"][0]
-    assert version_sentences(longer)[0].endswith("videos of 12 prompts.")  # and nothing about a p that there is not
+    assert list_comparison_notes(longer)[0].endswith("videos of 12 prompts.")  # and nothing about a p that there is not
 
 
 def test_nothing_in_common_is_an_error_with_both_sides(old: Path, tmp_path: Path) -> None:
@@ -342,10 +347,10 @@ def test_every_form_says_the_same(old: Path, tmp_path: Path, capsys: pytest.Capt
 def test_a_name_with_control_characters_is_text_in_every_form(old: Path, tmp_path: Path) -> None:
     new = rows(tmp_path / "new", {"ours": (12 + SPREAD).tolist()})
     found = replace(compare(old, new), new="\x1b[31m\x00red\ud800 | *new*")
-    suite = ElementTree.fromstring(version_junit(found))
+    suite = ElementTree.fromstring(format_comparison_junit(found))
     assert suite.attrib["name"].startswith(r"\x1b[31m\x00red\ud800")
-    assert "\x1b" not in version_markdown(found)
-    assert r"red\\ud800 \| \*new\*" in version_markdown(found)
+    assert "\x1b" not in format_comparison_markdown(found)
+    assert r"red\\ud800 \| \*new\*" in format_comparison_markdown(found)
 
 
 @pytest.mark.parametrize(("series", "metric"), [("noise", "noise"), ("edge_width", "blur")])

@@ -24,7 +24,7 @@ from bench.errors import ConfigError
 from bench.inputs import known_lists
 from bench.planning.grid import metric_settings
 from bench.reporting import write_report
-from bench.reporting.tables.protocol import terminal_text
+from bench.reporting.tables.protocol import format_protocol_text
 from bench.store.records import ChunkTime, StoredScore
 from bench.store.store import Store
 from metrics.api import MetricInfo
@@ -89,7 +89,7 @@ def test_a_run_without_a_finished_video_is_not_called_comparable(tmp_path: Path)
     store = scored(tmp_path / "a", "reward-forcing-60s")
     for file in (store.path / "cells").rglob("*.json"):
         file.unlink()
-    assert "No row of this run has a finished video." in terminal_text(table(store))
+    assert "No row of this run has a finished video." in format_protocol_text(table(store))
 
 
 def test_every_deviation_is_listed(tmp_path: Path) -> None:
@@ -231,7 +231,7 @@ def test_rows_and_columns_stand_as_they_were_chosen(tmp_path: Path) -> None:
     assert found is not None
     assert [list(rows.rows) for rows in found.protocol.published] == [["LongLive"]]
     assert [column.title for column in found.columns.values()] == ["Drift", "Beauty"]
-    assert "No Total of Base and Ours (1.3B), for lack of " in terminal_text(found)
+    assert "No Total of Base and Ours (1.3B), for lack of " in format_protocol_text(found)
     with pytest.raises(ConfigError, match="--metrics beauty: there are total, subject_consistency"):
         whole_report(sources, ReportOptions(metrics="beauty"))
     with pytest.raises(ConfigError, match="--methods LongLive: names no row of the run; there are ours, base"):

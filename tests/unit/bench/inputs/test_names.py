@@ -17,7 +17,7 @@ from bench.errors import StoreError
 from bench.inputs.collection import collect
 from bench.inputs.manifest import VideoEntry
 from bench.inputs.method_names import LONGEST, row_name, row_names, row_titles
-from bench.reporting.terminal.text_table import text_table
+from bench.reporting.terminal.text_table import format_text_table
 from bench.store.store import Store, latest
 from bench.store.verify import verify
 from metrics.decoding import probe
@@ -153,7 +153,7 @@ def test_rows_may_be_chosen_by_title_and_wide_letters_keep_columns_straight(tmp_
     for prompt in PROMPTS:
         store.save(record("pan", prompt, 1.0, title="方法1"))
     assert gather([store], methods="方法1").info.methods == ("pan",)
-    assert text_table([("方法1", "1"), ("abcde", "2")]) == "方法1  1\nabcde  2"
+    assert format_text_table([("方法1", "1"), ("abcde", "2")]) == "方法1  1\nabcde  2"
 
 
 def test_a_manifest_of_videos_from_elsewhere_names_one_row_however_often_it_is_scored(tmp_path: Path) -> None:

@@ -16,8 +16,8 @@ from bench.analysis.leaderboard.report import ReportOptions
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.reporting import write_report
-from bench.reporting.export.csv_text import frame_csv, printed
-from bench.reporting.templates import markdown_text
+from bench.reporting.export.csv_text import format_csv, strip_control_characters
+from bench.reporting.templates import escape_markdown
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from tests.report.test_ranking import data_of
@@ -43,12 +43,15 @@ def store(tmp_path: Path) -> Store:
 
 @pytest.mark.parametrize("text", ["=HYPERLINK(1)", "+cmd|x", "-1+1", "@SUM(1)", "\t=1+1", "\r=1+1"])
 def test_a_text_that_begins_like_a_formula_is_none_in_csv(text: str) -> None:
-    _, (cell, number) = csv.reader(io.StringIO(frame_csv(pd.DataFrame({"text": [text], "number": [-0.5]}))))
+    _, (cell, number) = csv.reader(io.StringIO(format_csv(pd.DataFrame({"text": [text], "number": [-0.5]}))))
     assert (cell, number) == (f"'{text}".replace("\r", "\n"), "-0.5")
 
 
 def test_a_text_loses_its_escape_codes_whole() -> None:
-    assert printed("\x1b]0;title\x07a \x1b[1;31mred\x1b[0m \x1b]8;;http://x\x1b\\fox\x1b]8;;\x1b\\") == "a red fox"
+    assert (
+        strip_control_characters("\x1b]0;title\x07a \x1b[1;31mred\x1b[0m \x1b]8;;http://x\x1b\\fox\x1b]8;;\x1b\\")
+        == "a red fox"
+    )
 
 
 def test_csv_files_hold_neither_formulas_nor_escape_codes_and_load_has_the_text(store: Store) -> None:
@@ -81,4 +84,4 @@ def test_without_the_package_a_workbook_is_refused_before_any_work(
 
 
 def test_markdown_has_no_formulas_and_no_struck_text() -> None:
-    assert markdown_text("$x$ ~~y~~") == r"\$x\$ \~\~y\~\~"
+    assert escape_markdown("$x$ ~~y~~") == r"\$x\$ \~\~y\~\~"

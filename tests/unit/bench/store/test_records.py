@@ -20,8 +20,8 @@ from hypothesis import strategies as st
 
 from bench.config.prompt import Prompt
 from bench.errors import StoreError
-from bench.reporting.export.csv_text import frame_csv
-from bench.reporting.export.data_files import summary_table, table
+from bench.reporting.export.csv_text import format_csv
+from bench.reporting.export.data_files import tabulate_results, tabulate_summary
 from bench.store.records import Record, StoredScore, read_record, write_record
 from bench.store.run_info import SCHEMA, RunInfo
 from bench.store.store import Store
@@ -266,13 +266,13 @@ def test_every_mean_is_that_of_the_files(
     run_tasks(store, commands, lambda *_: random.choice([None, random.random(), random.random(), random.random()]))
     found = from_json_alone(store.path)
     data = report_of(store.info(), store.records(), classes={"m": Mean})
-    for row in csv.DictReader(io.StringIO(frame_csv(table(data)))):
+    for row in csv.DictReader(io.StringIO(format_csv(tabulate_results(data)))):
         values = found[row["method"]]
         assert close(number(row["m_mean"]), mean(list(values.values())))
         assert int(row["m_n"]) + int(row["m_undefined"]) == len(values) == int(row["ok"]) == int(row["planned"])
-    for line in csv.DictReader(io.StringIO(frame_csv(summary_table(data, "curves.csv")))):
+    for line in csv.DictReader(io.StringIO(format_csv(tabulate_summary(data, "curves.csv")))):
         assert close(number(line["mean"]), mean(list(found[line["method"]].values())))
-    tests = list(csv.DictReader(io.StringIO(frame_csv(data.comparisons))))
+    tests = list(csv.DictReader(io.StringIO(format_csv(data.comparisons))))
     assert len(tests) == len(data.comparisons)
     for line in tests:
         pairs: dict[str, list[float]] = {}
