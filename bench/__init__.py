@@ -184,13 +184,13 @@ def score(
     from bench.cli.score import score_videos
     from bench.errors import ConfigError
     from bench.execution.run import Progress
-    from bench.inputs.prompt_schedules import frame_rate, frame_size
+    from bench.inputs.prompt_schedules import parse_frame_rate, parse_resolution
     from bench.planning.options import ScoreOptions
     from bench.planning.scoring_settings import scoring_folder
 
     if frames is not None and frames < 2:
         raise ConfigError(f"frames={frames}: a score needs 2 frames or more")
-    width, height = frame_size(size if isinstance(size, str) else "x".join(map(str, size)), "size")
+    width, height = parse_resolution(size if isinstance(size, str) else "x".join(map(str, size)), "size")
     named = None if profile is None else str(profile)
     options = ScoreOptions(
         paths=_texts([paths] if isinstance(paths, str | Path) else paths),
@@ -213,14 +213,14 @@ def score(
         redo=_known(redo),
         shard=shard,
         imports=_texts(imports),
-        fps=frame_rate("" if fps is None else str(fps), "fps"),
+        fps=parse_frame_rate("" if fps is None else str(fps), "fps"),
         switch_every=switch_every,
         names=names,
         score_prompt=_text(score_prompt),
         timing=str(timing),
         width=width,
         height=height,
-        rate=frame_rate("" if rate is None else str(rate), "rate"),
+        rate=parse_frame_rate("" if rate is None else str(rate), "rate"),
         reference=str(reference),
     )
     work, summary = score_videos(options, Progress())

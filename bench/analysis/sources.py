@@ -34,7 +34,7 @@ from bench.analysis.variants import with_common_variant
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError, StoreError
 from bench.execution.reference_scoring import without_outdated
-from bench.inputs.known_lists import known_label
+from bench.inputs.known_lists import identify_known_list
 from bench.store.files import is_there
 from bench.store.records import Record
 from bench.store.run_info import RunInfo, column_order, external_method_info, generated_rows, settings_of_runs
@@ -241,7 +241,7 @@ def _with_todays_prompts(info: RunInfo, records: Sequence[Record]) -> RunInfo:
     """Returns a run of given videos with the prompts that they have now; lists are corrected, and others join."""
     own = {record.prompt.text_hash for record in records}
     prompts = tuple(prompt for prompt in info.prompts if prompt.text_hash in own)
-    label = known_label(prompt.texts for prompt in prompts) or STORED_LABELS["of the videos"]
+    label = identify_known_list(prompt.texts for prompt in prompts) or STORED_LABELS["of the videos"]
     return replace(info, prompts=prompts, prompt_set=label)
 
 

@@ -13,7 +13,7 @@ from bench.config.profile import Profile, RunSettings, Settings, format_override
 from bench.config.protocol import VideoRequirements, get_protocol
 from bench.config.settings import resolve_settings, shared_settings
 from bench.errors import BenchError
-from bench.inputs.prompt_lists import load_prompts, packaged
+from bench.inputs.prompt_lists import list_packaged_sets, load_prompts
 from bench.planning.readiness import weights_to_get
 from generators.api import MethodInfo
 from generators.weights import Weights, required_weights
@@ -78,7 +78,7 @@ def describe_metric(plugin: Plugin[MetricInfo]) -> str:
 def list_prompt_sets() -> Rows:
     """Returns a head and one row per packaged prompt set."""
     rows: Rows = [("name", "prompts", "first")]
-    for name in packaged():
+    for name in list_packaged_sets():
         chosen = load_prompts(name)
         rows.append((name, str(len(chosen.prompts)), chosen.prompts[0].text))
     return rows

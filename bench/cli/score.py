@@ -102,20 +102,20 @@ def score(
     """Score videos made elsewhere: files, folders of pictures, globs. They become rows of the folder --out."""
     from bench.cli.dry_run import describe_dry_run
     from bench.cli.progress import ProgressDisplay
-    from bench.inputs.prompt_schedules import frame_rate, frame_size
+    from bench.inputs.prompt_schedules import parse_frame_rate, parse_resolution
     from bench.planning.options import ScoreOptions
     from bench.planning.scoring_settings import boundaries, scoring_folder
     from bench.reporting.terminal.plan_table import format_pairs
     from bench.store.files import check_output
 
-    width, height = frame_size(size, "--size")
+    width, height = parse_resolution(size, "--size")
     chosen = ScoreOptions(
         out=out or scoring_folder(options["profile"]),
         metrics=split_commas(metrics),
-        fps=frame_rate(fps, "--fps"),
+        fps=parse_frame_rate(fps, "--fps"),
         width=width,
         height=height,
-        rate=frame_rate(rate, "--rate"),
+        rate=parse_frame_rate(rate, "--rate"),
         seams=boundaries(seams, chunk, first),
         cache=not (no_cache or dry_run),
         **as_overrides(options),
@@ -136,16 +136,16 @@ def score_videos(options: ScoreOptions, progress: Progress | None) -> tuple[Prep
     from bench.execution.external_scoring import keep_timing
     from bench.execution.run import execute
     from bench.inputs.collection import collect
-    from bench.inputs.folders import with_matched_folders
-    from bench.inputs.reference_paths import with_reference
-    from bench.inputs.timing import timing_of
+    from bench.inputs.folders import expand_folder_globs
+    from bench.inputs.reference_paths import add_reference_paths
+    from bench.inputs.timing import match_timings
     from bench.planning.prepare import prepare_scoring
     from bench.reporting.terminal.plan_table import SCREEN_VIDEOS, format_plan, summarize_reference_pairs
 
-    named = with_reference(with_matched_folders(options.paths), options.reference)
+    named = add_reference_paths(expand_folder_globs(options.paths), options.reference)
     videos = collect(named, options.prompts, options.manifest, options.score_prompt, options.names)
     work = prepare_scoring(videos, options, use_fetched=True)
-    ready = timing_of(Path(options.timing), work.grid.cells) if options.timing else {}
+    ready = match_timings(Path(options.timing), work.grid.cells) if options.timing else {}
     compact = progress is not None and stderr_is_terminal() and len(videos) > SCREEN_VIDEOS
     log_message(format_plan(work.grid, videos, compact))
     for line in summarize_reference_pairs(work.grid, work.pairs):

@@ -18,7 +18,7 @@ from bench.config.settings import construct, score_settings, with_local_weights
 from bench.errors import BenchError, MetricFailure, TransientStorageError, format_traceback, wrap_errors
 from bench.execution.contracts import checked_score
 from bench.execution.scorer import MISSING
-from bench.inputs.references import Identity, match_rows
+from bench.inputs.references import VideoIdentity, match_all_models
 from bench.planning.grid import Grid
 from bench.planning.task import Outcome, Task
 from bench.store.cell import Cell
@@ -159,8 +159,8 @@ def without_outdated(records: Sequence[Record], row: str) -> tuple[list[Record],
         return list(records), []
     current = {"", NO_PARTNER, *map(reference_identity, records)}
     outdated = {record.key for record in records if any(s.reference not in current for s in record.scores.values())}
-    finished = [Identity.of_record(record) for record in records if record.status == "ok"]
-    outdated &= match_rows(finished, row).keys()
+    finished = [VideoIdentity.from_record(record) for record in records if record.status == "ok"]
+    outdated &= match_all_models(finished, row).keys()
     cleaned = [
         replace(record, scores={name: score for name, score in record.scores.items() if score.reference in current})
         if record.key in outdated

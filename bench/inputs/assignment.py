@@ -15,7 +15,7 @@ from bench._system.console import abbreviate, escape_text, join_words
 from bench.config.prompt import Prompt, normalize_prompt
 from bench.errors import ConfigError
 from bench.inputs.manifest import VideoEntry
-from bench.inputs.unknown_columns import differing_columns
+from bench.inputs.unknown_columns import find_differing_columns
 from bench.store.cell import Positional
 from bench.store.run_info import RunInfo
 from generators.api import TextChange
@@ -24,7 +24,7 @@ from metrics.decoding.sources import absolute_path
 
 
 @dataclass(frozen=True)
-class Placement:
+class Assignment:
     """Row, prompt and seed of an external video."""
 
     video: VideoEntry
@@ -43,7 +43,7 @@ class Placement:
         return tuple(positional)
 
 
-def place_in_run(named: Sequence[tuple[VideoEntry, str]], run: RunInfo) -> tuple[list[Placement], tuple[str, ...]]:
+def assign_to_run(named: Sequence[tuple[VideoEntry, str]], run: RunInfo) -> tuple[list[Assignment], tuple[str, ...]]:
     """Returns the placement of the videos whose prompt and seed the run has, and a note about the others.
 
     A prompt is found by its id, or by its text, spacing aside; several that begin with the same text, by their ids
@@ -55,7 +55,7 @@ def place_in_run(named: Sequence[tuple[VideoEntry, str]], run: RunInfo) -> tuple
     }
     by_id = {prompt.id: prompt for prompt in run.prompts}
     places, left_out, taken = [], [], Counter[tuple[str, str]]()
-    for video, row in _with_hinted_seeds(named, run.seeds):
+    for video, row in _apply_seed_hints(named, run.seeds):
         text = video.prompt.strip()
         prompt = (
             by_id.get(text) or by_text.get(normalize_prompt(text)) or by_text.get(normalize_prompt(video.score_prompt))
@@ -65,12 +65,12 @@ def place_in_run(named: Sequence[tuple[VideoEntry, str]], run: RunInfo) -> tuple
                 f"{escape_text(video.path)} ({f'prompt {escape_text(text)[:60]!r}' if text else 'no prompt'})"
             )
             continue
-        prompt = replace(_prompt_of(video), id=prompt.id) if video.score_prompt else prompt
+        prompt = replace(_build_prompt(video), id=prompt.id) if video.score_prompt else prompt
         taken[row, prompt.text_hash] += 1
         count = taken[row, prompt.text_hash]
-        seed = _stated_seed(video) if video.seed.strip() else dict(enumerate(run.seeds, start=1)).get(count)
+        seed = _parse_stated_seed(video) if video.seed.strip() else dict(enumerate(run.seeds, start=1)).get(count)
         if seed is not None and seed in run.seeds:
-            places.append(Placement(video, row, prompt, seed))
+            places.append(Assignment(video, row, prompt, seed))
         else:
             left_out.append(f"{escape_text(video.path)} (seed {video.seed.strip() or count})")
     if not places:
@@ -83,28 +83,28 @@ def place_in_run(named: Sequence[tuple[VideoEntry, str]], run: RunInfo) -> tuple
     return places, (note,) if left_out else ()
 
 
-def place_alone(named: Sequence[tuple[VideoEntry, str]], run: RunInfo | None) -> list[Placement]:
+def assign_standalone(named: Sequence[tuple[VideoEntry, str]], run: RunInfo | None) -> list[Assignment]:
     """Returns the placement of every video; prompts get the ids they have in the folder, or numbers in order.
 
     Seeds that are not stated are counted: the second video of a row and prompt has seed 1.
     """
-    named = _with_hinted_seeds(named)
+    named = _apply_seed_hints(named)
     ids = {prompt.text_hash: prompt.id for prompt in run.prompts} if run is not None else {}
-    prompts, unknown = [_prompt_of(video) for video, _ in named], defaultdict[str, list[str]](list)
+    prompts, unknown = [_build_prompt(video) for video, _ in named], defaultdict[str, list[str]](list)
     for (video, row), prompt in zip(named, prompts, strict=True):
         if not prompt.text:
             unknown[row].append(video.path)
-    names = {row: _distinct_names(paths) for row, paths in unknown.items()}
+    names = {row: _choose_unique_names(paths) for row, paths in unknown.items()}
     places, taken = [], Counter[tuple[str, str]]()
     for (video, row), prompt in zip(named, prompts, strict=True):
         name = ids.setdefault(prompt.text_hash, f"p{len(ids) + 1:03d}") if prompt.text else names[row][video.path]
-        seed = _stated_seed(video) if video.seed.strip() else taken[row, prompt.text_hash]
+        seed = _parse_stated_seed(video) if video.seed.strip() else taken[row, prompt.text_hash]
         taken[row, prompt.text_hash] += bool(prompt.text)  # a video whose prompt is unknown has no sibling
-        places.append(Placement(video, row, replace(prompt, id=name), seed))
+        places.append(Assignment(video, row, replace(prompt, id=name), seed))
     return places
 
 
-def _with_hinted_seeds(
+def _apply_seed_hints(
     named: Sequence[tuple[VideoEntry, str]], allowed: Collection[int] | None = None
 ) -> list[tuple[VideoEntry, str]]:
     """Return the videos with their seed hints as seeds, for each row and prompt whose videos all have different hints.
@@ -127,7 +127,7 @@ def _with_hinted_seeds(
     return seeded
 
 
-def _prompt_of(video: VideoEntry) -> Prompt:
+def _build_prompt(video: VideoEntry) -> Prompt:
     """Returns the prompt of a video without an id; changes begin at frames by now (`bench.planning.external`)."""
     score_prompt, text = video.score_prompt.strip(), video.prompt.strip()
     changes = tuple(TextChange(int(later.at), later.text) for later in video.texts[1:])
@@ -135,7 +135,7 @@ def _prompt_of(video: VideoEntry) -> Prompt:
     return Prompt("", text or score_prompt, video.tags, changes, scored_by, video.style.strip())
 
 
-def _distinct_names(paths: Sequence[str]) -> dict[str, str]:
+def _choose_unique_names(paths: Sequence[str]) -> dict[str, str]:
     """Returns a name for every video of a row without prompts by path: the stem, or more of the path."""
     places = {path: absolute_path(path) for path in paths}
     shared = os.path.commonpath([place.parent for place in places.values()])
@@ -153,7 +153,7 @@ def _distinct_names(paths: Sequence[str]) -> dict[str, str]:
     return {path: escape_text(names.get(path, path)) for path in paths}
 
 
-def _stated_seed(video: VideoEntry) -> int:
+def _parse_stated_seed(video: VideoEntry) -> int:
     word = video.seed.strip()
     seed = parse_seed(word)
     if seed is None:
@@ -164,14 +164,14 @@ def _stated_seed(video: VideoEntry) -> int:
     return seed
 
 
-def refuse_duplicates(places: Sequence[Placement]) -> None:
+def reject_duplicates(places: Sequence[Assignment]) -> None:
     """Raise ConfigError if two videos have the same row, prompt and seed."""
     seen: dict[tuple[str, str, int], VideoEntry] = {}
     for place in places:
         slot = (place.row, place.prompt.text_hash, place.seed)
         if place.prompt.text and slot in seen:
             advice = "give them different seeds, or rows of their own"
-            if columns := differing_columns([seen[slot], place.video]):
+            if columns := find_differing_columns([seen[slot], place.video]):
                 names = join_words([repr(column) for column in columns])
                 advice += f". They differ in {names}: if a column names the model, rename it to `method`"
             raise ConfigError(

@@ -13,26 +13,41 @@ from pathlib import Path
 
 from bench._system.console import abbreviate, escape_text, join_words, log_message
 from bench.errors import ConfigError
-from bench.inputs.columns import CATEGORIES, plain
 from bench.inputs.embedded import (
     BY_METADATA,
-    by_embedded_prompts,
+    apply_pattern_seed,
+    attach_metadata,
     check_embedded_prompts,
-    with_metadata,
-    with_pattern_seed,
+    pair_by_embedded_prompts,
 )
-from bench.inputs.file_names import held_texts, letters
-from bench.inputs.folders import Found, ask_for_models, entries_of, find, row_folders
+from bench.inputs.file_names import extract_alphanumerics, find_prompts_in_names
+from bench.inputs.folders import (
+    DiscoveredVideos,
+    check_subfolders,
+    discover_videos,
+    find_model_folders,
+    list_visible_entries,
+)
 from bench.inputs.manifest import VideoEntry, read_manifest
-from bench.inputs.method_names import by_model
-from bench.inputs.pairing import IN_ORDER, Listing, Pairing, Videos, check_batches, counts_all, pair, question
-from bench.inputs.prompt_lists import ListedPrompt, caption_of, read_prompts, read_text, scored_by
-from bench.inputs.prompt_schedules import whole_number
-from bench.inputs.table_reader import ENDINGS
-from bench.inputs.unknown_columns import merged_models_warning
+from bench.inputs.method_names import group_by_model
+from bench.inputs.pairing import (
+    IN_ORDER,
+    Pairing,
+    PromptList,
+    VideoNames,
+    check_batches,
+    make_ambiguity_error,
+    numbers_cover_list,
+    pair_videos,
+)
+from bench.inputs.prompt_lists import ListedPrompt, attach_score_prompts, find_caption_file, read_caption, read_prompts
+from bench.inputs.prompt_schedules import normalize_integer
+from bench.inputs.tables.columns import CATEGORY_COLUMNS, normalize_column_name
+from bench.inputs.tables.reader import TABLE_EXTENSIONS
+from bench.inputs.unknown_columns import describe_merged_models
 from metrics.decoding.sources import absolute_path, stored_file
 
-KINDS = CATEGORIES | {"group", "kind", "method", "model", "type"}
+KINDS = CATEGORY_COLUMNS | {"group", "kind", "method", "model", "type"}
 """Names of columns that say which prompts a folder has; others, such as `winner`, may have its name by chance."""
 
 
@@ -56,14 +71,14 @@ def collect(
     Raises:
         ConfigError: nothing to score, a pattern without a match, or prompts that cannot be paired with the videos.
     """
-    tables = [path for path in paths if Path(path).suffix.lower() in ENDINGS and Path(path).is_file()]
+    tables = [path for path in paths if Path(path).suffix.lower() in TABLE_EXTENSIONS and Path(path).is_file()]
     if not manifest and paths and len(tables) == len(paths):
         manifest, *paths = paths
     if manifest and paths:
         raise ConfigError(f"{escape_text(manifest)} names the videos and their prompts itself: give no others with it")
     if manifest:
         return _checked_manifest(_listed(manifest, prompts, score_prompt, names), manifest)
-    words = [find(word) for word in paths if word not in tables]  # a shell lists tables between videos
+    words = [discover_videos(word) for word in paths if word not in tables]  # a shell lists tables between videos
     if not words:
         raise ConfigError("no videos to score: give files, folders of pictures, globs, or --manifest FILE")
     if tables:
@@ -82,22 +97,22 @@ def collect(
             entries = read_prompts(str(found.prompts), score_prompt)
             videos += _paired(_videos(found, entries), entries, str(found.prompts), names)
         else:
-            videos += [with_pattern_seed(video, names) for video in _captioned(_videos(found))]
+            videos += [apply_pattern_seed(video, names) for video in _captioned(_videos(found))]
     return videos
 
 
-def _videos(found: Found, prompts: Sequence[ListedPrompt] = ()) -> list[VideoEntry]:
+def _videos(found: DiscoveredVideos, prompts: Sequence[ListedPrompt] = ()) -> list[VideoEntry]:
     """Returns the videos of a word of the command, and says which files beside them are left out."""
     word, paths = found.word, found.videos
     if found.metadata is None:
-        ask_for_models(word, paths, [prompt.text for prompt in prompts])
+        check_subfolders(word, paths, [prompt.text for prompt in prompts])
     if Path(paths[0]).parent == Path(word):
-        captions = [] if prompts or found.metadata else [caption_of(Path(path)) for path in paths]
+        captions = [] if prompts or found.metadata else [find_caption_file(Path(path)) for path in paths]
         used = {found.metadata, found.prompts, *captions, *(stored_file(Path(path)) for path in paths)}
-        if others := [entry for entry in entries_of(Path(word)) if entry not in used]:
+        if others := [entry for entry in list_visible_entries(Path(word)) if entry not in used]:
             log_message(f"note: {escape_text(word)}: left out, no videos: {_names_of(others)}")
-    videos = [VideoEntry(path, folder=row) for path, row in zip(paths, row_folders(word, paths), strict=True)]
-    return videos if found.metadata and not prompts else with_metadata(videos)
+    videos = [VideoEntry(path, folder=row) for path, row in zip(paths, find_model_folders(word, paths), strict=True)]
+    return videos if found.metadata and not prompts else attach_metadata(videos)
 
 
 def _label(prompts: str | Sequence[str]) -> str:
@@ -123,7 +138,7 @@ def _listed(
     folder = absolute_path(Path(manifest).parent)
     videos = [replace(video, folder=folder) for video in read_manifest(Path(manifest))]
     if not prompts:
-        return scored_by(score_prompt, videos, "videos")
+        return attach_score_prompts(score_prompt, videos, "videos")
     if any(video.prompt for video in videos):
         raise ConfigError(f"{escape_text(manifest)} gives the prompts itself: leave out --prompts")
     entries, label = read_prompts(prompts, score_prompt), _label(prompts)
@@ -147,9 +162,9 @@ def _checked_manifest(videos: Sequence[VideoEntry], manifest: str) -> list[Video
         ConfigError: the files contradict the manifest's prompts.
     """
     # A manifest leaves nothing to names, so the seeds in them are not used.
-    videos = [_with_embedded_prompt(replace(video, seed_hint=None)) for video in with_metadata(videos)]
+    videos = [_with_embedded_prompt(replace(video, seed_hint=None)) for video in attach_metadata(videos)]
     check_embedded_prompts(videos, inferred=False)
-    if warning := merged_models_warning(videos, manifest):
+    if warning := describe_merged_models(videos, manifest):
         log_message(f"warning: {warning}")
     return videos
 
@@ -159,9 +174,9 @@ def _by_id(videos: Sequence[VideoEntry], prompts: Sequence[ListedPrompt], label:
 
     Ids are compared as they are typed, or else as numbers.
     """
-    columns = [{plain(name): value for name, value in video.extra} for video in videos]
+    columns = [{normalize_column_name(name): value for name, value in video.extra} for video in videos]
     typed = [own.get("promptid") or own.get("id", "") for own in columns]
-    for form in (str, whole_number):
+    for form in (str, normalize_integer):
         ids, of = [*map(form, typed)], dict[str, list[ListedPrompt]]()
         for prompt in prompts:
             of.setdefault(form(prompt.id), []).append(prompt)
@@ -180,8 +195,8 @@ def _refuse_numbers_of_rows(videos: Sequence[VideoEntry], given: Sequence[Listed
     """Raises ConfigError if names say other prompts than ids do, which may only count the rows of the manifest."""
     said = None
     with suppress(ConfigError):  # names that can mean several things speak against nothing
-        said = pair(Videos("", tuple(Path(video.path).stem for video in videos)), Listing("", texts))
-    if said is not None and said.by != IN_ORDER and said.texts != tuple(prompt.text for prompt in given):
+        said = pair_videos(VideoNames("", tuple(Path(video.path).stem for video in videos)), PromptList("", texts))
+    if said is not None and said.rule != IN_ORDER and said.texts != tuple(prompt.text for prompt in given):
         raise ConfigError(
             "the ids in the manifest may only count its rows, since names of videos say other prompts than they do: "
             "leave them out, or write the prompts into the manifest"
@@ -204,15 +219,15 @@ def _with_metadata(
     if others:
         unnamed = _names_of([video.path for video in others])
         log_message(f"warning: {escape_text(str(metadata))} does not name {unnamed}: scored without a prompt")
-    return [*scored_by(score_prompt, named, "videos"), *others]
+    return [*attach_score_prompts(score_prompt, named, "videos"), *others]
 
 
 def _captioned(videos: Sequence[VideoEntry]) -> list[VideoEntry]:
     """Return videos with the prompts in their sidecar files, or else with those that the videos store."""
     found = []
     for video in videos:
-        file = caption_of(Path(video.path))
-        text = read_text(file) if file else ""
+        file = find_caption_file(Path(video.path))
+        text = read_caption(file) if file else ""
         found.append(replace(video, prompt=text, paired_by="the files beside them") if text else video)
     check_embedded_prompts(found, inferred=False)
     found = [_with_embedded_prompt(video) for video in found]
@@ -252,31 +267,31 @@ def _paired(videos: Sequence[VideoEntry], prompts: Sequence[ListedPrompt], label
     if len(prompts) == 1:
         paired = [_with_prompt(video, prompts[0], "one prompt for all", 1) for video in videos]
         check_embedded_prompts(paired, inferred=True)
-        return [with_pattern_seed(video, names) for video in paired]
+        return [apply_pattern_seed(video, names) for video in paired]
     texts = _texts_in_names(prompts, [Path(video.path).stem for video in videos])
     first_line_of = {text: line for line, text in reversed(list(enumerate(texts)))}
-    listing = Listing(label, texts, [prompt.cells for prompt in prompts])
+    listing = PromptList(label, texts, [prompt.cells for prompt in prompts])
     paired = []
     pairings = []
-    for model, places in _numbered_on(by_model(videos, texts), listing):
+    for model, places in _numbered_on(group_by_model(videos, texts), listing):
         if names:
-            pairing = pair(model, listing, names)
+            pairing = pair_videos(model, listing, names)
         else:
             embedded = [videos[place].embedded_prompt for place in places]
-            pairing = by_embedded_prompts(embedded, model, listing) or _in_category(model, listing)
+            pairing = pair_by_embedded_prompts(embedded, model, listing) or _in_category(model, listing)
         pairings.append((model, pairing))
         lines = [first_line_of[text] for text in pairing.texts]
         for line, place, seed in sorted(zip(lines, places, pairing.seeds or [""] * len(lines), strict=True)):
-            video = _with_prompt(videos[place], prompts[line], pairing.by, len(first_line_of), seed)
+            video = _with_prompt(videos[place], prompts[line], pairing.rule, len(first_line_of), seed)
             paired.append(replace(video, in_list_order=pairing.by_position))
     check_embedded_prompts(paired, inferred=True)
-    if not names and any(pairing.by != BY_METADATA for _, pairing in pairings):
+    if not names and any(pairing.rule != BY_METADATA for _, pairing in pairings):
         check_batches(pairings, listing)
         _check_joined_list(pairings, listing)
     return paired
 
 
-def _check_joined_list(pairings: Sequence[tuple[Videos, Pairing]], listing: Listing) -> None:
+def _check_joined_list(pairings: Sequence[tuple[VideoNames, Pairing]], listing: PromptList) -> None:
     """Raise ConfigError if the list may be the concatenation of one list per folder, each numbered from the start."""
     used = [set(pairing.texts) for _, pairing in pairings]
     all_start_at_top = all(texts == set(listing.texts[: len(texts)]) for texts in used)
@@ -289,41 +304,47 @@ def _check_joined_list(pairings: Sequence[tuple[Videos, Pairing]], listing: List
         )
 
 
-def _numbered_on(models: list[tuple[Videos, list[int]]], listing: Listing) -> list[tuple[Videos, list[int]]]:
+def _numbered_on(models: list[tuple[VideoNames, list[int]]], listing: PromptList) -> list[tuple[VideoNames, list[int]]]:
     """Returns folders as one where the numbers in their names go on from one to the next, through the whole list."""
     names = tuple(name for model, _ in models for name in model.names)
-    joined = Videos(models[0][0].folder, names, tuple(path for model, _ in models for path in model.paths))
-    if len(models) > 1 and len({*names}) == len(names) == len(listing.texts) and counts_all(joined, listing):
+    joined = VideoNames(models[0][0].folder, names, tuple(path for model, _ in models for path in model.paths))
+    if len(models) > 1 and len({*names}) == len(names) == len(listing.texts) and numbers_cover_list(joined, listing):
         return [(joined, [place for _, places in models for place in places])]
     return models
 
 
-def _in_category(videos: Videos, listing: Listing) -> Pairing:
+def _in_category(videos: VideoNames, listing: PromptList) -> Pairing:
     """Returns the prompts of a model's videos; a folder that is called after a value in the list may have those alone.
 
     Raises:
         ConfigError: names fit the whole list and that part, in different ways.
     """
-    name = letters(videos.folder)
-    columns = [[column for column, cell in cells.items() if letters(cell) == name] for cells in listing.cells]
+    name = extract_alphanumerics(videos.folder)
+    columns = [
+        [column for column, cell in cells.items() if extract_alphanumerics(cell) == name] for cells in listing.cells
+    ]
     lines = [line for line, own in enumerate(columns) if own]
     if len(lines) < 2 or len(lines) == len(listing.texts) or name.isdecimal():
-        return pair(videos, listing)
-    part = Listing(listing.label, [listing.texts[i] for i in lines], [listing.cells[i] for i in lines])
+        return pair_videos(videos, listing)
+    part = PromptList(listing.label, [listing.texts[i] for i in lines], [listing.cells[i] for i in lines])
     readings = []
     for prompts in (part, listing):
         with suppress(ConfigError):
-            readings.append(pair(videos, prompts))
-    first, *others = readings or [pair(videos, part)]
-    is_kind = all(plain(column) in KINDS for own in columns for column in own)
-    if any(other.texts != first.texts and not (is_kind and first.whole > other.whole) for other in others):
+            readings.append(pair_videos(videos, prompts))
+    first, *others = readings or [pair_videos(videos, part)]
+    is_kind = all(normalize_column_name(column) in KINDS for own in columns for column in own)
+    if any(other.texts != first.texts and not (is_kind and first.is_balanced > other.is_balanced) for other in others):
         both = f"all {len(listing.texts)} prompts, or the {len(lines)} with that word"
-        raise question(videos, listing, f"names can count {both}")
-    return replace(first, by=f"{first.by}, among those with {videos.folder!r}")
+        raise make_ambiguity_error(videos, listing, f"names can count {both}")
+    return replace(first, rule=f"{first.rule}, among those with {videos.folder!r}")
 
 
 def _texts_in_names(prompts: Sequence[ListedPrompt], names: Sequence[str]) -> list[str]:
     """Returns the text of each prompt that names may hold: many models extend a prompt, and call the video after it."""
     given = [prompt.text for prompt in prompts]
     scoring = [prompt.score_prompt or prompt.text for prompt in prompts]
-    return given if scoring == given else max(given, scoring, key=lambda own: sum(map(bool, held_texts(names, own))))
+    return (
+        given
+        if scoring == given
+        else max(given, scoring, key=lambda own: sum(map(bool, find_prompts_in_names(names, own))))
+    )

@@ -29,7 +29,7 @@ Inputs = Mapping[str, Any]
 SEARCHED_BYTES = 2**18
 """Bytes at either end of a file that are searched for signs of a graph, before its metadata is parsed."""
 
-LARGEST_GRAPH = 2**23
+MAX_GRAPH_LENGTH = 2**23
 """Characters of a tag above which it is ignored."""
 
 _MARKERS = (b"class_type", b"widgets_values")
@@ -79,7 +79,7 @@ def parse_graph(graph: Mapping[str, Any]) -> Generation:
         names = (*_POSITIVE_INPUTS, "conditioning") if node.get("class_type") == "BasicGuider" else _POSITIVE_INPUTS
         prompts.update(_trace_prompt(inputs[name], nodes) for name in names if _is_link(inputs.get(name)))
         if inputs.get("add_noise") != "disable":  # The second stage of a two-stage sampler ignores its seed.
-            values = (_constant(inputs[name], nodes) for name in ("seed", "noise_seed") if name in inputs)
+            values = (_resolve_constant(inputs[name], nodes) for name in ("seed", "noise_seed") if name in inputs)
             seeds.update(parse_seed(str(value)) for value in values)
     return Generation(prompts.pop() if len(prompts) == 1 else "", seeds.pop() if len(seeds) == 1 else None)
 
@@ -93,13 +93,13 @@ def _trace_prompt(link: list[Any], nodes: Mapping[str, Any]) -> str:
             return ""
         sources = [inputs[name] for name in (*_POSITIVE_INPUTS, "conditioning") if _is_link(inputs.get(name))]
         if not sources:
-            text = next((_constant(inputs[name], nodes) for name in _TEXT_INPUTS if name in inputs), None)
+            text = next((_resolve_constant(inputs[name], nodes) for name in _TEXT_INPUTS if name in inputs), None)
             return " ".join(text.split()) if isinstance(text, str) else ""
         link = sources[0]
     return ""
 
 
-def _constant(value: object, nodes: Mapping[str, Any]) -> object:
+def _resolve_constant(value: object, nodes: Mapping[str, Any]) -> object:
     """Return the value of an input, also if it is linked to a constant node; None if it is computed."""
     if not isinstance(value, list):
         return value
@@ -118,7 +118,7 @@ def _load_json(value: object) -> object:
     if not isinstance(value, str):
         return value
     try:
-        return json.loads(value) if len(value) <= LARGEST_GRAPH else None
+        return json.loads(value) if len(value) <= MAX_GRAPH_LENGTH else None
     except (ValueError, RecursionError):
         return None
 
@@ -138,11 +138,11 @@ def _may_contain_graph(path: Path) -> bool:
 def _read_tags(path: Path) -> Iterator[str]:
     """Yield the metadata entries of a file that may hold the graph."""
     if path.suffix.lower() in (".png", ".apng"):
-        return _png_tags(path)
-    return _webp_tags(path) if path.suffix.lower() == ".webp" else _container_tags(path)
+        return _read_png_tags(path)
+    return _read_webp_tags(path) if path.suffix.lower() == ".webp" else _read_container_tags(path)
 
 
-def _container_tags(path: Path) -> Iterator[str]:
+def _read_container_tags(path: Path) -> Iterator[str]:
     import av
 
     options = {"protocol_whitelist": "file", "format_whitelist": _CONTAINERS}
@@ -150,7 +150,7 @@ def _container_tags(path: Path) -> Iterator[str]:
         yield from (value for name, value in container.metadata.items() if name.lower() in ("prompt", "comment"))
 
 
-def _webp_tags(path: Path) -> Iterator[str]:
+def _read_webp_tags(path: Path) -> Iterator[str]:
     from PIL import Image
 
     with suppress(OSError, SyntaxError, Image.DecompressionBombError), Image.open(path) as image:
@@ -160,14 +160,14 @@ def _webp_tags(path: Path) -> Iterator[str]:
                 yield value[len("prompt:") :]
 
 
-def _png_tags(path: Path) -> Iterator[str]:
+def _read_png_tags(path: Path) -> Iterator[str]:
     """Yield the text chunks named `prompt`. In animated files they follow the frames, which are skipped unread."""
     with suppress(OSError), path.open("rb") as file:
         file.seek(8)  # The signature.
         while len(header := file.read(8)) == 8:
             size = int.from_bytes(header[:4])
             next_chunk = file.tell() + size + 4  # A checksum follows the content.
-            if header[4:] in (b"tEXt", b"comf") and size <= LARGEST_GRAPH:
+            if header[4:] in (b"tEXt", b"comf") and size <= MAX_GRAPH_LENGTH:
                 name, _, text = file.read(size).partition(b"\0")
                 if name == b"prompt":
                     yield text.decode("latin-1")

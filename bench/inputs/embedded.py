@@ -12,71 +12,73 @@ from pathlib import Path
 from bench._system.console import abbreviate, escape_text, log_message
 from bench.errors import ConfigError
 from bench.inputs.comfyui import Generation, read_generation
-from bench.inputs.file_names import folded, seed_in
+from bench.inputs.file_names import find_labeled_seed, fold_text
 from bench.inputs.manifest import VideoEntry
-from bench.inputs.pairing.ambiguity import quoted
-from bench.inputs.pairing.by_list import by_list
+from bench.inputs.pairing.ambiguity import quote_prompt
+from bench.inputs.pairing.by_list import pair_by_list
 from bench.inputs.pairing.by_pattern import read_fields
-from bench.inputs.pairing.types import Listing, Pairing, Videos
+from bench.inputs.pairing.types import Pairing, PromptList, VideoNames
 from generators.seeds import parse_seed
 from metrics.decoding.sources import absolute_path
 
 BY_METADATA = "the prompts stored in the files"
 
-SAMPLED_VIDEOS = 16
+METADATA_SAMPLE_SIZE = 16
 """Videos per row that are searched for metadata before all are, so that planning a large run stays fast."""
 
 
-def with_metadata(videos: Sequence[VideoEntry]) -> list[VideoEntry]:
+def attach_metadata(videos: Sequence[VideoEntry]) -> list[VideoEntry]:
     """Return videos with the prompts that their files store, and the seeds that their names or files mention."""
     rows: dict[tuple[Path, str], list[str]] = defaultdict(list)
     for video in videos:
-        rows[video.row_folder, video.method].append(video.path)
-    generations = {path: generation for paths in rows.values() for path, generation in _read_row(paths).items()}
+        rows[video.model_folder, video.method].append(video.path)
+    generations = {
+        path: generation for paths in rows.values() for path, generation in _read_model_metadata(paths).items()
+    }
     found = []
     for video in videos:
         generation = generations.get(video.path, Generation())
-        named_seed = seed_in(_name(video))
+        named_seed = find_labeled_seed(_get_relative_name(video))
         seed = parse_seed(named_seed) if named_seed else generation.seed
         found.append(replace(video, embedded_prompt=generation.prompt, seed_hint=seed))
     return found
 
 
-def _read_row(paths: Sequence[str]) -> dict[str, Generation]:
+def _read_model_metadata(paths: Sequence[str]) -> dict[str, Generation]:
     """Return the metadata of a row's videos by path; nothing if a sample of them has none."""
-    sample = paths[:: math.ceil(len(paths) / SAMPLED_VIDEOS)]
+    sample = paths[:: math.ceil(len(paths) / METADATA_SAMPLE_SIZE)]
     if all(read_generation(Path(path)) == Generation() for path in sample):
         return {}
     return {path: read_generation(Path(path)) for path in paths}
 
 
-def with_pattern_seed(video: VideoEntry, pattern: str) -> VideoEntry:
+def apply_pattern_seed(video: VideoEntry, pattern: str) -> VideoEntry:
     """Return a video with the seed that `--names` finds in its name, for prompts that do not come from that name."""
     if "{seed}" not in pattern or not video.prompt or video.seed:
         return video
-    return replace(video, seed=read_fields(_name(video), pattern)["seed"])
+    return replace(video, seed=read_fields(_get_relative_name(video), pattern)["seed"])
 
 
-def _name(video: VideoEntry) -> str:
+def _get_relative_name(video: VideoEntry) -> str:
     """Return the path of a video below the folder of its row, without the file extension."""
     path = absolute_path(video.path)
-    name = path.relative_to(video.row_folder) if video.row_folder in path.parents else Path(path.name)
+    name = path.relative_to(video.model_folder) if video.model_folder in path.parents else Path(path.name)
     return str(name if path.is_dir() else name.with_name(name.stem))
 
 
-def by_embedded_prompts(embedded: Sequence[str], videos: Videos, listing: Listing) -> Pairing | None:
+def pair_by_embedded_prompts(embedded: Sequence[str], videos: VideoNames, listing: PromptList) -> Pairing | None:
     """Return the pairing in which each video gets the listed prompt that its file stores.
 
     A stored prompt may extend the listed one, for example by a style. The result is None if a file stores no listed
     prompt, or if the list names the files itself.
     """
-    if not all(embedded) or by_list(videos, listing)["own"]:
+    if not all(embedded) or pair_by_list(videos, listing)["own"]:
         return None
     listed = set(listing.texts)
-    by_words = {_words(text): text for text in listing.texts}
+    by_words = {_normalize_words(text): text for text in listing.texts}
     texts = []
     for prompt in embedded:
-        words = _words(prompt)
+        words = _normalize_words(prompt)
         exact = prompt if prompt in listed else by_words.get(words)
         candidates = [exact] if exact else [text for key, text in by_words.items() if key in words]
         if len(candidates) != 1:
@@ -97,18 +99,18 @@ def check_embedded_prompts(videos: Sequence[VideoEntry], inferred: bool) -> None
         ConfigError: a video would be scored with another prompt than it was generated from.
     """
     with_both = [video for video in videos if video.embedded_prompt and video.prompt]
-    assigned = {_words(video.prompt) for video in videos} if with_both else set()
+    assigned = {_normalize_words(video.prompt) for video in videos} if with_both else set()
     reworded = []
     for video in with_both:
-        stored = _words(video.embedded_prompt)
-        given = [_words(text) for text in (video.prompt, video.score_prompt) if text]
+        stored = _normalize_words(video.embedded_prompt)
+        given = [_normalize_words(text) for text in (video.prompt, video.score_prompt) if text]
         is_swapped = stored in assigned and stored not in given
         if not is_swapped and any(text in stored or stored in text for text in given):
             continue
         if is_swapped or inferred:
             raise ConfigError(
-                f"{escape_text(video.path)} would get the prompt {quoted(video.prompt)}, but the file states that it was "
-                f"generated from {quoted(video.embedded_prompt)}. Correct the prompts, or leave them out to use those "
+                f"{escape_text(video.path)} would get the prompt {quote_prompt(video.prompt)}, but the file states that it was "
+                f"generated from {quote_prompt(video.embedded_prompt)}. Correct the prompts, or leave them out to use those "
                 "in the files. To score with reworded prompts, list them in a manifest"
             )
         reworded.append(escape_text(video.path))
@@ -116,7 +118,7 @@ def check_embedded_prompts(videos: Sequence[VideoEntry], inferred: bool) -> None
         log_message(f"warning: these files state other prompts than those they are scored with: {abbreviate(reworded)}")
 
 
-def _words(text: str) -> str:
+def _normalize_words(text: str) -> str:
     """Return the words of a text in lower case, each between spaces, so that `in` matches whole words only."""
-    words = re.findall(r"[^\W_]+", folded(text))
+    words = re.findall(r"[^\W_]+", fold_text(text))
     return f" {' '.join(words)} "

@@ -38,16 +38,16 @@ _RUN = re.compile(r"\d+(?:\.\d+)?|[^\W\d_]+")
 _SEED = re.compile(r"seed[-_ =/]?(\d+)", re.IGNORECASE)
 _LETTERS = re.compile(r"[^\W_]+")
 
-DATE = r"20\d\d([-_.]?)(?:0[1-9]|1[0-2])\1(?:0[1-9]|[12]\d|3[01])"
+DATE_PATTERN = r"20\d\d([-_.]?)(?:0[1-9]|1[0-2])\1(?:0[1-9]|[12]\d|3[01])"
 _CLOCK = r"(?:[01]\d|2[0-3])[-_.:h]?[0-5]\d[-_.:m]?[0-5]\d"
 _TIME = re.compile(
-    rf"(?<!\d){DATE}(?:[-_. t]*{_CLOCK})?(?!\d)|(?<![\d.])(?:[01]\d|2[0-3])([-_.:])[0-5]\d\2[0-5]\d(?!\d)"
+    rf"(?<!\d){DATE_PATTERN}(?:[-_. t]*{_CLOCK})?(?!\d)|(?<![\d.])(?:[01]\d|2[0-3])([-_.:])[0-5]\d\2[0-5]\d(?!\d)"
 )
 """A date with the time behind it, or a time alone: their numbers count no prompts."""
 
 
 @lru_cache(maxsize=100_000)
-def folded(text: str) -> str:
+def fold_text(text: str) -> str:
     """Returns text without capitals and accents, in compatible forms (full-width letters, ligatures)."""
     if text.isascii():
         return text.lower()
@@ -55,24 +55,24 @@ def folded(text: str) -> str:
     return "".join(char for char in plain if not unicodedata.category(char).startswith("M"))
 
 
-def letters(text: str, dropped: str = "") -> str:
+def extract_alphanumerics(text: str, dropped: str = "") -> str:
     """Returns the letters and digits of a text, folded, without the `dropped` ones: names hold prompts by them."""
-    return "".join(_LETTERS.findall(folded(re.sub(dropped, "", text) if dropped else text)))
+    return "".join(_LETTERS.findall(fold_text(re.sub(dropped, "", text) if dropped else text)))
 
 
 @lru_cache(maxsize=100_000)
-def runs_of(name: str) -> tuple[str, ...]:
+def tokenize_name(name: str) -> tuple[str, ...]:
     """Returns the words and the numbers of a name, folded; a date with its time is one number."""
     without_codes = unquote(re.sub(r"%[0-9A-Fa-f]?\Z", "", name), errors="ignore") if "%" in name else name
-    return tuple(_RUN.findall(_TIME.sub(lambda time: re.sub(r"\D", "", time.group()), folded(without_codes))))
+    return tuple(_RUN.findall(_TIME.sub(lambda time: re.sub(r"\D", "", time.group()), fold_text(without_codes))))
 
 
-def words_in(text: str) -> set[str]:
+def extract_keywords(text: str) -> set[str]:
     """Returns the words by which names and prompts are compared: longer than an article."""
-    return {run for run in runs_of(text) if len(run) > 2 and run.isalpha()}
+    return {run for run in tokenize_name(text) if len(run) > 2 and run.isalpha()}
 
 
-def seed_in(name: str) -> str:
+def find_labeled_seed(name: str) -> str:
     """Return the last number that a name labels as a seed, without leading zeros; empty if there is none.
 
     Example:
@@ -83,7 +83,7 @@ def seed_in(name: str) -> str:
     return (seeds[-1].lstrip("0") or "0") if seeds else ""
 
 
-def held_texts(names: Sequence[str], prompts: Sequence[str]) -> list[set[str]]:
+def find_prompts_in_names(names: Sequence[str], prompts: Sequence[str]) -> list[set[str]]:
     """Returns the prompts that each name can hold, whole or cut off; nothing for names that hold none."""
     readings = []
     for dropped in DROPPED:
@@ -93,10 +93,10 @@ def held_texts(names: Sequence[str], prompts: Sequence[str]) -> list[set[str]]:
     return max(readings, key=lambda held: sum(map(bool, held)))
 
 
-def around_text(name: str, prompt: str) -> tuple[Sequence[str], Sequence[str]]:
+def split_around_prompt(name: str, prompt: str) -> tuple[Sequence[str], Sequence[str]]:
     """Returns the runs of a name before and behind its prompt."""
-    runs, best = runs_of(name), (0, 0, 0)
-    for key, start in product({letters(prompt, dropped) for dropped in DROPPED}, range(len(runs))):
+    runs, best = tokenize_name(name), (0, 0, 0)
+    for key, start in product({extract_alphanumerics(prompt, dropped) for dropped in DROPPED}, range(len(runs))):
         taken, stop = 0, start
         while stop < len(runs) and key.startswith(runs[stop], taken):
             taken, stop = taken + len(runs[stop]), stop + 1
@@ -104,19 +104,19 @@ def around_text(name: str, prompt: str) -> tuple[Sequence[str], Sequence[str]]:
     return runs[: -best[1]], runs[best[2] :]
 
 
-def called_after_prompts(names: Collection[str], prompts: Sequence[str]) -> set[str]:
+def select_prompt_folders(names: Collection[str], prompts: Sequence[str]) -> set[str]:
     """Returns the names of folders that a prompt, its number or a seed gave them: `a cat`, `0003`, `seed42`."""
-    return {name for name in names if _says_number(name, len(prompts)) or says_prompt(name, prompts)}
+    return {name for name in names if _says_number(name, len(prompts)) or is_prompt_name(name, prompts)}
 
 
-def says_prompt(name: str, prompts: Sequence[str]) -> bool:
+def is_prompt_name(name: str, prompts: Sequence[str]) -> bool:
     """Returns whether a name is a prompt, whole or cut off, with numbers around it and no other word."""
-    (held,) = held_texts([name], prompts)
-    return any(not any(run.isalpha() for part in around_text(name, text) for run in part) for text in held)
+    (held,) = find_prompts_in_names([name], prompts)
+    return any(not any(run.isalpha() for part in split_around_prompt(name, text) for run in part) for text in held)
 
 
 def _says_number(name: str, count: int) -> bool:
-    found = re.fullmatch(rf"((?:seed|sample|{'|'.join(PROMPT_LABELS)}) |)(\d+)", " ".join(runs_of(name)))
+    found = re.fullmatch(rf"((?:seed|sample|{'|'.join(PROMPT_LABELS)}) |)(\d+)", " ".join(tokenize_name(name)))
     return found is not None and (found[1] in ("seed ", "sample ") or int(found[2]) <= count)
 
 
@@ -131,8 +131,8 @@ class _Index:
         self._dropped = dropped
         self._of: dict[str, set[str]] = defaultdict(set)
         for prompt in prompts:
-            key = letters(prompt, dropped)
-            if any(map(str.isalpha, key)) and 2 * len(key) > len(letters(prompt)):
+            key = extract_alphanumerics(prompt, dropped)
+            if any(map(str.isalpha, key)) and 2 * len(key) > len(extract_alphanumerics(prompt)):
                 self._of[key].add(prompt)
         self._keys = sorted(self._of)
 
@@ -142,7 +142,7 @@ class _Index:
         Names of one folder are cut at one length: a prompt that stands there whole is meant, and not a longer one, if
         other names hold so much that more of the longer one would be there.
         """
-        parts = [self._longest_in(runs_of(name)) for name in names]
+        parts = [self._longest_in(tokenize_name(name)) for name in names]
         sizes = [self._size(min(self._of[self._beginning_with(own[0])[0]]), len(own[0])) for own in parts if own]
         longest = tuple(map(max, zip(*sizes, strict=True)))
         return [_as_written(name, self._meant(own, longest)) for name, own in zip(names, parts, strict=True)]
@@ -183,12 +183,14 @@ class _Index:
         """Returns whether a prompt, up to the end of the word behind a text, is longer than any name's."""
         end = self._size(prompt, len(text))[0]
         stop = end + len(re.split(r"(?<=[a-zA-Z0-9])(?![a-zA-Z0-9])", prompt[end:], maxsplit=1)[0])
-        longer = self._size(prompt, max(len(text) + 1, len(letters(prompt[:stop], self._dropped))))
+        longer = self._size(prompt, max(len(text) + 1, len(extract_alphanumerics(prompt[:stop], self._dropped))))
         return len(text.encode()) >= SHORTEST and any(map(gt, longer, longest))
 
     def _size(self, prompt: str, count: int) -> Size:
         """Returns the size of a prompt up to its first letters."""
-        end = bisect_left(range(len(prompt)), count, key=lambda stop: len(letters(prompt[:stop], self._dropped)))
+        end = bisect_left(
+            range(len(prompt)), count, key=lambda stop: len(extract_alphanumerics(prompt[:stop], self._dropped))
+        )
         return end, count, len(prompt[:end].encode(errors="replace")), len(prompt[:end].split())
 
 
@@ -200,4 +202,4 @@ def _as_written(name: str, prompts: set[str]) -> set[str]:
     """Returns the prompts that a name holds letter for letter, where some differ in capitals or marks only."""
     blanks = re.compile(r"[\s_/]+")  # all that generators write in place of one
     exact = [prompt for prompt in prompts if blanks.sub(" ", prompt) in blanks.sub(" ", name)]
-    return {max(exact, key=len)} if exact and len({*map(letters, prompts)}) == 1 else prompts
+    return {max(exact, key=len)} if exact and len({*map(extract_alphanumerics, prompts)}) == 1 else prompts

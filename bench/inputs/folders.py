@@ -22,8 +22,8 @@ from pathlib import Path
 
 from bench._system.console import escape_text, log_message
 from bench.errors import ConfigError
-from bench.inputs.file_names import called_after_prompts
-from bench.inputs.table_reader import ENDINGS
+from bench.inputs.file_names import select_prompt_folders
+from bench.inputs.tables.reader import TABLE_EXTENSIONS
 from bench.store.files import is_visible
 from metrics.decoding.arrays import array_videos
 from metrics.decoding.images import IMAGE_EXTENSIONS
@@ -31,7 +31,7 @@ from metrics.decoding.natural_order import natural_order
 from metrics.decoding.sources import ARRAY_EXTENSIONS, absolute_path, stored_file
 from metrics.errors import VideoError
 
-VIDEOS = frozenset(
+VIDEO_EXTENSIONS = frozenset(
     [
         *(".264", ".265", ".3g2", ".3gp", ".apng", ".asf", ".avi", ".avif", ".dv", ".f4v"),
         *(".flv", ".gif", ".h264", ".h265", ".hevc", ".ivf", ".m2ts", ".m2v", ".m4v", ".mj2"),
@@ -41,17 +41,17 @@ VIDEOS = frozenset(
 )
 """File name endings of the videos that a folder stands for; any other file is scored where it is named."""
 
-MOVING = frozenset({".png", ".webp"})
+ANIMATED_IMAGE_EXTENSIONS = frozenset({".png", ".webp"})
 """Endings of pictures that can move; a folder of such files holds videos, not the frames of one."""
 
-ARCHIVES = frozenset({".7z", ".gz", ".rar", ".tar", ".tgz", ".zip"})
+ARCHIVE_EXTENSIONS = frozenset({".7z", ".gz", ".rar", ".tar", ".tgz", ".zip"})
 
 METADATA, PROMPTS = ("metadata", "manifest"), ("prompts", "prompt", "captions")
 """Names, without their endings, of the files that describe the videos beside them."""
 
 
 @dataclass(frozen=True)
-class Found:
+class DiscoveredVideos:
     """The videos of a word of the command, at least one, in their natural order.
 
     Attributes:
@@ -65,7 +65,7 @@ class Found:
     prompts: Path | None = None
 
 
-def find(word: str) -> Found:
+def discover_videos(word: str) -> DiscoveredVideos:
     """Returns what a word of the command stands for.
 
     A file that is called like a video may be away for a while, and a folder of other files may be meant as frames: they
@@ -76,15 +76,19 @@ def find(word: str) -> Found:
     """
     path = Path(word)
     if videos := _matches(word) if _is_pattern(word) else _videos_in(path):
-        return Found(word, _unpack_arrays(videos), _table_in(path, METADATA), _table_in(path, PROMPTS))
+        return DiscoveredVideos(word, _unpack_arrays(videos), _table_in(path, METADATA), _table_in(path, PROMPTS))
     if _is_pattern(word):
         raise ConfigError(f"no videos to score: nothing matches {escape_text(word)}")
-    if path.suffix.lower() in ARCHIVES and path.is_file():
+    if path.suffix.lower() in ARCHIVE_EXTENSIONS and path.is_file():
         raise ConfigError(f"{escape_text(word)} is an archive: unpack it, and name the folder")
-    others = [entry for entry in entries_of(path) if not entry.is_dir() and entry.suffix.lower() not in ENDINGS]
-    if not others and path.suffix.lower() not in VIDEOS | MOVING:
-        refuse_nothing(word)
-    return Found(word, _unpack_arrays([word]))
+    others = [
+        entry
+        for entry in list_visible_entries(path)
+        if not entry.is_dir() and entry.suffix.lower() not in TABLE_EXTENSIONS
+    ]
+    if not others and path.suffix.lower() not in VIDEO_EXTENSIONS | ANIMATED_IMAGE_EXTENSIONS:
+        check_video_path(word)
+    return DiscoveredVideos(word, _unpack_arrays([word]))
 
 
 def _unpack_arrays(videos: Iterable[str]) -> list[str]:
@@ -99,7 +103,7 @@ def _unpack_arrays(videos: Iterable[str]) -> list[str]:
     return unpacked
 
 
-def refuse_nothing(path: str) -> None:
+def check_video_path(path: str) -> None:
     """Raises ConfigError if a path leads to no file and to no folder of pictures."""
     if not os.path.lexists(stored_file(Path(path))):
         raise ConfigError(f"no such file or folder: {escape_text(path)}; check the path")
@@ -107,7 +111,7 @@ def refuse_nothing(path: str) -> None:
         raise ConfigError(f"{escape_text(path)} holds no videos; check the path")
 
 
-def entries_of(folder: Path) -> list[Path]:
+def list_visible_entries(folder: Path) -> list[Path]:
     """Returns what lies in a folder and is not hidden, sorted; nothing for a path that is no folder."""
     is_folder = os.path.isdir(folder)  # noqa: PTH112 - Path.is_dir raises where a name is too long for the disk
     return sorted(entry for entry in folder.iterdir() if is_visible(entry.name)) if is_folder else []
@@ -115,9 +119,11 @@ def entries_of(folder: Path) -> list[Path]:
 
 def _videos_in(folder: Path) -> Sequence[str]:
     """Returns the videos of a folder, else those of its folders; nothing if it holds the frames of one video."""
-    entries = entries_of(folder)
+    entries = list_visible_entries(folder)
     files = [entry for entry in entries if not entry.is_dir()]
-    videos = [file for file in files if file.suffix.lower() in VIDEOS or (file.is_symlink() and not file.exists())]
+    videos = [
+        file for file in files if file.suffix.lower() in VIDEO_EXTENSIONS or (file.is_symlink() and not file.exists())
+    ]
     covered = {video.stem for video in videos}
     pictures = [file for file in files if file.suffix.lower() in IMAGE_EXTENSIONS and file.stem not in covered]
     if videos and pictures:
@@ -126,7 +132,7 @@ def _videos_in(folder: Path) -> Sequence[str]:
             f"{escape_text(str(folder))} holds videos ({len(videos)}) and pictures ({len(pictures)}): name the videos, "
             f"{escape_text(endings)}; or, if the pictures are the frames of one video, name the folder in a --manifest"
         )
-    if pictures and not (pictures[0].suffix.lower() in MOVING and _moves(pictures[0])):
+    if pictures and not (pictures[0].suffix.lower() in ANIMATED_IMAGE_EXTENSIONS and _moves(pictures[0])):
         return []
     found = [*map(str, videos or pictures or filter(_holds_pictures, entries))]
     found = found or [video for entry in entries for video in _videos_in(entry)]
@@ -143,12 +149,16 @@ def _moves(picture: Path) -> bool:
 
 
 def _holds_pictures(folder: Path) -> bool:
-    return any(entry.suffix.lower() in IMAGE_EXTENSIONS for entry in entries_of(folder))
+    return any(entry.suffix.lower() in IMAGE_EXTENSIONS for entry in list_visible_entries(folder))
 
 
 def _table_in(folder: Path, names: Collection[str]) -> Path | None:
     """Returns the table in a folder that has one of these names; None for none."""
-    found = [file for file in entries_of(folder) if file.stem.lower() in names and file.suffix.lower() in ENDINGS]
+    found = [
+        file
+        for file in list_visible_entries(folder)
+        if file.stem.lower() in names and file.suffix.lower() in TABLE_EXTENSIONS
+    ]
     if len(found) > 1:
         both = " and ".join(escape_text(str(file)) for file in found)
         raise ConfigError(f"{both} both describe the videos beside them: keep one, or name it on the command line")
@@ -178,7 +188,7 @@ def _matches(word: str) -> Sequence[str]:
     return natural_order([path for path in found if all(map(is_visible, Path(path).relative_to(root).parts))]).names
 
 
-def with_matched_folders(words: Iterable[str]) -> list[str]:
+def expand_folder_globs(words: Iterable[str]) -> list[str]:
     """Returns the words of a command, with the folders of videos that a pattern matches in its place.
 
     So each is a row, as it is where the shell expands the pattern: quotes and Python change nothing.
@@ -193,7 +203,7 @@ def with_matched_folders(words: Iterable[str]) -> list[str]:
 # -- folders of models -------------------------------------------------------------------------------------------------
 
 
-def row_folders(word: str, videos: Sequence[str]) -> list[Path]:
+def find_model_folders(word: str, videos: Sequence[str]) -> list[Path]:
     """Returns the folder after which the row of each video of a word is called.
 
     That is the folder that it names, or the part of a pattern before its wildcards; where these stand for folders of
@@ -218,7 +228,7 @@ def _depth_of_models(word: str) -> int:
     return 0
 
 
-def ask_for_models(word: str, videos: Sequence[str], prompts: Sequence[str]) -> None:
+def check_subfolders(word: str, videos: Sequence[str], prompts: Sequence[str]) -> None:
     """Says how to make a row of each folder below a word, unless they are called after prompts: they may be models.
 
     One folder alone is no question: `ours/videos`, or `ours/ours` as archives are unpacked.
@@ -229,7 +239,7 @@ def ask_for_models(word: str, videos: Sequence[str], prompts: Sequence[str]) -> 
     parents = {stored_file(Path(video)).parent for video in videos}
     root = Path(os.path.commonpath([*parents]))
     folders = {parent.relative_to(root).parts[0] for parent in parents - {root}}
-    of_prompts = called_after_prompts(folders, prompts) == folders
+    of_prompts = select_prompt_folders(folders, prompts) == folders
     each = escape_text(f"{shlex.quote(f'{root}/') if root.parts else ''}*")
     if folders and not _is_pattern(word) and not (prompts and of_prompts):
         first = Path(videos[0]).relative_to(word)

@@ -1,6 +1,6 @@
 """Recognises the prompt lists of published benchmarks, which are not ours to ship.
 
-`known_lists.json` has the `prompts_fingerprint` of each list and, where its texts could be read, a mark of every
+`load_known_lists.json` has the `prompts_fingerprint` of each list and, where its texts could be read, a mark of every
 prompt: the first digits of its own fingerprint. Marks show the first prompts of a list, and prompts in another order.
 
 Example:
@@ -19,10 +19,10 @@ from importlib import resources
 
 from bench.config.prompt import PAPER_LABEL, PAPER_SHA256, prompts_fingerprint
 
-DIGITS = 6
+SHORT_HASH_DIGITS = 6
 """Digits of a mark."""
 
-FEWEST = 4
+MIN_PREFIX_PROMPTS = 4
 """Marks that show the beginning of a list; fewer prompts may have them by chance."""
 
 
@@ -40,19 +40,19 @@ class KnownList:
     name: str
     sha256: str
     first: Mapping[str, str]
-    marks: tuple[str, ...]
+    short_hashes: tuple[str, ...]
 
     def is_whole(self, sha256: str, found: Sequence[str]) -> bool:
         """Returns whether prompts with this fingerprint and these marks are all of the list."""
-        return sha256 == self.sha256 or (self.marks != () and {*found} == {*self.marks})
+        return sha256 == self.sha256 or (self.short_hashes != () and {*found} == {*self.short_hashes})
 
     def begins_with(self, sha256: str, found: Sequence[str]) -> bool:
         """Returns whether prompts with this fingerprint and these marks are the first ones of the list."""
-        by_mark = len(found) >= FEWEST and {*found} == {*self.marks[: len(found)]}
+        by_mark = len(found) >= MIN_PREFIX_PROMPTS and {*found} == {*self.short_hashes[: len(found)]}
         return by_mark or sha256 in self.first.values()
 
 
-def known_label(videos: Iterable[Sequence[str]]) -> str:
+def identify_known_list(videos: Iterable[Sequence[str]]) -> str:
     """Returns the name of the published list that these prompts are, such as "first 16 of VBench"; empty for none.
 
     Args:
@@ -60,29 +60,34 @@ def known_label(videos: Iterable[Sequence[str]]) -> str:
     """
     videos = [*videos]
     texts = [text for video in videos for text in video]
-    found = prompts_fingerprint(texts), marks(texts)
-    whole = (known.name for known in known_lists() if known.is_whole(*found))
-    begun = (f"first {len(videos)} of {known.name}" for known in known_lists() if known.begins_with(*found))
+    found = prompts_fingerprint(texts), compute_short_hashes(texts)
+    whole = (known.name for known in load_known_lists() if known.is_whole(*found))
+    begun = (f"first {len(videos)} of {known.name}" for known in load_known_lists() if known.begins_with(*found))
     return next(whole, "") or next(begun, "")
 
 
-def list_fingerprint(texts: Sequence[str]) -> str:
+def fingerprint_prompt_list(texts: Sequence[str]) -> str:
     """Returns the `prompts_fingerprint` of prompts; those of a known list have its own in any order, repeats or not."""
-    sha256, found = prompts_fingerprint(texts), marks(texts)
-    return next((known.sha256 for known in known_lists() if known.is_whole(sha256, found)), sha256)
+    sha256, found = prompts_fingerprint(texts), compute_short_hashes(texts)
+    return next((known.sha256 for known in load_known_lists() if known.is_whole(sha256, found)), sha256)
 
 
-def marks(texts: Iterable[str]) -> tuple[str, ...]:
+def compute_short_hashes(texts: Iterable[str]) -> tuple[str, ...]:
     """Returns the first digits of each prompt's fingerprint, each once."""
-    return tuple(dict.fromkeys(prompts_fingerprint([text])[:DIGITS] for text in texts))
+    return tuple(dict.fromkeys(prompts_fingerprint([text])[:SHORT_HASH_DIGITS] for text in texts))
 
 
 @functools.cache
-def known_lists() -> tuple[KnownList, ...]:
-    """Returns the list behind the published Table 1, and those of `known_lists.json`."""
+def load_known_lists() -> tuple[KnownList, ...]:
+    """Returns the list behind the published Table 1, and those of `load_known_lists.json`."""
     file = resources.files("bench.inputs").joinpath("known_lists.json")
     others = (
-        KnownList(known["name"], known["sha256"], known.get("first", {}), tuple(textwrap.wrap(known["marks"], DIGITS)))
+        KnownList(
+            known["name"],
+            known["sha256"],
+            known.get("first", {}),
+            tuple(textwrap.wrap(known["marks"], SHORT_HASH_DIGITS)),
+        )
         for known in json.loads(file.read_text(encoding="utf-8"))
     )
     return (KnownList(PAPER_LABEL, PAPER_SHA256, {}, ()), *others)

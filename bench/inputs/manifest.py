@@ -21,21 +21,23 @@ from urllib.parse import unquote
 
 from bench._system.console import escape_text, log_message
 from bench.errors import ConfigError
-from bench.inputs.columns import NAMES, SOURCES, Columns, plain
-from bench.inputs.file_formats import BLANKS
-from bench.inputs.file_names import letters, runs_of
-from bench.inputs.folders import VIDEOS
-from bench.inputs.prompt_schedules import CHUNKS, TimedText, frame_rate, texts_of, whole_number
-from bench.inputs.table_reader import Row, UnknownColumnsError, read_table
-from bench.inputs.text_prompts import is_file
+from bench.inputs.file_names import extract_alphanumerics, tokenize_name
+from bench.inputs.folders import VIDEO_EXTENSIONS
+from bench.inputs.prompt_schedules import CHUNK_COLUMNS, TimedText, normalize_integer, parse_frame_rate, parse_schedule
+from bench.inputs.tables.columns import COLUMN_ALIASES, INPUT_COLUMN_WORDS, TableSchema, normalize_column_name
+from bench.inputs.tables.file_formats import PADDING_CHARS
+from bench.inputs.tables.reader import Row, UnknownColumnsError, read_table
+from bench.inputs.tables.text_prompts import is_file_name
 from metrics.decoding.sources import absolute_path
 
-COLUMNS = ("path", "prompt", "method", "seed")
+CORE_COLUMNS = ("path", "prompt", "method", "seed")
 """The columns of a manifest that every release reads by these names; all others are carried along."""
 
-MANIFEST = Columns("manifest", (*COLUMNS, "prompts", "score_prompt", "fps", "style", *CHUNKS), ("path",))
+MANIFEST_SCHEMA = TableSchema(
+    "manifest", (*CORE_COLUMNS, "prompts", "score_prompt", "fps", "style", *CHUNK_COLUMNS), ("path",)
+)
 
-SIDE_BY_SIDE = replace(MANIFEST, needed=("prompt", "method"))
+SIDE_BY_SIDE = replace(MANIFEST_SCHEMA, needed=("prompt", "method"))
 """Those of a sheet with a column of videos for each model, seed or prompt."""
 
 _SAMPLE = re.compile(r"(?:(.*?)[\W_]*(?:seed|sample)[\W_]*)?(\d+)", re.IGNORECASE)
@@ -86,7 +88,7 @@ class VideoEntry:
     in_list_order: bool = field(default=False, compare=False)
 
     @property
-    def row_folder(self) -> Path:
+    def model_folder(self) -> Path:
         """The folder after which its row is called."""
         return self.folder or absolute_path(self.path).parent
 
@@ -108,7 +110,7 @@ def read_manifest(path: Path) -> list[VideoEntry]:
 def _rows(path: Path) -> Sequence[Row]:
     """Returns the rows of a manifest, one a video; where it has columns of videos, one for each of their cells."""
     try:
-        return read_table(path, MANIFEST).rows
+        return read_table(path, MANIFEST_SCHEMA).rows
     except UnknownColumnsError:
         with suppress(UnknownColumnsError):
             if rows := _one_video_a_row(read_table(path, SIDE_BY_SIDE).rows, path.parent):
@@ -120,24 +122,28 @@ def _video(row: Row) -> VideoEntry:
     """Returns the video of a row, its path as it is written."""
     values = {}
     for name, value in row.known.items():
-        if name not in ("prompt", "prompts", *CHUNKS):
+        if name not in ("prompt", "prompts", *CHUNK_COLUMNS):
             if isinstance(value, bool) or not isinstance(value, str | int | float):
                 raise ConfigError(f"{row.where}: `{name}` must be a text, not {value!r}")
-            values[name] = str(value) if name == "path" else str(value).strip(BLANKS)
-    if not values.get("path", "").strip(BLANKS):
+            values[name] = str(value) if name == "path" else str(value).strip(PADDING_CHARS)
+    if not values.get("path", "").strip(PADDING_CHARS):
         raise ConfigError(f"{row.where}: no `path`")
     if "\0" in values["path"]:
         raise ConfigError(f"{row.where}: `path` holds a zero byte, which no file name does")
-    texts = texts_of(row.known, row.where)
-    further = {name: value for name, value in row.columns.items() if value is not None and plain(name) not in COLUMNS}
+    texts = parse_schedule(row.known, row.where)
+    further = {
+        name: value
+        for name, value in row.columns.items()
+        if value is not None and normalize_column_name(name) not in CORE_COLUMNS
+    }
     return VideoEntry(
         values["path"],
-        texts[0].text.strip(BLANKS) if texts else "",
+        texts[0].text.strip(PADDING_CHARS) if texts else "",
         values.get("method", ""),
-        whole_number(values.get("seed", "")),
+        normalize_integer(values.get("seed", "")),
         tuple((name, _cell(value)) for name, value in further.items()),
         values.get("score_prompt", ""),
-        frame_rate(values.get("fps", ""), f"{row.where}: `fps`"),
+        parse_frame_rate(values.get("fps", ""), f"{row.where}: `fps`"),
         texts if len(texts) > 1 else (),
         values.get("style", ""),
     )
@@ -161,7 +167,7 @@ def _found(videos: Sequence[VideoEntry], folder: Path, name: str) -> list[str]:
     Raises:
         ConfigError: a link has no such file, or two paths have the same.
     """
-    stated, paths = [video.path.strip(BLANKS) for video in videos], []
+    stated, paths = [video.path.strip(PADDING_CHARS) for video in videos], []
     are_bare = not any(re.search(r"[\\/]", own) or _beside(folder, own) for own in stated)
     if are_bare and not any(video.method for video in videos):
         below = [entry for entry in folder.iterdir() if entry.is_dir() and _beside(entry, stated[0])]
@@ -191,7 +197,7 @@ def _beside(folder: Path, path: str) -> str:
     """Returns the file in a folder that ends as a path or link does, the longest such end first; empty for none."""
     link = _LINK.match(path)
     parts = [part for part in re.split(r"[\\/]+", unquote(link[1] if link else path.strip("\"'"))) if part]
-    ends = [""] if path.lower().endswith(tuple(VIDEOS)) else ["", *sorted(VIDEOS)]
+    ends = [""] if path.lower().endswith(tuple(VIDEO_EXTENSIONS)) else ["", *sorted(VIDEO_EXTENSIONS)]
     ways = (str(folder.joinpath(*parts[start:])) + end for start in range(len(parts)) for end in ends)
     return next(filter(_exists, ways), "")
 
@@ -211,21 +217,23 @@ def _one_video_a_row(rows: Sequence[Row], folder: Path) -> list[Row]:
     """
     columns = dict.fromkeys(title for row in rows for title in row.columns)
     files = [title for title in columns if any(_is_video(row.columns.get(title)) for row in rows)]
-    titles = [title for title in files if not {*runs_of(title)} & SOURCES]
-    inputs = any(is_file(row.columns.get(title)) for row in rows for title in columns if title not in titles)
-    is_plain = len(titles) == 1 and bool({*runs_of(titles[0])} & {*NAMES["path"]["words"], *NAMES["path"]["beside"]})
+    titles = [title for title in files if not {*tokenize_name(title)} & INPUT_COLUMN_WORDS]
+    inputs = any(is_file_name(row.columns.get(title)) for row in rows for title in columns if title not in titles)
+    is_plain = len(titles) == 1 and bool(
+        {*tokenize_name(titles[0])} & {*COLUMN_ALIASES["path"]["words"], *COLUMN_ALIASES["path"]["beside"]}
+    )
     if len(titles) == 1 and not (is_plain or inputs):  # a word for "file" that we do not know
         return []
     known = {column for row in rows for column in row.known}
     heads = {title: {} if is_plain else _said_by(title, titles, known) for title in titles}
     if not all(is_plain or (head and not head.keys() & known) for head in heads.values()):
         return []
-    own = {letters(entry.name): entry.name for entry in folder.iterdir() if entry.is_dir()}
+    own = {extract_alphanumerics(entry.name): entry.name for entry in folder.iterdir() if entry.is_dir()}
     found = []
     for title in titles:
         for row in (row for row in rows if _is_video(row.columns.get(title))):
             video = str(row.columns[title])
-            inside = str(Path(own.get(letters(title), ""), video))
+            inside = str(Path(own.get(extract_alphanumerics(title), ""), video))
             path = inside if _exists(str(folder / inside)) else video
             others = {name: cell for name, cell in row.columns.items() if name not in titles}
             found.append(Row(row.where, {**row.known, **heads[title], **_model_of(row, title), "path": path}, others))
@@ -234,9 +242,9 @@ def _one_video_a_row(rows: Sequence[Row], folder: Path) -> list[Row]:
 
 def _model_of(row: Row, title: str) -> dict[str, str]:
     """Returns the method that a column such as `left_model` or `Model A` gives the video in `left` or `Video A`."""
-    side, models = {*runs_of(title)} - {*NAMES["path"]["words"]}, {*NAMES["method"]["words"]}
+    side, models = {*tokenize_name(title)} - {*COLUMN_ALIASES["path"]["words"]}, {*COLUMN_ALIASES["method"]["words"]}
     for name, cell in row.columns.items():
-        if models & {*runs_of(name)} and {*runs_of(name)} - models == side:
+        if models & {*tokenize_name(name)} and {*tokenize_name(name)} - models == side:
             return {"method": str(cell)}
     return {}
 
@@ -251,4 +259,4 @@ def _said_by(title: str, titles: Collection[str], known: Collection[str]) -> dic
 def _is_video(cell: object) -> bool:
     """Returns whether a cell is the name of a video file or a link."""
     text = cell.strip().lower() if isinstance(cell, str) else ""
-    return text.startswith(("http://", "https://")) or text.endswith(tuple(VIDEOS))
+    return text.startswith(("http://", "https://")) or text.endswith(tuple(VIDEO_EXTENSIONS))

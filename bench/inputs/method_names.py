@@ -18,12 +18,12 @@ from types import MappingProxyType
 
 from bench._system.console import normalize_nfc, to_one_line
 from bench.errors import ConfigError
-from bench.inputs.file_names import called_after_prompts, held_texts, says_prompt
+from bench.inputs.file_names import find_prompts_in_names, is_prompt_name, select_prompt_folders
 from bench.inputs.manifest import VideoEntry
-from bench.inputs.pairing import Videos
+from bench.inputs.pairing import VideoNames
 from metrics.decoding.sources import absolute_path
 
-LONGEST = 64
+MAX_NAME_LENGTH = 64
 """Letters that the name of a row may have; it names a folder."""
 
 UNNAMED = "videos"
@@ -33,7 +33,7 @@ _JOB = re.compile(r"(?=.*\d)[0-9a-f]{8}[0-9a-f-]{3,}")
 """A UUID, or a long number."""
 
 
-def row_titles(
+def choose_model_titles(
     videos: Sequence[VideoEntry], method: str = "", taken: Mapping[str, Collection[Path]] = MappingProxyType({})
 ) -> list[str]:
     """Returns the title of every video's row: from the manifest, the command's `method`, or its folder.
@@ -53,7 +53,7 @@ def row_titles(
 
 def _folder_titles(videos: Sequence[VideoEntry], taken: Mapping[str, Collection[Path]]) -> list[str]:
     """Returns the title of each video's row after its folder; no row of another folder is replaced."""
-    folders = _above_prompts([video.row_folder for video in videos], videos)
+    folders = _above_prompts([video.model_folder for video in videos], videos)
     files: dict[Path, set[Path]] = defaultdict(set)
     for video, folder in zip(videos, folders, strict=True):
         files[folder].add(absolute_path(video.path))
@@ -63,7 +63,7 @@ def _folder_titles(videos: Sequence[VideoEntry], taken: Mapping[str, Collection[
         parts = _parts(folder)
         longer = ["/".join(parts[start:]) for start in reversed(range(len(parts)))]
         forms = [form for form in (title, *longer) if form not in others]
-        places = {form: taken.get(form) or taken.get(row_name(form), ()) for form in forms}
+        places = {form: taken.get(form) or taken.get(make_method_name(form), ()) for form in forms}
         # A row has videos of a folder, or these files, which a manifest may name from elsewhere.
         own = [form for form in forms if any(folder in at.parents or at in files[folder] for at in places[form])]
         titles[folder] = next(iter((*own, *(form for form in forms if not places[form]))), title)
@@ -78,7 +78,7 @@ def _above_prompts(folders: list[Path], videos: Sequence[VideoEntry]) -> list[Pa
     # A mere number is a model's if its folder has several prompts.
     models = {folder.name for folder, own in prompts_in.items() if len(own) > 1 and folder.name.isdigit()}
     names = {name for folder in prompts_in for name in folder.parts} - models
-    of_prompts = called_after_prompts(names, sorted({video.prompt for video in videos} - {""}))
+    of_prompts = select_prompt_folders(names, sorted({video.prompt for video in videos} - {""}))
     if sum(folder.name in of_prompts for folder in prompts_in) < 2:
         return folders
     return [_first_above(folder, of_prompts) for folder in folders]
@@ -103,7 +103,7 @@ def _told_apart(folders: Sequence[Path]) -> dict[Path, str]:
     return titles
 
 
-def row_names(titles: Sequence[str], known: Mapping[str, str]) -> dict[str, str]:
+def assign_method_names(titles: Sequence[str], known: Mapping[str, str]) -> dict[str, str]:
     """Returns the name of the row of each title: different titles never share one.
 
     `known` has the titles of the rows that the folder has, by name; each keeps its name, by which it may be called too.
@@ -112,7 +112,7 @@ def row_names(titles: Sequence[str], known: Mapping[str, str]) -> dict[str, str]
     of_title = {title: name for name, title in known.items()}
     for title in dict.fromkeys(titles):
         found = of_title.get(title) or next((n for n in (title, _plain(title)) if _is_row(n, title, known)), "")
-        name = found or row_name(title)
+        name = found or make_method_name(title)
         taken = name in names.values() or (not found and name in known and not _is_row(name, title, known))
         names[title] = _hashed(name, title) if taken else name
     return names
@@ -123,26 +123,26 @@ def _is_row(name: str, title: str, known: Mapping[str, str]) -> bool:
     return name in known and (name == title or _plain(known[name]) != name)
 
 
-def row_name(title: str) -> str:
+def make_method_name(title: str) -> str:
     """Returns the name of a row on the command line and on disk: lower case letters, digits, underscores.
 
     Where letters are lost, of other scripts or behind the 64th, a hash of the title tells it from others.
     """
     title = normalize_nfc(title)
     whole = re.sub(r"[^a-z0-9]+", "_", title.lower()).strip("_")
-    lost = len(whole) > LONGEST or any(char.isalnum() and not char.isascii() for char in title)
+    lost = len(whole) > MAX_NAME_LENGTH or any(char.isalnum() and not char.isascii() for char in title)
     return _hashed(whole, title) if lost and whole else _plain(title)
 
 
 def _plain(title: str) -> str:
     """Returns the name of a title without a hash, as rows of earlier releases have it."""
-    name = re.sub(r"[^a-z0-9]+", "_", title.lower()).strip("_")[:LONGEST]
+    name = re.sub(r"[^a-z0-9]+", "_", title.lower()).strip("_")[:MAX_NAME_LENGTH]
     return name or f"given_{_digest(title)}"
 
 
 def _hashed(name: str, title: str) -> str:
     digest = _digest(title)
-    return f"{name[: LONGEST - len(digest) - 1]}_{digest}"
+    return f"{name[: MAX_NAME_LENGTH - len(digest) - 1]}_{digest}"
 
 
 def _digest(title: str) -> str:
@@ -152,23 +152,23 @@ def _digest(title: str) -> str:
 # -- folders of models -------------------------------------------------------------------------------------------------
 
 
-def by_model(videos: Sequence[VideoEntry], prompts: Sequence[str]) -> list[tuple[Videos, list[int]]]:
+def group_by_model(videos: Sequence[VideoEntry], prompts: Sequence[str]) -> list[tuple[VideoNames, list[int]]]:
     """Returns the videos of each model, and their places among those of the command.
 
     A folder that is called after a prompt, its number, or a job is no model's: its name is a part of those of its
     videos.
     """
-    rows = {video.row_folder for video in videos}
+    rows = {video.model_folder for video in videos}
     names = {name for folder in rows for name in folder.parts}
-    of_prompts = called_after_prompts(names, prompts) | {name for name in names if _JOB.fullmatch(name)}
+    of_prompts = select_prompt_folders(names, prompts) | {name for name in names if _JOB.fullmatch(name)}
     if len(rows) == 1:  # one folder such as `p1` or `2024` has all videos, and not those of a prompt
-        of_prompts = {name for name in names if says_prompt(name, prompts)}
+        of_prompts = {name for name in names if is_prompt_name(name, prompts)}
     places: dict[Path, list[int]] = {}
     for i, video in enumerate(videos):
-        places.setdefault(_first_above(video.row_folder, of_prompts), []).append(i)
+        places.setdefault(_first_above(video.model_folder, of_prompts), []).append(i)
     paths = {folder: [absolute_path(videos[i].path) for i in own] for folder, own in places.items()}
     return [
-        (Videos(folder.name, _names(own, folder, prompts), tuple(map(str, own))), places[folder])
+        (VideoNames(folder.name, _names(own, folder, prompts), tuple(map(str, own))), places[folder])
         for folder, own in paths.items()
     ]
 
@@ -182,7 +182,7 @@ def _names(paths: Sequence[Path], folder: Path, prompts: Sequence[str]) -> tuple
     """Returns paths below a folder without their endings, and without a last part that all share: `3/video`."""
     parts = [[*path.relative_to(folder).parts[:-1], path.name if path.is_dir() else path.stem] for path in paths]
     while len(parts) > 1 and all(len(own) > 1 for own in parts) and len({own[-1] for own in parts}) == 1:
-        if held_texts([parts[0][-1]], prompts)[0]:
+        if find_prompts_in_names([parts[0][-1]], prompts)[0]:
             break
         parts = [own[:-1] for own in parts]
     return tuple("/".join(own) for own in parts)

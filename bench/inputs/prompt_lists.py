@@ -23,23 +23,30 @@ from typing import TypeVar
 from bench._system.console import escape_text, log_message
 from bench.config.prompt import DIMENSION_PREFIX, Prompt, PromptSet, normalize_prompt
 from bench.errors import ConfigError
-from bench.inputs.columns import Columns
-from bench.inputs.file_formats import content_of, decoded
-from bench.inputs.known_lists import known_label
+from bench.inputs.known_lists import identify_known_list
 from bench.inputs.manifest import VideoEntry
-from bench.inputs.prompt_schedules import CHUNKS, TimedText, text_changes, texts_of, unsaid_moments, whole_number
-from bench.inputs.table_reader import ENDINGS, LONGEST_TEXT, Row, read_table, row_of
+from bench.inputs.prompt_schedules import (
+    CHUNK_COLUMNS,
+    TimedText,
+    compute_text_changes,
+    describe_default_interval,
+    normalize_integer,
+    parse_schedule,
+)
+from bench.inputs.tables.columns import TableSchema
+from bench.inputs.tables.file_formats import decode_text, read_file_bytes
+from bench.inputs.tables.reader import MAX_TEXT_LENGTH, TABLE_EXTENSIONS, Row, build_row, read_table
 from bench.store.files import is_visible
 from metrics.decoding.natural_order import natural_order
 
-OWN = "own prompts"
+INLINE_PROMPTS_LABEL = "own prompts"
 """Label of prompts that a caller gives as texts."""
 
-PROMPTS = Columns(
+PROMPT_LIST_SCHEMA = TableSchema(
     "prompt list",
     (
         *("prompt", "score_prompt", "style", "auxiliary_info", "dimension", "id", "tags"),
-        *("prompts", "prompt_index", "at", *CHUNKS),
+        *("prompts", "prompt_index", "at", *CHUNK_COLUMNS),
     ),
     ("prompt", "prompts"),
 )
@@ -95,7 +102,7 @@ class ListedPrompt:
 Scored = TypeVar("Scored", ListedPrompt, VideoEntry)
 
 
-def packaged() -> tuple[str, ...]:
+def list_packaged_sets() -> tuple[str, ...]:
     """Returns the names of the packaged prompt sets, sorted."""
     files = (entry.name for entry in resources.files("prompts").iterdir())
     return tuple(sorted(name.removesuffix(".jsonl") for name in files if name.endswith(".jsonl")))
@@ -126,7 +133,7 @@ def load_prompts(
     entries = [entry for entry in found if once[entry.compared] is entry]
     if repeats := len(found) - len(entries):
         log_message(f"note: {label} repeats {repeats} of its prompts: each is made once, and --seeds makes more of it")
-    if not switch_every and (guessed := unsaid_moments(entry.texts for entry in entries)):
+    if not switch_every and (guessed := describe_default_interval(entry.texts for entry in entries)):
         log_message(f"note: {label}: {guessed}")
     prompts: dict[str, Prompt] = {}
     for number, entry in enumerate(entries, start=1):
@@ -137,7 +144,7 @@ def load_prompts(
                 "`prompt_index` that they are texts of one video"
             )
         name = f"{name}-{number}" if name in prompts else name
-        changes = text_changes(entry.texts, fps, switch_every, entry.where, num_frames)
+        changes = compute_text_changes(entry.texts, fps, switch_every, entry.where, num_frames)
         prompts[name] = Prompt(name, entry.text, entry.tags, changes, entry.score_prompt, entry.style)
     return PromptSet(label, tuple(prompts.values()))
 
@@ -146,7 +153,7 @@ def read_prompts(source: str | Sequence[str], score_prompt: str | Sequence[str] 
     """Returns the entries of a packaged set, of a user's file, or of a list of texts, repeats included.
 
     Args:
-        source: a name from `packaged()`, the path of a table that `bench.inputs.table_reader` reads or of a folder with
+        source: a name from `list_packaged_sets()`, the path of a table that `bench.inputs.tables.reader` reads or of a folder with
             a text
             for each video, one text of several words, or a list of texts.
         score_prompt: a second such list: its n-th text scores the videos of the n-th prompt. Empty for none.
@@ -154,11 +161,11 @@ def read_prompts(source: str | Sequence[str], score_prompt: str | Sequence[str] 
     Raises:
         ConfigError: an unknown name, a file that cannot be read, no prompts, or lists of different lengths.
     """
-    entries = _entries(_rows(source), source if isinstance(source, str) else OWN)
-    return tuple(scored_by(score_prompt, entries, "prompts"))
+    entries = _entries(_rows(source), source if isinstance(source, str) else INLINE_PROMPTS_LABEL)
+    return tuple(attach_score_prompts(score_prompt, entries, "prompts"))
 
 
-def scored_by(source: str | Sequence[str], scored: Sequence[Scored], kind: str) -> list[Scored]:
+def attach_score_prompts(source: str | Sequence[str], scored: Sequence[Scored], kind: str) -> list[Scored]:
     """Returns prompts or videos, as `kind` says, with the texts of a second list; as they are without one.
 
     Raises:
@@ -180,40 +187,42 @@ def scored_by(source: str | Sequence[str], scored: Sequence[Scored], kind: str) 
 def _label(source: str | Sequence[str], entries: Sequence[ListedPrompt]) -> str:
     """Returns what tables call a list: its packaged name, that of a published list, or the name of the file."""
     if not isinstance(source, str) or _is_text(source):
-        return OWN
-    if source in packaged():
+        return INLINE_PROMPTS_LABEL
+    if source in list_packaged_sets():
         return source
-    return known_label([text.text for text in entry.texts] for entry in entries) or Path(source).name
+    return identify_known_list([text.text for text in entry.texts] for entry in entries) or Path(source).name
 
 
 def _rows(source: str | Sequence[str]) -> Sequence[Row]:
     if not isinstance(source, str):
-        return [row_of(f"prompt {n}", {"prompt": text}, {"prompt": "prompt"}) for n, text in enumerate(source, start=1)]
-    if source in packaged():
+        return [
+            build_row(f"prompt {n}", {"prompt": text}, {"prompt": "prompt"}) for n, text in enumerate(source, start=1)
+        ]
+    if source in list_packaged_sets():
         with resources.as_file(resources.files("prompts").joinpath(f"{source}.jsonl")) as file:
-            return read_table(file, PROMPTS).rows
+            return read_table(file, PROMPT_LIST_SCHEMA).rows
     path = Path(source)
     if path.is_dir() and (texts := [file for file in path.glob("*.txt") if is_visible(file.name)]):
         files = map(Path, natural_order([str(file) for file in texts]).names)
         return [
-            Row(str(file), {"prompt": read_text(file), "id": file.stem}, {"id": file.stem, "video": file.name})
+            Row(str(file), {"prompt": read_caption(file), "id": file.stem}, {"id": file.stem, "video": file.name})
             for file in files
         ]
-    if path.suffix.lower() in ENDINGS:
-        return _with_videos(read_table(path, PROMPTS).rows, path.with_name(VIDEOS))
+    if path.suffix.lower() in TABLE_EXTENSIONS:
+        return _with_videos(read_table(path, PROMPT_LIST_SCHEMA).rows, path.with_name(VIDEOS))
     if _is_text(source):
         log_message(f"note: one prompt for all: {escape_text(source)}")
         return _rows([source])
     if path.is_file():
         raise ConfigError(f"unknown prompts {source!r}: save the file as .txt with one prompt a line, or as .csv")
     raise ConfigError(
-        f"unknown prompts {source!r}: give one of {', '.join(packaged())}, a file ({', '.join(ENDINGS)}), or one text "
+        f"unknown prompts {source!r}: give one of {', '.join(list_packaged_sets())}, a file ({', '.join(TABLE_EXTENSIONS)}), or one text "
         "of several words"
     )
 
 
 def _with_videos(rows: Sequence[Row], file: Path) -> Sequence[Row]:
-    names = decoded(content_of(file, VIDEOS), VIDEOS)[0].split("\n") if file.is_file() else []
+    names = decode_text(read_file_bytes(file, VIDEOS), VIDEOS)[0].split("\n") if file.is_file() else []
     names = [name.strip() for name in names if name.strip()]
     if len(names) != len(rows):
         return rows
@@ -255,7 +264,7 @@ def _joined(rows: Sequence[Row]) -> list[Row]:
         video = row.known.get("group", row.known.get("id"))
         if video is None:
             raise ConfigError(f"{row.where}: no `id`, which says of which video this text is")
-        index = whole_number(str(row.known.get("prompt_index", "0")))
+        index = normalize_integer(str(row.known.get("prompt_index", "0")))
         if not (index.isascii() and index.isdigit()):
             raise ConfigError(f"{row.where}: `prompt_index` counts the texts of a video: give a whole number")
         parts = videos.setdefault(normalize_prompt(str(video)), [])
@@ -272,7 +281,7 @@ def _joined(rows: Sequence[Row]) -> list[Row]:
 
 
 def _entry(row: Row) -> ListedPrompt:
-    texts = texts_of(row.known, row.where)
+    texts = parse_schedule(row.known, row.where)
     if not texts:
         raise ConfigError(f"{row.where}: no `prompt`: give a sentence")
     texts = tuple(replace(text, text=text.text.strip()) for text in texts)
@@ -316,13 +325,13 @@ def _short(name: str) -> str:
 # -- texts beside videos -----------------------------------------------------------------------------------------------
 
 
-def caption_of(video: Path) -> Path | None:
+def find_caption_file(video: Path) -> Path | None:
     """Returns where the text of a video stands: `a.txt`, `a.mp4.txt`, `a.caption` or `a.json`; None for none."""
     ways = (video.with_suffix(ending) for ending in (".txt", f"{video.suffix}.txt", ".caption", *SETTINGS))
     return next((way for way in ways if way.is_file()), None)
 
 
-def read_text(file: Path) -> str:
+def read_caption(file: Path) -> str:
     """Returns the prompt in a file that holds no other; empty for settings or other data without a clear prompt.
 
     Raises:
@@ -330,12 +339,12 @@ def read_text(file: Path) -> str:
     """
     if file.suffix.lower() in SETTINGS:
         with suppress(ConfigError):  # programs keep anything in such files
-            rows = read_table(file, PROMPTS, quiet=True).rows
+            rows = read_table(file, PROMPT_LIST_SCHEMA, quiet=True).rows
             prompt = rows[0].known.get("prompt") if len(rows) == 1 else None
             return " ".join(prompt.split()) if isinstance(prompt, str) else ""
         return ""
     name = f"text of a video {escape_text(str(file))}"
-    text, _ = decoded(content_of(file, name), name)
-    if len(text) > LONGEST_TEXT:
-        raise ConfigError(f"{name} has {len(text):,} characters; at most {LONGEST_TEXT:,} are read")
+    text, _ = decode_text(read_file_bytes(file, name), name)
+    if len(text) > MAX_TEXT_LENGTH:
+        raise ConfigError(f"{name} has {len(text):,} characters; at most {MAX_TEXT_LENGTH:,} are read")
     return " ".join(text.split())

@@ -16,13 +16,13 @@ from itertools import pairwise
 from typing import Any
 
 from bench.errors import ConfigError
-from bench.inputs.file_formats import json_values
+from bench.inputs.tables.file_formats import parse_json
 from generators.api import TextChange
 
-EVERY = "10s"
+DEFAULT_SWITCH_INTERVAL = "10s"
 """How long each text is shown where neither the list nor the command says it: LongLive's and MemFlow's lists."""
 
-CHUNKS = ("switch_chunks", "n_chunks")
+CHUNK_COLUMNS = ("switch_chunks", "n_chunks")
 """Columns that count moments in chunks: those that begin another text, and how many the video has."""
 
 _MOMENT = re.compile(r"(\d{1,9})|(\d{1,9}(?:\.\d{1,9})?) ?s|(\d{1,6})/(\d{1,6})", re.ASCII)
@@ -42,7 +42,7 @@ class TimedText:
     text: str
 
 
-def texts_of(known: Mapping[str, Any], where: str) -> tuple[TimedText, ...]:
+def parse_schedule(known: Mapping[str, Any], where: str) -> tuple[TimedText, ...]:
     """Returns the texts that a row says in `prompts` or `prompt`: none, one, or those of a prompt that changes.
 
     A changing one is a list such as ["rain", "sun"] or [{"at": 0, "text": "rain"}, {"at": "10s", "text": "sun"}]; a
@@ -53,7 +53,7 @@ def texts_of(known: Mapping[str, Any], where: str) -> tuple[TimedText, ...]:
     """
     value = known.get("prompts", known.get("prompt", ""))
     if isinstance(value, str) and "prompts" in known and value.startswith("["):
-        (_, value), *more = json_values(value, f"{where}: `prompts`")
+        (_, value), *more = parse_json(value, f"{where}: `prompts`")
         if more:
             raise ConfigError(f'{where}: `prompts` is not one list such as ["rain", "sun"]')
     if isinstance(value, list):
@@ -64,9 +64,9 @@ def texts_of(known: Mapping[str, Any], where: str) -> tuple[TimedText, ...]:
         texts = (TimedText("", str(value)),) if str(value).strip() else ()
     if any(text.at for text in texts) and not all(text.at for text in texts[1:]):
         raise ConfigError(f"{where}: give `at` for every text, or for none")
-    if texts and texts[0].at and frame_of(texts[0].at, 1, where) != 0:
+    if texts and texts[0].at and convert_to_frame(texts[0].at, 1, where) != 0:
         raise ConfigError(f"{where}: `at` counts from the first frame: it is 0 for the first text, not {texts[0].at}")
-    return _by_chunks(texts, known, where) if CHUNKS[0] in known else texts
+    return _by_chunks(texts, known, where) if CHUNK_COLUMNS[0] in known else texts
 
 
 def _timed_text(entry: Any, where: str) -> TimedText:
@@ -83,22 +83,25 @@ def _timed_text(entry: Any, where: str) -> TimedText:
 
 def _by_chunks(texts: Sequence[TimedText], known: Mapping[str, Any], where: str) -> tuple[TimedText, ...]:
     """Returns texts that begin with chunks of a video, `"switch_chunks": [3]` for the second one, of `n_chunks`."""
-    begins, count = re.findall(r"\d+", str(known[CHUNKS[0]])), whole_number(str(known.get(CHUNKS[1], "")))
+    begins, count = (
+        re.findall(r"\d+", str(known[CHUNK_COLUMNS[0]])),
+        normalize_integer(str(known.get(CHUNK_COLUMNS[1], ""))),
+    )
     if len(begins) != len(texts) - 1 or not count.isdecimal() or not all(0 < int(n) < int(count) for n in begins):
         raise ConfigError(
             f"{where}: `switch_chunks` has the first chunk of each text but the first, counted from 0, and `n_chunks` "
-            f"how many chunks the video has: {len(texts)} texts, {known[CHUNKS[0]]} of {count or 'unknown'}"
+            f"how many chunks the video has: {len(texts)} texts, {known[CHUNK_COLUMNS[0]]} of {count or 'unknown'}"
         )
     return tuple(TimedText(f"{n}/{count}", text.text) for n, text in zip([0, *begins], texts, strict=True))
 
 
-def unsaid_moments(prompts: Iterable[Sequence[TimedText]]) -> str:
+def describe_default_interval(prompts: Iterable[Sequence[TimedText]]) -> str:
     """Returns a sentence about when texts change whose lists do not say it; empty if all do."""
     unsaid = any(len(texts) > 1 and not texts[1].at for texts in prompts)
-    return f"prompts change every {EVERY}; --switch-every says otherwise" if unsaid else ""
+    return f"prompts change every {DEFAULT_SWITCH_INTERVAL}; --switch-every says otherwise" if unsaid else ""
 
 
-def text_changes(
+def compute_text_changes(
     texts: Sequence[TimedText], fps: float, every: str, where: str, num_frames: int = 0
 ) -> tuple[TextChange, ...]:
     """Returns the texts of a video behind the first one with their first frames.
@@ -108,23 +111,27 @@ def text_changes(
     Raises:
         ConfigError: the moments do not ascend.
     """
-    length = frame_of(every or EVERY, fps, "--switch-every")
+    length = convert_to_frame(every or DEFAULT_SWITCH_INTERVAL, fps, "--switch-every")
     if length < 1:
         raise ConfigError(f"--switch-every {every}: give at least one frame")
-    later = [(frame_of(t.at, fps, where, num_frames) if t.at else n * length, t.text) for n, t in enumerate(texts) if n]
+    later = [
+        (convert_to_frame(t.at, fps, where, num_frames) if t.at else n * length, t.text)
+        for n, t in enumerate(texts)
+        if n
+    ]
     frames = [0, *(frame for frame, _ in later)]
     if any(after <= before for before, after in pairwise(frames)):
         raise ConfigError(f"{where}: `at` counts frames: each is above the one before, not {frames}")
     return tuple(TextChange(frame, text) for frame, text in later)
 
 
-def frame_of(moment: str, fps: float, where: str, num_frames: int = 0) -> int:
+def convert_to_frame(moment: str, fps: float, where: str, num_frames: int = 0) -> int:
     """Returns the frame at a moment such as "160" (frames), "10s" (seconds) or "3/6" (half of `num_frames`).
 
     Raises:
         ConfigError: it is another word.
     """
-    match = _MOMENT.fullmatch(whole_number(moment))
+    match = _MOMENT.fullmatch(normalize_integer(moment))
     if match is None:
         raise ConfigError(f'{where}: {moment!r} is no moment: give frames (160) or seconds ("10s")')
     if match[3]:
@@ -132,7 +139,7 @@ def frame_of(moment: str, fps: float, where: str, num_frames: int = 0) -> int:
     return int(match[1]) if match[1] else round(float(match[2]) * fps)
 
 
-def frame_rate(text: str, where: str) -> float:
+def parse_frame_rate(text: str, where: str) -> float:
     """Returns frames per second from a text such as "16", "23.976" or "24000/1001"; 0 for an empty one.
 
     Raises:
@@ -148,7 +155,7 @@ def frame_rate(text: str, where: str) -> float:
     return rate
 
 
-def frame_size(text: str, where: str) -> tuple[int, int]:
+def parse_resolution(text: str, where: str) -> tuple[int, int]:
     """Returns width and height from a text such as "576x320"; zeros for an empty one.
 
     Raises:
@@ -160,7 +167,7 @@ def frame_size(text: str, where: str) -> tuple[int, int]:
     return (sides[0], sides[1]) if sides else (0, 0)
 
 
-def whole_number(text: str) -> str:
+def normalize_integer(text: str) -> str:
     """Returns a whole number as digits, however a program saved it; any other text as it is.
 
     Three zeros behind a point may be thousands, and a power of ten behind a point has lost digits: both stay.

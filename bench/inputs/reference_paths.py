@@ -7,22 +7,22 @@ import os
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-from bench.inputs.folders import find, with_matched_folders
+from bench.inputs.folders import discover_videos, expand_folder_globs
 
 
-def with_reference(paths: Sequence[str], reference: str) -> list[str]:
+def add_reference_paths(paths: Sequence[str], reference: str) -> list[str]:
     """Return the paths of a command, and the reference's paths if they are not among them."""
     if not _names_files(reference):
         return list(paths)
     given = {Path(path).resolve() for path in paths}
-    return [*paths, *(path for path in with_matched_folders([reference]) if Path(path).resolve() not in given)]
+    return [*paths, *(path for path in expand_folder_globs([reference]) if Path(path).resolve() not in given)]
 
 
-def reference_videos(reference: str, videos: Iterable[str]) -> list[str]:
+def select_reference_videos(reference: str, videos: Iterable[str]) -> list[str]:
     """Return the videos that `reference` names or contains; none if it is the name of a row."""
     if not _names_files(reference):
         return []
-    named = [reference] if os.path.lexists(reference) else find(reference).videos
+    named = [reference] if os.path.lexists(reference) else discover_videos(reference).videos
     places = {_resolve_folders(Path(path)) for path in named}
     resolved = {video: _resolve_folders(Path(video)) for video in videos}
     return [video for video, path in resolved.items() if not places.isdisjoint((path, *path.parents))]

@@ -30,8 +30,8 @@ from pathlib import PurePosixPath
 from typing import TypeVar
 
 from bench._system.console import normalize_nfc
-from bench.inputs.file_names import seed_in
-from bench.inputs.folders import MOVING, VIDEOS
+from bench.inputs.file_names import find_labeled_seed
+from bench.inputs.folders import ANIMATED_IMAGE_EXTENSIONS, VIDEO_EXTENSIONS
 from bench.store.cell import Cell, Positional
 from bench.store.records import Record
 
@@ -42,7 +42,7 @@ Name = tuple[str, ...]
 
 
 @dataclass(frozen=True)
-class Identity:
+class VideoIdentity:
     """The facts by which a video can be matched.
 
     Attributes:
@@ -60,7 +60,7 @@ class Identity:
     by_position: tuple[Positional, ...] | None = ()
 
     @classmethod
-    def of_cell(cls, cell: Cell) -> Identity:
+    def from_cell(cls, cell: Cell) -> VideoIdentity:
         """Return the identity of a planned video."""
         prompt = cell.prompt.text_hash if cell.prompt.text else ""
         if cell.external is None:
@@ -68,21 +68,21 @@ class Identity:
         return cls(cell.key, cell.method, prompt, cell.seed, cell.external.path, cell.external.by_position)
 
     @classmethod
-    def of_record(cls, record: Record) -> Identity:
+    def from_record(cls, record: Record) -> VideoIdentity:
         """Return the identity of a stored video."""
         prompt = record.prompt.text_hash if record.prompt.text else ""
         by_position = record.by_position if record.source else ()
         return cls(record.key, record.method, prompt, record.seed, record.source, by_position)
 
 
-def match_rows(videos: Iterable[Identity], reference_row: str) -> dict[str, str]:
+def match_all_models(videos: Iterable[VideoIdentity], reference_row: str) -> dict[str, str]:
     """Return the key of each video's partner in the reference row. Videos without a partner are left out."""
     rows = _group(videos, lambda video: video.row)
     references = rows.pop(reference_row, [])
     return {key: partner for row in rows.values() for key, partner in match_references(row, references).items()}
 
 
-def match_references(videos: Sequence[Identity], references: Sequence[Identity]) -> dict[str, str]:
+def match_references(videos: Sequence[VideoIdentity], references: Sequence[VideoIdentity]) -> dict[str, str]:
     """Return the key of the reference for each video of one model. Videos without a partner are left out."""
     if not videos or not references:
         return {}
@@ -101,7 +101,7 @@ def match_references(videos: Sequence[Identity], references: Sequence[Identity])
 class _Matcher:
     """The videos of one model and of the reference, indexed by prompt and by name."""
 
-    def __init__(self, videos: Sequence[Identity], references: Sequence[Identity]) -> None:
+    def __init__(self, videos: Sequence[VideoIdentity], references: Sequence[VideoIdentity]) -> None:
         self.samples = _group(videos, lambda video: video.prompt)
         self.reference_samples = _group(references, lambda video: video.prompt)
         self._names = _comparable_names(videos, references)
@@ -110,7 +110,7 @@ class _Matcher:
         groups = [*self.samples.items(), *self.reference_samples.items()]
         self._one_per_prompt = all(len(samples) == 1 for prompt, samples in groups if prompt)
 
-    def match_samples(self, videos: Sequence[Identity], references: Sequence[Identity]) -> dict[str, str]:
+    def match_samples(self, videos: Sequence[VideoIdentity], references: Sequence[VideoIdentity]) -> dict[str, str]:
         """Match the videos of one prompt."""
         both = [*videos, *references]
         if not all(video.path for video in both):
@@ -129,21 +129,21 @@ class _Matcher:
         return {key: partner for key, partner in candidates.items() if not self._names_differ_in_seed(key, partner)}
 
     def _names_differ_in_seed(self, key: str, partner: str) -> bool:
-        seeds = {seed_in("/".join(self._names[video])) for video in (key, partner)}
+        seeds = {find_labeled_seed("/".join(self._names[video])) for video in (key, partner)}
         return len(seeds - {""}) > 1
 
     @staticmethod
-    def _match_with_generated(videos: Sequence[Identity], references: Sequence[Identity]) -> dict[str, str]:
+    def _match_with_generated(videos: Sequence[VideoIdentity], references: Sequence[VideoIdentity]) -> dict[str, str]:
         """Match by seed, because generated videos have no names. A counted seed identifies only a single sample."""
         counted = any("seed" in (video.by_position or ()) for video in (*videos, *references))
         if counted and max(len(videos), len(references)) > 1:
             return {}
         return _match_by(videos, references, lambda video: video.seed)
 
-    def _name(self, video: Identity) -> Name | None:
+    def _name(self, video: VideoIdentity) -> Name | None:
         return self._names.get(video.key)
 
-    def _without_model_words(self, row: Sequence[Identity]) -> dict[str, Name | None]:
+    def _without_model_words(self, row: Sequence[VideoIdentity]) -> dict[str, Name | None]:
         """Return names without the words that all videos of a row share, such as `int4` in `kite_0_int4`."""
         words = {video.key: re.findall(r"[^\W_]+", "/".join(self._names.get(video.key, ()))) for video in row}
         shared = set[str].intersection(*map(set, words.values()))
@@ -151,7 +151,7 @@ class _Matcher:
         return {key: tuple(word for word in own if word not in model_words) or None for key, own in words.items()}
 
 
-def _has_counted_seeds(samples: Sequence[Identity], names_agree: bool) -> bool:
+def _has_counted_seeds(samples: Sequence[VideoIdentity], names_agree: bool) -> bool:
     """Return whether the seeds of one prompt's videos only count them.
 
     Earlier releases did not store this. Their seeds count as positions if they are 0, 1, ... and names offer a match.
@@ -161,7 +161,7 @@ def _has_counted_seeds(samples: Sequence[Identity], names_agree: bool) -> bool:
     return any("seed" in (video.by_position or ()) for video in samples)
 
 
-def _comparable_names(videos: Sequence[Identity], references: Sequence[Identity]) -> dict[str, Name]:
+def _comparable_names(videos: Sequence[VideoIdentity], references: Sequence[VideoIdentity]) -> dict[str, Name]:
     """Return the name of each external video by key, with as many folders as either row needs to tell videos apart.
 
     If the rows have no subfolder in common and no file name repeats, the file name alone is the name.
@@ -189,12 +189,12 @@ def _num_shared_folders(paths: Iterable[Name]) -> int:
 def _path_parts(path: str) -> Name:
     """Return the parts of a path without the file extension. A folder of frames keeps its dots, as in `cfg7.5`."""
     file = PurePosixPath(normalize_nfc(path))
-    is_extension = file.suffix.lower() in VIDEOS | MOVING or file.suffix[1:].isalpha()
+    is_extension = file.suffix.lower() in VIDEO_EXTENSIONS | ANIMATED_IMAGE_EXTENSIONS or file.suffix[1:].isalpha()
     return (*file.parent.parts, file.stem if is_extension else file.name)
 
 
 def _match_by(
-    videos: Iterable[Identity], references: Iterable[Identity], value_of: Callable[[Identity], Hashable]
+    videos: Iterable[VideoIdentity], references: Iterable[VideoIdentity], value_of: Callable[[VideoIdentity], Hashable]
 ) -> dict[str, str]:
     """Match the videos and references that are alone in their row with a value. None matches nothing."""
     candidates = _group(references, value_of)
@@ -205,8 +205,10 @@ def _match_by(
     }
 
 
-def _group(videos: Iterable[Identity], value_of: Callable[[Identity], Value]) -> dict[Value, list[Identity]]:
-    groups: dict[Value, list[Identity]] = defaultdict(list)
+def _group(
+    videos: Iterable[VideoIdentity], value_of: Callable[[VideoIdentity], Value]
+) -> dict[Value, list[VideoIdentity]]:
+    groups: dict[Value, list[VideoIdentity]] = defaultdict(list)
     for video in videos:
         groups[value_of(video)].append(video)
     return dict(groups)

@@ -19,15 +19,15 @@ from pathlib import Path, PurePath
 
 from bench._system.console import abbreviate, escape_text, log_message, to_one_line
 from bench.errors import ConfigError
-from bench.inputs.columns import Columns
-from bench.inputs.file_formats import BLANKS
-from bench.inputs.prompt_schedules import whole_number
-from bench.inputs.table_reader import Row, read_table
+from bench.inputs.prompt_schedules import normalize_integer
+from bench.inputs.tables.columns import TableSchema
+from bench.inputs.tables.file_formats import PADDING_CHARS
+from bench.inputs.tables.reader import Row, read_table
 from bench.store.cell import Cell
 from bench.store.records import LARGEST, ChunkTime
 from metrics.decoding.sources import absolute_path
 
-TIMING = Columns("list of chunk times", ("path", "seconds", "frames", "hardware"), ("path",))
+TIMING_SCHEMA = TableSchema("list of chunk times", ("path", "seconds", "frames", "hardware"), ("path",))
 
 LONGEST_WAIT = 24 * 3600.0
 """Seconds that a first chunk can take; clocks count from 1970, or from when the machine was started."""
@@ -41,7 +41,7 @@ class Timing:
     hardware: str = ""
 
 
-def timing_of(file: Path, cells: Iterable[Cell]) -> dict[str, Timing]:
+def match_timings(file: Path, cells: Iterable[Cell]) -> dict[str, Timing]:
     """Returns what a list says of the videos of these cells, by their paths.
 
     The list names a video by its path, seen from the list or from here, or by the end of it, such as "ours/fox.mp4";
@@ -60,7 +60,7 @@ def timing_of(file: Path, cells: Iterable[Cell]) -> dict[str, Timing]:
         wanted = PurePath(name.replace("\\", "/"))
         whole = {str(absolute_path(file.parent / wanted)), str(absolute_path(str(wanted)))}
         fits = sorted(whole & called[PurePath(wanted.name)] or called[wanted])
-        where = f"{TIMING.kind} {escape_text(str(file))}: {escape_text(name)!r}"
+        where = f"{TIMING_SCHEMA.kind} {escape_text(str(file))}: {escape_text(name)!r}"
         if len(fits) > 1:
             raise ConfigError(f"{where} may be {escape_text(' and '.join(fits[:2]))}: write more of its path")
         if not fits:
@@ -68,7 +68,7 @@ def timing_of(file: Path, cells: Iterable[Cell]) -> dict[str, Timing]:
         elif found.setdefault(fits[0], timing) is not timing:
             raise ConfigError(f"{where} is a second name of {escape_text(fits[0])}: call it the same in every row")
     if strange:
-        problem = f"{TIMING.kind} {escape_text(str(file))}: not among the videos that are scored: {abbreviate(strange)}"
+        problem = f"{TIMING_SCHEMA.kind} {escape_text(str(file))}: not among the videos that are scored: {abbreviate(strange)}"
         if not found:
             raise ConfigError(f"{problem}; name them as they are called")
         log_message(f"warning: {problem}")
@@ -82,12 +82,12 @@ def read_timing(file: Path) -> dict[str, Timing]:
         ConfigError: what `read_table` raises, or a row says no time, no number of frames, or contradicts another.
     """
     rows: defaultdict[str, list[Row]] = defaultdict(list)
-    for row in read_table(file, TIMING).rows:
-        if not (name := str(row.known.get("path", "")).strip(BLANKS)):
+    for row in read_table(file, TIMING_SCHEMA).rows:
+        if not (name := str(row.known.get("path", "")).strip(PADDING_CHARS)):
             raise ConfigError(f"{row.where}: no `video`")
         rows[name].append(row)
     if not rows:
-        raise ConfigError(f"{TIMING.kind} {escape_text(str(file))} is empty: write one chunk a row")
+        raise ConfigError(f"{TIMING_SCHEMA.kind} {escape_text(str(file))} is empty: write one chunk a row")
     return {name: _timing(name, own) for name, own in rows.items()}
 
 
@@ -115,6 +115,6 @@ def _timing(name: str, rows: Sequence[Row]) -> Timing:
 def _number(row: Row, column: str) -> float:
     """Returns a number as any program writes it; NaN for no number."""
     try:
-        return float(whole_number(str(row.known.get(column, ""))).replace(",", "."))
+        return float(normalize_integer(str(row.known.get(column, ""))).replace(",", "."))
     except ValueError:
         return math.nan

@@ -8,10 +8,10 @@ from collections.abc import Sequence
 from bench._system.console import abbreviate, escape_text, join_words
 from bench.config.prompt import normalize_prompt
 from bench.inputs.manifest import VideoEntry
-from bench.inputs.text_prompts import is_file
+from bench.inputs.tables.text_prompts import is_file_name
 
 
-def differing_columns(videos: Sequence[VideoEntry]) -> list[str]:
+def find_differing_columns(videos: Sequence[VideoEntry]) -> list[str]:
     """Return the extra columns in which videos differ, except those that only repeat a path, a prompt or a seed."""
     values: dict[str, set[str]] = defaultdict(set)
     columns = dict.fromkeys(column for video in videos for column, _ in video.extra)
@@ -19,19 +19,19 @@ def differing_columns(videos: Sequence[VideoEntry]) -> list[str]:
         cells = dict(video.extra)
         for column in columns:
             cell = cells.get(column, "").strip()
-            is_repeated = is_file(cell) or cell in (video.prompt, video.score_prompt)
+            is_repeated = is_file_name(cell) or cell in (video.prompt, video.score_prompt)
             values[column].add("" if is_repeated else cell)
     return [column for column in columns if len(values[column]) > 1]
 
 
-def merged_models_warning(videos: Sequence[VideoEntry], manifest: str) -> str:
+def describe_merged_models(videos: Sequence[VideoEntry], manifest: str) -> str:
     """Return a warning if videos of one row and prompt differ in an extra column; empty otherwise."""
     groups: dict[tuple[str, str], list[VideoEntry]] = defaultdict(list)
     for video in videos:
         if video.prompt:
             groups[video.method, normalize_prompt(video.prompt)].append(video)
     samples = [group for group in groups.values() if len(group) > 1]
-    columns = dict.fromkeys(column for group in samples for column in differing_columns(group))
+    columns = dict.fromkeys(column for group in samples for column in find_differing_columns(group))
     sampled = [video for group in samples for video in group]
     values = {column: list(dict.fromkeys(dict(video.extra).get(column, "") for video in sampled)) for column in columns}
     # Model names recur from prompt to prompt. Ids and run times do not, so they are named only for lack of others.

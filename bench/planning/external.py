@@ -12,11 +12,16 @@ from bench._system.console import escape_text, to_one_line
 from bench.config.catalog import Catalog
 from bench.config.profile import Profile
 from bench.errors import ConfigError, CorruptFileError, raise_if_transient
-from bench.inputs.assignment import Placement, place_alone, place_in_run, refuse_duplicates
-from bench.inputs.known_lists import known_label
+from bench.inputs.assignment import Assignment, assign_standalone, assign_to_run, reject_duplicates
+from bench.inputs.known_lists import identify_known_list
 from bench.inputs.manifest import VideoEntry
-from bench.inputs.method_names import row_names, row_titles
-from bench.inputs.prompt_schedules import EVERY, TimedText, text_changes, unsaid_moments
+from bench.inputs.method_names import assign_method_names, choose_model_titles
+from bench.inputs.prompt_schedules import (
+    DEFAULT_SWITCH_INTERVAL,
+    TimedText,
+    compute_text_changes,
+    describe_default_interval,
+)
 from bench.planning.common_format import Make, close, options_that_make_alike
 from bench.planning.grid import Grid, external_key, metric_settings
 from bench.planning.options import ScoreOptions
@@ -91,10 +96,10 @@ def plan_external(
     if options.rate and options.seams:
         raise ConfigError("--seams and --chunk count frames that --rate leaves out: give only one of them")
     run, taken = store.known(), row_places(store, videos)
-    guessed = "" if options.switch_every else unsaid_moments(video.texts for video in videos)
+    guessed = "" if options.switch_every else describe_default_interval(video.texts for video in videos)
     videos = [_with_frames(video, options) for video in videos]
-    rows = row_titles(videos, options.method, taken)
-    names = row_names(rows, _titles(run))
+    rows = choose_model_titles(videos, options.method, taken)
+    names = assign_method_names(rows, _titles(run))
     titles = {names[title]: title for title in rows}
     if options.title and len(titles) > 1:
         raise ConfigError(f"--title names one row, and these videos are {len(titles)}: {', '.join(titles.values())}")
@@ -102,13 +107,13 @@ def plan_external(
         titles = dict.fromkeys(titles, title)
     named = [(video, names[row]) for video, row in zip(videos, rows, strict=True)]
     joins = run is not None and bool(generated_rows(run))
-    places, notes = place_in_run(named, run) if run is not None and joins else (place_alone(named, run), ())
-    refuse_duplicates(places)
+    places, notes = assign_to_run(named, run) if run is not None and joins else (assign_standalone(named, run), ())
+    reject_duplicates(places)
     cells, same = _cells(places, options, store)
     prompts = {place.prompt.text_hash: place.prompt for place in places if place.prompt.text}
     grid = Grid(
         profile=profile,
-        prompt_set=known_label(prompt.texts for prompt in prompts.values()) or "of the videos",
+        prompt_set=identify_known_list(prompt.texts for prompt in prompts.values()) or "of the videos",
         prompts=tuple(prompts.values()),
         seeds=tuple(sorted({place.seed for place in places})),
         methods={name: {} for name in titles},
@@ -146,15 +151,15 @@ def _with_frames(video: VideoEntry, options: ScoreOptions) -> VideoEntry:
     except (OSError, VideoError) as error:  # the video fails its own cell, with this reason
         raise_if_transient(error)
         return replace(video, texts=())
-    moments = [text.at or options.switch_every or EVERY for text in video.texts[1:]]
+    moments = [text.at or options.switch_every or DEFAULT_SWITCH_INTERVAL for text in video.texts[1:]]
     if not rate and any(moment.endswith("s") for moment in moments):
         raise ConfigError(f"{name} states no frame rate, and its prompt changes after seconds: state it with --fps")
-    later = text_changes(video.texts, rate, options.switch_every, name, count)
+    later = compute_text_changes(video.texts, rate, options.switch_every, name, count)
     return replace(video, texts=(video.texts[0], *(TimedText(str(change.at), change.text) for change in later)))
 
 
 def _cells(
-    places: Sequence[Placement], options: ScoreOptions, store: Store
+    places: Sequence[Assignment], options: ScoreOptions, store: Store
 ) -> tuple[tuple[Cell, ...], tuple[str, ...]]:
     """Returns the cells, row by row, and a sentence per video that is another one again."""
     cells: dict[str, Cell] = {}

@@ -27,7 +27,7 @@ from bench.config.catalog import Catalog, find_plugins
 from bench.config.profile import Profile, format_override, is_set_by_user, load_profile
 from bench.errors import ConfigError
 from bench.inputs.manifest import VideoEntry
-from bench.inputs.reference_paths import reference_videos
+from bench.inputs.reference_paths import select_reference_videos
 from bench.planning.external import displaced, plan_external
 from bench.planning.grid import Grid, metric_settings, part_of, plan, shard_of, with_plugin_metrics
 from bench.planning.options import RunOptions, ScoreOptions
@@ -225,7 +225,7 @@ def reference_of_videos(grid: Grid, run: RunInfo | None, reference: str) -> str:
     if not reference:
         return "" if run is None else run.reference
     row_of = {cell.external.path: cell.method for cell in grid.cells if cell.external}
-    rows = {row_of[path] for path in reference_videos(reference, row_of)}
+    rows = {row_of[path] for path in select_reference_videos(reference, row_of)}
     if len(rows) == 1:
         return rows.pop()
     earlier = {} if run is None else {name: info.title for name, info in run.method_infos.items()}

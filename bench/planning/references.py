@@ -7,7 +7,7 @@ from dataclasses import dataclass, field, replace
 
 from bench.config.catalog import Catalog
 from bench.config.profile import Settings
-from bench.inputs.references import Identity, match_rows
+from bench.inputs.references import VideoIdentity, match_all_models
 from bench.planning.grid import Grid
 from bench.store.cell import Cell, ExternalVideo
 from bench.store.records import Record
@@ -39,9 +39,9 @@ def plan_pairs(grid: Grid, catalog: Catalog, store: Store) -> ReferencePairs:
     if not row or not needs_reference(catalog, grid.metrics):
         return ReferencePairs()
     stored = [] if row in grid.methods else [record for record in store.outlines() if record.method == row]
-    identities = [*map(Identity.of_cell, grid.cells), *map(Identity.of_record, stored)]
+    identities = [*map(VideoIdentity.from_cell, grid.cells), *map(VideoIdentity.from_record, stored)]
     cells = {cell.key: cell for cell in (*grid.cells, *map(_cell_of, stored))}
-    return ReferencePairs(row, {key: cells[partner] for key, partner in match_rows(identities, row).items()})
+    return ReferencePairs(row, {key: cells[partner] for key, partner in match_all_models(identities, row).items()})
 
 
 def shard_with_pairs(grid: Grid, shard: tuple[int, int], pairs: ReferencePairs) -> Grid:

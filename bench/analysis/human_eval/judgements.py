@@ -16,15 +16,15 @@ from typing import Any, Literal
 
 from bench.analysis.human_eval.bradley_terry import Strength, Wins, strengths
 from bench.errors import ConfigError, StoreError
-from bench.inputs.columns import Columns
-from bench.inputs.table_reader import read_table
+from bench.inputs.tables.columns import TableSchema
+from bench.inputs.tables.reader import read_table
 from bench.store.files import check_format, visible, write_json
 from bench.store.records import Record
 
 JUDGEMENT_FORMAT = "longvideo-bench judgements 1"
 """First field of an export; another one is another version, and a table has none."""
 
-COLUMNS = Columns("judgements", ("a", "b", "answer", "id"), ("answer",))
+COLUMNS = TableSchema("judgements", ("a", "b", "answer", "id"), ("answer",))
 
 TAKEN_BACK = "taken_back"
 """Field of an export: ids of answers that its judge took back, with blanks between. Earlier releases wrote none."""

@@ -20,7 +20,7 @@ from bench.config.profile import load_profile, packaged_profiles
 from bench.config.prompt import DIMENSION_PREFIX, Prompt
 from bench.config.protocol import Protocol, VideoRequirements
 from bench.config.settings import resolve_key_settings
-from bench.inputs.known_lists import list_fingerprint
+from bench.inputs.known_lists import fingerprint_prompt_list
 from bench.planning.grid import metric_settings
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
@@ -120,7 +120,7 @@ def _prompts(asked: VideoRequirements, info: RunInfo, records: Sequence[Record])
     made_from = [text for prompt in order for text in prompt.texts]
     scored_by = [prompt.score_prompt or prompt.text for prompt in order]
     known = " or ".join(asked.prompts.values())
-    if asked.prompts.keys() & {list_fingerprint(made_from), list_fingerprint(scored_by)}:
+    if asked.prompts.keys() & {fingerprint_prompt_list(made_from), fingerprint_prompt_list(scored_by)}:
         pass  # the number is right, too; lists repeat prompts
     elif asked.number and len(counts) != asked.number:
         yield f"{len(counts)} prompt{'s' * (len(counts) != 1)}, not {asked.number}" + (f": {known}" if known else "")

@@ -21,7 +21,7 @@ from pathlib import Path
 import pandas as pd
 
 from bench.errors import ConfigError
-from bench.inputs.file_formats import content_of, decoded, sheets_of
+from bench.inputs.tables.file_formats import decode_text, parse_workbook, read_file_bytes
 
 NUMBER = re.compile(
     r"""[~≈<>*†‡§\s]*                               # marks before it
@@ -52,11 +52,11 @@ def read_cells(source: str) -> pd.DataFrame:
     Raises:
         ConfigError: the file cannot be read, or holds no table.
     """
-    content = sys.stdin.buffer.read() if source == "-" else content_of(Path(source), f"table {source}")
+    content = sys.stdin.buffer.read() if source == "-" else read_file_bytes(Path(source), f"table {source}")
     if content.startswith(b"PK"):  # a workbook
-        tables = [plain_cells(row for _, row in sheet) for sheet in sheets_of(content, source).values()]
+        tables = [plain_cells(row for _, row in sheet) for sheet in parse_workbook(content, source).values()]
     else:
-        tables = [printed_cells(decoded(content, source)[0])]
+        tables = [printed_cells(decode_text(content, source)[0])]
     cells = next((table for table in tables if len(table) > 1), None)
     if cells is None:
         raise ConfigError(f"{source} holds no table; give CSV, XLSX, Markdown or LaTeX with heads above the numbers")

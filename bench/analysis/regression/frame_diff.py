@@ -19,7 +19,7 @@ from bench.analysis.stats.significance import PairedTest
 from bench.config.settings import construct, with_local_weights
 from bench.errors import ConfigError
 from bench.execution.reference_scoring import compare
-from bench.inputs.references import Identity, match_rows
+from bench.inputs.references import VideoIdentity, match_all_models
 from bench.store.records import Record
 from metrics.api import MetricInfo, Score
 from metrics.reference.fidelity import Fidelity, Lpips, Psnr, Ssim
@@ -77,11 +77,11 @@ def _pairs(records: Sequence[Record]) -> list[tuple[Record, Record]]:
     """
     identities = []
     for record in records:
-        identity = Identity.of_record(record)
+        identity = VideoIdentity.from_record(record)
         has_name_as_prompt = record.source and record.prompt.text == record.prompt.id  # See `paired_by_name`.
         identities.append(replace(identity, prompt="") if has_name_as_prompt else identity)
     by_key = {record.key: record for record in records}
-    pairs = [(by_key[old], by_key[new]) for new, old in match_rows(identities, OLD).items()]
+    pairs = [(by_key[old], by_key[new]) for new, old in match_all_models(identities, OLD).items()]
     if not pairs:
         raise ConfigError(
             "--reference found no pair: no videos of the two versions have the same prompt and seed, or the same name. "

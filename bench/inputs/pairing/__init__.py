@@ -16,9 +16,18 @@ Example:
     ('an owl', 'a cat', 'a dog')
 """
 
-from bench.inputs.pairing.ambiguity import check_batches, question
-from bench.inputs.pairing.by_number import counts_all
-from bench.inputs.pairing.rules import pair
-from bench.inputs.pairing.types import IN_ORDER, Listing, Pairing, Videos
+from bench.inputs.pairing.ambiguity import check_batches, make_ambiguity_error
+from bench.inputs.pairing.by_number import numbers_cover_list
+from bench.inputs.pairing.rules import pair_videos
+from bench.inputs.pairing.types import IN_ORDER, Pairing, PromptList, VideoNames
 
-__all__ = ["IN_ORDER", "Listing", "Pairing", "Videos", "check_batches", "counts_all", "pair", "question"]
+__all__ = [
+    "IN_ORDER",
+    "Pairing",
+    "PromptList",
+    "VideoNames",
+    "check_batches",
+    "make_ambiguity_error",
+    "numbers_cover_list",
+    "pair_videos",
+]

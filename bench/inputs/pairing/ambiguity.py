@@ -9,22 +9,22 @@ from pathlib import PurePath
 
 from bench._system.console import escape_text
 from bench.errors import ConfigError
-from bench.inputs.file_names import around_text, runs_of, words_in
-from bench.inputs.folders import refuse_nothing
-from bench.inputs.pairing.numbers import FEW, GENERIC_WORDS, NON_PROMPT_LABELS, SAMPLE_LABELS
-from bench.inputs.pairing.types import BY_LIST, Listing, Pairing, Videos
+from bench.inputs.file_names import extract_keywords, split_around_prompt, tokenize_name
+from bench.inputs.folders import check_video_path
+from bench.inputs.pairing.numbers import GENERIC_WORDS, NON_PROMPT_LABELS, SAMPLE_LABELS, SMALL_SET_SIZE
+from bench.inputs.pairing.types import BY_LIST, Pairing, PromptList, VideoNames
 
-QUOTED_LENGTH = 40
+MAX_QUOTED_LENGTH = 40
 """Characters of a prompt that a message shows."""
 
 
-def question(videos: Videos, listing: Listing, why: str) -> ConfigError:
+def make_ambiguity_error(videos: VideoNames, listing: PromptList, why: str) -> ConfigError:
     """Return an error that shows the ways that always work: a pattern, the list's order, or file names in the list."""
     for path in videos.paths:  # A mistyped path is the more likely cause.
-        refuse_nothing(path)
+        check_video_path(path)
     name = PurePath(videos.names[0]).name
     extension = PurePath(videos.paths[0]).suffix if videos.paths else ".mp4"
-    likeliest = max(listing.texts, key=lambda text: len(words_in(name) & words_in(text)))
+    likeliest = max(listing.texts, key=lambda text: len(extract_keywords(name) & extract_keywords(text)))
     ways = []
     if pattern := _suggest_pattern(videos.names):
         legend = "{n} counts the prompts from 1, {n0} from 0, and {_} is anything"
@@ -35,24 +35,24 @@ def question(videos: Videos, listing: Listing, why: str) -> ConfigError:
     return ConfigError(f"{escape_text(videos.folder)}: {why}; {'; or '.join(ways)}")
 
 
-def quoted(prompt: str) -> str:
+def quote_prompt(prompt: str) -> str:
     """Return the beginning of a prompt in quotes, for a message."""
-    return repr(escape_text(prompt if len(prompt) <= QUOTED_LENGTH else f"{prompt[:QUOTED_LENGTH]}…"))
+    return repr(escape_text(prompt if len(prompt) <= MAX_QUOTED_LENGTH else f"{prompt[:MAX_QUOTED_LENGTH]}…"))
 
 
-def check_pairing(videos: Videos, listing: Listing, pairing: Pairing, alternatives: Sequence[Pairing]) -> None:
+def check_pairing(videos: VideoNames, listing: PromptList, pairing: Pairing, alternatives: Sequence[Pairing]) -> None:
     """Raise ConfigError if an alternative gives a video another prompt, or if the names contradict the pairing."""
     for other in alternatives:
         for name, text, other_text in zip(videos.names, pairing.texts, other.texts, strict=True):
             if other_text and text != other_text:
-                both = f"{quoted(text)} by {pairing.by}, and {quoted(other_text)} by {other.by}"
-                raise question(videos, listing, f"{escape_text(name)!r} can be {both}")
-    if pairing.by != BY_LIST:
+                both = f"{quote_prompt(text)} by {pairing.rule}, and {quote_prompt(other_text)} by {other.rule}"
+                raise make_ambiguity_error(videos, listing, f"{escape_text(name)!r} can be {both}")
+    if pairing.rule != BY_LIST:
         _check_keywords(videos, listing, pairing)
         _check_single_model(videos, pairing)
 
 
-def check_batches(pairings: Sequence[tuple[Videos, Pairing]], listing: Listing) -> None:
+def check_batches(pairings: Sequence[tuple[VideoNames, Pairing]], listing: PromptList) -> None:
     """Raise ConfigError if a name that is a batch number in one folder gets another prompt in another folder.
 
     A folder that lacks one video of its batches would otherwise be read as prompts and samples.
@@ -66,30 +66,32 @@ def check_batches(pairings: Sequence[tuple[Videos, Pairing]], listing: Listing) 
     for videos, pairing in pairings:
         for name, text in zip(videos.names, pairing.texts, strict=True):
             if batched.get(name, text) != text:
-                both = f"{quoted(text)} here, and {quoted(batched[name])} in a folder that is numbered in batches"
-                raise question(videos, listing, f"{escape_text(name)!r} would get {both}")
+                both = f"{quote_prompt(text)} here, and {quote_prompt(batched[name])} in a folder that is numbered in batches"
+                raise make_ambiguity_error(videos, listing, f"{escape_text(name)!r} would get {both}")
 
 
-def _check_keywords(videos: Videos, listing: Listing, pairing: Pairing) -> None:
+def _check_keywords(videos: VideoNames, listing: PromptList, pairing: Pairing) -> None:
     """Raise ConfigError if a name has words of the list, but none of the prompt that it would get."""
-    words_of = {text: words_in(text) for text in listing.texts}
+    words_of = {text: extract_keywords(text) for text in listing.texts}
     vocabulary = set[str]().union(*words_of.values())
-    shared = set[str].intersection(*map(words_in, videos.names))
+    shared = set[str].intersection(*map(extract_keywords, videos.names))
     # Words in all names are the model's name, unless a few videos may all show the prompt that has these words.
-    names_the_model = len(videos.names) > FEW or bool(shared - vocabulary - GENERIC_WORDS)
+    names_the_model = len(videos.names) > SMALL_SET_SIZE or bool(shared - vocabulary - GENERIC_WORDS)
     ignored = shared if names_the_model else GENERIC_WORDS
     for name, text in zip(videos.names, pairing.texts, strict=True):
-        keywords = (words_in(name) - ignored) & vocabulary
+        keywords = (extract_keywords(name) - ignored) & vocabulary
         if keywords and not keywords & words_of[text]:
-            problem = f"{escape_text(name)!r} would get {quoted(text)} by {pairing.by}, and says something else"
-            raise question(videos, listing, problem)
+            problem = f"{escape_text(name)!r} would get {quote_prompt(text)} by {pairing.rule}, and says something else"
+            raise make_ambiguity_error(videos, listing, problem)
 
 
-def _check_single_model(videos: Videos, pairing: Pairing) -> None:
+def _check_single_model(videos: VideoNames, pairing: Pairing) -> None:
     """Raise ConfigError if every prompt occurs with several sets of extra words, as in `fox_wan` and `fox_ours`."""
     prompts_of: dict[str, set[str]] = defaultdict(set)
     for name, text in zip(videos.names, pairing.texts, strict=True):
-        extra_words = [word for part in around_text(name, text) for word in part if len(word) > 1 and word.isalpha()]
+        extra_words = [
+            word for part in split_around_prompt(name, text) for word in part if len(word) > 1 and word.isalpha()
+        ]
         prompts_of[" ".join(extra_words)].add(text)
     prompts = set(pairing.texts)
     if len(prompts_of) > 1 and len(prompts) > 1 and all(texts == prompts for texts in prompts_of.values()):
@@ -110,7 +112,7 @@ def _suggest_pattern(names: Sequence[str]) -> str:
     if any(index % 2 == 0 for index in varying):
         return ""
     parts = split_names[0]
-    labels = {index: "".join(runs_of(parts[index - 1])[-1:]) for index in varying}
+    labels = {index: "".join(tokenize_name(parts[index - 1])[-1:]) for index in varying}
     counter = next((index for index in varying if labels[index] not in NON_PROMPT_LABELS), None)
     if counter is None:
         return ""

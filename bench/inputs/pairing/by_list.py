@@ -9,11 +9,11 @@ from dataclasses import dataclass
 from itertools import combinations
 from typing import Literal, TypeVar
 
-from bench.inputs.columns import SOURCES
-from bench.inputs.file_names import letters, runs_of
-from bench.inputs.pairing.types import BY_LIST, Listing, Pairing, Videos
-from bench.inputs.prompt_schedules import whole_number
-from bench.inputs.text_prompts import is_file
+from bench.inputs.file_names import extract_alphanumerics, tokenize_name
+from bench.inputs.pairing.types import BY_LIST, Pairing, PromptList, VideoNames
+from bench.inputs.prompt_schedules import normalize_integer
+from bench.inputs.tables.columns import INPUT_COLUMN_WORDS
+from bench.inputs.tables.text_prompts import is_file_name
 from metrics.decoding.images import IMAGE_EXTENSIONS
 
 Key = TypeVar("Key")
@@ -40,7 +40,7 @@ class IdColumn:
     certain: bool
 
 
-def by_list(videos: Videos, listing: Listing) -> dict[ColumnKind, list[Pairing]]:
+def pair_by_list(videos: VideoNames, listing: PromptList) -> dict[ColumnKind, list[Pairing]]:
     """Return the pairings from columns that name videos, by kind. A video that a column omits has an empty prompt.
 
     Among the columns of one kind, those that match the most parts of the videos' paths are kept.
@@ -51,44 +51,47 @@ def by_list(videos: Videos, listing: Listing) -> dict[ColumnKind, list[Pairing]]
         "input": defaultdict(list),
     }
     for column, cells in listing.columns():
-        by_files = _by_files(videos, cells, listing.texts)
-        pairing, matched_parts, kind = by_files or (_by_ids(videos, cells, listing.texts), 0, "own")
-        if letters(column) == letters(videos.folder):
+        by_files = _pair_by_files(videos, cells, listing.texts)
+        pairing, matched_parts, kind = by_files or (_pair_by_ids(videos, cells, listing.texts), 0, "own")
+        if extract_alphanumerics(column) == extract_alphanumerics(videos.folder):
             matched_parts += 1
             kind = "own"
-        elif _names_inputs(column, cells):
+        elif _is_input_column(column, cells):
             kind = "input"
         if any(pairing.texts):
             found[kind][matched_parts].append(pairing)
     return {kind: by_parts[max(by_parts, default=0)] for kind, by_parts in found.items()}
 
 
-def id_columns(listing: Listing) -> Iterator[IdColumn]:
+def find_id_columns(listing: PromptList) -> Iterator[IdColumn]:
     """Yield the columns that give each prompt a number."""
     for column, cells in listing.columns():
-        are_files = all(map(is_file, cells))
-        ids = [whole_number(_stem(cell) if are_files else cell) for cell in cells]
-        if not all(map(str.isdecimal, ids)) or _names_inputs(column, cells):
+        are_files = all(map(is_file_name, cells))
+        ids = [normalize_integer(_get_stem(cell) if are_files else cell) for cell in cells]
+        if not all(map(str.isdecimal, ids)) or _is_input_column(column, cells):
             continue
-        prompts = _unique_prompts(zip(map(int, ids), listing.texts, strict=True))
+        prompts = _map_unique_prompts(zip(map(int, ids), listing.texts, strict=True))
         is_named_as_id = are_files or not column or _ID_COLUMN.search(column.lower().replace("_", " "))
         looks_like_ids = max(prompts) > 2 * len(cells)
         if all(prompts.values()) and (is_named_as_id or looks_like_ids):
-            yield IdColumn(prompts, certain=not are_files or all(len(_suffixes(cell)) == 1 for cell in cells))
+            yield IdColumn(prompts, certain=not are_files or all(len(_list_path_tails(cell)) == 1 for cell in cells))
 
 
-def _by_files(videos: Videos, cells: Sequence[str], texts: Sequence[str]) -> tuple[Pairing, int, ColumnKind] | None:
+def _pair_by_files(
+    videos: VideoNames, cells: Sequence[str], texts: Sequence[str]
+) -> tuple[Pairing, int, ColumnKind] | None:
     """Match each video with the listed file that shares the longest end of its path.
 
     Returns:
         The pairing, the number of path parts that every match shares, and the column's kind; None if nothing matches.
     """
-    files = [(_suffixes(cell), text) for cell, text in zip(cells, texts, strict=True) if is_file(cell)]
+    files = [(_list_path_tails(cell), text) for cell, text in zip(cells, texts, strict=True) if is_file_name(cell)]
     if not files:
         return None
-    prompt_of = _unique_prompts((suffix, text) for suffixes, text in files for suffix in suffixes)
+    prompt_of = _map_unique_prompts((suffix, text) for suffixes, text in files for suffix in suffixes)
     matches = [
-        next((suffix for suffix in _suffixes(path) if suffix in prompt_of), ()) for path in videos.paths or videos.names
+        next((suffix for suffix in _list_path_tails(path) if suffix in prompt_of), ())
+        for path in videos.paths or videos.names
     ]
     matched = set(matches) - {()}
     if not matched:
@@ -99,19 +102,19 @@ def _by_files(videos: Videos, cells: Sequence[str], texts: Sequence[str]) -> tup
     return Pairing(tuple(prompt_of.get(match, "") for match in matches), (), BY_LIST), matched_parts, kind
 
 
-def _by_ids(videos: Videos, cells: Sequence[str], texts: Sequence[str]) -> Pairing:
+def _pair_by_ids(videos: VideoNames, cells: Sequence[str], texts: Sequence[str]) -> Pairing:
     """Match each video with the longest id in its name; a single number after the id is the seed.
 
     Ids that are plain numbers are left to `by_number`.
     """
-    ids = (" ".join(runs_of(_stem(cell))) for cell in cells)
-    prompt_of = _unique_prompts(zip(ids, texts, strict=True))
+    ids = (" ".join(tokenize_name(_get_stem(cell))) for cell in cells)
+    prompt_of = _map_unique_prompts(zip(ids, texts, strict=True))
     if "" in prompt_of or len(prompt_of) < 2 or all(key.replace(" ", "").isdecimal() for key in prompt_of):
         return Pairing(())
     prompts = []
     seeds = []
     templates = set()
-    for runs in map(runs_of, videos.names):
+    for runs in map(tokenize_name, videos.names):
         spans = [(a, b) for a, b in combinations(range(len(runs) + 1), 2) if " ".join(runs[a:b]) in prompt_of]
         start, stop = max(spans, key=lambda span: span[1] - span[0], default=(0, 0))
         trailing_numbers = [run for run in runs[stop:] if run.isdecimal()]
@@ -123,7 +126,7 @@ def _by_ids(videos: Videos, cells: Sequence[str], texts: Sequence[str]) -> Pairi
     return Pairing(tuple(prompts), tuple(seeds) if all(seeds) else (), BY_LIST)
 
 
-def _unique_prompts(pairs: Iterable[tuple[Key, str]]) -> dict[Key, str]:
+def _map_unique_prompts(pairs: Iterable[tuple[Key, str]]) -> dict[Key, str]:
     """Return the prompt of each key. A key with several prompts gets an empty one."""
     found: dict[Key, str] = {}
     for key, text in pairs:
@@ -131,17 +134,19 @@ def _unique_prompts(pairs: Iterable[tuple[Key, str]]) -> dict[Key, str]:
     return found
 
 
-def _names_inputs(column: str, cells: Sequence[str]) -> bool:
+def _is_input_column(column: str, cells: Sequence[str]) -> bool:
     """Return whether a column lists conditioning images, source videos or references."""
-    return bool(set(runs_of(column)) & SOURCES) or any(cell.lower().endswith(tuple(IMAGE_EXTENSIONS)) for cell in cells)
+    return bool(set(tokenize_name(column)) & INPUT_COLUMN_WORDS) or any(
+        cell.lower().endswith(tuple(IMAGE_EXTENSIONS)) for cell in cells
+    )
 
 
-def _suffixes(path: str) -> list[tuple[str, ...]]:
+def _list_path_tails(path: str) -> list[tuple[str, ...]]:
     """Return the parts of a path without its file extension, then the same with fewer and fewer folders."""
     *folders, name = [part for part in re.split(r"[/\\]+", path) if part not in ("", ".")] or [""]
     stem = re.sub(r"\.[A-Za-z]\w{1,4}\Z", "", name)
     return [(*folders[start:], stem) for start in range(len(folders) + 1)]
 
 
-def _stem(path: str) -> str:
-    return _suffixes(path)[-1][0]
+def _get_stem(path: str) -> str:
+    return _list_path_tails(path)[-1][0]

@@ -6,59 +6,59 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from bench.inputs.file_names import runs_of
-from bench.inputs.pairing.by_list import id_columns
+from bench.inputs.file_names import tokenize_name
+from bench.inputs.pairing.by_list import find_id_columns
 from bench.inputs.pairing.numbers import (
     BATCH_LABELS,
-    FEW,
     GENERIC_WORDS,
     JOB_LABELS,
+    SMALL_SET_SIZE,
     NumberField,
+    find_number_fields,
     follows_shared_number,
-    number_fields,
     read_seeds,
 )
-from bench.inputs.pairing.types import Listing, Pairing, Videos
+from bench.inputs.pairing.types import Pairing, PromptList, VideoNames
 
-Runs = Sequence[str]
+Tokens = Sequence[str]
 """The words and numbers of one name."""
 
 
-def by_number(videos: Videos, listing: Listing) -> Iterator[Pairing]:
+def pair_by_number(videos: VideoNames, listing: PromptList) -> Iterator[Pairing]:
     """Yield each pairing in which a number in the names counts the prompts, or counts the videos."""
-    names = [runs_of(name) for name in videos.names]
-    fields = _batches_as_prompts(number_fields(names, videos.names[0]))
-    if batched := _by_batches(names, fields, listing):
+    names = [tokenize_name(name) for name in videos.names]
+    fields = _relabel_batches_as_prompts(find_number_fields(names, videos.names[0]))
+    if batched := _pair_by_batches(names, fields, listing):
         yield batched
         return
     if _restarts_per_job(names, fields):
         return
-    candidates = _prompt_candidates(fields)
-    yield from _by_prompt_number(candidates, fields, names, listing)
+    candidates = _select_prompt_fields(fields)
+    yield from _pair_by_prompt_number(candidates, fields, names, listing)
     if len(candidates) == 1:
-        yield from _by_running_number(candidates[0].values, listing.each_once())
+        yield from _pair_by_running_number(candidates[0].values, listing.deduplicate())
 
 
-def counts_all(videos: Videos, listing: Listing) -> bool:
+def numbers_cover_list(videos: VideoNames, listing: PromptList) -> bool:
     """Return whether a number in the names counts the whole list."""
-    return any(pairing.whole for pairing in by_number(videos, listing))
+    return any(pairing.is_balanced for pairing in pair_by_number(videos, listing))
 
 
-def _batches_as_prompts(fields: list[NumberField]) -> list[NumberField]:
+def _relabel_batches_as_prompts(fields: list[NumberField]) -> list[NumberField]:
     """Drop labels such as `batch` if no other number can count the prompts, as in `batch_3_seed42`."""
     if any(field.varies and field.may_count_prompts for field in fields):
         return fields
     return [replace(field, label="") if field.label in BATCH_LABELS and field.varies else field for field in fields]
 
 
-def _restarts_per_job(names: Sequence[Runs], fields: Sequence[NumberField]) -> bool:
+def _restarts_per_job(names: Sequence[Tokens], fields: Sequence[NumberField]) -> bool:
     """Return whether some names differ only in the number of a job, as `gpu0_1` and `gpu1_1` do."""
     job_positions = {field.position for field in fields if field.label in JOB_LABELS}
     without_jobs = {tuple(run for index, run in enumerate(name) if index not in job_positions) for name in names}
     return len(without_jobs) < len(names)
 
 
-def _prompt_candidates(fields: Sequence[NumberField]) -> list[NumberField]:
+def _select_prompt_fields(fields: Sequence[NumberField]) -> list[NumberField]:
     """Return the most likely numbers of the prompt, in the order of the name."""
     possible = [field for field in fields if field.may_count_prompts]
     labeled = [field for field in possible if field.is_prompt_number]
@@ -67,8 +67,8 @@ def _prompt_candidates(fields: Sequence[NumberField]) -> list[NumberField]:
     return labeled or not_samples or varying or possible[:1]
 
 
-def _by_prompt_number(
-    candidates: Sequence[NumberField], fields: Sequence[NumberField], names: Sequence[Runs], listing: Listing
+def _pair_by_prompt_number(
+    candidates: Sequence[NumberField], fields: Sequence[NumberField], names: Sequence[Tokens], listing: PromptList
 ) -> list[Pairing]:
     """Return the pairings in which one of the candidates is the number of the prompt.
 
@@ -77,24 +77,24 @@ def _by_prompt_number(
     """
     fitting = []
     for field in candidates:
-        pairings = list(_pairings_of(field, fields, listing))
+        pairings = list(_pair_by_field(field, fields, listing))
         if pairings or max(field.values) <= len(listing.texts):
             fitting.append((field, pairings))
     if not fitting:
         return []
     (field, pairings), *later = fitting
     rivals = [pairing for other, found in later if other.padded and not field.padded for pairing in found]
-    complete = [pairing for pairing in (*pairings, *rivals) if pairing.whole]
+    complete = [pairing for pairing in (*pairings, *rivals) if pairing.is_balanced]
     if follows_shared_number(field, fields):
         # With a short list, `3_0` to `3_4` may be five samples of prompt 3.
-        return complete if len(listing.texts) > FEW else []
+        return complete if len(listing.texts) > SMALL_SET_SIZE else []
     if _others_count_samples(field, fields, names, len(listing.texts)):
         return complete or pairings
     return complete
 
 
 def _others_count_samples(
-    field: NumberField, fields: Sequence[NumberField], names: Sequence[Runs], num_prompts: int
+    field: NumberField, fields: Sequence[NumberField], names: Sequence[Tokens], num_prompts: int
 ) -> bool:
     """Return whether the other numbers count samples, so that `field` may cover only a part of the list."""
     others = [other for other in fields if other is not field and other.varies]
@@ -115,11 +115,11 @@ def _others_count_samples(
     return len(prompts_with_jobs) == field.num_distinct  # No two jobs use the same number.
 
 
-def _pairings_of(field: NumberField, fields: Sequence[NumberField], listing: Listing) -> Iterator[Pairing]:
+def _pair_by_field(field: NumberField, fields: Sequence[NumberField], listing: PromptList) -> Iterator[Pairing]:
     """Yield a pairing for each numbering of the list that has all values of a field."""
     samples = Counter(field.values)
     trailing = [other for other in fields if other.position > field.position]
-    for description, prompt_of in _numberings(listing, field):
+    for description, prompt_of in _list_numberings(listing, field):
         texts = tuple(prompt_of.get(value, "") for value in field.values)
         if all(texts):
             whole = len(samples) == len(prompt_of) and len(set(samples.values())) == 1
@@ -128,15 +128,15 @@ def _pairings_of(field: NumberField, fields: Sequence[NumberField], listing: Lis
             )
 
 
-def _numberings(listing: Listing, field: NumberField) -> Iterator[tuple[str, dict[int, str]]]:
+def _list_numberings(listing: PromptList, field: NumberField) -> Iterator[tuple[str, dict[int, str]]]:
     """Yield each plausible way to number the list, as a description and the prompt of each number.
 
     The list's own ids come first. Otherwise its lines, or its distinct prompts if it has one line per seed, are counted
     from 0 or from 1.
     """
-    sequences = list(dict.fromkeys([tuple(listing.each_once()), tuple(listing.texts)]))
+    sequences = list(dict.fromkeys([tuple(listing.deduplicate()), tuple(listing.texts)]))
     line_numberings = [dict(enumerate(texts, start=first)) for texts in sequences for first in (0, 1)]
-    columns = list(id_columns(listing))
+    columns = list(find_id_columns(listing))
     custom = [column for column in columns if column.prompts not in line_numberings]
     for column in custom:
         yield "as in the list", column.prompts
@@ -162,10 +162,10 @@ def _numberings(listing: Listing, field: NumberField) -> Iterator[tuple[str, dic
 def _may_be_model_version(field: NumberField) -> bool:
     """Return whether a small number follows an unknown word, as in `pika_2`."""
     has_unknown_label = bool(field.label) and not field.is_prompt_number and field.label not in GENERIC_WORDS
-    return has_unknown_label and not field.padded and max(field.values) <= FEW
+    return has_unknown_label and not field.padded and max(field.values) <= SMALL_SET_SIZE
 
 
-def _by_running_number(values: Sequence[int], prompts: Sequence[str]) -> Iterator[Pairing]:
+def _pair_by_running_number(values: Sequence[int], prompts: Sequence[str]) -> Iterator[Pairing]:
     """Yield the pairing of consecutively numbered videos, with several samples of each prompt in a row."""
     per_prompt, remainder = divmod(len(values), len(prompts))
     first = min(values)
@@ -177,16 +177,16 @@ def _by_running_number(values: Sequence[int], prompts: Sequence[str]) -> Iterato
         yield Pairing(texts, seeds, rule, by_position=True)
 
 
-def _by_batches(names: Sequence[Runs], fields: Sequence[NumberField], listing: Listing) -> Pairing | None:
+def _pair_by_batches(names: Sequence[Tokens], fields: Sequence[NumberField], listing: PromptList) -> Pairing | None:
     """Return the pairing of names that are a batch and an index in it: `0_0` to `2_1` for ten prompts, four per batch.
 
-    The last batch must be partial and the list longer than `FEW`. Otherwise the names may equally be prompts and
+    The last batch must be partial and the list longer than `SMALL_SET_SIZE`. Otherwise the names may equally be prompts and
     samples of an unfinished run.
     """
     num_prompts = len(listing.texts)
-    if len(fields) != 2 or any(len(name) != 2 for name in names) or not FEW < num_prompts == len(names):
+    if len(fields) != 2 or any(len(name) != 2 for name in names) or not SMALL_SET_SIZE < num_prompts == len(names):
         return None
-    if len(set(listing.texts)) < num_prompts or any(id_columns(listing)):
+    if len(set(listing.texts)) < num_prompts or any(find_id_columns(listing)):
         return None
     batch, index = fields
     first_batch = min(batch.values)

@@ -7,39 +7,39 @@ from collections.abc import Iterator, Sequence
 
 from bench._system.console import escape_text
 from bench.errors import ConfigError
-from bench.inputs.file_names import DATE, runs_of
-from bench.inputs.pairing.ambiguity import question
-from bench.inputs.pairing.by_list import id_columns
-from bench.inputs.pairing.numbers import LARGEST_SAMPLE, NumberField, follows_shared_number, number_fields
-from bench.inputs.pairing.types import IN_ORDER, Listing, Pairing, Videos
+from bench.inputs.file_names import DATE_PATTERN, tokenize_name
+from bench.inputs.pairing.ambiguity import make_ambiguity_error
+from bench.inputs.pairing.by_list import find_id_columns
+from bench.inputs.pairing.numbers import MAX_SAMPLE_NUMBER, NumberField, find_number_fields, follows_shared_number
+from bench.inputs.pairing.types import IN_ORDER, Pairing, PromptList, VideoNames
 from metrics.decoding.natural_order import natural_order
 
 _TIMESTAMP = re.compile(
-    rf"(?<!\d)(?:{DATE}[-_. T]*[0-2]\d[-_.:h]?[0-5]\d(?:[-_.:m]?[0-5]\d)?|1\d{{9}})(?:\.\d+)?(?!\d)"
+    rf"(?<!\d)(?:{DATE_PATTERN}[-_. T]*[0-2]\d[-_.:h]?[0-5]\d(?:[-_.:m]?[0-5]\d)?|1\d{{9}})(?:\.\d+)?(?!\d)"
 )
 """A date with a time, or a Unix time. Seconds and their fraction are optional."""
 
 
-def by_order(videos: Videos, listing: Listing) -> Iterator[Pairing]:
+def pair_by_order(videos: VideoNames, listing: PromptList) -> Iterator[Pairing]:
     """Yield the prompts in order, if there is one video per prompt and the names differ in a counter or a time."""
-    names = [runs_of(_TIMESTAMP.sub(_as_one_number, name)) for name in videos.names]
+    names = [tokenize_name(_TIMESTAMP.sub(_join_digits, name)) for name in videos.names]
     if len(names) != len(listing.texts) or len(set(names)) < len(names):
         return
-    template = max(map(_template, names), key=len)
-    regular = [index for index, name in enumerate(names) if _template(name) == template]
-    irregular = [_template(name) for name in names if _template(name) != template]
-    fields = number_fields([names[index] for index in regular], videos.names[regular[0]])
+    template = max(map(_make_template, names), key=len)
+    regular = [index for index, name in enumerate(names) if _make_template(name) == template]
+    irregular = [_make_template(name) for name in names if _make_template(name) != template]
+    fields = find_number_fields([names[index] for index in regular], videos.names[regular[0]])
     varying = [field for field in fields if field.varies]
     if varying and not _is_timestamp(varying[0]) and follows_shared_number(varying[0], fields):
         return  # All videos may be samples of one prompt.
-    if varying and any(column.certain for column in id_columns(listing)):
+    if varying and any(column.certain for column in find_id_columns(listing)):
         return  # The numbers in the names may be ids from another list.
     are_copies = irregular == [template[:-1]]  # `output`, `output (1)`, `output (2)`
     if are_copies or (not irregular and _define_order(varying)):
-        yield in_list_order(videos, listing)
+        yield pair_in_list_order(videos, listing)
 
 
-def in_list_order(videos: Videos, listing: Listing, requested: bool = False) -> Pairing:
+def pair_in_list_order(videos: VideoNames, listing: PromptList, requested: bool = False) -> Pairing:
     """Return the prompts in the order of the list, for the videos in natural order.
 
     Args:
@@ -57,16 +57,18 @@ def in_list_order(videos: Videos, listing: Listing, requested: bool = False) -> 
         )
     order = natural_order(videos.names)
     if order.doubt or (order.names != videos.names and not requested):
-        raise question(videos, listing, order.doubt or "the videos do not stand in the order of their numbers")
+        raise make_ambiguity_error(
+            videos, listing, order.doubt or "the videos do not stand in the order of their numbers"
+        )
     prompt_of = dict(zip(order.names, listing.texts, strict=True))
     return Pairing(tuple(prompt_of[name] for name in videos.names), (), IN_ORDER, by_position=True)
 
 
-def _as_one_number(timestamp: re.Match[str]) -> str:
+def _join_digits(timestamp: re.Match[str]) -> str:
     return re.sub(r"\D", "", timestamp.group())
 
 
-def _template(runs: Sequence[str]) -> list[str]:
+def _make_template(runs: Sequence[str]) -> list[str]:
     """Return a name with placeholders for its numbers and single letters."""
     return ["#" if run.isdecimal() else run if len(run) > 1 else "letter" for run in runs]
 
@@ -87,4 +89,4 @@ def _define_order(varying: Sequence[NumberField]) -> bool:
 
 
 def _is_timestamp(field: NumberField) -> bool:
-    return field.may_count_prompts and min(field.values) > LARGEST_SAMPLE
+    return field.may_count_prompts and min(field.values) > MAX_SAMPLE_NUMBER

@@ -8,12 +8,12 @@ from pathlib import PurePath
 
 from bench._system.console import escape_text
 from bench.errors import ConfigError
-from bench.inputs.file_names import held_texts
-from bench.inputs.pairing.types import Listing, Pairing, Videos
+from bench.inputs.file_names import find_prompts_in_names
+from bench.inputs.pairing.types import Pairing, PromptList, VideoNames
 
 _PLACEHOLDER = re.compile(r"\{(\w+)\}")
 
-_REGEX_OF = {
+_PLACEHOLDER_REGEXES = {
     "n": r"(?P<n>\d+)",
     "n0": r"(?P<n0>\d+)",
     "seed": r"(?P<seed>\d+)",
@@ -22,16 +22,16 @@ _REGEX_OF = {
 }
 
 
-def by_pattern(videos: Videos, listing: Listing, pattern: str) -> Pairing:
+def pair_by_pattern(videos: VideoNames, listing: PromptList, pattern: str) -> Pairing:
     """Return the prompts and seeds that the placeholders of a pattern stand for.
 
     Raises:
         ConfigError: the pattern is invalid, does not fit a name, or refers to a prompt that the list lacks.
     """
     if not {"n", "n0", "prompt"} & set(_PLACEHOLDER.findall(pattern)):
-        raise _invalid(pattern)
+        raise _make_pattern_error(pattern)
     fields = [read_fields(name, pattern) for name in videos.names]
-    texts = [_prompt(values, listing.texts, name) for values, name in zip(fields, videos.names, strict=True)]
+    texts = [_look_up_prompt(values, listing.texts, name) for values, name in zip(fields, videos.names, strict=True)]
     return Pairing(tuple(texts), tuple(values.get("seed", "") for values in fields), "--names")
 
 
@@ -43,22 +43,22 @@ def read_fields(name: str, pattern: str) -> dict[str, str]:
     """
     parts = _PLACEHOLDER.split(pattern)  # Literal text and placeholders alternate.
     named = [placeholder for placeholder in parts[1::2] if placeholder != "_"]
-    if len(_REGEX_OF.keys() & named) < len(named):
-        raise _invalid(pattern)
-    regex = "".join(_REGEX_OF[part] if index % 2 else re.escape(part) for index, part in enumerate(parts))
+    if len(_PLACEHOLDER_REGEXES.keys() & named) < len(named):
+        raise _make_pattern_error(pattern)
+    regex = "".join(_PLACEHOLDER_REGEXES[part] if index % 2 else re.escape(part) for index, part in enumerate(parts))
     match = re.fullmatch(regex, name) or re.fullmatch(regex, PurePath(name).name)
     if match is None:
         raise ConfigError(f"--names {pattern} does not fit {escape_text(name)!r}")
     return match.groupdict()
 
 
-def _invalid(pattern: str) -> ConfigError:
+def _make_pattern_error(pattern: str) -> ConfigError:
     return ConfigError(f"--names {pattern}: write {{n}}, {{n0}} or {{prompt}}, and {{seed}} or {{_}} for the rest")
 
 
-def _prompt(fields: Mapping[str, str], texts: Sequence[str], name: str) -> str:
+def _look_up_prompt(fields: Mapping[str, str], texts: Sequence[str], name: str) -> str:
     if "prompt" in fields:
-        (candidates,) = held_texts([fields["prompt"]], texts)
+        (candidates,) = find_prompts_in_names([fields["prompt"]], texts)
         if len(candidates) != 1:
             count = len(candidates) or "no"
             raise ConfigError(f"--names: {escape_text(fields['prompt'])!r} begins {count} prompts of the list")

@@ -6,20 +6,20 @@ from collections import Counter
 from collections.abc import Iterator
 
 from bench._system.console import escape_text
-from bench.inputs.file_names import around_text, held_texts, words_in
-from bench.inputs.pairing.ambiguity import question, quoted
-from bench.inputs.pairing.by_number import by_number
-from bench.inputs.pairing.numbers import number_fields, read_seeds
-from bench.inputs.pairing.types import Listing, Pairing, Videos
+from bench.inputs.file_names import extract_keywords, find_prompts_in_names, split_around_prompt
+from bench.inputs.pairing.ambiguity import make_ambiguity_error, quote_prompt
+from bench.inputs.pairing.by_number import pair_by_number
+from bench.inputs.pairing.numbers import find_number_fields, read_seeds
+from bench.inputs.pairing.types import Pairing, PromptList, VideoNames
 
 
-def by_text(videos: Videos, listing: Listing) -> Iterator[Pairing]:
+def pair_by_text(videos: VideoNames, listing: PromptList) -> Iterator[Pairing]:
     """Yield the pairing of names that all contain a prompt or its beginning.
 
     Raises:
         ConfigError: a name fits several prompts, and no number in the names decides between them.
     """
-    candidates = held_texts(videos.names, listing.texts)
+    candidates = find_prompts_in_names(videos.names, listing.texts)
     if not all(candidates):
         return
     # Unless some names are unambiguous, their number may just count the samples of one prompt.
@@ -27,35 +27,37 @@ def by_text(videos: Videos, listing: Listing) -> Iterator[Pairing]:
         candidates = _narrow_by_number(candidates, videos, listing)
     for name, texts in zip(videos.names, candidates, strict=True):
         if len(texts) > 1:
-            both = " and of ".join(map(quoted, sorted(texts, key=listing.texts.index)[:2]))
-            raise question(videos, listing, f"{escape_text(name)!r} can be a video of {both}, which begin alike")
+            both = " and of ".join(map(quote_prompt, sorted(texts, key=listing.texts.index)[:2]))
+            raise make_ambiguity_error(
+                videos, listing, f"{escape_text(name)!r} can be a video of {both}, which begin alike"
+            )
     prompts = tuple(next(iter(texts)) for texts in candidates)
-    surroundings = [around_text(name, text) for name, text in zip(videos.names, prompts, strict=True)]
-    leading = number_fields([before for before, _ in surroundings])
-    trailing = number_fields([after for _, after in surroundings])
+    surroundings = [split_around_prompt(name, text) for name, text in zip(videos.names, prompts, strict=True)]
+    leading = find_number_fields([before for before, _ in surroundings])
+    trailing = find_number_fields([after for _, after in surroundings])
     yield Pairing(prompts, read_seeds([*leading, *trailing], trailing, prompts), "the prompts in their names")
 
 
-def _narrow_by_number(candidates: list[set[str]], videos: Videos, listing: Listing) -> list[set[str]]:
+def _narrow_by_number(candidates: list[set[str]], videos: VideoNames, listing: PromptList) -> list[set[str]]:
     """Keep the candidates of each name that a numbering selects, among numberings that agree with all names."""
     consistent = [
         pairing.texts
-        for pairing in by_number(videos, listing)
+        for pairing in pair_by_number(videos, listing)
         if all(text in allowed for text, allowed in zip(pairing.texts, candidates, strict=True))
     ]
     return [set(texts) for texts in zip(*consistent, strict=True)] or candidates
 
 
-def by_keywords(videos: Videos, listing: Listing) -> Iterator[Pairing]:
+def pair_by_keywords(videos: VideoNames, listing: PromptList) -> Iterator[Pairing]:
     """Yield the pairing of names such as `fox` and `kites`, whose words occur in one prompt each.
 
     A word may match by chance, so every prompt must get the same number of videos.
     """
-    words_of = {text: words_in(text) for text in listing.texts}
+    words_of = {text: extract_keywords(text) for text in listing.texts}
     vocabulary = set[str]().union(*words_of.values())
     prompts = []
     for name in videos.names:
-        keywords = words_in(name) & vocabulary
+        keywords = extract_keywords(name) & vocabulary
         fitting = [text for text, words in words_of.items() if keywords and keywords <= words]
         if len(fitting) != 1:
             return

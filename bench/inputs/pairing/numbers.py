@@ -26,10 +26,10 @@ NON_PROMPT_LABELS = SAMPLE_LABELS | JOB_LABELS
 GENERIC_WORDS = frozenset({"clip", "movie", "output", "result", "sample", "video"})
 """Words that names contain regardless of their prompt."""
 
-FEW = 8
+SMALL_SET_SIZE = 8
 """Up to this many videos may all be samples of one prompt, and up to this many numbers may fit a list by chance."""
 
-LARGEST_SAMPLE = 9999
+MAX_SAMPLE_NUMBER = 9999
 """A larger number without a label is a timestamp, not the number of a sample."""
 
 _STANDALONE_NUMBER = re.compile(r"(?<![^\W_])\d+(?![^\W_])")
@@ -79,11 +79,11 @@ class NumberField:
         return self.label in PROMPT_LABELS
 
 
-def number_fields(names: Sequence[Sequence[str]], first_name: str = "") -> list[NumberField]:
+def find_number_fields(names: Sequence[Sequence[str]], first_name: str = "") -> list[NumberField]:
     """Return the integers that all names have at the same position, up to the first word in which names differ.
 
     Args:
-        names: the words and numbers of each name, as `bench.inputs.file_names.runs_of` returns them.
+        names: the words and numbers of each name, as `bench.inputs.file_names.tokenize_name` returns them.
         first_name: the first name as it is written, which shows the numbers that stand alone.
     """
     standalone = set(_STANDALONE_NUMBER.findall(first_name))
@@ -127,7 +127,7 @@ def read_seeds(fields: Sequence[NumberField], trailing: Sequence[NumberField], t
     if len(candidates) != 1:
         return ()
     values = candidates[0].values
-    is_timestamp = not labeled and max(values) > LARGEST_SAMPLE
+    is_timestamp = not labeled and max(values) > MAX_SAMPLE_NUMBER
     if is_timestamp or len(set(zip(texts, values, strict=True))) < len(texts):
         return ()
     return tuple(map(str, values))

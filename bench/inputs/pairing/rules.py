@@ -6,16 +6,16 @@ from collections.abc import Iterable
 from itertools import chain
 
 from bench._system.console import escape_text
-from bench.inputs.pairing.ambiguity import check_pairing, question
-from bench.inputs.pairing.by_list import by_list
-from bench.inputs.pairing.by_number import by_number
-from bench.inputs.pairing.by_order import by_order, in_list_order
-from bench.inputs.pairing.by_pattern import by_pattern
-from bench.inputs.pairing.by_text import by_keywords, by_text
-from bench.inputs.pairing.types import Listing, Pairing, Videos
+from bench.inputs.pairing.ambiguity import check_pairing, make_ambiguity_error
+from bench.inputs.pairing.by_list import pair_by_list
+from bench.inputs.pairing.by_number import pair_by_number
+from bench.inputs.pairing.by_order import pair_by_order, pair_in_list_order
+from bench.inputs.pairing.by_pattern import pair_by_pattern
+from bench.inputs.pairing.by_text import pair_by_keywords, pair_by_text
+from bench.inputs.pairing.types import Pairing, PromptList, VideoNames
 
 
-def pair(videos: Videos, listing: Listing, pattern: str = "") -> Pairing:
+def pair_videos(videos: VideoNames, listing: PromptList, pattern: str = "") -> Pairing:
     """Return the prompt of each video of a model.
 
     Args:
@@ -27,29 +27,31 @@ def pair(videos: Videos, listing: Listing, pattern: str = "") -> Pairing:
         ConfigError: the names do not determine the prompts. The message shows how to state them.
     """
     if pattern == "*":
-        return in_list_order(videos, listing, requested=True)
+        return pair_in_list_order(videos, listing, requested=True)
     if pattern:
-        return by_pattern(videos, listing, pattern)
-    listed = by_list(videos, listing)
+        return pair_by_pattern(videos, listing, pattern)
+    listed = pair_by_list(videos, listing)
     partial = [pairing for pairing in (*listed["own"], *listed["other"]) if not all(pairing.texts)]
     rules = (
-        _covering_all(listed["own"]),
-        by_text(videos, listing),
-        chain(_covering_all(listed["other"]), by_number(videos, listing), by_keywords(videos, listing)),
-        _covering_all(listed["input"]),
-        by_order(videos, listing),
+        _select_complete(listed["own"]),
+        pair_by_text(videos, listing),
+        chain(_select_complete(listed["other"]), pair_by_number(videos, listing), pair_by_keywords(videos, listing)),
+        _select_complete(listed["input"]),
+        pair_by_order(videos, listing),
     )
     for rule in rules:
         if pairings := list(rule):
-            best, *alternatives = [pairing for pairing in pairings if pairing.whole] or pairings
+            best, *alternatives = [pairing for pairing in pairings if pairing.is_balanced] or pairings
             check_pairing(videos, listing, best, [*alternatives, *partial])
             return best
     if partial:
         omitted = videos.names[partial[0].texts.index("")]
-        raise question(videos, listing, f"the list does not name {escape_text(omitted)!r}, as it does others")
+        raise make_ambiguity_error(
+            videos, listing, f"the list does not name {escape_text(omitted)!r}, as it does others"
+        )
     counts = f"{escape_text(listing.label)} has {len(listing.texts)} prompts for {len(videos.names)} videos"
-    raise question(videos, listing, f"{counts}, and names do not say which prompt each video is of")
+    raise make_ambiguity_error(videos, listing, f"{counts}, and names do not say which prompt each video is of")
 
 
-def _covering_all(pairings: Iterable[Pairing]) -> list[Pairing]:
+def _select_complete(pairings: Iterable[Pairing]) -> list[Pairing]:
     return [pairing for pairing in pairings if all(pairing.texts)]

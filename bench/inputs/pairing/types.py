@@ -11,7 +11,7 @@ IN_ORDER = "their order, as their names say nothing"
 
 
 @dataclass(frozen=True)
-class Videos:
+class VideoNames:
     """The videos of one model.
 
     Attributes:
@@ -26,7 +26,7 @@ class Videos:
 
 
 @dataclass(frozen=True)
-class Listing:
+class PromptList:
     """A prompt list.
 
     Attributes:
@@ -39,7 +39,7 @@ class Listing:
     texts: Sequence[str]
     cells: Sequence[Mapping[str, str]] = ()
 
-    def each_once(self) -> Sequence[str]:
+    def deduplicate(self) -> Sequence[str]:
         """Return the distinct prompts if all repeat equally often, as with one line per seed; otherwise all lines."""
         repeats = Counter(self.texts)
         return list(repeats) if len(set(repeats.values())) == 1 else self.texts
@@ -65,7 +65,7 @@ class Pairing:
 
     texts: tuple[str, ...]
     seeds: tuple[str, ...] = ()
-    by: str = ""
-    whole: bool = field(default=True, compare=False)
+    rule: str = ""
+    is_balanced: bool = field(default=True, compare=False)
     by_position: bool = field(default=False, compare=False)
     batched: bool = field(default=False, compare=False)

@@ -53,18 +53,18 @@ def score(*words: str, code: int = 0, metrics: str = "brightness") -> dict[str, 
     return content
 
 
-def values(content: dict[str, Any]) -> list[float | None]:
+def get_brightness(content: dict[str, Any]) -> list[float | None]:
     return [video["scores"].get("brightness", {}).get("value") for video in content["videos"]]
 
 
-def cells() -> list[dict[str, Any]]:
+def load_records() -> list[dict[str, Any]]:
     """Returns the records under results/scores in the order of run.json."""
     folder = Path("results/scores")
     names = json.loads((folder / "run.json").read_text())["cells"]
     return [json.loads((folder / "cells" / f"{name}.json").read_text()) for name in names]
 
 
-def rewrite(value: float, other: float) -> None:
+def replace_stored_score(value: float, other: float) -> None:
     """Changes a score in the records, so that a later command shows whether it was computed again."""
     for path in Path("results/scores/cells").glob("*/*.json"):
         record = read_record(path)
@@ -73,8 +73,8 @@ def rewrite(value: float, other: float) -> None:
             write_record(path, replace(record, scores={"brightness": replace(score, value=other)}))
 
 
-def rows() -> dict[str, str]:
-    return {record["method"]: record["title"] for record in cells()}
+def load_model_titles() -> dict[str, str]:
+    return {record["method"]: record["title"] for record in load_records()}
 
 
 def write(path: Path, text: str) -> Path:

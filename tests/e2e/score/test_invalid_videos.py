@@ -18,7 +18,7 @@ from bench.store.cell import ExternalVideo
 from bench.store.store import Store
 from metrics.decoding import VideoReader
 from tests.conftest import handed
-from tests.e2e.score.scoring import rewrite, score, values
+from tests.e2e.score.scoring import get_brightness, replace_stored_score, score
 
 
 def test_a_video_that_is_gone_for_a_moment_loses_no_score(here: Path) -> None:
@@ -55,7 +55,7 @@ def test_unsound_files_are_quarantined_and_counted(here: Path) -> None:
 
 def test_a_metric_that_raises_is_not_the_end(here: Path) -> None:
     content = score("a.mkv", "b.mkv", "--set", "metrics.brightness.limit=20", metrics="brightness,scuts", code=1)
-    assert values(content) == [None, 30]
+    assert get_brightness(content) == [None, 30]
     assert [video["scores"]["scuts"]["value"] for video in content["videos"]] == [0, 0]
     assert content["videos"][0]["scores"]["brightness"]["status"] == "failed"
     assert "OverflowError: too long for me" in content["videos"][0]["scores"]["brightness"]["reason"]
@@ -71,10 +71,10 @@ def test_a_folder_that_lost_its_pictures_is_named(here: Path) -> None:
 
 def test_a_video_that_moved_keeps_its_scores_and_one_that_changed_does_not(here: Path) -> None:
     score("a.mkv", "b.mkv")
-    rewrite(10.0, 11.0)
+    replace_stored_score(10.0, 11.0)
     Path("a.mkv").rename("moved.mkv")
     shutil.copy("one.mkv", "b.mkv")
-    assert values(score("moved.mkv", "b.mkv", "--method", here.name, code=1)) == [11, None]
+    assert get_brightness(score("moved.mkv", "b.mkv", "--method", here.name, code=1)) == [11, None]
 
 
 def test_a_torn_record_is_scored_anew_and_keeps_nothing_else(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -82,10 +82,10 @@ def test_a_torn_record_is_scored_anew_and_keeps_nothing_else(here: Path, capsys:
     first, second = sorted(Path("results/scores/cells").glob("*/*.json"))
     first.write_text("")
     second.write_text(second.read_text().replace('"num_frames": ', '"num_frames": "many" '))
-    assert values(score("a.mkv", "b.mkv")) == [10, 30]
+    assert get_brightness(score("a.mkv", "b.mkv")) == [10, 30]
     assert capsys.readouterr().err.count("corrupt") >= 1
     Path("results/scores/run.json").write_text("{")
-    assert values(score("a.mkv", "b.mkv")) == [10, 30]
+    assert get_brightness(score("a.mkv", "b.mkv")) == [10, 30]
 
 
 def test_damaged_frames_are_said_and_refused_on_request(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -137,4 +137,4 @@ def test_a_foreign_result_file_is_written_anew(here: Path, content: str) -> None
     score("a.mkv")
     for record in Path("results/scores/cells").rglob("*.json"):
         record.write_text(content)
-    assert values(score("a.mkv")) == [10]
+    assert get_brightness(score("a.mkv")) == [10]

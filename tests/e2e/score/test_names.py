@@ -12,10 +12,10 @@ import numpy as np
 import pytest
 
 from bench.cli import main
-from bench.inputs.assignment import _distinct_names
+from bench.inputs.assignment import _choose_unique_names
 from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store
-from tests.e2e.score.scoring import cells, rows, score, values, write
+from tests.e2e.score.scoring import get_brightness, load_model_titles, load_records, score, write
 
 
 def test_a_folder_named_as_the_output_is_refused_before_any_work(here: Path) -> None:
@@ -30,7 +30,7 @@ def test_names_that_cannot_be_printed_are_scored_and_escaped(here: Path, capsys:
     name = os.fsdecode(b"caf\xe9\n\x1b[31m.mkv")
     shutil.copy("a.mkv", name)
     content = score(name)
-    assert values(content) == [10]
+    assert get_brightness(content) == [10]
     assert content["videos"][0]["source"] == str(here / name)
     output = capsys.readouterr()
     assert output.out.count(r"caf\udce9\n\x1b[31m.mkv") == 1
@@ -42,10 +42,10 @@ def test_rows_are_called_after_folders_never_after_files(here: Path) -> None:
         Path(folder).mkdir(parents=True)
         shutil.copy("a.mkv", f"{folder}/1.mkv")
     score("My Model/1.mkv", "other/*/*.mkv", "listed/1.mkv")
-    assert rows() == {"my_model": "My Model", "other": "other", "listed": "listed"}
+    assert load_model_titles() == {"my_model": "My Model", "other": "other", "listed": "listed"}
     Path("listed/m.csv").write_text("path\n1.mkv\n../b.mkv\n")
     score("--manifest", "listed/m.csv", "--out", "results/scores")
-    assert [record["source"] for record in cells() if record["method"] == "listed"] == [
+    assert [record["source"] for record in load_records() if record["method"] == "listed"] == [
         f"{here}/listed/1.mkv",
         f"{here}/b.mkv",
     ]
@@ -53,14 +53,14 @@ def test_rows_are_called_after_folders_never_after_files(here: Path) -> None:
 
 def test_the_command_names_the_row(here: Path) -> None:
     score("a.mkv", "b.mkv", "--method", "ours_v2", "--title", "Ours (v2)")
-    assert rows() == {"ours_v2": "Ours (v2)"}
+    assert load_model_titles() == {"ours_v2": "Ours (v2)"}
     score("a.mkv", "b.mkv", "--method", "ours_v2", "--title", "Ours (final)")
-    assert rows() == {"ours_v2": "Ours (final)"}
+    assert load_model_titles() == {"ours_v2": "Ours (final)"}
 
 
 def test_a_name_with_line_breaks_and_controls_stands_on_one_line(here: Path) -> None:
     score("a.mkv", "--method", "ours", "--title", "Ours\n(24\u2029fps)")
-    assert rows() == {"ours": "Ours (24 fps)"}
+    assert load_model_titles() == {"ours": "Ours (24 fps)"}
     write(Path("m.jsonl"), json.dumps({"path": "a.mkv", "method": "Ours\r\n\x1b[1m"}) + "\n")
     score("--manifest", "m.jsonl", "--out", "other")
     assert [record.title for record in Store("other").records()] == [r"Ours \x1b[1m"]
@@ -74,26 +74,26 @@ def test_videos_without_prompts_can_be_told_apart_in_the_tables(here: Path) -> N
         shutil.copy(name, place)
     shutil.copy("text.mp4", "w/b/2.mp4")
     score("w/*/*.mkv", "w/b/c/2.mkv", "w/b/2.mp4", "--method", "mine", code=1)
-    assert [record["prompt"]["id"] for record in cells()] == ["a/0001", "b/0001", "b/c/2", "b/2"]
+    assert [record["prompt"]["id"] for record in load_records()] == ["a/0001", "b/0001", "b/c/2", "b/2"]
     main(["report", "--out", "results/scores"])
     with Path("results/scores/report/videos.csv").open(newline="") as file:
         videos = list(csv.DictReader(file))
-    assert [row["key"] for row in videos] == [record["key"] for record in cells()]
+    assert [row["key"] for row in videos] == [record["key"] for record in load_records()]
     assert [(row["frames"], row["fps"]) for row in videos] == [("24", "8.0"), ("12", "8.0"), ("6", "8.0"), ("", "")]
 
 
 def test_names_grow_only_as_far_as_they_have_to() -> None:
-    assert _distinct_names(["x/1.mp4", "x/2.mp4"]) == {"x/1.mp4": "1", "x/2.mp4": "2"}
-    assert _distinct_names(["x/1.mp4", "x/y/1.mp4"]) == {"x/1.mp4": "1", "x/y/1.mp4": "y/1"}
-    assert _distinct_names(["x/1.mp4", "x/1.mkv", "x/2.mp4"]) == {
+    assert _choose_unique_names(["x/1.mp4", "x/2.mp4"]) == {"x/1.mp4": "1", "x/2.mp4": "2"}
+    assert _choose_unique_names(["x/1.mp4", "x/y/1.mp4"]) == {"x/1.mp4": "1", "x/y/1.mp4": "y/1"}
+    assert _choose_unique_names(["x/1.mp4", "x/1.mkv", "x/2.mp4"]) == {
         "x/1.mp4": "1.mp4",
         "x/1.mkv": "1.mkv",
         "x/2.mp4": "2",
     }
-    assert len(set(_distinct_names(["x/b.mp4", "x/b.avi", "x/b.mp4.mkv"]).values())) == 3
+    assert len(set(_choose_unique_names(["x/b.mp4", "x/b.avi", "x/b.mp4.mkv"]).values())) == 3
 
 
 @pytest.mark.parametrize("name", ["2024-05-01T10:20.mkv", "a cat: the movie.mkv", "file:b.mkv", "http:b.mkv"])
 def test_a_name_is_never_an_address(here: Path, name: str) -> None:
     shutil.copy("a.mkv", name)
-    assert values(score(name)) == [10]
+    assert get_brightness(score(name)) == [10]

@@ -22,7 +22,15 @@ from bench.store.external_videos import digest_of
 from bench.store.store import Store
 from metrics.decoding import frame_files, read_frames
 from metrics.features.cache import content_hash
-from tests.e2e.score.scoring import PLUGIN, cells, rewrite, rows, score, values, write
+from tests.e2e.score.scoring import (
+    PLUGIN,
+    get_brightness,
+    load_model_titles,
+    load_records,
+    replace_stored_score,
+    score,
+    write,
+)
 
 
 @pytest.mark.parametrize("video", ["a.mkv", "pictures"])
@@ -70,15 +78,17 @@ def test_a_metric_that_is_brought_is_scored_unless_others_are_named(
 
 def test_files_folders_and_globs_are_scored(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     content = score("[ab].mkv", "pictures")
-    assert values(content) == [10, 30, 5]
+    assert get_brightness(content) == [10, 30, 5]
     assert [video["num_frames"] for video in content["videos"]] == [24, 12, 11]
     assert content["rows"][0]["mean"] == {"brightness": 15}
     output = capsys.readouterr()
     assert output.out.endswith("3 videos ok. Next: python -m bench report --out results/scores\n")
     assert "[3/3 cells] pictures: ok" in output.err
     assert "frames/s" in output.err
-    assert [record["source"] for record in cells()] == [f"{here}/{name}" for name in ("a.mkv", "b.mkv", "pictures")]
-    assert all(len(record["content"]) == 64 and record["video_bytes"] > 0 for record in cells())
+    assert [record["source"] for record in load_records()] == [
+        f"{here}/{name}" for name in ("a.mkv", "b.mkv", "pictures")
+    ]
+    assert all(len(record["content"]) == 64 and record["video_bytes"] > 0 for record in load_records())
 
 
 def test_a_score_that_is_no_longer_asked_for_fails_no_command(here: Path) -> None:
@@ -87,18 +97,18 @@ def test_a_score_that_is_no_longer_asked_for_fails_no_command(here: Path) -> Non
 
 
 def test_an_edited_metric_scores_anew(here: Path) -> None:
-    assert values(score("a.mkv")) == [10]
+    assert get_brightness(score("a.mkv")) == [10]
     Path("plugin.py").write_text(PLUGIN.replace("float(f.mean())", "2 * float(f.mean())"))
-    assert values(score("a.mkv")) == [20]
+    assert get_brightness(score("a.mkv")) == [20]
 
 
 def test_a_second_command_finds_what_the_first_left(here: Path) -> None:
-    assert values(score("a.mkv", "b.mkv")) == [10, 30]
-    rewrite(10.0, 11.0)
-    assert values(score("a.mkv", "b.mkv")) == [11, 30]
-    assert values(score("a.mkv", "b.mkv", "--redo", "all")) == [10, 30]
-    assert values(score("a.mkv", "b.mkv", "--frames", "8")) == [10, 30]
-    assert values(score("a.mkv", "b.mkv", "--set", "metrics.brightness.limit=40")) == [10, 30]
+    assert get_brightness(score("a.mkv", "b.mkv")) == [10, 30]
+    replace_stored_score(10.0, 11.0)
+    assert get_brightness(score("a.mkv", "b.mkv")) == [11, 30]
+    assert get_brightness(score("a.mkv", "b.mkv", "--redo", "all")) == [10, 30]
+    assert get_brightness(score("a.mkv", "b.mkv", "--frames", "8")) == [10, 30]
+    assert get_brightness(score("a.mkv", "b.mkv", "--set", "metrics.brightness.limit=40")) == [10, 30]
 
 
 @pytest.mark.parametrize("kind", ["csv", "jsonl"])
@@ -150,7 +160,7 @@ def test_even_chunks_are_not_taken_for_a_list_of_two_boundaries(here: Path) -> N
 
 def cells_after(*options: str) -> list[str]:
     score("a.mkv", "--frames", "20", *options)
-    return [cell["scores"]["brightness"]["parts"]["seams"] for cell in cells() if cell["num_frames"] == 20]
+    return [cell["scores"]["brightness"]["parts"]["seams"] for cell in load_records() if cell["num_frames"] == 20]
 
 
 def test_prompts_come_one_per_video_or_one_for_all(here: Path) -> None:
@@ -236,13 +246,13 @@ def test_a_dry_run_says_what_would_be_scored_and_changes_nothing(
     assert "1 videos to score" in capsys.readouterr().out
     assert sorted(Path().rglob("*")) == before
     score("a.mkv")
-    rewrite(10.0, 99.0)
+    replace_stored_score(10.0, 99.0)
     capsys.readouterr()
     main([*words, "--dry-run", "--set", "metrics.brightness.limit=7"])
     said = capsys.readouterr().out
     assert "1 videos to score, 1 to score again" in said
     assert [line.split()[1:4] for line in said.splitlines() if line.startswith(f"{here.name} ")] == [["2", "1", "1"]]
-    assert [record["scores"]["brightness"]["value"] for record in cells()] == [99.0]
+    assert [record["scores"]["brightness"]["value"] for record in load_records()] == [99.0]
 
 
 def test_a_dry_run_names_the_metrics_whose_weights_are_missing(
@@ -269,11 +279,11 @@ def test_a_video_that_was_moved_is_away_not_damaged(here: Path, capsys: pytest.C
 
 
 def test_shards_of_given_videos_share_none_and_leave_none(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    assert values(score("[ab].mkv", "pictures", "--shard", "1/2")) == [10, 5]
+    assert get_brightness(score("[ab].mkv", "pictures", "--shard", "1/2")) == [10, 5]
     assert "2 videos ok" in capsys.readouterr().out
-    rewrite(10.0, 99.0)
-    assert values(score("[ab].mkv", "pictures", "--shard", "2/2")) == [30]
-    assert [record["scores"]["brightness"]["value"] for record in cells()] == [99, 30, 5]
+    replace_stored_score(10.0, 99.0)
+    assert get_brightness(score("[ab].mkv", "pictures", "--shard", "2/2")) == [30]
+    assert [record["scores"]["brightness"]["value"] for record in load_records()] == [99, 30, 5]
 
 
 def test_a_shard_without_videos_has_nothing_to_fail(here: Path) -> None:
@@ -323,35 +333,38 @@ def test_a_folder_of_videos_stands_for_them_in_the_order_of_their_numbers(here: 
     Path("made/notes.txt").write_text("not a video")
     Path("p.txt").write_text("first\nsecond\n")
     content = score("made", "--prompts", "p.txt")
-    assert values(content) == [10, 30]
+    assert get_brightness(content) == [10, 30]
     assert [video["prompt"]["text"] for video in content["videos"]] == ["first", "second"]
-    assert rows() == {"made": "made"}
+    assert load_model_titles() == {"made": "made"}
 
 
 def test_further_columns_are_kept(here: Path) -> None:
     Path("m.csv").write_text("path,author,cfg\na.mkv,Ada,7.5\nb.mkv,,\n")
     score("--manifest", "m.csv")
-    assert [record["extra"] for record in cells()] == [{"author": "Ada", "cfg": "7.5"}, {"author": "", "cfg": ""}]
+    assert [record["extra"] for record in load_records()] == [
+        {"author": "Ada", "cfg": "7.5"},
+        {"author": "", "cfg": ""},
+    ]
     Path("m.jsonl").write_text('{"path": "a.mkv", "cfg": 7.5, "nested": {"a": [1]}}\n')
     score("--manifest", "m.jsonl", "--extra", "keep")  # as earlier releases asked for it
-    assert [record["extra"] for record in cells()] == [{"cfg": "7.5", "nested": '{"a": [1]}'}]
+    assert [record["extra"] for record in load_records()] == [{"cfg": "7.5", "nested": '{"a": [1]}'}]
 
 
 def test_seeds_that_are_not_stated_are_counted(here: Path) -> None:
     score("a.mkv", "b.mkv", "--prompts", str(write(here / "p.txt", "a cat\n")))
-    assert [(record["prompt"]["id"], record["seed"]) for record in cells()] == [("p001", 0), ("p001", 1)]
+    assert [(record["prompt"]["id"], record["seed"]) for record in load_records()] == [("p001", 0), ("p001", 1)]
 
 
 def test_the_same_video_twice_counts_once(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     shutil.copy("a.mkv", "copy.mkv")
-    assert values(score("a.mkv", "copy.mkv", "b.mkv")) == [10, 30]
+    assert get_brightness(score("a.mkv", "copy.mkv", "b.mkv")) == [10, 30]
     assert f"{here}/copy.mkv is the same video as {here}/a.mkv and counts once" in capsys.readouterr().err
 
 
 def test_two_processes_score_as_one_does(here: Path) -> None:
-    serial = values(score("a.mkv", "b.mkv", "pictures"))
+    serial = get_brightness(score("a.mkv", "b.mkv", "pictures"))
     content = score("a.mkv", "b.mkv", "pictures", "--out", "two", "--executor", "processes", "--workers", "2")
-    assert values(content) == serial
+    assert get_brightness(content) == serial
 
 
 def test_a_setting_that_the_flow_option_would_undo_is_refused(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -363,6 +376,6 @@ def test_the_flow_option_leaves_a_network_that_its_source_fixes(here: Path, monk
     monkeypatch.setenv("TORCH_HOME", str(here))  # no weights here
     fixed = ("dynamic_degree", "motion_drift", "chunk_discontinuity")
     score("a.mkv", "--flow", "dis", metrics=",".join(["mawe", *fixed]), code=1)
-    scores = cells()[0]["scores"]
+    scores = load_records()[0]["scores"]
     assert "weights" not in scores["mawe"]["reason"]  # nothing moves in that video
     assert all("raft_large_C_T_V1" in scores[name]["reason"] for name in fixed)

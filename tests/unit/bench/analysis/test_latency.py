@@ -16,7 +16,7 @@ from bench.analysis.dataframes.latency import Playback, playback, prompt_latency
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError, CorruptFileError
 from bench.execution.cost import Meter
-from bench.inputs.timing import timing_of
+from bench.inputs.timing import match_timings
 from bench.store.cell import Cell, ExternalVideo
 from bench.store.ffv1 import VideoWriter
 from bench.store.records import ChunkTime, Record, read_record, write_record
@@ -144,7 +144,7 @@ def listed(folder: Path, text: str) -> dict[str, tuple[ChunkTime, ...]]:
     file = folder / "chunks.csv"
     file.write_text(text)
     cells = [Cell(str(i), "m", Prompt("p", ""), 0, "", external=ExternalVideo(path)) for i, path in enumerate(VIDEOS)]
-    return {path: timing.chunks for path, timing in timing_of(file, cells).items()}
+    return {path: timing.chunks for path, timing in match_timings(file, cells).items()}
 
 
 @pytest.mark.parametrize("name", ["/v/ours/boat.mp4", "ours/boat.mp4", "boat.mp4", "boat", "ours\\boat.mp4"])

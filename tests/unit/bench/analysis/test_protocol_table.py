@@ -240,11 +240,13 @@ def test_rows_and_columns_stand_as_they_were_chosen(tmp_path: Path) -> None:
 
 def test_a_known_list_that_repeats_prompts_is_no_deviation(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     texts = [prompt.text for prompt in PROMPTS]
-    whole = known_lists.KnownList("Ours", prompts_fingerprint([*texts, texts[0]]), {}, known_lists.marks(texts))
+    whole = known_lists.KnownList(
+        "Ours", prompts_fingerprint([*texts, texts[0]]), {}, known_lists.compute_short_hashes(texts)
+    )
     settings = tomllib.loads(OWN.format(fingerprint=whole.sha256).replace("number = 3", "number = 4"))
     store = scored(tmp_path / "a", settings=settings)
     assert "3 prompts, not 4: our three" in table(store).deviations[0]
-    monkeypatch.setattr(known_lists, "known_lists", lambda: (whole,))
+    monkeypatch.setattr(known_lists, "load_known_lists", lambda: (whole,))
     assert table(store).deviations == ()
 
 

@@ -12,8 +12,8 @@ import pytest
 
 from bench.errors import ConfigError
 from bench.inputs.collection import collect
-from bench.inputs.folders import with_matched_folders
-from bench.inputs.method_names import row_titles
+from bench.inputs.folders import expand_folder_globs
+from bench.inputs.method_names import choose_model_titles
 
 PROMPTS = [
     "a lantern swings above a wooden bridge while small waves run below it, late evening",
@@ -101,7 +101,7 @@ def test_every_video_has_its_own_prompt(tmp_path: Path, file: File, named: str) 
         words.append(str(tmp_path / "theirs"))
     found = collect(words, PROMPTS, "")
     assert {video.path: video.prompt for video in found} == prompt_of
-    assert {*row_titles(found)} == ({"ours", "theirs"} if named == "two models" else {"ours"})
+    assert {*choose_model_titles(found)} == ({"ours", "theirs"} if named == "two models" else {"ours"})
 
 
 @pytest.mark.parametrize(
@@ -213,9 +213,9 @@ def test_files_beside_videos_are_named_and_left_out(tmp_path: Path, capsys: pyte
 def test_a_pattern_of_folders_makes_each_a_row_with_and_without_quotes(tmp_path: Path) -> None:
     for model in ("model 10", "model 2"):
         written(tmp_path / model, FILES["line, sample, weights"])
-    words = with_matched_folders([f"{tmp_path}/*", "other.mp4"])
+    words = expand_folder_globs([f"{tmp_path}/*", "other.mp4"])
     assert words == [str(tmp_path / "model 2"), str(tmp_path / "model 10"), "other.mp4"]
-    assert {*row_titles(collect(words[:2], "", ""))} == {"model 2", "model 10"}
+    assert {*choose_model_titles(collect(words[:2], "", ""))} == {"model 2", "model 10"}
 
 
 def test_one_row_of_several_folders_is_said_with_the_line_that_makes_a_row_of_each(
@@ -224,11 +224,11 @@ def test_one_row_of_several_folders_is_said_with_the_line_that_makes_a_row_of_ea
     for model in ("wan", "pika"):
         written(tmp_path / "my videos" / model, FILES["line, sample, weights"])
     found = collect([f"{tmp_path}/my videos/*/*.mp4"], "", "")
-    assert {*row_titles(found)} == {"my videos"}
+    assert {*choose_model_titles(found)} == {"my videos"}
     said, line = capsys.readouterr().err.strip().rsplit(": python -m bench score ", 1)
     assert "makes one row of 2 folders" in said
-    words = with_matched_folders(shlex.split(line))
-    assert {*row_titles(collect(words, "", ""))} == {"wan", "pika"}
+    words = expand_folder_globs(shlex.split(line))
+    assert {*choose_model_titles(collect(words, "", ""))} == {"wan", "pika"}
     written(tmp_path / "ours", FILES["a folder each prompt"])
     collect([f"{tmp_path}/ours/*/*.mp4"], PROMPTS, "")
     assert capsys.readouterr().err == ""
@@ -239,7 +239,7 @@ def test_folders_that_are_called_by_numbers_may_be_models(tmp_path: Path) -> Non
         written(tmp_path / model, FILES["prompt, sample"])
     words = [str(path) for path in sorted(tmp_path.glob("*/*"))]
     found = collect(words, PROMPTS, "")
-    assert {*row_titles(found)} == {"1", "2"}
+    assert {*choose_model_titles(found)} == {"1", "2"}
 
 
 def test_metadata_may_name_videos_in_folders_below(tmp_path: Path) -> None:

@@ -16,11 +16,11 @@ from pyarrow import parquet
 
 from bench.cli import main
 from bench.errors import ConfigError
-from bench.inputs.manifest import MANIFEST, read_manifest
-from bench.inputs.pairing import Listing, Videos, pair
-from bench.inputs.prompt_lists import PROMPTS, load_prompts
-from bench.inputs.prompt_schedules import frame_rate
-from bench.inputs.table_reader import LONGEST_TEXT, read_table
+from bench.inputs.manifest import MANIFEST_SCHEMA, read_manifest
+from bench.inputs.pairing import PromptList, VideoNames, pair_videos
+from bench.inputs.prompt_lists import PROMPT_LIST_SCHEMA, load_prompts
+from bench.inputs.prompt_schedules import parse_frame_rate
+from bench.inputs.tables.reader import MAX_TEXT_LENGTH, read_table
 from metrics.decoding import read_frames, reader, sources
 from metrics.errors import VideoError
 
@@ -75,14 +75,14 @@ def test_large_frames_come_in_smaller_chunks(tmp_path: Path, monkeypatch: pytest
     assert [len(frames) for frames in read_frames(file, num_frames=2)] == [1, 1]
 
 
-@pytest.mark.parametrize("columns", [PROMPTS, MANIFEST], ids=["list", "manifest"])
+@pytest.mark.parametrize("columns", [PROMPT_LIST_SCHEMA, MANIFEST_SCHEMA], ids=["list", "manifest"])
 def test_a_prompt_of_a_megabyte_is_refused_and_a_further_column_of_any_length_is_read(
     tmp_path: Path, columns: object
 ) -> None:
     table, long = tmp_path / "t.csv", "a cat " * 30_000
     table.write_text(f"path,prompt,notes\na.mp4,a cat,{long}\n")
     (row,) = read_table(table, columns).rows  # type: ignore[arg-type]
-    assert len(str(row.columns["notes"])) > LONGEST_TEXT
+    assert len(str(row.columns["notes"])) > MAX_TEXT_LENGTH
     table.write_text(f"path,prompt\na.mp4,{long}\n")
     with pytest.raises(ConfigError, match=r"row 2: 'prompt' has 179,999 characters; at most 100,000 are read"):
         read_table(table, columns)  # type: ignore[arg-type]
@@ -101,7 +101,7 @@ def test_many_prompts_that_differ_in_a_number_alone_are_paired_in_seconds() -> N
     """Without their digits all are alike; where every name is compared with each of those, it takes minutes."""
     prompts = [f"a cat on roof {number} sleeps" for number in range(1_000)]
     began = time.process_time()
-    found = pair(Videos("ours", tuple(f"{text}-0" for text in prompts)), Listing("list", prompts))
+    found = pair_videos(VideoNames("ours", tuple(f"{text}-0" for text in prompts)), PromptList("list", prompts))
     assert (found.texts, time.process_time() - began < 30) == (tuple(prompts), True)
 
 
@@ -114,7 +114,7 @@ def test_coloured_cells_without_a_value_cost_nothing(tmp_path: Path) -> None:
     book.active.cell(1_048_576, 16_384).fill = openpyxl.styles.PatternFill("solid", fgColor="FFFF00")
     book.save(tmp_path / "m.xlsx")
     began = time.process_time()
-    (row,) = read_table(tmp_path / "m.xlsx", MANIFEST).rows
+    (row,) = read_table(tmp_path / "m.xlsx", MANIFEST_SCHEMA).rows
     assert (row.known, time.process_time() - began < 10) == ({"path": "a.mp4", "prompt": "a cat"}, True)
 
 
@@ -122,7 +122,7 @@ def test_a_large_workbook_is_refused_before_it_is_read(tmp_path: Path) -> None:
     with zipfile.ZipFile(tmp_path / "m.xlsx", "w", zipfile.ZIP_DEFLATED) as book:
         book.writestr("xl/worksheets/sheet1.xml", bytes(20 * 2**20))
     with pytest.raises(ConfigError, match="its sheets have 20 MiB, and at most 16 are read"):
-        read_table(tmp_path / "m.xlsx", MANIFEST)
+        read_table(tmp_path / "m.xlsx", MANIFEST_SCHEMA)
 
 
 @pytest.mark.parametrize(
@@ -139,12 +139,12 @@ def test_a_parquet_file_that_unpacks_to_gigabytes_is_refused(
     column = pyarrow.DictionaryArray.from_arrays(pyarrow.array(np.zeros(rows, np.int32)), pyarrow.array([text]))
     parquet.write_table(pyarrow.table({"prompt": column}), tmp_path / "p.parquet")
     with pytest.raises(ConfigError, match=sentence):
-        read_table(tmp_path / "p.parquet", PROMPTS)
+        read_table(tmp_path / "p.parquet", PROMPT_LIST_SCHEMA)
 
 
 def test_a_rate_of_many_digits_is_refused_at_once() -> None:
     with pytest.raises(ConfigError, match="'1e99999999' is no frame rate"):
-        frame_rate("1e99999999", "--fps")
+        parse_frame_rate("1e99999999", "--fps")
 
 
 def test_a_cell_nested_thousands_deep_is_refused_with_its_row(tmp_path: Path) -> None:

@@ -16,7 +16,7 @@ from bench.config.prompt import Prompt
 from bench.errors import StoreError
 from bench.inputs.collection import collect
 from bench.inputs.manifest import VideoEntry
-from bench.inputs.method_names import LONGEST, row_name, row_names, row_titles
+from bench.inputs.method_names import MAX_NAME_LENGTH, assign_method_names, choose_model_titles, make_method_name
 from bench.reporting.terminal.text_table import format_text_table
 from bench.store.store import Store, latest
 from bench.store.verify import verify
@@ -43,28 +43,31 @@ LONG = "wan2.1_t2v_14b_480p_steps50_cfg5.0_shift3.0_solver-unipc_teacache_thr0."
     ],
 )
 def test_different_titles_have_rows_of_their_own(titles: tuple[str, str]) -> None:
-    together = row_names(titles, {})
+    together = assign_method_names(titles, {})
     assert len({*together.values()}) == 2
-    assert all(len(name) <= LONGEST for name in together.values())
-    first = row_names(titles[:1], {})
-    later = row_names(titles[1:], {name: title for title, name in first.items()})
+    assert all(len(name) <= MAX_NAME_LENGTH for name in together.values())
+    first = assign_method_names(titles[:1], {})
+    later = assign_method_names(titles[1:], {name: title for title, name in first.items()})
     assert not {*first.values()} & {*later.values()}
-    assert row_names(titles, {name: title for title, name in together.items()}) == together
+    assert assign_method_names(titles, {name: title for title, name in together.items()}) == together
 
 
 def test_a_row_of_an_earlier_release_keeps_its_name() -> None:
     """Which it had from the letters that were left; `--title` may have given it another title."""
-    assert row_names(["方法1", "Modèle"], {"1": "方法1", "mod_le": "Modèle"}) == {"方法1": "1", "Modèle": "mod_le"}
-    assert row_names(["Mine (v2)"], {"mine_v2": "Our best"}) == {"Mine (v2)": "mine_v2"}
-    assert row_names(["ours_24_fps"], {"ours_24_fps": "Ours (24 fps)"}) == {"ours_24_fps": "ours_24_fps"}
-    assert row_name("Ours (24 fps)") == "ours_24_fps"
+    assert assign_method_names(["方法1", "Modèle"], {"1": "方法1", "mod_le": "Modèle"}) == {
+        "方法1": "1",
+        "Modèle": "mod_le",
+    }
+    assert assign_method_names(["Mine (v2)"], {"mine_v2": "Our best"}) == {"Mine (v2)": "mine_v2"}
+    assert assign_method_names(["ours_24_fps"], {"ours_24_fps": "Ours (24 fps)"}) == {"ours_24_fps": "ours_24_fps"}
+    assert make_method_name("Ours (24 fps)") == "ours_24_fps"
 
 
 def test_letters_in_two_forms_are_one_text_and_one_file(tmp_path: Path) -> None:
     composed, apart = (unicodedata.normalize(form, "une forêt à Việt Nam") for form in ("NFC", "NFD"))
     assert composed != apart
     assert Prompt("a", composed).text_hash == Prompt("b", apart).text_hash
-    assert row_name(composed) == row_name(apart)
+    assert make_method_name(composed) == make_method_name(apart)
     (tmp_path / apart).mkdir()
     (tmp_path / apart / "é.mp4").touch()
     assert find_existing_spelling(tmp_path / composed / "e\u0301.mp4") == tmp_path / apart / "é.mp4"
@@ -159,6 +162,6 @@ def test_rows_may_be_chosen_by_title_and_wide_letters_keep_columns_straight(tmp_
 def test_a_manifest_of_videos_from_elsewhere_names_one_row_however_often_it_is_scored(tmp_path: Path) -> None:
     manifest, video = tmp_path / "lists" / "mine.csv", tmp_path / "videos" / "a.mp4"
     entry = VideoEntry(str(video), "a boat", folder=manifest.parent)
-    (first,) = row_titles([entry])
-    assert row_titles([entry], taken={first: [video]}) == [first]
-    assert row_titles([entry], taken={first: [tmp_path / "videos" / "b.mp4"]}) != [first]
+    (first,) = choose_model_titles([entry])
+    assert choose_model_titles([entry], taken={first: [video]}) == [first]
+    assert choose_model_titles([entry], taken={first: [tmp_path / "videos" / "b.mp4"]}) != [first]

@@ -10,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from bench.errors import ConfigError
-from bench.inputs.pairing import Listing, Pairing, Videos, pair
+from bench.inputs.pairing import Pairing, PromptList, VideoNames, pair_videos
 
 Names = Callable[[str, int, int, random.Random], str]
 """Writes the name of a video from its prompt, the line of the list, the sample and chance."""
@@ -18,7 +18,7 @@ Names = Callable[[str, int, int, random.Random], str]
 
 def paired(names: Sequence[str], prompts: Sequence[str], ids: Sequence[int] = (), pattern: str = "") -> Pairing:
     cells = [{"id": str(number)} for number in ids]
-    return pair(Videos("ours", tuple(names)), Listing("list", prompts, cells), pattern)
+    return pair_videos(VideoNames("ours", tuple(names)), PromptList("list", prompts, cells), pattern)
 
 
 def stamp(rng: random.Random) -> str:

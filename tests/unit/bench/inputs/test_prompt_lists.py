@@ -8,7 +8,7 @@ import pytest
 from bench.config.prompt import PAPER_LABEL, prompts_fingerprint
 from bench.errors import ConfigError
 from bench.inputs import known_lists as module
-from bench.inputs.prompt_lists import load_prompts, packaged, read_prompts
+from bench.inputs.prompt_lists import list_packaged_sets, load_prompts, read_prompts
 from generators.mini.grammar import caption, parse
 from tests.conftest import handed
 
@@ -36,8 +36,8 @@ def test_interactive_lists_change_five_times(name: str, videos: int, frames: int
 
 
 def test_every_packaged_suite_loads() -> None:
-    assert "long50" in packaged()
-    for name in packaged():
+    assert "long50" in list_packaged_sets()
+    for name in list_packaged_sets():
         assert load_prompts(name).prompts
 
 
@@ -138,7 +138,7 @@ def test_the_papers_list_is_recognised_by_content(tmp_path: Path, monkeypatch: p
     file = tmp_path / "whatever.txt"
     file.write_text("a \u201cfox\u201d\nan otter\n")
     paper = module.KnownList(PAPER_LABEL, prompts_fingerprint(['a "fox"', "an otter"]), {}, ())
-    monkeypatch.setattr(module, "known_lists", lambda: (paper,))
+    monkeypatch.setattr(module, "load_known_lists", lambda: (paper,))
     assert load_prompts(str(file)).label == PAPER_LABEL
     file.write_text("a fox\nan otter\n")
     assert load_prompts(str(file)).label == "whatever.txt"
@@ -147,20 +147,20 @@ def test_the_papers_list_is_recognised_by_content(tmp_path: Path, monkeypatch: p
 def test_published_lists_are_recognised_in_part_and_in_any_order(monkeypatch: pytest.MonkeyPatch) -> None:
     texts = [f"{count} birds" for count in range(40)]
     first = {"3": prompts_fingerprint(["a", "b", "c"])}
-    birds = module.KnownList("Birds", prompts_fingerprint([*texts, texts[7]]), {}, module.marks(texts))
+    birds = module.KnownList("Birds", prompts_fingerprint([*texts, texts[7]]), {}, module.compute_short_hashes(texts))
     letters = module.KnownList("Letters", prompts_fingerprint("abcdef"), first, ())
-    monkeypatch.setattr(module, "known_lists", lambda: (birds, letters))
+    monkeypatch.setattr(module, "load_known_lists", lambda: (birds, letters))
 
     def label(*prompts: str) -> str:
-        return module.known_label([prompt] for prompt in prompts)
+        return module.identify_known_list([prompt] for prompt in prompts)
 
     assert label(*texts) == label(*reversed(texts)) == label(*texts, texts[7]) == "Birds"
     assert label(*texts[:5]) == label(*reversed(texts[:5])) == "first 5 of Birds"
     assert label(*texts[:3]) == label(*texts[1:9]) == label(*texts, "a cat") == ""
     assert (label(*"abcdef"), label(*"abc"), label(*"abcd")) == ("Letters", "first 3 of Letters", "")
-    assert module.known_label([texts[:6], texts[6:12]]) == "first 2 of Birds"  # two prompts that change
-    assert module.list_fingerprint(texts) == birds.sha256
-    assert module.list_fingerprint(texts[1:]) == prompts_fingerprint(texts[1:])
+    assert module.identify_known_list([texts[:6], texts[6:12]]) == "first 2 of Birds"  # two prompts that change
+    assert module.fingerprint_prompt_list(texts) == birds.sha256
+    assert module.fingerprint_prompt_list(texts[1:]) == prompts_fingerprint(texts[1:])
 
 
 def test_the_stored_marks_are_those_of_the_lists() -> None:
@@ -175,7 +175,7 @@ def test_the_stored_marks_are_those_of_the_lists() -> None:
     for file, name in names.items():
         assert load_prompts(str(folder / file)).label == name
         entries = [[text.text for text in entry.texts] for entry in read_prompts(str(folder / file))]
-        assert module.known_label(entries[:17]) == f"first 17 of {name}"
+        assert module.identify_known_list(entries[:17]) == f"first 17 of {name}"
 
 
 def test_a_list_of_files_is_no_list_of_prompts(tmp_path: Path) -> None:

@@ -4,13 +4,13 @@ from dataclasses import replace
 
 import pytest
 
-from bench.inputs.references import Identity, match_references
+from bench.inputs.references import VideoIdentity, match_references
 
 
 def row(name, files, prompt="kite", by_position=("seed",)):
     """Return videos of one prompt whose seeds count the files."""
     return [
-        Identity(f"{name}/{file}", name, prompt, seed if prompt else 0, f"/videos/{name}/{file}.mp4", by_position)
+        VideoIdentity(f"{name}/{file}", name, prompt, seed if prompt else 0, f"/videos/{name}/{file}.mp4", by_position)
         for seed, file in enumerate(files)
     ]
 

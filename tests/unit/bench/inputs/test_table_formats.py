@@ -14,11 +14,11 @@ from pathlib import Path
 import pytest
 
 from bench.errors import ConfigError
-from bench.inputs.columns import Columns
-from bench.inputs.table_reader import read_table
+from bench.inputs.tables.columns import TableSchema
+from bench.inputs.tables.reader import read_table
 
 FIELDS = ("path", "prompt", "method", "seed")
-COLUMNS = Columns("manifest", FIELDS, ("path",))
+COLUMNS = TableSchema("manifest", FIELDS, ("path",))
 
 Rows = list[list[str]]
 

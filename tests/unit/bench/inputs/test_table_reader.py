@@ -1,4 +1,4 @@
-"""`bench.inputs.table_reader`: tables as people, editors and spreadsheets save them."""
+"""`bench.inputs.tables.reader`: tables as people, editors and spreadsheets save them."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ import pandas as pd
 import pytest
 
 from bench.errors import ConfigError
-from bench.inputs.columns import Columns
-from bench.inputs.table_reader import read_table
+from bench.inputs.tables.columns import TableSchema
+from bench.inputs.tables.reader import read_table
 
-VIDEOS = Columns("manifest", ("path", "prompt", "method", "seed"), ("path",))
+VIDEOS = TableSchema("manifest", ("path", "prompt", "method", "seed"), ("path",))
 
 TABLE = [
     {"path": "a.mp4", "prompt": "a red ball, then a blue one", "method": "Ours", "seed": "0"},

@@ -22,7 +22,7 @@ from itertools import accumulate, groupby, pairwise
 from typing import Any
 
 from bench.errors import ConfigError
-from bench.inputs.file_formats import BLANKS
+from bench.inputs.tables.file_formats import PADDING_CHARS
 
 GROUP_END = "###"
 """A line between the prompts of one video and those of the next."""
@@ -90,7 +90,7 @@ _OPTIONS = re.compile(r"(?i:\A(?:.*?\s)?--prompt[\s=]+)|(?:\s--[a-z][\w-]*(?:[\s
 """A command before a text, and settings behind it such as `--seed 4` or `{"seed": 4}`."""
 
 
-def texts_in(text: str, name: str) -> tuple[dict[int, dict[str, str]], list[str]]:
+def parse_prompt_lines(text: str, name: str) -> tuple[dict[int, dict[str, str]], list[str]]:
     """Returns what each line of a file says, by column, and what was left out, a few words each.
 
     Beside its `prompt` a line may have the `video` that it names, an `id`, a moment `at` which it begins, or the
@@ -99,7 +99,7 @@ def texts_in(text: str, name: str) -> tuple[dict[int, dict[str, str]], list[str]
     Raises:
         ConfigError: what belongs to a text cannot be known; `name` is what the message calls the file.
     """
-    typed = {number: line.strip(BLANKS) for number, line in enumerate(io.StringIO(text, newline=None), start=1)}
+    typed = {number: line.strip(PADDING_CHARS) for number, line in enumerate(io.StringIO(text, newline=None), start=1)}
     paragraphs = _joined_paragraphs(typed, name)
     lines, said = _without_asides(paragraphs or {number: line for number, line in typed.items() if line}, name)
     said += ["the line breaks in paragraphs"] if paragraphs else []
@@ -191,12 +191,12 @@ def _unmarked(texts: Sequence[str]) -> list[int]:
 # -- what belongs to texts ---------------------------------------------------------------------------------------------
 
 
-def is_file(name: Any) -> bool:
+def is_file_name(name: Any) -> bool:
     """Returns whether a value is the name of a file."""
     return isinstance(name, str) and _FILE.fullmatch(name) is not None
 
 
-def head_by_content(rows: Sequence[Sequence[str]], of_videos: bool = False) -> list[str]:
+def infer_header(rows: Sequence[Sequence[str]], of_videos: bool = False) -> list[str]:
     """Returns names for the columns of a table without a head, by what they hold; nothing if that is unclear.
 
     Each row must have a text or, in a table `of_videos`, a video.
@@ -211,7 +211,7 @@ def head_by_content(rows: Sequence[Sequence[str]], of_videos: bool = False) -> l
     named = [place for place, cells in enumerate(columns) if all(map(_NAME.fullmatch, cells))]
     texts = [place for place, cells in enumerate(columns) if place not in named and any(cells)]
     videos = [place for place in named if not all(map(str.isdecimal, columns[place]))]
-    files = [{*map(is_file, columns[place])} for place in videos]
+    files = [{*map(is_file_name, columns[place])} for place in videos]
     sure = bool(files) and len(files[0]) == 1 and files.count({True}) < 2
     if len(texts) > 1 or not (sure if of_videos else texts and named):  # a first text alone may be a head
         return []
@@ -237,10 +237,10 @@ def _by_file(texts: Sequence[str]) -> Found:
 def _by_sign(texts: Sequence[str], where: str) -> Found:
     """Returns the parts of texts that all have equally many of one of the `SIGNS`."""
     sign = next((sign for sign in SIGNS if len(texts) > 1 and all(sign in text for text in texts)), "")
-    rows = [[cell.strip(BLANKS) for cell in text.split(sign)] for text in texts] if sign else []
+    rows = [[cell.strip(PADDING_CHARS) for cell in text.split(sign)] for text in texts] if sign else []
     if len({*map(len, rows)}) != 1:
         return {}
-    if not (head := head_by_content(rows)):
+    if not (head := infer_header(rows)):
         raise ConfigError(
             f"{where}: several texts with {sign.strip() or 'a tab'} between them: write their names in a line above, "
             "such as prompt|note; or `prompt` alone if all is one text"

@@ -1,6 +1,6 @@
 r"""Opens files with tables and texts, whatever program saved them: a loader for each format, by the library for it.
 
-`bench.inputs.table_reader` gives what comes out its meaning. Every `name` is what error messages call the file.
+`bench.inputs.tables.reader` gives what comes out its meaning. Every `name` is what error messages call the file.
 
 Example:
     >>> decoded("prompt\na café\n".encode("utf-16"), "list.txt")
@@ -34,26 +34,26 @@ import yaml
 
 from bench.errors import ConfigError
 
-LARGEST = 512 * 2**20
+MAX_FILE_BYTES = 512 * 2**20
 """Bytes of the largest file that is read, and of what it unpacks to."""
 
-LARGEST_SHEETS = 16 * 2**20
+MAX_WORKBOOK_BYTES = 16 * 2**20
 """Bytes that the sheets of a workbook may have when they are unpacked: about 500,000 cells, coloured ones included."""
 
-MOST_ROWS = 1_000_000
+MAX_PARQUET_ROWS = 1_000_000
 """Rows of a file in Parquet that are read."""
 
-DEEPEST = 50
+MAX_YAML_DEPTH = 50
 """Lists within lists that are read of YAML."""
 
-BLANKS = " \t\r\n\0\xa0\u200b\u200e\u200f\u2060\ufeff"
+PADDING_CHARS = " \t\r\n\0\xa0\u200b\u200e\u200f\u2060\ufeff"
 """What is no part of a cell at its ends: exports of fixed width fill cells with zero bytes, and web pages have blanks
 without a width."""
 
-NO_RESULT = "#FORMULA!"
+UNCOMPUTED_FORMULA = "#FORMULA!"
 """Stands for a formula that no program has computed; scripts write such workbooks."""
 
-IN_QUOTES = 'put texts with commas in double quotes ("a cat, a dog")'
+QUOTING_HINT = 'put texts with commas in double quotes ("a cat, a dog")'
 
 ENCODINGS = {
     **{f"cp{number}": f"Windows-{number}" for number in (1252, 1250, 1251, 1253, 1254, 1255, 1256, 1258)},
@@ -82,7 +82,7 @@ UNREADABLE = (
 )
 """What `openpyxl` raises for files that are damaged, or that other programs wrote in their own way."""
 
-Cells = list[tuple[int, list[str]]]
+NumberedRows = list[tuple[int, list[str]]]
 """Rows of a table: the number that a spreadsheet shows, and the cells."""
 
 _FOREIGN = re.compile(rb'[^\s,;"]*[\x80-\xff][^\s,;"]*')
@@ -114,11 +114,13 @@ def _reading(name: str, kind: str, *errors: type[Exception]) -> Iterator[None]:
         raise ConfigError(f"{name}: not {kind} that can be read ({problem}): mend it, or give CSV UTF-8") from cause
 
 
-def content_of(path: Path, name: str) -> bytes:
+def read_file_bytes(path: Path, name: str) -> bytes:
     """Returns the bytes of a file, unless it is too large or only a pointer to them."""
     try:
-        if path.stat().st_size > LARGEST:
-            raise ConfigError(f"{name} is larger than {LARGEST // 2**20} MiB: split it, or leave out long columns")
+        if path.stat().st_size > MAX_FILE_BYTES:
+            raise ConfigError(
+                f"{name} is larger than {MAX_FILE_BYTES // 2**20} MiB: split it, or leave out long columns"
+            )
         content = path.read_bytes()
     except OSError as cause:
         raise ConfigError(f"{name} cannot be read: {cause.strerror}; check the path") from cause
@@ -130,7 +132,7 @@ def content_of(path: Path, name: str) -> bytes:
 # -- texts -------------------------------------------------------------------------------------------------------------
 
 
-def decoded(content: bytes, name: str) -> tuple[str, str]:
+def decode_text(content: bytes, name: str) -> tuple[str, str]:
     """Returns the text of a file without a fence of Markdown, and the name of its encoding where that was guessed.
 
     UTF-8, UTF-16 and UTF-32 show by their first bytes. Another encoding is taken where its text makes sense and no
@@ -178,19 +180,19 @@ def _guessed_encoding(content: bytes) -> tuple[str, bool]:
     return name, clear or (not others and name in WIDE)
 
 
-def cells_of(text: str, separator: str, name: str, first: int = 1) -> Cells:
+def parse_csv(text: str, separator: str, name: str, first: int = 1) -> NumberedRows:
     """Returns the cells of a text with one row a line, without the blanks around them; rows count from `first`.
 
     Raises:
         ConfigError: quotes that do not match, or a comma that belongs to a text, with the row.
     """
     lines = [*io.StringIO(_with_usual_quotes(text, separator), newline="")]
-    rows, found, read = _csv_reader(lines, separator), Cells(), 0
+    rows, found, read = _csv_reader(lines, separator), NumberedRows(), 0
     try:
         for number, cells in enumerate(rows, start=first):
-            found.append((number, [cell.strip(BLANKS) for cell in cells]))
+            found.append((number, [cell.strip(PADDING_CHARS) for cell in cells]))
             if 0 < len(cells) < len(found[0][1]) and _comma_in_text("".join(lines[read : rows.line_num]), lines[0]):
-                raise ConfigError(f"{name}, row {number}: a comma inside a text seems to part it: {IN_QUOTES}")
+                raise ConfigError(f"{name}, row {number}: a comma inside a text seems to part it: {QUOTING_HINT}")
             read = rows.line_num
     except csv.Error as cause:
         raise ConfigError(
@@ -201,7 +203,7 @@ def cells_of(text: str, separator: str, name: str, first: int = 1) -> Cells:
 
 
 def _csv_reader(lines: Iterable[str], separator: str, strict: bool = True) -> Any:
-    csv.field_size_limit(LARGEST)
+    csv.field_size_limit(MAX_FILE_BYTES)
     return csv.reader(lines, delimiter=separator, skipinitialspace=True, strict=strict)
 
 
@@ -248,7 +250,7 @@ def has_columns(text: str, separator: str) -> bool:
 # -- values ------------------------------------------------------------------------------------------------------------
 
 
-def json_values(text: str, name: str) -> list[tuple[int, Any]]:
+def parse_json(text: str, name: str) -> list[tuple[int, Any]]:
     r"""Returns the values of a JSON text with the lines they begin on: one for a document, one a line for JSON Lines.
 
     Comments and a comma behind the last entry are left out, and lists and objects may be written as Python does.
@@ -295,7 +297,7 @@ def _python_value(text: str, name: str) -> Any:
     return value
 
 
-def yaml_value(text: str, name: str) -> Any:
+def parse_yaml(text: str, name: str) -> Any:
     """Returns the value of a file in YAML, whose values are all texts.
 
     Raises:
@@ -307,7 +309,7 @@ def yaml_value(text: str, name: str) -> Any:
             depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
             if isinstance(event, yaml.AliasEvent):
                 raise ConfigError(f"{name}: refers to parts of itself with `*`: write them out, or quote the text")
-            if depth > DEEPEST:
+            if depth > MAX_YAML_DEPTH:
                 raise ConfigError(f"{name}: not YAML that can be read (lists within lists, too deep)")
         return yaml.load(text, Loader=loader) or []  # noqa: S506 - a BaseLoader makes texts and no objects
     except yaml.YAMLError as cause:
@@ -316,27 +318,29 @@ def yaml_value(text: str, name: str) -> Any:
         raise ConfigError(f"{where}: not YAML ({problem}); put texts with a colon in quotes") from cause
 
 
-def toml_value(text: str, name: str) -> Any:
+def parse_toml(text: str, name: str) -> Any:
     """Returns the value of a file in TOML."""
     with _reading(name, "TOML", tomllib.TOMLDecodeError, RecursionError):
         return tomllib.loads(text.replace("\r\n", "\n").replace("\r", "\n"))
 
 
-def parquet_value(content: bytes, name: str) -> Any:
+def parse_parquet(content: bytes, name: str) -> Any:
     """Returns the rows of a file in Parquet, as data sets are kept, unless they are too many or too large."""
     import pyarrow
     from pyarrow import parquet
 
     with _reading(name, "Parquet", pyarrow.ArrowException, OSError):
         file = parquet.ParquetFile(io.BytesIO(content))
-        if file.metadata.num_rows > MOST_ROWS:
-            raise ConfigError(f"{name} has {file.metadata.num_rows:,} rows; at most {MOST_ROWS:,} are read: split it")
+        if file.metadata.num_rows > MAX_PARQUET_ROWS:
+            raise ConfigError(
+                f"{name} has {file.metadata.num_rows:,} rows; at most {MAX_PARQUET_ROWS:,} are read: split it"
+            )
         rows, size = list[Any](), 0
         for batch in file.iter_batches(1000):
             columns = (c.dictionary_decode() if pyarrow.types.is_dictionary(c.type) else c for c in batch.columns)
             size += sum(column.nbytes for column in columns)
-            if size > LARGEST:  # a text that stands in every row is stored once
-                raise ConfigError(f"{name} unpacks to more than {LARGEST // 2**20} MiB: leave out long columns")
+            if size > MAX_FILE_BYTES:  # a text that stands in every row is stored once
+                raise ConfigError(f"{name} unpacks to more than {MAX_FILE_BYTES // 2**20} MiB: leave out long columns")
             rows += batch.to_pylist()
     return rows
 
@@ -344,10 +348,10 @@ def parquet_value(content: bytes, name: str) -> Any:
 # -- workbooks ---------------------------------------------------------------------------------------------------------
 
 
-def sheets_of(content: bytes, name: str) -> dict[str, Cells]:
+def parse_workbook(content: bytes, name: str) -> dict[str, NumberedRows]:
     """Returns the cells of every sheet that is not hidden, by name; cells that were joined downwards share their value.
 
-    A formula stands for its result, or for `NO_RESULT` where no program has computed it yet; a word with a link to a
+    A formula stands for its result, or for `UNCOMPUTED_FORMULA` where no program has computed it yet; a word with a link to a
     video for that video.
 
     Raises:
@@ -362,9 +366,9 @@ def sheets_of(content: bytes, name: str) -> dict[str, Cells]:
     with _reading(name, "a workbook", *UNREADABLE):
         with zipfile.ZipFile(io.BytesIO(content)) as parts:
             size = sum(part.file_size for part in parts.infolist() if part.filename.startswith("xl/worksheets/"))
-        if size > LARGEST_SHEETS:  # mostly empty cells with a colour or a border
+        if size > MAX_WORKBOOK_BYTES:  # mostly empty cells with a colour or a border
             raise ConfigError(
-                f"{name}: its sheets have {size // 2**20} MiB, and at most {LARGEST_SHEETS // 2**20} are read: delete "
+                f"{name}: its sheets have {size // 2**20} MiB, and at most {MAX_WORKBOOK_BYTES // 2**20} are read: delete "
                 "empty rows and columns that have a colour, or save it as CSV UTF-8"
             )
         book, results = (load_workbook(io.BytesIO(content), data_only=computed) for computed in (False, True))
@@ -372,7 +376,7 @@ def sheets_of(content: bytes, name: str) -> dict[str, Cells]:
     return {sheet.title: _rows_of(sheet, results[sheet.title], name) for sheet in seen}
 
 
-def _rows_of(sheet: Any, results: Any, name: str) -> Cells:
+def _rows_of(sheet: Any, results: Any, name: str) -> NumberedRows:
     """Returns the rows of a sheet that hold something; `results` is the same sheet with those of its formulas.
 
     `openpyxl` has no public way to the cells with a value alone: its rows reach to the last one that has a colour,
@@ -398,8 +402,8 @@ def _text_of(cell: Any, result: object) -> str:
         result = result.date()
     if isinstance(result, float) and result.is_integer() and abs(result) < 2**53:  # beyond, digits are lost
         result = int(result)
-    shown, is_formula = "" if result is None else str(result).strip(BLANKS), cell.data_type == "f"
+    shown, is_formula = "" if result is None else str(result).strip(PADDING_CHARS), cell.data_type == "f"
     link = _VIDEO_LINK.fullmatch(str(cell.value if is_formula else cell.hyperlink and cell.hyperlink.target))
     if link and len(shown.split()) <= 2 and "." not in shown and not link[1].startswith("="):  # such as "play"
         return unquote(link[1]).removeprefix("file:///")
-    return shown or (NO_RESULT if is_formula else "")
+    return shown or (UNCOMPUTED_FORMULA if is_formula else "")

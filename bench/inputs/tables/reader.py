@@ -24,10 +24,10 @@ from typing import Any
 
 from bench._system.console import abbreviate, escape_text, join_words, log_message
 from bench.errors import ConfigError
-from bench.inputs import file_formats as files
-from bench.inputs.columns import CATEGORIES, Columns
-from bench.inputs.file_formats import BLANKS, Cells
-from bench.inputs.text_prompts import head_by_content, is_file, texts_in
+from bench.inputs.tables import file_formats as files
+from bench.inputs.tables.columns import CATEGORY_COLUMNS, TableSchema
+from bench.inputs.tables.file_formats import PADDING_CHARS, NumberedRows
+from bench.inputs.tables.text_prompts import infer_header, is_file_name, parse_prompt_lines
 
 SEPARATORS = {",": "commas", ";": "semicolons", "\t": "tabs", "|": "bars"}
 
@@ -37,7 +37,7 @@ USUAL = {".csv": ",", ".tsv": "\t", ".txt": "\t", ".md": "|"}
 LINES = (".jsonl", ".ndjson")
 """Endings of files with an entry a line, whatever lists it holds."""
 
-VALUES = {".yaml": files.yaml_value, ".yml": files.yaml_value, ".toml": files.toml_value}
+VALUES = {".yaml": files.parse_yaml, ".yml": files.parse_yaml, ".toml": files.parse_toml}
 """What reads a text that holds one value, by ending."""
 
 PLAIN = (".txt", ".md")
@@ -45,7 +45,7 @@ PLAIN = (".txt", ".md")
 
 WORKBOOKS = (".xlsx", ".xlsm")
 
-ENDINGS = (".csv", ".tsv", ".txt", ".json", *LINES, *VALUES, ".md", ".parquet", *WORKBOOKS)
+TABLE_EXTENSIONS = (".csv", ".tsv", ".txt", ".json", *LINES, *VALUES, ".md", ".parquet", *WORKBOOKS)
 """Endings of the files that are read."""
 
 ABOVE = 100
@@ -54,7 +54,7 @@ ABOVE = 100
 NEVER = "\x1f"
 """Separator of a table with one column, whose texts keep their commas."""
 
-LONGEST_TEXT = 100_000
+MAX_TEXT_LENGTH = 100_000
 """Characters of the longest prompt, path or name that is read; further columns may hold more."""
 
 RULES = "-+:="
@@ -117,8 +117,8 @@ class Table:
     beside: Mapping[str, Any] = field(default_factory=dict)
 
 
-def read_table(path: Path, columns: Columns, quiet: bool = False) -> Table:
-    """Returns the rows of a file with one of the `ENDINGS`; a `.txt` file of prompts may have one a line and no head.
+def read_table(path: Path, columns: TableSchema, quiet: bool = False) -> Table:
+    """Returns the rows of a file with one of the `TABLE_EXTENSIONS`; a `.txt` file of prompts may have one a line and no head.
 
     Args:
         path: the file.
@@ -130,10 +130,10 @@ def read_table(path: Path, columns: Columns, quiet: bool = False) -> Table:
         ConfigError: it cannot be read, or what is meant cannot be known.
     """
     name, ending = f"{columns.kind} {escape_text(str(path))}", path.suffix.lower()
-    if ending not in ENDINGS:
-        raise ConfigError(f"{name}: give a {join_words(ENDINGS, 'or')} file")
+    if ending not in TABLE_EXTENSIONS:
+        raise ConfigError(f"{name}: give a {join_words(TABLE_EXTENSIONS, 'or')} file")
     reader = _Reader(name, columns)
-    table = reader.table(files.content_of(path, name), ending)
+    table = reader.table(files.read_file_bytes(path, name), ending)
     if reader.said and not quiet:
         log_message(f"note: {name}: read {', '.join(dict.fromkeys(reader.said))}")
     return table
@@ -150,30 +150,32 @@ class _Reader:
     """
 
     name: str
-    columns: Columns
+    columns: TableSchema
     said: list[str] = field(default_factory=list)
 
     def table(self, content: bytes, ending: str) -> Table:
         if ending in WORKBOOKS:
-            return Table(self._of_sheets(files.sheets_of(content, self.name)))
+            return Table(self._of_sheets(files.parse_workbook(content, self.name)))
         if ending == ".parquet":
-            return self._of_values([(1, files.parquet_value(content, self.name))])
-        text, encoding = files.decoded(content, self.name)
+            return self._of_values([(1, files.parse_parquet(content, self.name))])
+        text, encoding = files.decode_text(content, self.name)
         self.said += [f"as {encoding}"] if encoding else []
         text = _MARKDOWN_LINK.sub(r"\1", text) if ending == ".md" else text
         if ending in VALUES:
             return self._of_values([(1, VALUES[ending](text, self.name))])
         if ending not in USUAL or (ending in PLAIN and _JSON.match(text)):
-            return self._of_values(files.json_values(text, self.name), ending in LINES)
+            return self._of_values(files.parse_json(text, self.name), ending in LINES)
         if self.columns.are_texts and (ending in PLAIN or _QUOTED.fullmatch(text)) and not self._has_head(text):
             return Table(self._of_lines(text))
         return Table(self._of_sheets({"": self._cells(text, USUAL[ending])}))
 
     def _of_lines(self, text: str) -> list[Row]:
         """Returns the prompts of a text with one a line."""
-        lines, left_out = texts_in(text, self.name)
+        lines, left_out = parse_prompt_lines(text, self.name)
         self.said += [f"without {join_words(left_out)}"] if left_out else []
-        return [row_of(f"{self.name}, line {n}", own, {c: c for c in own if c != "video"}) for n, own in lines.items()]
+        return [
+            build_row(f"{self.name}, line {n}", own, {c: c for c in own if c != "video"}) for n, own in lines.items()
+        ]
 
     def _has_head(self, text: str) -> bool:
         """Returns whether the first line names columns and nothing else, or columns of all lines: a prompt does not.
@@ -189,7 +191,7 @@ class _Reader:
             for sign in SEPARATORS
         )
 
-    def _cells(self, text: str, usual: str) -> Cells:
+    def _cells(self, text: str, usual: str) -> NumberedRows:
         """Returns the cells of a text from its head on, parted by the sign with which a line names most columns."""
         lines = [*islice(io.StringIO(text, newline=""), ABOVE)]
         stated = lines[0].strip()[4:] if lines and lines[0].lower().startswith("sep=") else ""
@@ -199,17 +201,17 @@ class _Reader:
         if not heads:
             most = max(signs, key=lambda sign: sum(sign in line for line in lines))
             separator = next((sign for sign in signs if files.has_columns(text, sign)), most)
-            return files.cells_of(text, separator, self.name, 1 - bool(stated))
+            return files.parse_csv(text, separator, self.name, 1 - bool(stated))
         words, place, separator = max(heads, key=lambda head: (self.columns.fits(head[0]), -head[1], len(head[0])))
         if self.columns.are_texts and len(words) == 1:
             separator = NEVER
         elif separator not in (stated, usual):
             self.said.append(f"as separated by {SEPARATORS[separator]}")
-        if above := sum(bool(line.strip(f"{BLANKS}{RULES},;|")) for line in lines[bool(stated) : place]):
+        if above := sum(bool(line.strip(f"{PADDING_CHARS}{RULES},;|")) for line in lines[bool(stated) : place]):
             self.said.append(f"without {above} line{'s' * (above > 1)} above the head")
-        return files.cells_of(text[sum(map(len, lines[:place])) :], separator, self.name, place + 1 - bool(stated))
+        return files.parse_csv(text[sum(map(len, lines[:place])) :], separator, self.name, place + 1 - bool(stated))
 
-    def _of_sheets(self, sheets: Mapping[str, Cells]) -> list[Row]:
+    def _of_sheets(self, sheets: Mapping[str, NumberedRows]) -> list[Row]:
         """Returns the rows of all sheets with the best head; where no column says it, each is called after a method."""
         tables = {sheet: cells for sheet, rows in sheets.items() if (cells := _from_head(rows, self.columns))}
         if not tables:
@@ -232,7 +234,7 @@ class _Reader:
             for row in self._below_head(tables[sheet], f"{self.name}, sheet {sheet!r}")
         ]
 
-    def _below_head(self, cells: Cells, name: str) -> list[Row]:
+    def _below_head(self, cells: NumberedRows, name: str) -> list[Row]:
         """Returns the rows below the first one.
 
         Rules, comments and, where files were joined, other heads are no rows; nor are totals at the end.
@@ -258,7 +260,7 @@ class _Reader:
                     entry[title] = entry[title] or above[title]
                 self.said.append(f"with the joined cells of `{column}` in every row")
         self.said += self.columns.slips(titles.values())
-        return [row_of(f"{name}, row {n}", entry, assigned) for (n, _), entry in zip(rows, entries, strict=True)]
+        return [build_row(f"{name}, row {n}", entry, assigned) for (n, _), entry in zip(rows, entries, strict=True)]
 
     def _of_values(self, values: list[tuple[int, Any]], one_a_line: bool = False) -> Table:
         """Returns the entries of JSON and its like, one a line or all in one value."""
@@ -280,13 +282,13 @@ class _Reader:
             names = tuple(entry)
             if names not in assigned:
                 assigned[names] = self.columns.assigned(names, where)
-            rows.append(row_of(where, entry, assigned[names]))
+            rows.append(build_row(where, entry, assigned[names]))
         if rows and rows[0].columns and not any(own.keys() & {*needed} for own in assigned.values()):
             raise self._unknown(rows[0].where, [*rows[0].columns])
         self.said += self.columns.slips(dict.fromkeys(name for names in assigned for name in names))
         return Table(rows, beside)
 
-    def _no_head(self, rows: Cells) -> ConfigError:
+    def _no_head(self, rows: NumberedRows) -> ConfigError:
         """Returns the complaint about a table without a known column; it shows the first row that is no title."""
         filled = [(number, [cell for cell in cells if cell]) for number, cells in rows]
         most = max((len(cells) for _, cells in filled), default=0)
@@ -304,7 +306,7 @@ class _Reader:
         )
 
 
-def row_of(where: str, entry: Mapping[str, Any], assigned: Mapping[str, str]) -> Row:
+def build_row(where: str, entry: Mapping[str, Any], assigned: Mapping[str, str]) -> Row:
     """Returns the row of an entry; `assigned` has the name in the file of every column that is read and there.
 
     Raises:
@@ -314,9 +316,9 @@ def row_of(where: str, entry: Mapping[str, Any], assigned: Mapping[str, str]) ->
     for column, value in known.items():
         said = f"{where}: {assigned[column]!r}"
         texts = [text for text in (value if isinstance(value, list) else [value]) if isinstance(text, str)]
-        if (longest := max(map(len, texts), default=0)) > LONGEST_TEXT:
-            raise ConfigError(f"{said} has {longest:,} characters; at most {LONGEST_TEXT:,} are read")
-        if isinstance(value, str) and (value in ERRORS or value == files.NO_RESULT):
+        if (longest := max(map(len, texts), default=0)) > MAX_TEXT_LENGTH:
+            raise ConfigError(f"{said} has {longest:,} characters; at most {MAX_TEXT_LENGTH:,} are read")
+        if isinstance(value, str) and (value in ERRORS or value == files.UNCOMPUTED_FORMULA):
             raise ConfigError(f"{said} is {value}, a formula without a result: mend it in a spreadsheet program")
     for name, value in entry.items():
         text = json.dumps(value, ensure_ascii=False, default=str) if isinstance(value, list | dict) else str(value)
@@ -334,19 +336,19 @@ def _is_missing(value: object) -> bool:
 
 def _words(line: str, separator: str) -> list[str]:
     """Returns the names in a line that may be a head."""
-    return [word.strip(f'{BLANKS}"') for word in line.split(separator)]
+    return [word.strip(f'{PADDING_CHARS}"') for word in line.split(separator)]
 
 
-def _from_head(rows: Cells, columns: Columns) -> Cells:
+def _from_head(rows: NumberedRows, columns: TableSchema) -> NumberedRows:
     """Returns the rows from the first one on that names most columns; nothing if none names a needed one."""
     fits = [columns.fits(cells) for _, cells in rows[:ABOVE]]
     return rows[fits.index(max(fits)) :] if any(map(any, fits)) else []
 
 
-def _with_head(rows: Cells, columns: Columns) -> Cells:
+def _with_head(rows: NumberedRows, columns: TableSchema) -> NumberedRows:
     """Returns rows below a head that their content suggests; nothing if it is unclear."""
     filled = [(number, cells) for number, cells in rows if any(cells)]
-    head = head_by_content([cells for _, cells in filled], not columns.are_texts)
+    head = infer_header([cells for _, cells in filled], not columns.are_texts)
     return [(0, head), *filled] if head else []
 
 
@@ -373,7 +375,7 @@ def _were_joined(cells: Sequence[str], column: str) -> bool:
     return in_groups and begins[:1] == [0] and not all(cells)
 
 
-def _titles(head: Sequence[str], rows: Cells, name: str, columns: Columns) -> dict[int, str]:
+def _titles(head: Sequence[str], rows: NumberedRows, name: str, columns: TableSchema) -> dict[int, str]:
     """Returns the names of the columns by their place.
 
     Columns without a name are left out if they are empty, or stand in front, where programs count or name the rows;
@@ -388,7 +390,7 @@ def _titles(head: Sequence[str], rows: Cells, name: str, columns: Columns) -> di
             if cell and place not in titles:
                 raise ConfigError(
                     f"{name}, row {number}: {len(row)} cells for {len(titles)} columns, {cell[:40]!r} stands in column "
-                    f"{place + 1}, which has no name: {files.IN_QUOTES}"
+                    f"{place + 1}, which has no name: {files.QUOTING_HINT}"
                 )
     numbers = [int(row[begin - 1]) for _, row in rows if 0 < begin <= len(row) and row[begin - 1].isdecimal()]
     counts = numbers in ([*range(len(rows))], [*range(1, len(rows) + 1)])
@@ -405,7 +407,7 @@ def _titles(head: Sequence[str], rows: Cells, name: str, columns: Columns) -> di
 # -- JSON --------------------------------------------------------------------------------------------------------------
 
 
-def _entries_in(value: Any, columns: Columns, one_a_line: bool) -> tuple[list[Any], Entry] | None:
+def _entries_in(value: Any, columns: TableSchema, one_a_line: bool) -> tuple[list[Any], Entry] | None:
     """Returns the entries in the only value of a file, and what stands beside them; None if it is an entry itself.
 
     That is a list; or an object with a table of pandas, with entries under names of any kind, or with one such list.
@@ -427,7 +429,7 @@ def _entries_in(value: Any, columns: Columns, one_a_line: bool) -> tuple[list[An
     return None
 
 
-def _of_pandas(value: Entry, columns: Columns, one_a_line: bool) -> list[Entry]:
+def _of_pandas(value: Entry, columns: TableSchema, one_a_line: bool) -> list[Entry]:
     """Returns the rows of a table that is kept by columns, or as `columns` and `data`; nothing for another object."""
     parts = [*value.values()]
     if all(isinstance(part, dict) for part in parts) and any(map(columns.field, value)):
@@ -441,7 +443,7 @@ def _of_pandas(value: Entry, columns: Columns, one_a_line: bool) -> list[Entry]:
     return []
 
 
-def _under_names(value: Entry, columns: Columns, one_a_line: bool) -> list[Entry]:
+def _under_names(value: Entry, columns: TableSchema, one_a_line: bool) -> list[Entry]:
     """Returns the entries of an object whose names say something of them; nothing for another object.
 
     What stands under the names shows what they are: prompts above files, models or categories above lists, else files
@@ -450,11 +452,11 @@ def _under_names(value: Entry, columns: Columns, one_a_line: bool) -> list[Entry
     own, group = ("path", "method") if "path" in columns.read else ("id", "category")
     pairs = [(name, entry) for name, part in value.items() for entry in (part if _is_list(part) else [part])]
     entries, parts = [entry for _, entry in pairs], [*value.values()]
-    if any(" " in name and not is_file(name) for name in value) and all(map(is_file, entries)):
+    if any(" " in name and not is_file_name(name) for name in value) and all(map(is_file_name, entries)):
         of_names, of_texts = "prompt", own
     elif len(value) > 1 and not one_a_line and all(map(_is_list, parts)) and all(_fits(e, columns) for e in entries):
         of_names, of_texts = group, columns.needed[0]
-    elif own == "path" and all(map(_holds_files, parts)) and not all(map(is_file, value)):
+    elif own == "path" and all(map(_holds_files, parts)) and not all(map(is_file_name, value)):
         inner = max(len(name) for part in parts for name in part)
         of_names, of_texts = "prompt" if max(map(len, value)) > inner else "method", ""  # prompts are the longer names
     elif {*map(type, parts)} in ({str}, {dict}):
@@ -465,19 +467,19 @@ def _under_names(value: Entry, columns: Columns, one_a_line: bool) -> list[Entry
     return [entry if of_names in map(columns.field, entry) else {of_names: name, **entry} for name, entry in found]
 
 
-def _each_of_kind(entry: Any, columns: Columns) -> list[Any]:
+def _each_of_kind(entry: Any, columns: TableSchema) -> list[Any]:
     """Returns an entry for each prompt of a category, such as {"category": "animals", "prompts": ["a cat", "a dog"]}.
 
     In other entries, such as one with an `id`, several prompts are texts of one video.
     """
-    if not (isinstance(entry, dict) and CATEGORIES & entry.keys() and isinstance(entry.get("prompts"), list)):
+    if not (isinstance(entry, dict) and CATEGORY_COLUMNS & entry.keys() and isinstance(entry.get("prompts"), list)):
         return [entry]
     shared = {name: value for name, value in entry.items() if name != "prompts"}
-    of_one_video = any(map(columns.field, shared.keys() - CATEGORIES))
+    of_one_video = any(map(columns.field, shared.keys() - CATEGORY_COLUMNS))
     return [entry] if of_one_video else [{**shared, "prompt": text} for text in entry["prompts"]]
 
 
-def _flat(entry: Entry, columns: Columns) -> Entry:
+def _flat(entry: Entry, columns: TableSchema) -> Entry:
     """Returns an entry with what it keeps one level deeper.
 
     That may be all of it, {"id": 1, "data": {"prompt": …}}; a file with its bytes, as data sets have it; or, in an
@@ -488,14 +490,14 @@ def _flat(entry: Entry, columns: Columns) -> Entry:
         return {**entry, **inner[0]}
     flat: Entry = {}
     for name, part in entry.items():
-        if isinstance(part, dict) and is_file(part.get("path")):
+        if isinstance(part, dict) and is_file_name(part.get("path")):
             flat[name] = part["path"]
         else:
             flat |= part if _holds_files(part) and "path" not in columns.needed else {name: part}
     return flat
 
 
-def _as_cells(rows: list[Any], columns: Columns) -> Cells:
+def _as_cells(rows: list[Any], columns: TableSchema) -> NumberedRows:
     """Returns the table in a list of rows, as spreadsheets on the web export it; nothing for another list."""
     if not rows or not all(isinstance(row, list) and len(row) == len(rows[0]) > 1 for row in rows):
         return []
@@ -503,12 +505,12 @@ def _as_cells(rows: list[Any], columns: Columns) -> Cells:
     return cells if _from_head(cells[:1], columns) or _with_head(cells, columns) else []
 
 
-def _fits(entry: Any, columns: Columns) -> bool:
+def _fits(entry: Any, columns: TableSchema) -> bool:
     return isinstance(entry, str) or (isinstance(entry, dict) and columns.fits(_flat(entry, columns))[0] > 0)
 
 
 def _holds_files(value: Any) -> bool:
-    return isinstance(value, dict) and bool(value) and all(map(is_file, value.values()))
+    return isinstance(value, dict) and bool(value) and all(map(is_file_name, value.values()))
 
 
 def _holds_objects(value: Any) -> bool:

@@ -19,14 +19,14 @@ from importlib import resources
 from bench._system.console import join_words
 from bench.errors import ConfigError
 
-NAMES: Mapping[str, Mapping[str, Sequence[str]]] = tomllib.loads(
+COLUMN_ALIASES: Mapping[str, Mapping[str, Sequence[str]]] = tomllib.loads(
     resources.files("bench.inputs").joinpath("columns.toml").read_text(encoding="utf-8")
 )
 
-SOURCES = frozenset({"gt", "input", "original", "ref", "reference", "source", "src", "start", "truth"})
+INPUT_COLUMN_WORDS = frozenset({"gt", "input", "original", "ref", "reference", "source", "src", "start", "truth"})
 """Words in the name of a column of videos that others were made from, or are compared with."""
 
-CATEGORIES = frozenset({"category", "dimension", "theme", "topic"})
+CATEGORY_COLUMNS = frozenset({"category", "dimension", "theme", "topic"})
 """Names of columns that say of what kind prompts are."""
 
 LIKE = 0.8
@@ -36,7 +36,7 @@ _WORD = re.compile(r"[A-Z]?[^\W\d_A-Z]+|[A-Z]+|\d+")
 
 
 @dataclass(frozen=True)
-class Columns:
+class TableSchema:
     """The columns of one kind of table.
 
     Attributes:
@@ -56,7 +56,7 @@ class Columns:
 
     def field(self, name: str) -> str:
         """Returns which column goes by this name; empty for a further one."""
-        return _fields(self.read).get(plain(name), "")
+        return _fields(self.read).get(normalize_column_name(name), "")
 
     def meaning(self, name: str) -> str:
         """Returns which column goes by this name, or may be meant by its words, as by "Text Prompt"."""
@@ -92,14 +92,19 @@ class Columns:
 
     def _rank(self, name: str, field: str) -> tuple[bool, ...]:
         gives_way = bool(_words(name).intersection(_names(field, "second")))
-        return name == field, plain(name) == plain(field), bool(self.field(name)), not gives_way
+        return (
+            name == field,
+            normalize_column_name(name) == normalize_column_name(field),
+            bool(self.field(name)),
+            not gives_way,
+        )
 
     def slips(self, names: Collection[str]) -> Iterator[str]:
         """Yields a remark for every column whose name is none of the known ones, and nearly that of a missing one."""
         assigned, fields = self.assigned([*names], ""), _fields(self.read)
         yield from (f"{name!r} as `{field}`" for field, name in assigned.items() if not self.field(name))
         for name in names:
-            close = difflib.get_close_matches(plain(name), fields, 1, LIKE)
+            close = difflib.get_close_matches(normalize_column_name(name), fields, 1, LIKE)
             like = self.meaning(name) or (fields[close[0]] if close else "")
             if like and like not in assigned:
                 yield f"{name!r} as a further column, not as `{like}`"
@@ -110,13 +115,13 @@ class Columns:
 
 
 @functools.lru_cache(maxsize=10_000)  # every row has the same columns
-def plain(name: str) -> str:
+def normalize_column_name(name: str) -> str:
     """Returns a name without capitals, blanks, hyphens and underscores, which do not count; `Prompt #` is a number."""
     return re.sub(r"[\W_]+", "", re.sub(r"(?<=\w) ?#\Z", "number", name.casefold()))
 
 
 def _names(field: str, kind: str = "synonyms") -> Sequence[str]:
-    return NAMES.get(field, {}).get(kind, ())
+    return COLUMN_ALIASES.get(field, {}).get(kind, ())
 
 
 def _words(name: str) -> set[str]:
@@ -128,11 +133,13 @@ def _put_together(name: str) -> str:
     """Returns the column of whose words a name is put together; empty for none."""
     words = _words(name)
     fits = (
-        field for field, own in NAMES.items() if words & {*own["words"]} and words <= {*own["words"], *own["beside"]}
+        field
+        for field, own in COLUMN_ALIASES.items()
+        if words & {*own["words"]} and words <= {*own["words"], *own["beside"]}
     )
     return next(fits, "")
 
 
 @functools.cache
 def _fields(read: Sequence[str]) -> Mapping[str, str]:
-    return {plain(name): field for field in read for name in (field, *_names(field))}
+    return {normalize_column_name(name): field for field in read for name in (field, *_names(field))}
