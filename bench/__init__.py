@@ -283,7 +283,7 @@ def report(
     )
     with open_runs(_texts(runs), None if out is None else str(out)) as stores:
         page = write_report(*stores, folder=Path(out) if runs and out is not None else None, options=options)
-        address = stores[0].published(page)
+        address = stores[0].upload_report(page)
         return address if "://" in address else Path(address)
 
 

@@ -53,7 +53,7 @@ def _quick_collections() -> None:
 @pytest.fixture
 def impatient(monkeypatch: pytest.MonkeyPatch) -> None:
     """Lets no time pass between two tries of what the storage refused."""
-    monkeypatch.setattr("bench.store.files.PAUSES", (0.0, 0.0, 0.0))
+    monkeypatch.setattr("bench.store.files.RETRY_DELAYS", (0.0, 0.0, 0.0))
 
 
 @pytest.fixture

@@ -64,7 +64,7 @@ def revert_corrections(method: str, settings: Settings) -> dict[str, Any]:
 
 def explain_regenerated_videos(grid: Grid, store: Store) -> Iterator[str]:
     """Yield a note for each method whose finished videos from an earlier release no longer match its settings."""
-    run = store.known()
+    run = store.info_or_none()
     if run is None or run.release == current_release():
         return
     changes = {
@@ -75,7 +75,7 @@ def explain_regenerated_videos(grid: Grid, store: Store) -> Iterator[str]:
     missing = {(cell.method, cell.seed, cell.prompt.text) for cell in grid.cells if not store.has_record(cell)}
     if not changes or not missing:
         return
-    finished = {(one.method, one.seed, one.prompt.text) for one in store.outlines() if one.status == "ok"}
+    finished = {(one.method, one.seed, one.prompt.text) for one in store.records_without_series() if one.status == "ok"}
     for method, count in sorted(Counter(method for method, _, _ in missing & finished).items()):
         if method in changes:
             yield escape_text(

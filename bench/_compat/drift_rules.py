@@ -22,17 +22,17 @@ from bench.analysis.temporal.trends import (
     remove_steps,
 )
 
-RANGE = "% of the range"
+RANGE_UNIT = "% of the range"
 
 GAUGES = (
-    Gauge("exposure", "exposure", "brightness", 2.0, 100, RANGE, mean="luma", gradual=True),
-    Gauge("exposure", "exposure", "luma", 2.5, 100, RANGE, unless="brightness", gradual=True),
-    Gauge("colour", "exposure", "warmth", 3.0, 100, RANGE, mean="mean_warmth", gradual=True),
-    Gauge("colour", "exposure", "tint", 3.0, 100, RANGE, mean="mean_tint", gradual=True),
-    Gauge("colour", "exposure", "saturation", 5.0, 100, RANGE, unless="warmth", gradual=True),
+    Gauge("exposure", "exposure", "brightness", 2.0, 100, RANGE_UNIT, mean="luma", gradual=True),
+    Gauge("exposure", "exposure", "luma", 2.5, 100, RANGE_UNIT, unless="brightness", gradual=True),
+    Gauge("colour", "exposure", "warmth", 3.0, 100, RANGE_UNIT, mean="mean_warmth", gradual=True),
+    Gauge("colour", "exposure", "tint", 3.0, 100, RANGE_UNIT, mean="mean_tint", gradual=True),
+    Gauge("colour", "exposure", "saturation", 5.0, 100, RANGE_UNIT, unless="warmth", gradual=True),
     Gauge("sharpness", "exposure", "edge_width", 0.35, 1, "doublings of edge width", 1, relative=True, saturates=True),
-    Gauge("sharpness", "exposure", "contrast", 8.0, 100, RANGE, worse=-1, saturates=True),
-    Gauge("sharpness", "exposure", "contrast", 3.0, 100, RANGE, worse=-1, unless="edge_width", saturates=True),
+    Gauge("sharpness", "exposure", "contrast", 8.0, 100, RANGE_UNIT, worse=-1, saturates=True),
+    Gauge("sharpness", "exposure", "contrast", 3.0, 100, RANGE_UNIT, worse=-1, unless="edge_width", saturates=True),
     Gauge("noise", "exposure", "noise", 0.75, 1, "grey levels", worse=1, gradual=True),
     TEXT_GAUGE,
     Gauge("identity", "subject_consistency", "first", 15.0, 100, "% cosine", -1, unless="one_way", within_scene=True),

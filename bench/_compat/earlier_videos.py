@@ -37,7 +37,7 @@ _PIPELINE = (
     *("frame_step", "size_multiple", "prompt_suffix", "negative_prompt"),
 )
 
-LACKED: dict[str, dict[str, tuple[Any, ...]]] = {
+ADDED_SETTINGS: dict[str, dict[str, tuple[Any, ...]]] = {
     FIRST_CHUNK: _REFINER,
     "naive": _REFINER,
     "streaming_t2v": {**_REFINER, "refiner_dtype": ("", "float16")},
@@ -56,7 +56,7 @@ _NEGATIVE_PROMPT = (
     "worst quality, low quality, normal quality, jpeg artifacts, signature, watermark, username, blurry"
 )
 
-DEFAULTS: dict[tuple[str, str], tuple[Any, Any]] = {
+CHANGED_DEFAULTS: dict[tuple[str, str], tuple[Any, Any]] = {
     ("streaming_t2v", "dtype"): ("float32", "float16"),
     ("opensora", "text_dtype"): ("float32", "bfloat16"),
     ("opensora_plan", "negative_prompt"): (f"{_NEGATIVE_PROMPT}.", _NEGATIVE_PROMPT),
@@ -64,7 +64,7 @@ DEFAULTS: dict[tuple[str, str], tuple[Any, Any]] = {
 }
 """Defaults that were others, by method and setting: today's, and its own."""
 
-WEIGHTS = {
+EARLIER_WEIGHT_NAMES = {
     "hub:ali-vilab/text-to-video-ms-1.7b": "hub:damo-vilab/text-to-video-ms-1.7b",
     "hub:Vchitect/SEINE": "hub:xinyuanc91/SEINE",
     "mini:text_to_video": "mini:text_to_video#2db41bda69e8",
@@ -72,26 +72,26 @@ WEIGHTS = {
 """Its names of the same weights, and of those that drew the first chunks of the miniature world."""
 
 
-def settings_then(owner: str, today: Settings) -> dict[str, Any] | None:
+def first_release_settings(owner: str, today: Settings) -> dict[str, Any] | None:
     """Returns what the release put into a method's keys for settings of today; None if it did not have one of them."""
     then: dict[str, Any] = {"vae": ""} if owner == "svd" else {}
-    for name, value in _flat(today):
-        if name in LACKED.get(owner, {}):
-            if value not in LACKED[owner][name]:
+    for name, value in _flatten(today):
+        if name in ADDED_SETTINGS.get(owner, {}):
+            if value not in ADDED_SETTINGS[owner][name]:
                 return None
             continue
-        now, before = DEFAULTS.get((owner, name), (value, value))
+        now, before = CHANGED_DEFAULTS.get((owner, name), (value, value))
         weights = str(value).partition("#")[0]
         then[name] = before if value == now else value
-        then[name] = WEIGHTS.get(weights, then[name])
+        then[name] = EARLIER_WEIGHT_NAMES.get(weights, then[name])
     return then
 
 
-def _flat(settings: Settings) -> Iterator[tuple[str, Any]]:
+def _flatten(settings: Settings) -> Iterator[tuple[str, Any]]:
     """Yields settings by name, those in tables too: what `svd` hands to its pipeline were settings of its own."""
     for name, value in settings.items():
         if isinstance(value, dict):
-            yield from _flat(value)
+            yield from _flatten(value)
         else:
             yield name, value
 
@@ -102,8 +102,10 @@ def default_folder(grid: Grid, catalog: Catalog) -> str:
     start = drop_added_defaults(first_chunk_class(catalog, grid.profile), grid.first_chunk)
     uncorrected = {name: revert_corrections(name, settings) for name, settings in methods.items()}
     names = [run_name(grid, methods, start), run_name(grid, uncorrected, start)]
-    methods_then = {name: then for name, own in methods.items() if (then := settings_then(name, own)) is not None}
-    start_then = settings_then(FIRST_CHUNK, start)
+    methods_then = {
+        name: then for name, own in methods.items() if (then := first_release_settings(name, own)) is not None
+    }
+    start_then = first_release_settings(FIRST_CHUNK, start)
     if start_then is not None and len(methods_then) == len(methods):
         names.append(run_name(grid, methods_then, start_then))
     folders = [f"results/{name}" for name in dict.fromkeys(names)]
@@ -156,8 +158,8 @@ def earlier_cell(grid: Grid, catalog: Catalog, cell: Cell) -> Cell | None:
         settings = revert_corrections(cell.method, current)
         start = {**current_start, CLASS_KEY: chunk_section[CLASS_KEY]} if CLASS_KEY in chunk_section else current_start
     else:
-        settings = settings_then(cell.method, current)
-        start = None if CLASS_KEY in chunk_section else settings_then(FIRST_CHUNK, current_start)
+        settings = first_release_settings(cell.method, current)
+        start = None if CLASS_KEY in chunk_section else first_release_settings(FIRST_CHUNK, current_start)
     if settings is None or start is None:
         return None
     made_by = {"settings": settings, "digest": plugin.digest}

@@ -33,11 +33,11 @@ from bench.analysis.temporal.derived_scores import with_long_dynamics
 from bench.analysis.variants import with_common_variant
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError, StoreError
-from bench.execution.reference_scoring import without_outdated
+from bench.execution.reference_scoring import drop_outdated_scores
 from bench.inputs.known_lists import identify_known_list
-from bench.store.files import is_there
+from bench.store.files import path_exists
 from bench.store.records import Record
-from bench.store.run_info import RunInfo, column_order, external_method_info, generated_rows, settings_of_runs
+from bench.store.run_info import RunInfo, column_order, external_method_info, generated_methods, settings_of_runs
 from bench.store.store import Store
 from generators.api import Frames
 from metrics.decoding.sources import stored_file
@@ -102,7 +102,7 @@ class Sources:
         return frozenset(
             record.key
             for record, store, there in places
-            if "://" in store.location or is_there(stored_file(store.video_path(there))) or self.preview(record)
+            if "://" in store.location or path_exists(stored_file(store.video_path(there))) or self.preview(record)
         )
 
     def in_one_variant(self) -> Sources:
@@ -206,12 +206,12 @@ def _of_folder(store: Store) -> Sources:
     info = store.info()
     metrics = tuple(replace(m, better="neither") if m.name in RANKED_EARLIER else m for m in info.metrics)
     info = replace(info, prompt_set=STORED_LABELS.get(info.prompt_set, info.prompt_set), metrics=metrics)
-    records, damage = store.survey()
-    older = store.unlisted()
+    records, damage = store.load_records()
+    older = store.unlisted_records()
     # Folders of earlier versions hold titles as they were given, which pictures and tables cannot show.
     records = [_named(replace(record, title=to_one_line(record.title)), info.profile) for record in (*records, *older)]
-    records, outdated = without_outdated(records, info.reference)
-    strange = _not_of(info, records) if generated_rows(info) else {}
+    records, outdated = drop_outdated_scores(records, info.reference)
+    strange = _not_of(info, records) if generated_methods(info) else {}
     info = _listing(info, older)
     shown = tuple(record for record in records if record.key not in strange)
     cells = tuple(cell for cell in info.cells if cell.partition("/")[2] not in strange)
@@ -226,7 +226,7 @@ def _of_folder(store: Store) -> Sources:
     unknown = tuple(record.prompt for record in shown if not record.prompt.text)
     methods = tuple(method for method in info.methods if method in rows)
     info = replace(info, cells=cells, methods=methods, prompts=info.prompts + unknown)
-    if not generated_rows(info):
+    if not generated_methods(info):
         info = _with_todays_prompts(info, shown)
     return Sources(info, shown, {record.key: (store, record) for record in shown}, (*damage, *outdated, *notes))
 

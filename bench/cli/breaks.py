@@ -22,10 +22,10 @@ def breaks(video: Path, prompt: str, seams: str, profile: str) -> None:
     from bench.analysis.leaderboard.headline import describe_video
     from bench.analysis.temporal.single_video import scored_breaks
     from bench.analysis.temporal.stability import read_stability
-    from bench.planning.scoring_settings import boundaries
+    from bench.planning.scoring_settings import parse_seams
     from bench.reporting.tables.breaks import describe_skipped_checks, format_breaks
 
-    scored, found = scored_breaks(video, prompt, boundaries(seams, None, None), profile)
+    scored, found = scored_breaks(video, prompt, parse_seams(seams, None, None), profile)
     fps = scored.probe.fps if scored.probe.fps_known else 0.0
     if stability := read_stability(scored.scores, scored.num_frames, fps):
         print_output(f"{describe_video(stability)}\n")

@@ -21,12 +21,12 @@ def check(file: Path, profile: str, overrides: tuple[str, ...], frames: int, siz
     """Try a FILE against the contract: a plugin file, or a profile (.toml) whose sections define methods."""
     from bench.cli.progress import show_spinner
     from bench.config.profile import load_profile
-    from bench.execution.check import Check, checks_of
+    from bench.execution.check import Check, check_plugins
 
     square = [f"video.height={size}", f"video.width={size}"] if size is not None else []
     source = str(file) if file.suffix == ".toml" else profile
     settings = load_profile(source, [*overrides, *square])
-    checks, found = list[Check](), checks_of(str(file), settings, frames)
+    checks, found = list[Check](), check_plugins(str(file), settings, frames)
 
     def finished() -> Check | None:
         with show_spinner(f"checking {file}"):

@@ -55,7 +55,7 @@ def compare(
     from bench.analysis.regression.power import power_of
     from bench.analysis.regression.runs import open_sides
     from bench.reporting.tables import comparison as version_tables
-    from bench.store.files import check_output, replacing
+    from bench.store.files import atomic_write, check_output
 
     margins = margins_of(margin)
     options = CompareOptions(
@@ -85,7 +85,7 @@ def compare(
             click.echo(layout(found), nl=False)  # escaped by its format
             printed = True
         elif name is not None:
-            with replacing(Path(name)) as temporary:
+            with atomic_write(Path(name)) as temporary:
                 temporary.write_text(layout(found), encoding="utf-8")
     (log_message if printed else print_output)(version_tables.format_comparison_text(found, gate))
     sys.exit(BenchError.exit_code if gate and found.failures else 0)

@@ -10,11 +10,11 @@ from typing import NamedTuple
 
 from bench._system.console import abbreviate, escape_text
 from bench.cli.progress import format_duration
-from bench.execution.executors import describe_workers, idle_gpus
+from bench.execution.executors import describe_workers, note_idle_gpus
 from bench.execution.executors.scaling import plan_workers
 from bench.planning.prepare import PreparedWork
-from bench.planning.readiness import Machine, lacking, metrics_without_weights
-from bench.planning.task import todo
+from bench.planning.readiness import Machine, describe_missing_hardware, metrics_without_weights
+from bench.planning.task import find_pending_work
 from bench.reporting.terminal.plan_table import format_path
 from bench.reporting.terminal.text_table import format_text_table
 from bench.store.store import Store
@@ -37,7 +37,7 @@ class Cost(NamedTuple):
 def describe_dry_run(work: PreparedWork) -> Iterator[str]:
     """Yields the lines of `--dry-run`; the folder need not exist."""
     grid, store = work.part, work.store
-    left = todo(grid, work.catalog, store)
+    left = find_pending_work(grid, work.catalog, store)
     missing = [task.cell.external for task in left.tasks if task.cell.external and not task.cell.external.content]
     left.tasks = [task for task in left.tasks if task.cell.external is None or task.cell.external.content]
     yield from left.damage
@@ -58,14 +58,16 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
         workers = budget.count_workers()
         words = f"up to {workers} process{'es' * (workers > 1)} of this machine"
     yield f"{making.total()} videos to {verb}, {scoring.total()} to score again, by {words}"
-    if why := left.why_scored():
+    if why := left.explain_rescoring():
         yield why
     for reason, count in Counter(reason for _, reason in left.skipped).items():
         yield f"{count} videos to skip, because weights are missing: {reason}"
     if not brought and grid.profile.run.executor != "ray":  # of a cluster nobody here knows
-        machine = Machine.this(grid.profile.run.device, Path(store.location))
-        yield from (f"{method}: {reason}" for method in making for reason in lacking(method, grid, machine))
-    if idle := idle_gpus(grid.profile.run, tasks):
+        machine = Machine.detect(grid.profile.run.device, Path(store.location))
+        yield from (
+            f"{method}: {reason}" for method in making for reason in describe_missing_hardware(method, grid, machine)
+        )
+    if idle := note_idle_gpus(grid.profile.run, tasks):
         yield f"note: {idle}"
     if tasks:
         seconds = sum(cost.making * making[row] + cost.scoring * scoring[row] for row, cost in costs.items()) / workers
@@ -85,7 +87,7 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
 def _costs(store: Store) -> dict[str, Cost]:
     """Returns the mean cost of every method that has finished cells."""
     found: dict[str, list[tuple[float, float, float]]] = defaultdict(list)
-    for record in store.outlines():
+    for record in store.records_without_series():
         if record.status == "ok":
             scoring, size = record.cost.get("metric_seconds") or 0.0, 0 if record.source else record.video_bytes
             making = record.cost.get("generation_seconds") or 0.0

@@ -32,9 +32,9 @@ def judge(files: tuple[Path, ...], out: tuple[Path, ...], remove: bool) -> None:
     from bench.analysis.sources import gather
     from bench.cli.progress import show_spinner
     from bench.reporting import write_report
-    from bench.store.store import latest, open_store
+    from bench.store.store import find_latest_run, open_store
 
-    stores = [open_store(str(folder)) for folder in out or (latest(Path("results")),)]
+    stores = [open_store(str(folder)) for folder in out or (find_latest_run(Path("results")),)]
     sources = gather(stores)
     for file in files:
         read_judgements(file, sources.records)  # all of them are sound before any is kept

@@ -14,7 +14,7 @@ from bench.config.protocol import VideoRequirements, get_protocol
 from bench.config.settings import resolve_settings, shared_settings
 from bench.errors import BenchError
 from bench.inputs.prompt_lists import list_packaged_sets, load_prompts
-from bench.planning.readiness import weights_to_get
+from bench.planning.readiness import describe_missing_weights
 from generators.api import MethodInfo
 from generators.weights import Weights, required_weights
 from metrics.api import MetricInfo
@@ -104,7 +104,7 @@ def _state(plugin: Plugin[MethodInfo], section: Settings, run: RunSettings) -> s
         settings = resolve_settings(plugin.cls, strip_description(section), shared_settings(run), f"methods.{name}")
     except BenchError as error:
         return f"broken: {error}"
-    return "weights missing" if weights_to_get(name, settings, run.weights_dir) else "ready"
+    return "weights missing" if describe_missing_weights(name, settings, run.weights_dir) else "ready"
 
 
 def _made(profile: Profile) -> tuple[str, ...]:

@@ -11,7 +11,7 @@ from bench.config.profile import Profile
 from bench.config.provenance import PACKAGES, collect_provenance, installed_version
 from bench.errors import BenchError
 from bench.planning.grid import metric_settings, plan
-from bench.planning.readiness import Machine, disk_gb, metrics_without_weights, obstacles
+from bench.planning.readiness import Machine, disk_gb, list_obstacles, metrics_without_weights
 from bench.reporting.terminal.text_table import format_text_table
 from generators.weights import Weights, fetch_command, find_weights, weights_table
 from metrics.errors import FULL_INSTALL_HINT
@@ -33,7 +33,7 @@ def describe_machine(catalog: Catalog, profile: Profile) -> Iterator[str]:
     )
     yield from _released(weights_dir)
     yield from (f"broken: {name}: {reason}" for name, reason in catalog.broken.items())
-    machine = Machine.this(profile.run.device)
+    machine = Machine.detect(profile.run.device)
     names = sorted(catalog.with_sections(profile.methods).methods)
     rows = [(name, _first_obstacle(name, catalog, profile, machine)) for name in names]
     yield format_text_table([("method", f"with profile {profile.name}"), *rows])
@@ -42,9 +42,9 @@ def describe_machine(catalog: Catalog, profile: Profile) -> Iterator[str]:
 
 def describe_readiness(catalog: Catalog, profile: Profile, names: Sequence[str]) -> Iterator[str]:
     """Yields all that these methods lack here, for as many videos as the profile makes."""
-    grid, machine = plan(catalog, profile, methods=",".join(names)), Machine.this(profile.run.device)
+    grid, machine = plan(catalog, profile, methods=",".join(names)), Machine.detect(profile.run.device)
     for name in grid.methods:
-        reasons = obstacles(name, grid, machine)
+        reasons = list_obstacles(name, grid, machine)
         yield f"{name}: " + ("cannot run here" if reasons else "can run here")
         yield from (f"  {reason}" for reason in reasons)
         yield f"  its videos take {disk_gb(name, grid):.3g} GB at most"
@@ -52,7 +52,7 @@ def describe_readiness(catalog: Catalog, profile: Profile, names: Sequence[str])
 
 def _first_obstacle(name: str, catalog: Catalog, profile: Profile, machine: Machine) -> str:
     try:
-        reasons = obstacles(name, plan(catalog, profile, methods=name), machine) or ["can run"]
+        reasons = list_obstacles(name, plan(catalog, profile, methods=name), machine) or ["can run"]
     except BenchError as error:
         return str(error)
     return reasons[0] + (f" (and {len(reasons) - 1} more: `doctor {name}`)" if len(reasons) > 1 else "")

@@ -45,7 +45,7 @@ def report(runs: tuple[str, ...], out: str | None, quiet: bool, **chosen: Any) -
     with open_runs(runs, out) as stores:
         with show_spinner("writing tables, curves and previews"):
             page = write_report(*stores, folder=folder, options=options)
-            address = stores[0].published(page)
+            address = stores[0].upload_report(page)
         if not quiet and (table := (page.parent / TERMINAL_TABLE_FILE).read_text(encoding="utf-8")):
             tex = "protocol.tex" if (page.parent / "protocol.tex").is_file() else "table1.tex"
             others = [name for name in ("stability.tex", "survival.pdf") if (page.parent / name).is_file()]
@@ -53,4 +53,4 @@ def report(runs: tuple[str, ...], out: str | None, quiet: bool, **chosen: Any) -
             print_output(f"{table}\n\nFor a paper: {address.removesuffix(page.name)}{tex}{beside}")
         print_output(f"Open {address}" + (f"; packed into {options.bundle}" if options.bundle else ""))
         for store in stores:
-            store.refuse_damage()  # the page says what is damaged, and so does the end of the command
+            store.raise_if_corrupt()  # the page says what is damaged, and so does the end of the command

@@ -55,7 +55,7 @@ def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, **options: Any) ->
     try:
         summary = execute(work, ProgressDisplay(None if quiet else table))
     except KeyboardInterrupt:
-        if not quiet and work.store.known() is not None:
+        if not quiet and work.store.info_or_none() is not None:
             print_output(f"\n{table()}")
         raise
     for line in summary.remarks():

@@ -104,7 +104,7 @@ def score(
     from bench.cli.progress import ProgressDisplay
     from bench.inputs.prompt_schedules import parse_frame_rate, parse_resolution
     from bench.planning.options import ScoreOptions
-    from bench.planning.scoring_settings import boundaries, scoring_folder
+    from bench.planning.scoring_settings import parse_seams, scoring_folder
     from bench.reporting.terminal.plan_table import format_pairs
     from bench.store.files import check_output
 
@@ -116,7 +116,7 @@ def score(
         width=width,
         height=height,
         rate=parse_frame_rate(rate, "--rate"),
-        seams=boundaries(seams, chunk, first),
+        seams=parse_seams(seams, chunk, first),
         cache=not (no_cache or dry_run),
         **as_overrides(options),
     )
@@ -133,7 +133,7 @@ def score(
 def score_videos(options: ScoreOptions, progress: Progress | None) -> tuple[PreparedWork, RunSummary | None]:
     """Scores videos made elsewhere, and says before which prompt each one has; without `progress` it only plans."""
     from bench.analysis.sources import check_imports, keep_imports
-    from bench.execution.external_scoring import keep_timing
+    from bench.execution.external_scoring import save_chunk_times
     from bench.execution.run import execute
     from bench.inputs.collection import collect
     from bench.inputs.folders import expand_folder_globs
@@ -155,7 +155,7 @@ def score_videos(options: ScoreOptions, progress: Progress | None) -> tuple[Prep
     check_imports(options.imports, work.store)
     summary = execute(work, progress)
     keep_imports(options.imports, work.store)
-    for warning in keep_timing(ready, work.part.cells, work.store):
+    for warning in save_chunk_times(ready, work.part.cells, work.store):
         log_message(f"warning: {warning}")
     return work, summary
 
@@ -195,7 +195,7 @@ def _conclude(grid: Grid, store: Store, summary: RunSummary, json_path: Path | N
         log_message(line)
     known = {metric.name: metric for metric in store.info().metrics}
     metrics = [known[name] for name in grid.metrics]
-    records = [record for cell in grid.cells if (record := store.outline(cell)) is not None]
+    records = [record for cell in grid.cells if (record := store.find_without_series(cell)) is not None]
     for hint in scores_table.suggest_weightless_options(records):
         log_message(hint)
     for warning in scores_table.describe_corrupt_videos(records):

@@ -15,10 +15,10 @@ from bench.errors import StoreError
 @click.argument("run", required=False)
 def verify(run: str | None) -> None:
     """Read every file of a RUN (default: the latest under results/) and say which are damaged; change nothing."""
-    from bench.store.store import latest, open_store
+    from bench.store.store import find_latest_run, open_store
     from bench.store.verify import verify as verify_store
 
-    store = open_store(run or str(latest(Path("results"))))
+    store = open_store(run or str(find_latest_run(Path("results"))))
     found = verify_store(store)
     for sentence in (*found.damage, *found.unread, *found.away):
         print_output(sentence)

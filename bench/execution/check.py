@@ -14,8 +14,8 @@ from bench.config.catalog import Plugin, find_plugins, strip_description
 from bench.config.profile import Profile, Settings, VideoSettings
 from bench.config.settings import construct, resolve_settings, shared_settings, with_local_weights
 from bench.errors import BenchError, MethodFailure, MetricFailure, PluginError, wrap_errors
-from bench.execution.contracts import NO_REASON, checked_score, new_frames
-from bench.execution.isolation import contained, plugin_step
+from bench.execution.contracts import NO_REASON, generate_checked_chunks, validate_score
+from bench.execution.isolation import isolated_state, plugin_step
 from generators.api import Frames, InitialChunk, Method, MethodInfo, Request
 from generators.weights import MissingWeightsError
 from metrics.api import Metric, MetricInfo, Score
@@ -26,9 +26,9 @@ START_FRAMES = 16
 NUM_FRAMES = 27
 """Length of a video: short, and no multiple of usual chunk sizes."""
 
-CONSTRUCTS = "it is a dataclass whose settings have defaults or stand in the profile"
+CONSTRUCTION_CHECK = "it is a dataclass whose settings have defaults or stand in the profile"
 
-OURS = (BenchError, MissingWeightsError)
+SELF_EXPLANATORY_ERRORS = (BenchError, MissingWeightsError)
 """Errors whose own sentence says what a plugin does wrong."""
 
 SAMPLE_PROMPT = "a red circle bouncing up and down on grass"
@@ -45,7 +45,7 @@ class Check:
     detail: str = ""
 
 
-def checks_of(file: str, profile: Profile, num_frames: int = NUM_FRAMES) -> Iterator[Check]:
+def check_plugins(file: str, profile: Profile, num_frames: int = NUM_FRAMES) -> Iterator[Check]:
     """Checks every method and metric of a plugin file, or of the sections of a profile (.toml), one after another.
 
     `num_frames` is the length of the videos that methods make.
@@ -60,13 +60,13 @@ def checks_of(file: str, profile: Profile, num_frames: int = NUM_FRAMES) -> Iter
     if not methods and not metrics:
         raise PluginError(f'profile {profile.name}: no section [methods.NAME] says `class = "..."`; nothing to check')
     for method in methods:
-        yield from checks_of_method(method, profile, num_frames)
+        yield from check_method(method, profile, num_frames)
     for metric in metrics:
         yield from _run_checks(metric.info, _metric_checks(metric, profile))
 
 
-def checks_of_method(method: Plugin[MethodInfo], profile: Profile, num_frames: int = NUM_FRAMES) -> Iterator[Check]:
-    """Checks one method, as `checks_of` does with those of a file."""
+def check_method(method: Plugin[MethodInfo], profile: Profile, num_frames: int = NUM_FRAMES) -> Iterator[Check]:
+    """Checks one method, as `check_plugins` does with those of a file."""
     return _run_checks(method.info, _method_checks(method, profile, num_frames))
 
 
@@ -84,16 +84,16 @@ def _run_checks(info: MethodInfo | MetricInfo, checks: Iterable[Requirement]) ->
     traces: list[str] = []
     for sentence, check in (("its title is not empty", titled), *checks):
         detail, folder = "", Path.cwd()
-        with contained(0, threads=1, warned=traces):
+        with isolated_state(0, threads=1, warned=traces):
             try:
-                with plugin_step() as changed, wrap_errors(MethodFailure, info.name, passing=OURS):
+                with plugin_step() as changed, wrap_errors(MethodFailure, info.name, passing=SELF_EXPLANATORY_ERRORS):
                     check()
-            except OURS as error:
+            except SELF_EXPLANATORY_ERRORS as error:
                 detail = f": {error}"
             traces += [f"it changed {name}" for name in changed]
             traces += [] if folder.samefile(".") else ["it changed the working directory"]
         yield Check(info.name, sentence, ok=not detail, detail=detail)
-        if detail and sentence == CONSTRUCTS:
+        if detail and sentence == CONSTRUCTION_CHECK:
             break  # every other check would say the same
     detail = f": {'; '.join(dict.fromkeys(traces))}" if traces else ""
     yield Check(info.name, "it leaves the process as it found it", ok=not traces, detail=detail)
@@ -106,14 +106,14 @@ def _method_checks(plugin: Plugin[MethodInfo], profile: Profile, num_frames: int
     info = plugin.info
 
     def fresh() -> Method:
-        settings = _resolved(plugin.cls, info.name, profile.methods, profile)
+        settings = _resolve_section(plugin.cls, info.name, profile.methods, profile)
         method: Method = construct(plugin.cls, settings, f"methods.{info.name}")
         return method
 
     @cache
     def first() -> tuple[Frames, bool]:
         """Returns a video by a fresh method, and whether the first chunk is unchanged; made once for all checks."""
-        start = sample_start(profile.video)
+        start = sample_first_chunk(profile.video)
         before = start.frames.copy()
         frames = _generate(fresh(), info, profile, num_frames, start=start)
         return frames, np.array_equal(before, start.frames)
@@ -133,14 +133,14 @@ def _method_checks(plugin: Plugin[MethodInfo], profile: Profile, num_frames: int
             raise MethodFailure("the shared first chunk was changed; copy it before writing into it")
 
     return [
-        (CONSTRUCTS, fresh),
+        (CONSTRUCTION_CHECK, fresh),
         ("it yields uint8 frames of the right size and exactly as many as asked for", exact),
         ("the same request gives the same bytes, whatever was made before", repeats),
         ("it leaves the shared first chunk as it is", leaves_start),
     ]
 
 
-def sample_start(video: VideoSettings) -> InitialChunk:
+def sample_first_chunk(video: VideoSettings) -> InitialChunk:
     """Returns a first chunk of smooth moving colour at the size of a video."""
     shape = (START_FRAMES, video.height, video.width)
     time, row, column = np.ogrid[:START_FRAMES, : video.height, : video.width]
@@ -155,7 +155,9 @@ def _generate(
     """Returns all new frames of one video; raises MethodFailure where the contract is broken."""
     video, shared = profile.video, START_FRAMES if info.continues_start else 0
     request = Request(SAMPLE_PROMPT, seed, total, video.height, video.width, video.fps)
-    return np.concatenate(list(new_frames(method, info.name, request, start or sample_start(video), shared)))
+    return np.concatenate(
+        list(generate_checked_chunks(method, info.name, request, start or sample_first_chunk(video), shared))
+    )
 
 
 # -- metrics ---------------------------------------------------------------------------------------------------------
@@ -163,10 +165,10 @@ def _generate(
 
 def _metric_checks(plugin: Plugin[MetricInfo], profile: Profile) -> list[Requirement]:
     info = plugin.info
-    frames = np.concatenate([sample_start(profile.video).frames] * 2)
+    frames = np.concatenate([sample_first_chunk(profile.video).frames] * 2)
 
     def fresh() -> Metric:
-        settings = _resolved(plugin.cls, info.name, profile.metrics, profile)
+        settings = _resolve_section(plugin.cls, info.name, profile.metrics, profile)
         placed = with_local_weights(info.name, settings, profile.run.weights_dir)
         metric: Metric = construct(plugin.cls, placed, f"metrics.{info.name}")
         return metric
@@ -190,7 +192,7 @@ def _metric_checks(plugin: Plugin[MetricInfo], profile: Profile) -> list[Require
         accumulator = metric.begin(SAMPLE_PROMPT, profile.video.fps)
         for chunk in chunks:
             accumulator.update(chunk)
-        return checked_score(accumulator.compute(), info.name)
+        return validate_score(accumulator.compute(), info.name)
 
     def single() -> None:
         score = _score(fresh(), [frames[:1]])
@@ -198,7 +200,7 @@ def _metric_checks(plugin: Plugin[MetricInfo], profile: Profile) -> list[Require
             raise MetricFailure("a video of one frame has no value and no reason; give a reason")
 
     return [
-        (CONSTRUCTS, fresh),
+        (CONSTRUCTION_CHECK, fresh),
         ("the score does not depend on how a video is cut into calls", chunking),
         ("`window` over the whole video gives the score", windows),
         ("value, parts and series are plain numbers, texts and lists", lambda: _score(fresh(), [frames])),
@@ -209,5 +211,5 @@ def _metric_checks(plugin: Plugin[MetricInfo], profile: Profile) -> list[Require
 # -- both ------------------------------------------------------------------------------------------------------------
 
 
-def _resolved(cls: type[Any], name: str, sections: Any, profile: Profile) -> Settings:
+def _resolve_section(cls: type[Any], name: str, sections: Any, profile: Profile) -> Settings:
     return resolve_settings(cls, strip_description(sections.get(name, {})), shared_settings(profile.run), name)

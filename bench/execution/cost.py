@@ -27,7 +27,7 @@ from dataclasses import dataclass
 from itertools import accumulate
 from pathlib import Path
 
-from bench.execution.flop_counter import Count, operations
+from bench.execution.flop_counter import FlopCount, count_flops
 from bench.store.records import ChunkTime
 from generators.api import ChunkTiming, Frames, TimedFrames
 from generators.load_times import load_times
@@ -36,12 +36,12 @@ MEGABYTE = 1e6
 SAMPLE_SECONDS = 0.05
 """How often resident memory is looked at: often enough for chunks of a second, cheap enough not to be felt."""
 
-PROGRAM_SHARE = 0.1
+SUBPROCESS_TIME_FRACTION = 0.1
 """Share of a method's time from which on the processor time of other programs says that these did the work."""
 
 
 @dataclass
-class Growth:
+class MemoryGrowth:
     """The largest growth (`peak`, bytes) of a kind of memory during a method's own steps.
 
     What metrics and the harness load between two steps does not count.
@@ -65,13 +65,13 @@ class Growth:
         self._kept = max(0, now - self._base)
 
 
-class Footprint:
+class MemoryTracker:
     """The memory of a method as long as it is loaded, and that on its device if this is a GPU such as "cuda:1"."""
 
     def __init__(self, device: str) -> None:
         import psutil
 
-        self.ram, self.gpu = Growth(), Growth() if _is_gpu(device) else None
+        self.ram, self.gpu = MemoryGrowth(), MemoryGrowth() if _is_gpu(device) else None
         self._device = device
         self._process = psutil.Process()
 
@@ -106,11 +106,11 @@ class Footprint:
         return int(self._process.memory_info().rss)
 
 
-class Meter:
+class CostMeter:
     """Measures one video after another of a method, as long as that is loaded on a device."""
 
     def __init__(self, device: str = "") -> None:
-        self._footprint = Footprint(device)
+        self._footprint = MemoryTracker(device)
         self._loading: list[float] = []  # seconds of every loading of weights that no finished video has had
         self._has_finished = False
         self.begin()
@@ -119,7 +119,7 @@ class Meter:
         """Begins a try; `counts` the network operations of its first chunk, which takes time of its own."""
         self._warm = (self._has_finished or bool(self._loading)) and not counts
         self._counts = counts
-        self._count: Count | None = None
+        self._count: FlopCount | None = None
         self._seconds: list[float] = []
         self._frames: list[int] = []
         self._told: list[ChunkTiming] = []  # by the program that made the chunks
@@ -129,12 +129,12 @@ class Meter:
     @contextmanager
     def step(self) -> Iterator[None]:
         """Returns a context around a step of the method, which counts if `add` is given its chunk."""
-        counted = operations() if self.counting else nullcontext(self._count)
+        counted = count_flops() if self.counting else nullcontext(self._count)
         with self._footprint.step(), load_times(self._loading), counted as self._count:
-            programs, loaded, began = _program_seconds(), len(self._loading), time.perf_counter()
+            programs, loaded, began = _subprocess_cpu_seconds(), len(self._loading), time.perf_counter()
             yield
             self._step_seconds = time.perf_counter() - began - sum(self._loading[loaded:])
-        self._programs += _program_seconds() - programs
+        self._programs += _subprocess_cpu_seconds() - programs
 
     def add(self, chunk: Frames) -> None:
         """Takes what the latest step made. The times that another program gives count in place of ours."""
@@ -163,7 +163,7 @@ class Meter:
         - gflops_per_frame: 1e9 network operations (a multiply-add is two) per frame of the first generated chunk.
         - metric_seconds: time of all metrics, s.
         """
-        here = not self._told and self._programs <= PROGRAM_SHARE * sum(self._seconds)
+        here = not self._told and self._programs <= SUBPROCESS_TIME_FRACTION * sum(self._seconds)
         cold = any(times.cold for times in self._told) if self._told else not self._warm
         told = [times.loading_seconds for times in self._told if times.loading_seconds is not None]
         loading, self._loading, self._has_finished = self._loading + told, [], True
@@ -202,15 +202,15 @@ def _is_gpu(device: str) -> bool:
     return torch.cuda.is_available()
 
 
-def _program_seconds() -> float:
+def _subprocess_cpu_seconds() -> float:
     """Returns the processor time of the programs that this process has started and that have ended."""
     times = os.times()
     return times.children_user + times.children_system
 
 
-def machine_facts(device: str, proc: Path = Path("/proc")) -> dict[str, str]:
+def describe_machine(device: str, proc: Path = Path("/proc")) -> dict[str, str]:
     """Returns where a worker runs: "node", "device", "processor", and on a GPU the "driver" where it can be read."""
-    place = {"node": socket.gethostname(), "device": device, "processor": _processor(proc)}
+    place = {"node": socket.gethostname(), "device": device, "processor": _cpu_name(proc)}
     if not device.startswith("cuda"):
         return place
     import torch
@@ -223,7 +223,7 @@ def machine_facts(device: str, proc: Path = Path("/proc")) -> dict[str, str]:
     return place
 
 
-def _processor(proc: Path) -> str:
+def _cpu_name(proc: Path) -> str:
     """Returns the name of the processor, or its family where the kernel does not name it."""
     with suppress(OSError):
         found = re.search(r"^model name\s*: *(.+)$", (proc / "cpuinfo").read_text(), re.MULTILINE)

@@ -12,7 +12,7 @@ from bench.errors import MethodFailure, TransientStorageError, raise_if_transien
 from bench.execution.scorer import Scorer
 from bench.inputs.timing import Timing
 from bench.store.cell import Cell, ExternalVideo
-from bench.store.external_videos import ASSUMED_RATE, first_frames, hash_video, marks_of, size_on_disk
+from bench.store.external_videos import ASSUMED_RATE_FLAG, hash_video, size_on_disk, stat_fingerprint, truncation_flag
 from bench.store.records import Record, StoredScore
 from bench.store.store import Store
 from metrics.decoding import VideoReader
@@ -35,7 +35,7 @@ def score_external(
     known, record = record, replace(record, source=external.path, content=external.content, extra=dict(external.extra))
     try:
         with wrap_errors(MethodFailure, "reading", passing=(VideoError,)):
-            return _scored(record, external, metrics, scorer, cache)
+            return _read_and_score(record, external, metrics, scorer, cache)
     except (VideoError, MethodFailure) as error:
         raise_if_transient(error)
         if known.status == "ok":  # it was read before: a share that is gone for a moment takes no score away
@@ -44,7 +44,7 @@ def score_external(
         return replace(record, status="failed", reason=str(error), num_frames=0, seams=(), scores={})
 
 
-def keep_timing(timing: Mapping[str, Timing], cells: Iterable[Cell], store: Store) -> list[str]:
+def save_chunk_times(timing: Mapping[str, Timing], cells: Iterable[Cell], store: Store) -> list[str]:
     """Stores when chunks of videos were ready, by path; returns a warning for every video that cannot have them."""
     warnings = []
     for cell in cells:
@@ -69,7 +69,7 @@ def keep_timing(timing: Mapping[str, Timing], cells: Iterable[Cell], store: Stor
     return warnings
 
 
-def _scored(
+def _read_and_score(
     record: Record,
     external: ExternalVideo,
     metrics: Mapping[str, Settings],
@@ -93,7 +93,7 @@ def _scored(
         )
     if count < 2:
         raise VideoError("one-frame", f"{path} is a single picture: a video has at least two frames")
-    unchanged = external.marks and external.marks == marks_of(path)
+    unchanged = external.marks and external.marks == stat_fingerprint(path)
     hashed = external if unchanged else hash_video(path, external.num_frames)  # of what was scored
     if hashed.content != external.content:
         raise VideoError("changed", f"{path} changed while the command ran: give the same command again")
@@ -102,9 +102,9 @@ def _scored(
     seconds = (record.cost.get("metric_seconds") or 0.0) + sum(scored.seconds.values())
     flags = [*reader.condition.flags(), *([str(wanted)] if wanted is not None else [])]
     if count == external.num_frames:
-        flags.append(first_frames(count))
+        flags.append(truncation_flag(count))
     if not facts.fps_known and not external.fps:
-        flags.append(ASSUMED_RATE)
+        flags.append(ASSUMED_RATE_FLAG)
     return replace(
         record,
         status="ok",

@@ -22,35 +22,35 @@ from dataclasses import dataclass
 from functools import cache
 from typing import Any
 
-WATCH = "TESTING_ONLY_GenericMode"
+DISPATCH_KEY = "TESTING_ONLY_GenericMode"
 """A stop of torch's dispatcher that torch does not use itself; operations of a thread pass it while it is on."""
 
 
 @dataclass
-class Count:
+class FlopCount:
     """What has been counted so far, a multiply-add as two operations."""
 
     total: int = 0
 
 
 @contextmanager
-def operations() -> Iterator[Count]:
+def count_flops() -> Iterator[FlopCount]:
     """Returns a context in which operations are counted."""
     import torch
 
-    (counts, _), count = _watch_products(), Count()
+    (counts, _), count = _register_kernels(), FlopCount()
     counts.append(count)
-    torch._C._dispatch_tls_set_dispatch_key_included(WATCH, True)
+    torch._C._dispatch_tls_set_dispatch_key_included(DISPATCH_KEY, True)
     try:
         yield count
     finally:
-        torch._C._dispatch_tls_set_dispatch_key_included(WATCH, False)
+        torch._C._dispatch_tls_set_dispatch_key_included(DISPATCH_KEY, False)
         counts.remove(count)
 
 
 @cache
-def _watch_products() -> tuple[list[Count], Any]:
-    """Makes torch's products tell of themselves where `WATCH` is on.
+def _register_kernels() -> tuple[list[FlopCount], Any]:
+    """Makes torch's products tell of themselves where `DISPATCH_KEY` is on.
 
     Returns the list of counts that they tell, and what has to be kept for as long.
     """
@@ -61,23 +61,23 @@ def _watch_products() -> tuple[list[Count], Any]:
         torch.ops.aten._native_multi_head_attention: attention_flops,
         torch.ops.aten._scaled_dot_product_flash_attention_for_cpu: product_flops,
     }
-    counts: list[Count] = []
+    counts: list[FlopCount] = []
     library: Any = torch.library.Library
-    others, products = library("_", "IMPL", WATCH), library("aten", "IMPL", WATCH)
+    others, products = library("_", "IMPL", DISPATCH_KEY), library("aten", "IMPL", DISPATCH_KEY)
     others.fallback(torch.library.fallthrough_kernel)
     formulas: dict[Any, Any] = FlopCounterMode(display=False, custom_mapping=fused).flop_registry
     for operation, formula in formulas.items():
         for name in getattr(operation, "overloads", list)():  # the newest products are no single operation
             form = getattr(operation, name)
-            products.impl(form, _telling(form, formula, counts))
+            products.impl(form, _make_counting_kernel(form, formula, counts))
     return counts, (others, products)
 
 
-def _telling(operation: Any, formula: Callable[..., int], counts: list[Count]) -> Callable[..., Any]:
+def _make_counting_kernel(operation: Any, formula: Callable[..., int], counts: list[FlopCount]) -> Callable[..., Any]:
     """Returns an operation that adds what it computes to all counts."""
     import torch
 
-    key = torch._C._parse_dispatch_key(WATCH)
+    key = torch._C._parse_dispatch_key(DISPATCH_KEY)
     assert key is not None
     here = torch._C.DispatchKeySet(key)
     known: dict[tuple[Any, ...], int] = {}  # by shapes: a formula takes longer than most operations
@@ -86,7 +86,7 @@ def _telling(operation: Any, formula: Callable[..., int], counts: list[Count]) -
         with torch._C._ExcludeDispatchKeyGuard(here):
             result = operation(*args, **kwargs)
         if not counts:  # an inference mode that began while somebody counted has ended, and switched it on again
-            torch._C._dispatch_tls_set_dispatch_key_included(WATCH, False)
+            torch._C._dispatch_tls_set_dispatch_key_included(DISPATCH_KEY, False)
         elif type(result[0] if isinstance(result, tuple) else result) is torch.Tensor:  # else a compiler only traces it
             call = _shape(args), *kwargs, _shape([*kwargs.values()])
             if call not in known or not hasattr(formula, "__wrapped__"):  # torch wraps those that see only shapes

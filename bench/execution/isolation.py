@@ -35,7 +35,7 @@ from bench.errors import sanitize
 THREADS = "torch's number of threads"
 
 
-class Setting(NamedTuple):
+class GlobalSetting(NamedTuple):
     """A global setting that changes numbers: how to read and write it, and the value that we compute under."""
 
     read: Callable[[], Any]
@@ -44,7 +44,7 @@ class Setting(NamedTuple):
 
 
 @contextlib.contextmanager
-def contained(seed: int, threads: int, warned: list[str]) -> Iterator[None]:
+def isolated_state(seed: int, threads: int, warned: list[str]) -> Iterator[None]:
     """Runs all plugins of one cell, in a process that does not depend on what ran before; it is the same afterwards.
 
     Sums of floats, and so bytes, depend on how many `threads` torch splits them into. `warned` takes a sentence about
@@ -52,11 +52,11 @@ def contained(seed: int, threads: int, warned: list[str]) -> Iterator[None]:
     """
     running, environment = set(threading.enumerate()), dict(os.environ)
     with (
-        _under(lambda name, setting: threads if name == THREADS else setting.ours, {}),
-        once_imported("torch", lambda: sys.modules["torch"].manual_seed(seed)),
+        _apply_settings(lambda name, setting: threads if name == THREADS else setting.ours, {}),
+        on_import("torch", lambda: sys.modules["torch"].manual_seed(seed)),
         contextlib.chdir(Path.cwd()),
         warnings.catch_warnings(),
-        _prints_to_standard_error(),
+        _redirect_stdout_to_stderr(),
     ):
         seed_generators(seed)
         try:
@@ -75,29 +75,29 @@ def plugin_step(theirs: dict[str, Any] | None = None) -> Iterator[dict[str, Any]
     `theirs` holds by name what the step before left, and then what this one leaves: a generator may set torch up once.
     """
     changed = {} if theirs is None else theirs
-    with _under(lambda name, setting: changed.get(name), changed):
+    with _apply_settings(lambda name, setting: changed.get(name), changed):
         yield changed
 
 
-def put_back(plugin: str, settings: Iterable[str]) -> list[str]:
+def changed_state_warnings(plugin: str, settings: Iterable[str]) -> list[str]:
     """Returns a warning for each setting that a plugin changed."""
     return [f"{plugin} changed {name}, which was put back" for name in settings]
 
 
 @contextlib.contextmanager
-def _under(value_of: Callable[[str, Setting], Any], left: dict[str, Any]) -> Iterator[None]:
+def _apply_settings(value_of: Callable[[str, GlobalSetting], Any], left: dict[str, Any]) -> Iterator[None]:
     """Runs a block with settings written, but for those whose value is None; `left` takes what differs at its end."""
-    before: dict[str, tuple[Setting, Any]] = {}
+    before: dict[str, tuple[GlobalSetting, Any]] = {}
 
-    def write(settings: Mapping[str, Setting]) -> None:
+    def write(settings: Mapping[str, GlobalSetting]) -> None:
         for name, setting in settings.items():
             before[name] = setting, setting.read()
             if (value := value_of(name, setting)) not in (None, before[name][1]):
                 setting.write(value)
 
     errors = {"divide": "warn", "over": "warn", "under": "ignore", "invalid": "warn"}
-    write({"NumPy's handling of errors": Setting(np.geterr, lambda value: np.seterr(**value), errors)})
-    with once_imported("torch", lambda: write(_torch_settings())):
+    write({"NumPy's handling of errors": GlobalSetting(np.geterr, lambda value: np.seterr(**value), errors)})
+    with on_import("torch", lambda: write(_torch_settings())):
         try:
             yield
         finally:
@@ -109,7 +109,7 @@ def _under(value_of: Callable[[str, Setting], Any], left: dict[str, Any]) -> Ite
 
 
 @contextlib.contextmanager
-def _prints_to_standard_error() -> Iterator[None]:
+def _redirect_stdout_to_stderr() -> Iterator[None]:
     """Sends to standard error what is printed, by libraries in C, too: standard output holds results only."""
     sys.stdout.flush()
     output = os.dup(1)
@@ -122,7 +122,7 @@ def _prints_to_standard_error() -> Iterator[None]:
         os.close(output)
 
 
-def seed_of(key: str) -> int:
+def seed_from_key(key: str) -> int:
     """Returns the seed of the global generators while a cell is made: from its key, so that order does not matter."""
     return int.from_bytes(hashlib.sha256(key.encode()).digest()[:4])
 
@@ -136,7 +136,7 @@ def seed_generators(seed: int) -> None:
 
 
 @cache
-def _torch_settings() -> Mapping[str, Setting]:
+def _torch_settings() -> Mapping[str, GlobalSetting]:
     """Returns the global settings of torch that change numbers, by name."""
     import torch
 
@@ -146,27 +146,27 @@ def _torch_settings() -> Mapping[str, Setting]:
         cudnn.benchmark, cudnn.deterministic, cudnn.enabled = value
 
     return {
-        "torch's default dtype": Setting(torch.get_default_dtype, torch.set_default_dtype, torch.float32),
-        "torch's default device": Setting(
+        "torch's default dtype": GlobalSetting(torch.get_default_dtype, torch.set_default_dtype, torch.float32),
+        "torch's default device": GlobalSetting(
             torch.get_default_device,
             lambda device: torch.set_default_device(None if device.type == "cpu" else device),
             torch.device("cpu"),
         ),
-        THREADS: Setting(torch.get_num_threads, torch.set_num_threads, 1),
-        "torch's recording of gradients": Setting(torch.is_grad_enabled, torch.set_grad_enabled, True),
-        "torch's deterministic algorithms": Setting(
+        THREADS: GlobalSetting(torch.get_num_threads, torch.set_num_threads, 1),
+        "torch's recording of gradients": GlobalSetting(torch.is_grad_enabled, torch.set_grad_enabled, True),
+        "torch's deterministic algorithms": GlobalSetting(
             torch.are_deterministic_algorithms_enabled, torch.use_deterministic_algorithms, False
         ),
-        "torch's choice of algorithms": Setting(
+        "torch's choice of algorithms": GlobalSetting(
             lambda: (cudnn.benchmark, cudnn.deterministic, cudnn.enabled), set_algorithms, (False, False, True)
         ),
-        "torch's precision of products": Setting(
-            _precision, _set_precision, ("none", "ieee", "ieee", "tf32", "tf32", "none")
+        "torch's precision of products": GlobalSetting(
+            _get_precision, _set_precision, ("none", "ieee", "ieee", "tf32", "tf32", "none")
         ),
     }
 
 
-def _precision_of() -> tuple[Any, ...]:
+def _precision_backends() -> tuple[Any, ...]:
     """Returns the parts of torch with an `fp32_precision`: the default, products, convolutions, recurrent networks."""
     import torch
 
@@ -174,9 +174,9 @@ def _precision_of() -> tuple[Any, ...]:
     return parts, parts.cuda.matmul, parts.mkldnn.matmul, parts.cudnn.conv, parts.cudnn.rnn, parts.mkldnn.conv
 
 
-def _precision() -> tuple[str, ...]:
+def _get_precision() -> tuple[str, ...]:
     """Reads `fp32_precision`: torch's older getters raise once anyone has set that."""
-    return tuple(part.fp32_precision for part in _precision_of())
+    return tuple(part.fp32_precision for part in _precision_backends())
 
 
 def _set_precision(value: tuple[str, ...]) -> None:
@@ -188,7 +188,7 @@ def _set_precision(value: tuple[str, ...]) -> None:
     if torch.backends.cuda.matmul.fp32_precision != gpu:
         torch.backends.cuda.matmul.allow_tf32 = gpu == "tf32"
     torch.backends.cudnn.allow_tf32 = conv == rnn == "tf32"
-    for part, precision in zip(_precision_of(), value, strict=True):
+    for part, precision in zip(_precision_backends(), value, strict=True):
         if part.fp32_precision != precision:
             part.fp32_precision = precision
 
@@ -197,7 +197,7 @@ def _set_precision(value: tuple[str, ...]) -> None:
 
 
 @contextlib.contextmanager
-def once_imported(name: str, then: Callable[[], object]) -> Iterator[None]:
+def on_import(name: str, then: Callable[[], object]) -> Iterator[None]:
     """Calls a function once, before anybody can use a library: now if it is loaded, else right behind its import.
 
     Contexts may lie within each other: the outer one's function is called first.
@@ -206,7 +206,7 @@ def once_imported(name: str, then: Callable[[], object]) -> Iterator[None]:
         then()
         yield
         return
-    finder = _Finder(name, then)
+    finder = _ImportHook(name, then)
     sys.meta_path.insert(0, finder)
     try:
         yield
@@ -214,7 +214,7 @@ def once_imported(name: str, then: Callable[[], object]) -> Iterator[None]:
         sys.meta_path.remove(finder)
 
 
-class _Finder(MetaPathFinder):
+class _ImportHook(MetaPathFinder):
     """Finds one module by the finders behind it, and has a function called behind its import."""
 
     def __init__(self, name: str, then: Callable[[], object]) -> None:

@@ -14,11 +14,11 @@ from typing import Any
 from bench.config.profile import Settings
 from bench.config.settings import OFFLOAD, construct
 from bench.errors import ConfigError, MethodFailure
-from bench.execution.cost import Meter
+from bench.execution.cost import CostMeter
 from generators.pipelines import OFFLOADS
 
 
-class KeptMethod:
+class LoadedMethod:
     """A method, or the model that draws first chunks, whose weights stay in memory until `unload`.
 
     Attributes:
@@ -31,7 +31,7 @@ class KeptMethod:
         # A method with a device runs networks here. Torch compiles nothing under a counter's eyes.
         self._countable = "device" in settings and not settings.get("compile")
         self._instance: Any = None
-        self._meter: Meter | None = None
+        self._meter: CostMeter | None = None
 
     def instance(self) -> Any:
         """Returns the object of its class, which loads its weights when it needs them."""
@@ -39,9 +39,9 @@ class KeptMethod:
             self._instance = construct(self._cls, self._settings, self._name)
         return self._instance
 
-    def meter(self, *, counts: bool = False) -> Meter:
+    def meter(self, *, counts: bool = False) -> CostMeter:
         """Returns its meter, ready for the next try; that `counts` operations if the method allows it."""
-        self._meter = self._meter or Meter(str(self._settings.get("device", "")))
+        self._meter = self._meter or CostMeter(str(self._settings.get("device", "")))
         self._meter.begin(counts=counts and self._countable)
         return self._meter
 
@@ -69,10 +69,10 @@ class KeptMethod:
         """Frees its weights."""
         self._instance = self._meter = None
         gc.collect()  # networks hold reference cycles; two large ones must not be in memory at once
-        give_memory_back()
+        release_free_memory()
 
 
-def give_memory_back() -> None:
+def release_free_memory() -> None:
     """Gives free memory back to the system: else the next method takes what others left, and seems to need less."""
     if sys.platform == "linux" and hasattr(ctypes.CDLL(None), "malloc_trim"):
         ctypes.CDLL(None).malloc_trim(0)

@@ -15,11 +15,17 @@ from dataclasses import replace
 from bench._system.resources import count_usable_cores
 from bench.config.catalog import Catalog
 from bench.execution.executors import open_executor
-from bench.execution.reference_scoring import NO_PARTNER, PairScorer, reference_identity, refusals, save_scores
+from bench.execution.reference_scoring import (
+    NO_PARTNER,
+    PairScorer,
+    describe_uncompared,
+    reference_identity,
+    save_scores,
+)
 from bench.planning.common_format import crop_warning
 from bench.planning.grid import Grid
 from bench.planning.references import ReferencePairs, needs_reference
-from bench.planning.task import Task, Wanted
+from bench.planning.task import Task, TaskPlanner
 from bench.store.cell import Cell
 from bench.store.records import Record, StoredScore
 from bench.store.store import Store
@@ -51,7 +57,7 @@ def compare_with_reference(
         return
     grid = replace(grid, metrics=needs_reference(catalog, grid.metrics))
     scorer = PairScorer(grid, catalog, store)
-    tasks = _plan_tasks(grid, pairs, Wanted(catalog, grid.metrics), scorer, store)
+    tasks = _plan_tasks(grid, pairs, TaskPlanner(catalog, grid.metrics), scorer, store)
     if tasks:
         note(f"comparing with the videos of {pairs.row}: {len(tasks)} to do")
         if grid.profile.run.executor == "ray":
@@ -60,7 +66,7 @@ def compare_with_reference(
             store.refresh()
         else:
             _run_in_threads(tasks, scorer, store)
-    for sentence in refusals(filter(None, map(store.outline, grid.cells)), pairs.row):
+    for sentence in describe_uncompared(filter(None, map(store.find_without_series, grid.cells)), pairs.row):
         note(sentence)
     for sentence in dict.fromkeys(_crop_warnings(grid, pairs, store)):
         note(sentence)
@@ -69,24 +75,24 @@ def compare_with_reference(
 def _crop_warnings(grid: Grid, pairs: ReferencePairs, store: Store) -> Iterator[str]:
     """Yield a warning for each finished pair whose videos `--size` cropped differently."""
     for cell in grid.cells:
-        record = store.outline(cell)
-        reference = store.outline(pairs.partners[cell.key]) if cell.key in pairs.partners else None
+        record = store.find_without_series(cell)
+        reference = store.find_without_series(pairs.partners[cell.key]) if cell.key in pairs.partners else None
         if record is None or reference is None or not record.status == reference.status == "ok":
             continue
         if warning := crop_warning(record, reference):
             yield f"{record.title}: {warning}."
 
 
-def _plan_tasks(grid: Grid, pairs: ReferencePairs, wanted: Wanted, scorer: PairScorer, store: Store) -> list[Task]:
+def _plan_tasks(grid: Grid, pairs: ReferencePairs, wanted: TaskPlanner, scorer: PairScorer, store: Store) -> list[Task]:
     """Return a task for each pair with outdated scores, and store why the other videos are not compared."""
     tasks = []
     unpaired: list[tuple[Cell, Record, str]] = []
     for cell in grid.cells:
-        record = store.outline(cell) if cell.method != pairs.row else None
+        record = store.find_without_series(cell) if cell.method != pairs.row else None
         if record is None or record.status != "ok":
             continue
         partner = pairs.partners.get(cell.key)
-        reference = store.outline(partner) if partner is not None else None
+        reference = store.find_without_series(partner) if partner is not None else None
         if reference is None or reference.status != "ok":
             unpaired.append((cell, record, UNMATCHED if partner is None else UNFINISHED))
         elif stale := [name for name in grid.metrics if not _is_current(name, record, reference, wanted)]:
@@ -96,7 +102,7 @@ def _plan_tasks(grid: Grid, pairs: ReferencePairs, wanted: Wanted, scorer: PairS
     return tasks
 
 
-def _is_current(name: str, record: Record, reference: Record, wanted: Wanted) -> bool:
+def _is_current(name: str, record: Record, reference: Record, wanted: TaskPlanner) -> bool:
     score = record.scores.get(name)
     if score is None or score.status != "ok":
         return False
@@ -109,7 +115,7 @@ def _mark_unpaired(
     unpaired: Iterable[tuple[Cell, Record, str]], metrics: Iterable[str], scorer: PairScorer, store: Store
 ) -> None:
     """Store the reason instead of a score. A score against a video that has since left the results is kept."""
-    replaceable = {"", NO_PARTNER, *map(reference_identity, store.outlines())}
+    replaceable = {"", NO_PARTNER, *map(reference_identity, store.records_without_series())}
     for cell, record, reason in unpaired:
         scores = {}
         for name in metrics:
@@ -148,7 +154,7 @@ def _run_in_threads(tasks: Sequence[Task], scorer: PairScorer, store: Store) -> 
         while waiting or running:
             while waiting and len(running) < num_threads:
                 task = waiting.popleft()
-                record = store.outline(task.cell)
+                record = store.find_without_series(task.cell)
                 if record is not None:
                     running[threads.submit(scorer.score, record, task, stop)] = task.cell
             for future in wait(running, return_when=FIRST_COMPLETED).done:

@@ -16,8 +16,8 @@ from dataclasses import replace
 from bench.config.catalog import Catalog
 from bench.config.settings import construct, score_settings, with_local_weights
 from bench.errors import BenchError, MetricFailure, TransientStorageError, format_traceback, wrap_errors
-from bench.execution.contracts import checked_score
-from bench.execution.scorer import MISSING
+from bench.execution.contracts import validate_score
+from bench.execution.scorer import MISSING_WEIGHTS_ERRORS
 from bench.inputs.references import VideoIdentity, match_all_models
 from bench.planning.grid import Grid
 from bench.planning.task import Outcome, Task
@@ -53,7 +53,7 @@ class PairScorer:
                 with explain_missing_packages(name):
                     metric.beside(None, 1.0)
                 self._metrics[name] = metric
-            except MISSING as missing:
+            except MISSING_WEIGHTS_ERRORS as missing:
                 self._skip_reasons[name] = str(missing)
 
     def run(self, task: Task) -> Outcome:
@@ -79,7 +79,7 @@ class PairScorer:
             try:
                 with wrap_errors(MetricFailure, name, passing=(CancelledError,)):
                     score = compare(self._metrics[name], (record, frames), (reference, self._store.frames(reference)))
-                    scores[name] = empty.with_score(checked_score(score, name))
+                    scores[name] = empty.with_score(validate_score(score, name))
             except CancelledError:
                 break
             except TransientStorageError:
@@ -141,7 +141,7 @@ def compare(
         return comparison.compute()
 
 
-def refusals(records: Iterable[Record], reference: str) -> Iterator[str]:
+def describe_uncompared(records: Iterable[Record], reference: str) -> Iterator[str]:
     """Yields a sentence for every row and reason why its videos have no fidelity, though they have a reference."""
     counts = Counter(
         (record.title, reason)
@@ -153,7 +153,7 @@ def refusals(records: Iterable[Record], reference: str) -> Iterator[str]:
         yield f"{title}: {videos} not compared with {reference}: {reason}."
 
 
-def without_outdated(records: Sequence[Record], row: str) -> tuple[list[Record], list[str]]:
+def drop_outdated_scores(records: Sequence[Record], row: str) -> tuple[list[Record], list[str]]:
     """Remove scores against videos that the reference row has replaced, and return a note for each affected row."""
     if not row:
         return list(records), []

@@ -18,15 +18,15 @@ from dataclasses import replace
 from pathlib import Path
 
 from bench.errors import StoreError
-from bench.execution.executors import idle_gpus, open_executor
+from bench.execution.executors import note_idle_gpus, open_executor
 from bench.execution.executors.pool import Pool
 from bench.execution.executors.scaling import open_scaled_pool
 from bench.execution.reference_phase import compare_with_reference
-from bench.execution.summary import RunSummary, summarise
+from bench.execution.summary import RunSummary, summarize_run
 from bench.planning.grid import Grid, empty_record, run_info
 from bench.planning.prepare import PreparedWork
 from bench.planning.references import needs_reference
-from bench.planning.task import Outcome, Task, rename, skip, todo
+from bench.planning.task import Outcome, Task, find_pending_work, save_skipped, update_records
 from bench.store.cell import Cell
 from bench.store.records import Record, Status
 from bench.store.run_info import merge_run_info
@@ -52,33 +52,37 @@ def execute(work: PreparedWork, progress: Progress | None = None) -> RunSummary:
     catalog, store, whole, progress = work.catalog, work.store, work.part, progress or Progress()
     compared = needs_reference(catalog, whole.metrics)  # once all videos are there
     grid = replace(whole, metrics={name: own for name, own in whole.metrics.items() if name not in compared})
-    info, left = run_info(work.grid, catalog, Path(str(store)).name), todo(grid, catalog, store)
-    tasks = _in_order(left.tasks, grid)
+    info, left = run_info(work.grid, catalog, Path(str(store)).name), find_pending_work(grid, catalog, store)
+    tasks = _sort_tasks(left.tasks, grid)
     executor: AbstractContextManager[Pool]
     if work.scale_workers:
         executor = open_scaled_pool(grid, store, tasks, progress.note)
     else:
         executor = open_executor(grid, store, len(tasks))
     with executor as pool:  # first: a setting that it refuses is not to be the folder's
-        damage = store.open(merge_run_info(store.known(), info))
-        rename(grid, catalog, left.renamed, store)
-        kept = skip(grid, left.skipped, store)
-        for sentence in filter(None, (left.why_scored(), idle_gpus(grid.profile.run, len(tasks)))):
+        damage = store.open(merge_run_info(store.info_or_none(), info))
+        update_records(grid, catalog, left.renamed, store)
+        kept = save_skipped(grid, left.skipped, store)
+        for sentence in filter(None, (left.explain_rescoring(), note_idle_gpus(grid.profile.run, len(tasks)))):
             progress.note(sentence)
-        starts = _phase("first chunks", _first_chunks(tasks, store), pool, store, progress)
-        outcomes = starts + _phase("cells", _with_first_chunk(tasks, starts, grid, store), pool, store, progress)
+        starts = _run_phase("first chunks", _first_chunk_tasks(tasks, store), pool, store, progress)
+        outcomes = starts + _run_phase(
+            "cells", _drop_tasks_without_first_chunk(tasks, starts, grid, store), pool, store, progress
+        )
     store.refresh()
     if compared:
         compare_with_reference(whole, work.pairs, catalog, store, progress.note)
-    now = store.known()
+    now = store.info_or_none()
     if now is not None and not set(info.methods) <= set(now.methods):  # another command wrote run.json at the same time
         store.open(merge_run_info(info, now))
-    summary = summarise(whole, filter(None, map(store.outline, whole.cells)), outcomes, [*damage, *left.damage], kept)
-    store.keep_index()
+    summary = summarize_run(
+        whole, filter(None, map(store.find_without_series, whole.cells)), outcomes, [*damage, *left.damage], kept
+    )
+    store.save_index()
     return summary
 
 
-def _in_order(tasks: Sequence[Task], grid: Grid) -> list[Task]:
+def _sort_tasks(tasks: Sequence[Task], grid: Grid) -> list[Task]:
     """Returns tasks one part of the table after another: prompt by prompt where all methods stay loaded, or by row.
 
     Parts have the order of the whole grid, so that a run that goes on completes the prompt where it was interrupted.
@@ -91,14 +95,16 @@ def _in_order(tasks: Sequence[Task], grid: Grid) -> list[Task]:
     return sorted((replace(task, part=part(task.cell)) for task in tasks), key=lambda task: place[task.part])
 
 
-def _first_chunks(tasks: Sequence[Task], store: Store) -> list[Task]:
+def _first_chunk_tasks(tasks: Sequence[Task], store: Store) -> list[Task]:
     """Returns a task for every first chunk that the videos need and the store does not have."""
     cells = [task.cell for task in tasks if task.kind == "video" and task.cell.start_key]
     missing = {cell.start_key: cell for cell in cells if not store.has_start(cell.start_key)}
     return [Task("start", cell) for cell in missing.values()]
 
 
-def _with_first_chunk(tasks: Sequence[Task], starts: Sequence[Outcome], grid: Grid, store: Store) -> list[Task]:
+def _drop_tasks_without_first_chunk(
+    tasks: Sequence[Task], starts: Sequence[Outcome], grid: Grid, store: Store
+) -> list[Task]:
     """Returns the tasks that can go on; the others get a record that says why there is no first chunk."""
     without = {start.task.cell.start_key: start for start in starts if start.status != "ok"}
     ready = []
@@ -112,13 +118,13 @@ def _with_first_chunk(tasks: Sequence[Task], starts: Sequence[Outcome], grid: Gr
     return ready
 
 
-def _phase(name: str, tasks: Sequence[Task], pool: Pool, store: Store, progress: Progress) -> list[Outcome]:
+def _run_phase(name: str, tasks: Sequence[Task], pool: Pool, store: Store, progress: Progress) -> list[Outcome]:
     """Runs tasks and returns their outcomes, without the records, which would fill the memory."""
     outcomes, log = list[Outcome](), list[str]()
     with progress.phase(name, tasks, pool.size()) if tasks else nullcontext():
         for outcome in pool.run(tasks, progress.note):
             progress.done(outcome)
-            log += _tracebacks(outcome.record) if outcome.record is not None else []
+            log += _log_entries(outcome.record) if outcome.record is not None else []
             outcomes.append(replace(outcome, record=None))
     try:
         store.log(log)
@@ -127,7 +133,7 @@ def _phase(name: str, tasks: Sequence[Task], pool: Pool, store: Store, progress:
     return outcomes
 
 
-def _tracebacks(record: Record) -> list[str]:
+def _log_entries(record: Record) -> list[str]:
     """Returns an entry of run.log for everything in a record that failed with a traceback."""
     found = {"video": (record.reason, record.traceback)}
     found |= {name: (score.reason, score.traceback) for name, score in record.scores.items()}

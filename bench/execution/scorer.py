@@ -20,8 +20,8 @@ from bench.config.profile import Settings
 from bench.config.prompt import serialize_prompt
 from bench.config.settings import construct, score_settings, with_local_weights
 from bench.errors import MetricFailure, format_traceback, wrap_errors
-from bench.execution.contracts import checked_score
-from bench.execution.isolation import plugin_step, put_back
+from bench.execution.contracts import validate_score
+from bench.execution.isolation import changed_state_warnings, plugin_step
 from bench.store.records import StoredScore
 from generators.weights import MissingWeightsError
 from metrics.api import Frames, Metric
@@ -31,7 +31,7 @@ from metrics.features.flow_statistics import DisStatisticsPass
 from metrics.runtime.availability import OMITTED, HasOptionalPart
 from metrics.scoring import VideoScorer
 
-MISSING = (MissingWeightsError, WeightsError)
+MISSING_WEIGHTS_ERRORS = (MissingWeightsError, WeightsError)
 
 
 class Scorer:
@@ -53,7 +53,7 @@ class Scorer:
         fps: float,
         features: KeptFeatures | None = None,
         stated_fps: float = 0.0,
-    ) -> ScoredVideo:
+    ) -> IsolatedVideoScorer:
         """Returns what scores one video; `stated_fps` is a rate that the user stated, 0 if `fps` is the file's."""
         unscored = {}
         for name, settings in metrics.items():
@@ -66,7 +66,7 @@ class Scorer:
                 stated_fps=stated_fps if "fps" in metric.info.reads else 0.0,
                 profile=self._profile,
             )
-        video, loaded = ScoredVideo(unscored, prompt, fps, self.warnings, features), len(self._metrics)
+        video, loaded = IsolatedVideoScorer(unscored, prompt, fps, self.warnings, features), len(self._metrics)
         for name, settings in metrics.items():
             with video.step(name):
                 self._metric(name, settings)
@@ -84,7 +84,7 @@ class Scorer:
         return self._metrics[key]
 
 
-class ScoredVideo(VideoScorer):
+class IsolatedVideoScorer(VideoScorer):
     """Scores one video by metrics that may fail.
 
     `unscored` is what is stored with the score of each metric. Cached features are read at the beginning and added to
@@ -140,7 +140,7 @@ class ScoredVideo(VideoScorer):
         cached = dict(self.tables)
         for name, returned in self.compute(seams).items():
             with self.step(name):
-                self._scores[name] = self._scores[name].with_score(checked_score(returned, name))
+                self._scores[name] = self._scores[name].with_score(validate_score(returned, name))
         if self._features is not None:
             self._features.keep(self.tables, cached)
         return self._scores
@@ -150,13 +150,17 @@ class ScoredVideo(VideoScorer):
         """Runs code of metrics under their own settings of torch and NumPy; notes what they raise as their scores."""
         changed: dict[str, object] = {}
         try:
-            with super().step(*names), plugin_step(changed), wrap_errors(MetricFailure, names[0], passing=MISSING):
+            with (
+                super().step(*names),
+                plugin_step(changed),
+                wrap_errors(MetricFailure, names[0], passing=MISSING_WEIGHTS_ERRORS),
+            ):
                 yield
-        except MISSING as missing:
+        except MISSING_WEIGHTS_ERRORS as missing:
             self._end(names, StoredScore(None, status="skipped", reason=str(missing)))
         except MetricFailure as error:
             self._end(names, StoredScore(None, status="failed", reason=str(error), traceback=format_traceback(error)))
-        self._warnings += put_back(names[0], changed)
+        self._warnings += changed_state_warnings(names[0], changed)
 
     def list_failures(self) -> list[str]:
         """Return the error message of each metric that has failed so far."""

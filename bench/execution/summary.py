@@ -112,7 +112,7 @@ def _truncation_warning(metric: str, records: Sequence[Record]) -> str:
 
 
 @gc_disabled()
-def summarise(
+def summarize_run(
     grid: Grid, records: Iterable[Record], outcomes: Collection[Outcome], damage: Iterable[str], warnings: Iterable[str]
 ) -> RunSummary:
     """Returns the state of a grid by the records of its cells, the outcomes of this command, and what its plan met."""

@@ -28,18 +28,24 @@ from bench.errors import (
     storage_errors,
     wrap_errors,
 )
-from bench.execution.contracts import checked_frames, new_frames
-from bench.execution.cost import Meter, machine_facts
+from bench.execution.contracts import generate_checked_chunks, validate_frames
+from bench.execution.cost import CostMeter, describe_machine
 from bench.execution.external_scoring import score_external
-from bench.execution.isolation import contained, plugin_step, put_back, seed_generators, seed_of
-from bench.execution.methods import KeptMethod, give_memory_back
+from bench.execution.isolation import (
+    changed_state_warnings,
+    isolated_state,
+    plugin_step,
+    seed_from_key,
+    seed_generators,
+)
+from bench.execution.methods import LoadedMethod, release_free_memory
 from bench.execution.reference_scoring import PairScorer
 from bench.execution.scorer import Scorer
 from bench.planning.grid import FIRST_CHUNK, Grid, empty_record, first_chunk_class
-from bench.planning.readiness import missing_reason
-from bench.planning.task import Outcome, Task, Wanted
+from bench.planning.readiness import explain_skipped_method
+from bench.planning.task import Outcome, Task, TaskPlanner
 from bench.store.cell import Cell
-from bench.store.ffv1 import VideoWriter, read_sound_video
+from bench.store.ffv1 import VideoWriter, read_verified_video
 from bench.store.files import file_digest
 from bench.store.records import Record
 from bench.store.store import Store
@@ -47,7 +53,7 @@ from generators.api import Frames, InitialChunk, Request, UnsupportedRequestErro
 from generators.weights import MissingWeightsError
 from metrics.features.cache import FeatureCache
 
-SKIPPING = (MissingWeightsError, UnsupportedRequestError)
+SKIP_ERRORS = (MissingWeightsError, UnsupportedRequestError)
 """Errors of a method that skip the cell instead of failing it."""
 
 
@@ -56,9 +62,9 @@ class Worker:
 
     def __init__(self, grid: Grid, store: Store) -> None:
         self.grid = grid
-        self.store = store.settled()  # a plugin may change the working directory
+        self.store = store.absolute()  # a plugin may change the working directory
         self._catalog = find_plugins(grid.plugins).with_sections(grid.profile.methods)
-        self._methods: dict[str, KeptMethod] = {}
+        self._methods: dict[str, LoadedMethod] = {}
         self._latest = ""  # name of the one that was at work last
         self._scorer = Scorer(self._catalog, grid.profile.run.weights_dir, grid.profile.name)
         self._pair_scorer = PairScorer(grid, self._catalog, self.store)
@@ -80,15 +86,15 @@ class Worker:
                 return Outcome(task, "locked")
             if start and self.store.has_start(cell.start_key):
                 return Outcome(task, "ok")
-            known = None if start else self.store.sound(cell)
+            known = None if start else self.store.find_valid(cell)
             if known is not None:
                 if (left := self._wanted.task(cell, known)) is None:
                     return Outcome.of(task, known)
                 task = replace(task, kind=left.kind, stale=left.stale)
             self._damage.clear()
             self._warnings.clear()
-            self._seed, began = seed_of(cell.start_key if start else cell.key), time.perf_counter()
-            with interruptible(), contained(self._seed, self.grid.profile.run.threads, self._warnings):
+            self._seed, began = seed_from_key(cell.start_key if start else cell.key), time.perf_counter()
+            with interruptible(), isolated_state(self._seed, self.grid.profile.run.threads, self._warnings):
                 if start:
                     outcome = self._drawn(task)
                 elif known is not None and task.kind == "scores":
@@ -105,7 +111,7 @@ class Worker:
             BenchError: If a metric is unknown in this process or fails to load. Missing weights are not an error.
         """
         metrics = {name: self.grid.metrics[name] for name in self._catalog.choose_metrics(names)}
-        with contained(0, self.grid.profile.run.threads, self._warnings):
+        with isolated_state(0, self.grid.profile.run.threads, self._warnings):
             video = self._scorer.begin(metrics, prompt, self.grid.profile.video.fps)
         if reasons := video.list_failures():
             raise MetricFailure(reasons[0])
@@ -141,7 +147,7 @@ class Worker:
                 except MethodFailure as error:  # until the block ends, the traceback holds every tensor of this try
                     self._methods[cell.method].prepare_retry(error)
         except MissingWeightsError as missing:
-            reason = missing_reason(missing, cell.method, self.grid.profile.run.weights_dir)
+            reason = explain_skipped_method(missing, cell.method, self.grid.profile.run.weights_dir)
             record = replace(record, status="skipped", reason=reason)
         except UnsupportedRequestError as refusal:
             record = replace(record, status="skipped", reason=str(refusal), refused=True)
@@ -157,7 +163,7 @@ class Worker:
         scored = self._scorer.begin(self.grid.metrics, cell.prompt.scored_text, video.fps)
         meter = self._turn_to(cell.method).meter(counts=cell.counts_flops)
         shared = start.frames[: video.num_frames if info.continues_start else 0]
-        with VideoWriter(self.store.cell_video(cell), video.fps) as writer:
+        with VideoWriter(self.store.prepare_video_path(cell), video.fps) as writer:
             for frames in self._chunks(cell, start, shared, meter):
                 writer.write(frames)
                 scored.update(frames)
@@ -181,7 +187,7 @@ class Worker:
             follows_prompts=info.follows_prompts,
         )
 
-    def _chunks(self, cell: Cell, start: InitialChunk, shared: Frames, meter: Meter) -> Iterator[Frames]:
+    def _chunks(self, cell: Cell, start: InitialChunk, shared: Frames, meter: CostMeter) -> Iterator[Frames]:
         """Yields the frames of a video: those that are `shared`, then the method's, checked and timed."""
         name, request = cell.method, self._request(cell)
         if len(shared):
@@ -189,16 +195,16 @@ class Worker:
         if len(shared) == request.num_frames:
             return
         settings: dict[str, Any] = {}  # of torch and NumPy, as the method left them at its last step
-        with plugin_step(settings), wrap_errors(MethodFailure, name, passing=SKIPPING):
-            chunks = new_frames(self._methods[name].instance(), name, request, start, len(shared))
+        with plugin_step(settings), wrap_errors(MethodFailure, name, passing=SKIP_ERRORS):
+            chunks = generate_checked_chunks(self._methods[name].instance(), name, request, start, len(shared))
         while True:
-            with meter.step(), plugin_step(settings), wrap_errors(MethodFailure, name, passing=SKIPPING):
+            with meter.step(), plugin_step(settings), wrap_errors(MethodFailure, name, passing=SKIP_ERRORS):
                 chunk = next(chunks, None)
             if chunk is None:
                 break
             meter.add(chunk)
             yield np.asarray(chunk)  # no subclass, which could compute otherwise
-        self._warnings += put_back(name, settings)
+        self._warnings += changed_state_warnings(name, settings)
 
     def _request(self, cell: Cell) -> Request:
         video = self.grid.profile.video
@@ -218,7 +224,7 @@ class Worker:
             except CorruptFileError as damage:
                 self._damage.append(str(damage))
                 return self._make(cell)
-            video.read(read_sound_video(path, record.num_frames))
+            video.read(read_verified_video(path, record.num_frames))
         scores = {**record.scores, **video.scores(record.seams)}
         spent = (record.cost.get("metric_seconds") or 0.0) + sum(video.seconds.values())
         return replace(record, scores=scores, cost={**record.cost, "metric_seconds": spent})
@@ -244,7 +250,7 @@ class Worker:
             try:
                 with meter.step(), plugin_step(), wrap_errors(MethodFailure, name, passing=(MissingWeightsError,)):
                     drawn: InitialChunk = model.instance().draw(request)
-                    start = InitialChunk(np.asarray(checked_frames(drawn.frames, request, name)), drawn.base)
+                    start = InitialChunk(np.asarray(validate_frames(drawn.frames, request, name)), drawn.base)
             except MissingWeightsError as missing:
                 raise MissingWeightsError(f"{name}: {missing}") from None
             except MethodFailure as error:
@@ -266,26 +272,26 @@ class Worker:
 
     # -- what a worker keeps -------------------------------------------------------------------------------------------
 
-    def _turn_to(self, name: str) -> KeptMethod:
+    def _turn_to(self, name: str) -> LoadedMethod:
         """Returns a method, or the model of `FIRST_CHUNK`; the one before is unloaded, unless all fit together."""
         if name != self._latest:
             if self._latest and not self.grid.together:
                 self._methods[self._latest].unload()
-            give_memory_back()
+            release_free_memory()
             self._latest = name
         if name == FIRST_CHUNK:
             cls, settings = first_chunk_class(self._catalog, self.grid.profile), self.grid.first_chunk
         else:
             cls, settings = self._catalog.methods[name].cls, self.grid.methods[name]
-        return self._methods.setdefault(name, KeptMethod(name, cls, settings))
+        return self._methods.setdefault(name, LoadedMethod(name, cls, settings))
 
     @cached_property
-    def _wanted(self) -> Wanted:
-        return Wanted(self._catalog, self.grid.metrics, self.grid.redo, self.grid.profile.run.weights_dir)
+    def _wanted(self) -> TaskPlanner:
+        return TaskPlanner(self._catalog, self.grid.metrics, self.grid.redo, self.grid.profile.run.weights_dir)
 
     @cached_property
     def _machine(self) -> dict[str, str]:
-        return machine_facts(self.grid.profile.run.device)
+        return describe_machine(self.grid.profile.run.device)
 
     @cached_property
     def _cache(self) -> FeatureCache | None:

@@ -24,7 +24,7 @@ from bench.inputs.tables.columns import TableSchema
 from bench.inputs.tables.file_formats import PADDING_CHARS
 from bench.inputs.tables.reader import Row, read_table
 from bench.store.cell import Cell
-from bench.store.records import LARGEST, ChunkTime
+from bench.store.records import MAX_STORED_INT, ChunkTime
 from metrics.decoding.sources import absolute_path
 
 TIMING_SCHEMA = TableSchema("list of chunk times", ("path", "seconds", "frames", "hardware"), ("path",))
@@ -99,7 +99,7 @@ def _timing(name: str, rows: Sequence[Row]) -> Timing:
             problem = f"{escape_text(name)!r} was made on {hardware[0] or 'other hardware'} above"
         elif not 0 <= seconds < math.inf:
             problem = "`seconds` must say when the chunk was ready, such as 2.5"
-        elif not 1 <= frames <= LARGEST or frames != int(frames):
+        elif not 1 <= frames <= MAX_STORED_INT or frames != int(frames):
             problem = "`frames` must say how many frames the chunk has, such as 16"
         elif not chunks and seconds > LONGEST_WAIT:
             problem = f"`seconds` is {seconds:.10g}, a time of the clock: write the seconds since the method began"

@@ -22,7 +22,7 @@ from bench.monitoring.step_log import NewVideo, StepLog
 from bench.planning.options import ScoreOptions
 from bench.planning.prepare import prepare_scoring
 from bench.store.ffv1 import VideoWriter
-from bench.store.files import file_digest, locked, make_folders
+from bench.store.files import file_digest, hold_lock, make_folders
 from metrics.arrays import frame_chunks
 from metrics.errors import MetricError, VideoError
 
@@ -54,12 +54,12 @@ def _log(request: Request, stream: IO[bytes]) -> dict[str, float]:
             _receive(stream, Path(folder, f"{number}.mkv"), prompt, request.fps)
             for number, prompt in enumerate(request.prompts)
         ]
-        with locked(log.lock_path, wait=True):
+        with hold_lock(log.lock_path, wait=True):
             log.add(new_videos, request.seed, request.writer)
             videos = log.videos()
     # Ranks score in parallel. The second pass reuses those scores and writes the final list of videos.
     _score(request, videos)
-    with locked(log.lock_path, wait=True):
+    with hold_lock(log.lock_path, wait=True):
         return _score(request, log.videos())
 
 
@@ -86,7 +86,7 @@ def _score(request: Request, videos: Sequence[VideoEntry]) -> dict[str, float]:
     )
     work = prepare_scoring(videos, options)
     execute(work)
-    records = [record for cell in work.grid.cells if (record := work.store.outline(cell)) is not None]
+    records = [record for cell in work.grid.cells if (record := work.store.find_without_series(cell)) is not None]
     means = {
         name: mean_defined([record.scores[name].value for record in records if name in record.scores])
         for name in work.grid.metrics

@@ -123,7 +123,7 @@ class StepLog:
 
     def _entries_from_records(self) -> list[LogEntry]:
         """Return the entries of a step that an earlier release logged."""
-        records = open_store(str(self._out)).of_rows([self._row])
+        records = open_store(str(self._out)).records_of_methods([self._row])
         entries = [LogEntry(record.prompt.text, record.seed, record.video_sha256) for record in records]
         latest = {entry.file_name: entry for entry in entries}
         return [entry for name, entry in latest.items() if (self.folder / name).exists()]

@@ -19,19 +19,21 @@ from metrics.decoding.rates import FrameSelector, common_rate, frame_stride, sam
 ASPECT_TOLERANCE = 0.5
 """Pixels by which the crops of two videos may differ at the border and still count as aligned."""
 
-IRREGULAR = " (the frame rates have no usable common divisor, so some videos will judder, which raises motion metrics)"
+JUDDER_NOTE = (
+    " (the frame rates have no usable common divisor, so some videos will judder, which raises motion metrics)"
+)
 """Follows options whose `--rate` does not divide every frame rate."""
 
-RATE_UNKNOWN = " (with a manifest whose column fps has the rate of those that state none)"
+UNKNOWN_RATE_NOTE = " (with a manifest whose column fps has the rate of those that state none)"
 """Behind options with `--rate`, which needs the rate of every video; `--fps` would replace that of the others, too."""
 
 
-def close(one: float, other: float) -> bool:
+def nearly_equal(one: float, other: float) -> bool:
     """Returns whether two rates or lengths are one."""
     return same_rate(one, other)
 
 
-class Make(NamedTuple):
+class VideoSpec(NamedTuple):
     """Size, frames a second (0 where unknown) and number of the frames of a video."""
 
     width: int
@@ -40,7 +42,7 @@ class Make(NamedTuple):
     frames: int
 
     @classmethod
-    def of(cls, record: Record) -> Make:
+    def of(cls, record: Record) -> VideoSpec:
         """Returns the make of a video as it was scored."""
         return cls(record.width, record.height, stated_rate(record), record.num_frames)
 
@@ -51,7 +53,7 @@ class Make(NamedTuple):
         return FrameSelector(self.rate, rate).count(self.frames)
 
 
-def common_make(given: Sequence[Make], made: Sequence[Make] = ()) -> Make:
+def common_spec(given: Sequence[VideoSpec], made: Sequence[VideoSpec] = ()) -> VideoSpec:
     """Returns the make that all videos can have; those that methods `made` here keep their size and rate."""
     measure = made or given
     smallest = min(measure, key=lambda make: make.width * make.height)
@@ -59,24 +61,24 @@ def common_make(given: Sequence[Make], made: Sequence[Make] = ()) -> Make:
     rate = min(rates, default=0.0)
     if rates and not made:
         rate = common_rate(rates) or rate
-    return Make(smallest.width, smallest.height, rate, min(make.frames_at(rate) for make in (*given, *made)))
+    return VideoSpec(smallest.width, smallest.height, rate, min(make.frames_at(rate) for make in (*given, *made)))
 
 
-def options_that_make_alike(given: Sequence[Make], made: Sequence[Make] = ()) -> str:
+def suggest_format_options(given: Sequence[VideoSpec], made: Sequence[VideoSpec] = ()) -> str:
     """Returns the options that give the `given` videos the common make; empty where they have it."""
     if not given:
         return ""
-    width, height, rate, frames = common_make(given, made)
+    width, height, rate, frames = common_spec(given, made)
     differs = {
         f"--size {width}x{height}": any((make.width, make.height) != (width, height) for make in given),
-        f"--rate {rate:.6g}": any(make.rate and not close(make.rate, rate) for make in given),
+        f"--rate {rate:.6g}": any(make.rate and not nearly_equal(make.rate, rate) for make in given),
         f"--frames {frames}": any(make.frames_at(rate) != frames for make in given),
     }
     options = " ".join(option for option, needed in differs.items() if needed)
     if "--rate" in options and not all(make.rate for make in given):
-        options += RATE_UNKNOWN
+        options += UNKNOWN_RATE_NOTE
     if rate and any(make.rate > rate and frame_stride(make.rate, rate) is None for make in given):
-        options += IRREGULAR
+        options += JUDDER_NOTE
     return options
 
 

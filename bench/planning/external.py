@@ -22,49 +22,49 @@ from bench.inputs.prompt_schedules import (
     compute_text_changes,
     describe_default_interval,
 )
-from bench.planning.common_format import Make, close, options_that_make_alike
+from bench.planning.common_format import VideoSpec, nearly_equal, suggest_format_options
 from bench.planning.grid import Grid, external_key, metric_settings
 from bench.planning.options import ScoreOptions
 from bench.planning.scoring_settings import cache_folder
 from bench.store.cell import Cell, ExternalVideo
-from bench.store.external_videos import HashedFiles, digest_of, size_on_disk
-from bench.store.files import find_file, is_there, patient
+from bench.store.external_videos import HashedFiles, size_on_disk, video_digest
+from bench.store.files import find_file, path_exists, retry_transient
 from bench.store.records import Record
-from bench.store.run_info import RunInfo, generated_rows
+from bench.store.run_info import RunInfo, generated_methods
 from bench.store.store import Store
 from metrics.decoding import FrameFormat, probe
 from metrics.decoding.headers import count_frames, read_header
 from metrics.decoding.sources import absolute_path, stored_file
 from metrics.errors import VideoError
 
-LOOKED_AT = 8
+SAMPLED_HEADERS = 8
 """Number of videos per model whose headers the plan reads to compare formats. The report compares all videos."""
 
 
-def row_places(store: Store, videos: Sequence[VideoEntry]) -> dict[str, set[Path]]:
+def video_paths_by_method(store: Store, videos: Sequence[VideoEntry]) -> dict[str, set[Path]]:
     """Returns where the given videos of every row of a folder lie, by its name and its title; moved ones as moved."""
     places: dict[str, set[Path]] = defaultdict(set)
     gone: dict[int, list[Record]] = defaultdict(list)
-    for record in store.outlines():
+    for record in store.records_without_series():
         if record.source:
             path = Path(record.source)
             for name in (record.method, record.title):
                 places[name].add(path)
-            if record.status == "ok" and not is_there(stored_file(path)):
+            if record.status == "ok" and not path_exists(stored_file(path)):
                 gone[record.video_bytes].append(record)
     given = [absolute_path(video.path) for video in videos] if gone else []
     for path in filter(Path.is_file, given):
         for record in gone.get(size_on_disk(path), []):
-            if digest_of(path) == record.video_sha256:
+            if video_digest(path) == record.video_sha256:
                 for name in (record.method, record.title):
                     places[name].add(path)
     return places
 
 
-def displaced(store: Store, grid: Grid) -> list[str]:
+def note_replaced_videos(store: Store, grid: Grid) -> list[str]:
     """Returns sentences about videos of the folder that a command scores anew for their release, or no longer shows."""
     keys, given = {cell.key for cell in grid.cells}, {cell.external.path for cell in grid.cells if cell.external}
-    others = [record for record in store.outlines() if record.source in given and record.key not in keys]
+    others = [record for record in store.records_without_series() if record.source in given and record.key not in keys]
     replaced = Counter(record.method for record in others)  # its content, its prompt or a setting is another one today
     unnoted = Counter(record.release for record in others if record.status == "ok" and not record.video_sha256)
     found = [
@@ -72,7 +72,7 @@ def displaced(store: Store, grid: Grid) -> list[str]:
         for release, count in unnoted.items()
     ]
     # Systems whose files lie in folders of one name would share a row, and the later one would take it over.
-    run, kept = store.known(), {f"{cell.method}/{cell.key}" for cell in grid.cells}
+    run, kept = store.info_or_none(), {f"{cell.method}/{cell.key}" for cell in grid.cells}
     gone = Counter(cell.partition("/")[0] for cell in (run.cells if run is not None else ()) if cell not in kept)
     for row in grid.methods:
         if gone[row] > replaced[row]:
@@ -95,21 +95,21 @@ def plan_external(
     """
     if options.rate and options.seams:
         raise ConfigError("--seams and --chunk count frames that --rate leaves out: give only one of them")
-    run, taken = store.known(), row_places(store, videos)
+    run, taken = store.info_or_none(), video_paths_by_method(store, videos)
     guessed = "" if options.switch_every else describe_default_interval(video.texts for video in videos)
-    videos = [_with_frames(video, options) for video in videos]
+    videos = [_resolve_prompt_times(video, options) for video in videos]
     rows = choose_model_titles(videos, options.method, taken)
-    names = assign_method_names(rows, _titles(run))
+    names = assign_method_names(rows, _stored_titles(run))
     titles = {names[title]: title for title in rows}
     if options.title and len(titles) > 1:
         raise ConfigError(f"--title names one row, and these videos are {len(titles)}: {', '.join(titles.values())}")
     if title := to_one_line(options.title):
         titles = dict.fromkeys(titles, title)
     named = [(video, names[row]) for video, row in zip(videos, rows, strict=True)]
-    joins = run is not None and bool(generated_rows(run))
+    joins = run is not None and bool(generated_methods(run))
     places, notes = assign_to_run(named, run) if run is not None and joins else (assign_standalone(named, run), ())
     reject_duplicates(places)
-    cells, same = _cells(places, options, store)
+    cells, same = _build_cells(places, options, store)
     prompts = {place.prompt.text_hash: place.prompt for place in places if place.prompt.text}
     grid = Grid(
         profile=profile,
@@ -125,18 +125,18 @@ def plan_external(
         cells=cells,
         feature_cache=cache_folder() if options.cache else "",
     )
-    alike = _note_on_makes(cells, store)
+    alike = _note_format_differences(cells, store)
     return grid, [note for note in (guessed, *notes, *same, alike) if note]
 
 
-def _titles(run: RunInfo | None) -> dict[str, str]:
+def _stored_titles(run: RunInfo | None) -> dict[str, str]:
     """Returns the title of every row that the folder has, by name; empty where an earlier release kept none."""
     if run is None:
         return {}
     return {name: to_one_line(run.method_infos[name].title) if name in run.method_infos else "" for name in run.methods}
 
 
-def _with_frames(video: VideoEntry, options: ScoreOptions) -> VideoEntry:
+def _resolve_prompt_times(video: VideoEntry, options: ScoreOptions) -> VideoEntry:
     """Returns a video whose texts begin at frames, where its list counts seconds or nothing."""
     if not video.texts:
         return video
@@ -147,7 +147,7 @@ def _with_frames(video: VideoEntry, options: ScoreOptions) -> VideoEntry:
             facts = probe(video.path)
             rate = facts.fps if facts.fps_known else 0.0
         if in_shares:
-            count = count_frames(video.path, _format(video, options))
+            count = count_frames(video.path, _target_format(video, options))
     except (OSError, VideoError) as error:  # the video fails its own cell, with this reason
         raise_if_transient(error)
         return replace(video, texts=())
@@ -158,7 +158,7 @@ def _with_frames(video: VideoEntry, options: ScoreOptions) -> VideoEntry:
     return replace(video, texts=(video.texts[0], *(TimedText(str(change.at), change.text) for change in later)))
 
 
-def _cells(
+def _build_cells(
     places: Sequence[Assignment], options: ScoreOptions, store: Store
 ) -> tuple[tuple[Cell, ...], tuple[str, ...]]:
     """Returns the cells, row by row, and a sentence per video that is another one again."""
@@ -167,7 +167,7 @@ def _cells(
     order = {row: number for number, row in enumerate(dict.fromkeys(place.row for place in places))}
     for place in sorted(places, key=lambda place: order[place.row]):
         path = str(absolute_path(place.video.path))
-        hashed = _hashed(Path(path), options, store)
+        hashed = _hash_if_readable(Path(path), options, store)
         external = ExternalVideo(
             path,
             hashed.content,
@@ -178,7 +178,7 @@ def _cells(
             extra=place.video.extra,
             max_damaged=options.max_damaged,
             fps=place.video.fps or options.fps,
-            wanted=_format(place.video, options),
+            wanted=_target_format(place.video, options),
             by_position=place.by_position,
         )
         key = external_key(external, place.row, place.prompt.identity, place.seed)
@@ -191,7 +191,7 @@ def _cells(
     return tuple(cells.values()), tuple(notes)
 
 
-def _format(video: VideoEntry, options: ScoreOptions) -> FrameFormat | None:
+def _target_format(video: VideoEntry, options: ScoreOptions) -> FrameFormat | None:
     """Returns the size and rate to which a video is brought; None if it stays as it is."""
     if not (options.width or options.rate):
         return None
@@ -199,7 +199,7 @@ def _format(video: VideoEntry, options: ScoreOptions) -> FrameFormat | None:
     return FrameFormat(options.width, options.height, options.rate, stated)
 
 
-def _note_on_makes(cells: Sequence[Cell], store: Store) -> str:
+def _note_format_differences(cells: Sequence[Cell], store: Store) -> str:
     """Return a note with the options that give all models one format, if the models' first videos differ."""
     rows: dict[str, list[Cell]] = {}
     for cell in cells:
@@ -207,15 +207,15 @@ def _note_on_makes(cells: Sequence[Cell], store: Store) -> str:
     if len(rows) < 2:
         return ""
 
-    def read_formats(start: int, stop: int) -> list[tuple[Make, bool]]:
+    def read_formats(start: int, stop: int) -> list[tuple[VideoSpec, bool]]:
         return [found for row in rows.values() for cell in row[start:stop] if (found := _read_format(cell, store))]
 
     formats = read_formats(0, 1)
-    if not options_that_make_alike([make for make, _ in formats]):
+    if not suggest_format_options([make for make, _ in formats]):
         return ""
-    formats += read_formats(1, LOOKED_AT)
-    options = options_that_make_alike([make for make, _ in formats])
-    which = f"the first {LOOKED_AT} videos of each" if max(map(len, rows.values())) > LOOKED_AT else "them"
+    formats += read_formats(1, SAMPLED_HEADERS)
+    options = suggest_format_options([make for make, _ in formats])
+    which = f"the first {SAMPLED_HEADERS} videos of each" if max(map(len, rows.values())) > SAMPLED_HEADERS else "them"
     note = f"rows differ in make: {options} makes {which} alike"
     if not all(exact for _, exact in formats):
         shortest = min(make.frames for make, _ in formats)
@@ -223,12 +223,12 @@ def _note_on_makes(cells: Sequence[Cell], store: Store) -> str:
     return note
 
 
-def _read_format(cell: Cell, store: Store) -> tuple[Make, bool] | None:
+def _read_format(cell: Cell, store: Store) -> tuple[VideoSpec, bool] | None:
     """Return the format in which a video is scored and whether its length is exact, or None if it is unreadable."""
     with suppress(CorruptFileError):
-        record = store.outline(cell)
+        record = store.find_without_series(cell)
         if record is not None and record.status == "ok":
-            return Make.of(record), True
+            return VideoSpec.of(record), True
     video = cell.external
     assert video is not None
     try:
@@ -236,19 +236,19 @@ def _read_format(cell: Cell, store: Store) -> tuple[Make, bool] | None:
     except (VideoError, OSError):  # Scoring reports this error for the video.
         return None
     wanted = video.wanted or FrameFormat()
-    source = Make(header.width, header.height, video.fps or header.fps, header.num_frames)
-    if wanted.rate > source.rate and not close(wanted.rate, source.rate):
+    source = VideoSpec(header.width, header.height, video.fps or header.fps, header.num_frames)
+    if wanted.rate > source.rate and not nearly_equal(wanted.rate, source.rate):
         return None  # Scoring rejects a video whose frame rate is unknown or below --rate.
     num_frames = source.frames_at(wanted.rate)
     exact = header.exact and num_frames == source.frames
     if video.num_frames is not None and video.num_frames <= num_frames:
         num_frames, exact = video.num_frames, True
     width, height = wanted.width or source.width, wanted.height or source.height
-    return Make(width, height, wanted.rate or source.rate, num_frames), exact
+    return VideoSpec(width, height, wanted.rate or source.rate, num_frames), exact
 
 
-@patient
-def _hashed(path: Path, options: ScoreOptions, store: Store) -> HashedFiles:
+@retry_transient
+def _hash_if_readable(path: Path, options: ScoreOptions, store: Store) -> HashedFiles:
     """Returns what is known of the bytes of a video; nothing if there are none: its cell says so."""
     if find_file(stored_file(path)) is not None:
         try:

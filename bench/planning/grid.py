@@ -171,12 +171,12 @@ def plan(
 ) -> Grid:
     """Returns the grid of a command, method by method."""
     catalog = catalog.with_sections(profile.methods)
-    _refuse_unknown_sections(catalog, profile)
+    _reject_unknown_sections(catalog, profile)
     names = catalog.choose_methods(methods, profile.run.also)
     chosen = choose_prompts(prompts, profile, switch_every, score_prompt)
     start, start_identity = _start_settings(catalog, profile)
     by_method = {
-        name: _settings(
+        name: _resolve_and_validate(
             catalog.methods[name].cls, find_section(catalog.methods[name], profile), profile.run, f"methods.{name}"
         )
         for name in names
@@ -218,7 +218,7 @@ def plan(
 def metric_settings(catalog: Catalog, profile: Profile) -> dict[str, Settings]:
     """Returns the resolved settings of a profile's metrics by name, in the order of the table. Raises like `plan`."""
     return {
-        name: _settings(
+        name: _resolve_and_validate(
             catalog.metrics[name].cls, find_section(catalog.metrics[name], profile), profile.run, f"metrics.{name}"
         )
         for name in catalog.choose_metrics(profile.run.metrics)
@@ -287,7 +287,7 @@ def run_info(grid: Grid, catalog: Catalog, name: str) -> RunInfo:
     )
 
 
-def shard_of(text: str) -> tuple[int, int]:
+def parse_shard(text: str) -> tuple[int, int]:
     """Returns which part of a grid "2/8" means: (number from 1 on, number of parts); "" is the whole."""
     number, slash, parts = (text or "1/1").partition("/")
     if not (slash and number.isdecimal() and parts.isdecimal() and 1 <= int(number) <= int(parts)):
@@ -297,13 +297,13 @@ def shard_of(text: str) -> tuple[int, int]:
     return int(number), int(parts)
 
 
-def part_of(grid: Grid, shard: tuple[int, int]) -> Grid:
+def select_shard(grid: Grid, shard: tuple[int, int]) -> Grid:
     """Returns a grid with every n-th of its cells only, so that no two shards share one."""
     number, shards = shard
     return dataclasses.replace(grid, cells=grid.cells[number - 1 :: shards])
 
 
-def _settings(cls: type[Any], section: Settings, run: RunSettings, where: str) -> Settings:
+def _resolve_and_validate(cls: type[Any], section: Settings, run: RunSettings, where: str) -> Settings:
     """Returns the resolved settings of a section; a class that refuses them says so before the run."""
     settings = resolve_settings(cls, strip_description(section), shared_settings(run), where)
     construct(cls, settings, where)
@@ -313,7 +313,7 @@ def _settings(cls: type[Any], section: Settings, run: RunSettings, where: str) -
 def _start_settings(catalog: Catalog, profile: Profile) -> tuple[Settings, Settings]:
     """Returns the settings of the first chunk, and what of them and of its class decides the bytes."""
     cls = first_chunk_class(catalog, profile)
-    settings = _settings(cls, profile.first_chunk, profile.run, "first_chunk")
+    settings = _resolve_and_validate(cls, profile.first_chunk, profile.run, "first_chunk")
     named = {CLASS_KEY: profile.first_chunk[CLASS_KEY]} if CLASS_KEY in profile.first_chunk else {}
     return settings, cache_key_settings(drop_added_defaults(cls, settings)) | named
 
@@ -328,7 +328,7 @@ def first_chunk_class(catalog: Catalog, profile: Profile) -> type[Any]:
     return cls
 
 
-def _refuse_unknown_sections(catalog: Catalog, profile: Profile) -> None:
+def _reject_unknown_sections(catalog: Catalog, profile: Profile) -> None:
     for word, sections, known in (
         ("method", profile.methods, catalog.methods),
         ("metric", profile.metrics, catalog.metrics),

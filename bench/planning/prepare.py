@@ -28,8 +28,8 @@ from bench.config.profile import Profile, format_override, is_set_by_user, load_
 from bench.errors import ConfigError
 from bench.inputs.manifest import VideoEntry
 from bench.inputs.reference_paths import select_reference_videos
-from bench.planning.external import displaced, plan_external
-from bench.planning.grid import Grid, metric_settings, part_of, plan, shard_of, with_plugin_metrics
+from bench.planning.external import note_replaced_videos, plan_external
+from bench.planning.grid import Grid, metric_settings, parse_shard, plan, select_shard, with_plugin_metrics
 from bench.planning.options import RunOptions, ScoreOptions
 from bench.planning.references import ReferencePairs, plan_pairs, shard_with_pairs
 from bench.planning.scoring_settings import scoring_profile, with_flow, without_absent_metrics
@@ -47,7 +47,7 @@ class PreparedWork:
 
     Attributes:
         catalog: with the methods that sections of the profile define.
-        shard: which part of the grid is this command's, as `shard_of` returns it.
+        shard: which part of the grid is this command's, as `parse_shard` returns it.
         scale_workers: whether the number of worker processes may follow the machine and the amount of work.
     """
 
@@ -67,16 +67,16 @@ class PreparedWork:
         """The grid with the cells of this command alone."""
         if self.pairs.partners and self.pairs.row in self.grid.methods:
             return shard_with_pairs(self.grid, self.shard, self.pairs)
-        return part_of(self.grid, self.shard)
+        return select_shard(self.grid, self.shard)
 
 
 @gc_disabled()
 def prepare_run(options: RunOptions) -> PreparedWork:
     """Returns the grid of methods, prompts and seeds; videos that an earlier release made for it are found again."""
-    metrics, out, redo, shard = options.metrics, options.out, options.redo, shard_of(options.shard)
+    metrics, out, redo, shard = options.metrics, options.out, options.redo, parse_shard(options.shard)
     chosen = [format_override("video.num_frames", options.frames)] if options.frames is not None else []
     chosen += [format_override("run.metrics", list(metrics))] if metrics else []
-    files = _resolved(options.plugins)
+    files = _absolute_paths(options.plugins)
     catalog = find_plugins(files)
     profile = load_profile(options.profile, [*options.overrides, *chosen])
     settings, notes = with_plugin_metrics(profile, catalog, named=bool(metrics))
@@ -91,15 +91,17 @@ def prepare_run(options: RunOptions) -> PreparedWork:
         switch_every=options.switch_every,
         score_prompt=options.score_prompt,
     )
-    catalog, reference = catalog.with_sections(settings.methods), reference_row(options.reference, grid.titles)
+    catalog, reference = catalog.with_sections(settings.methods), find_reference_method(options.reference, grid.titles)
     grid = replace(grid, reference=reference, redo=redo, named_metrics=catalog.named_metrics(metrics))
     store = open_store(out or default_folder(grid, catalog))
-    settings = select_variant(grid.profile, catalog, store.known(), options.overrides)  # the folder is known only now
+    settings = select_variant(
+        grid.profile, catalog, store.info_or_none(), options.overrides
+    )  # the folder is known only now
     grid = replace(grid, profile=settings, metrics=metric_settings(catalog, settings))
     grid, earlier = with_earlier_videos(grid, catalog, store)
-    changed = changed_programs(grid, catalog, store) if redo != "all" else ()
-    beside = finished_beside(grid, store) if not out and redo != "all" else ()
-    for note in (*notes, *nothing_new(grid, catalog), *earlier, *changed, *beside):
+    changed = note_changed_programs(grid, catalog, store) if redo != "all" else ()
+    beside = note_reusable_run(grid, store) if not out and redo != "all" else ()
+    for note in (*notes, *note_if_too_short(grid, catalog), *earlier, *changed, *beside):
         log_message(f"note: {note}")
     return PreparedWork(grid, catalog, store, shard)
 
@@ -110,10 +112,10 @@ def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions, *, use_
 
     `use_fetched` lets `fetch degradation` change the default variant (see `bench.planning.variants`).
     """
-    metrics, profile, files = options.metrics, options.profile, _resolved(options.plugins)
-    shard = shard_of(options.shard)
+    metrics, profile, files = options.metrics, options.profile, _absolute_paths(options.plugins)
+    shard = parse_shard(options.shard)
     store, catalog = open_store(options.out), find_plugins(files)
-    run = store.known() if any(map(_is_result, store.outlines())) else None
+    run = store.info_or_none() if any(map(_is_result, store.records_without_series())) else None
     chosen = [format_override("run.metrics", list(metrics))] if metrics else []
     settings = scoring_profile(run, profile, [*options.overrides, *chosen], options.device)
     chose_executor = is_set_by_user("run.executor", profile, options.overrides)
@@ -126,9 +128,9 @@ def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions, *, use_
     settings = with_fidelity(settings, catalog, options.reference)
     settings = select_variant(settings, catalog, run, options.overrides, use_fetched=use_fetched)
     grid, notes = plan_external(catalog, settings, videos, replace(options, plugins=files), store)
-    for note in (*absent, *left_out, *notes, *displaced(store, grid)):
+    for note in (*absent, *left_out, *notes, *note_replaced_videos(store, grid)):
         log_message(f"note: {note}")
-    reference = reference_of_videos(grid, store.known(), options.reference)
+    reference = find_external_reference(grid, store.info_or_none(), options.reference)
     grid = replace(grid, reference=reference, redo=options.redo, named_metrics=catalog.named_metrics(metrics))
     return PreparedWork(grid, catalog, store, shard, scale_workers)
 
@@ -138,12 +140,12 @@ def _is_result(record: Record) -> bool:
     return record.status == "ok" and (not record.source or any(s.status == "ok" for s in record.scores.values()))
 
 
-def _resolved(plugins: Sequence[str]) -> list[str]:
+def _absolute_paths(plugins: Sequence[str]) -> list[str]:
     """Returns the absolute paths of plugin files: workers may have another working directory."""
     return [str(Path(plugin).resolve()) for plugin in plugins]
 
 
-def nothing_new(grid: Grid, catalog: Catalog) -> list[str]:
+def note_if_too_short(grid: Grid, catalog: Catalog) -> list[str]:
     """Returns a note where videos end with the shared first chunk: they would be the same for all that continue it."""
     methods, shared = catalog.methods, grid.first_chunk.get("num_frames", 0)
     continuing = [grid.titles[name] for name in grid.methods if methods[name].info.continues_start]
@@ -155,7 +157,7 @@ def nothing_new(grid: Grid, catalog: Catalog) -> list[str]:
     ]
 
 
-def finished_beside(grid: Grid, store: Store) -> tuple[str, ...]:
+def note_reusable_run(grid: Grid, store: Store) -> tuple[str, ...]:
     """Returns a sentence about the run that has most videos of a new grid; none if no run has any."""
     if store.exists():
         return ()
@@ -168,18 +170,18 @@ def finished_beside(grid: Grid, store: Store) -> tuple[str, ...]:
     )
 
 
-def changed_programs(grid: Grid, catalog: Catalog, store: Store) -> Iterator[str]:
+def note_changed_programs(grid: Grid, catalog: Catalog, store: Store) -> Iterator[str]:
     """Yields a sentence per method whose command names files that are newer than videos it has in a folder here."""
     plugins, keys = catalog.methods, {cell.key for cell in grid.cells}
     commands = [method for method in grid.methods if issubclass(plugins[method].cls, Command)]
-    records = [record for record in store.outlines() if record.key in keys] if commands else []
+    records = [record for record in store.records_without_series() if record.key in keys] if commands else []
     for method in commands:
         settings = grid.methods[method]
-        videos = [time for r in records if r.method == method and (time := _written(store.video_path(r)))]
+        videos = [time for r in records if r.method == method and (time := _modification_time(store.video_path(r)))]
         files = program_files(settings["argv"], settings["cwd"])
-        newer = [file for file in files if videos and _written(file) > min(videos)]
+        newer = [file for file in files if videos and _modification_time(file) > min(videos)]
         if newer:
-            older = sum(time < max(map(_written, newer)) for time in videos)
+            older = sum(time < max(map(_modification_time, newer)) for time in videos)
             yield (
                 f"{join_words([escape_text(file.name) for file in newer])} changed after {older} of the videos of "
                 f"{grid.titles[method]} were made, and these are kept: --redo all makes them anew"
@@ -193,7 +195,7 @@ def program_files(argv: Sequence[str], cwd: str) -> list[Path]:
     return [path for word in words if (path := folder / word).is_file()]
 
 
-def _written(path: Path) -> float:
+def _modification_time(path: Path) -> float:
     """Returns when a file was last written; 0 if it is not here, as in a bucket."""
     try:
         return path.stat().st_mtime
@@ -209,7 +211,7 @@ def with_fidelity(profile: Profile, catalog: Catalog, reference: str) -> Profile
     return profile.with_metrics((*profile.run.metrics, *GROUPS["fidelity"]))
 
 
-def reference_row(reference: str, titles: Mapping[str, str]) -> str:
+def find_reference_method(reference: str, titles: Mapping[str, str]) -> str:
     """Returns the name of the row that has this name or title; empty for no reference."""
     found = [name for name, title in titles.items() if reference in (name, title)]
     if reference and not found:
@@ -217,7 +219,7 @@ def reference_row(reference: str, titles: Mapping[str, str]) -> str:
     return found[0] if found else ""
 
 
-def reference_of_videos(grid: Grid, run: RunInfo | None, reference: str) -> str:
+def find_external_reference(grid: Grid, run: RunInfo | None, reference: str) -> str:
     """Returns the name of the reference row where videos are given; without a word, that of the folder.
 
     `reference` is the folder of its videos, a glob that matches them, or the name of the row.
@@ -229,4 +231,4 @@ def reference_of_videos(grid: Grid, run: RunInfo | None, reference: str) -> str:
     if len(rows) == 1:
         return rows.pop()
     earlier = {} if run is None else {name: info.title for name, info in run.method_infos.items()}
-    return reference_row(reference, {**earlier, **grid.titles})
+    return find_reference_method(reference, {**earlier, **grid.titles})

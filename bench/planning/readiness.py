@@ -30,7 +30,7 @@ from metrics.runtime.availability import OptionalPart
 
 GIGABYTE = 1e9
 
-BYTES = {"float32": 4, "float16": 2, "bfloat16": 2}
+BYTES_PER_PARAMETER = {"float32": 4, "float16": 2, "bfloat16": 2}
 """Bytes of a parameter, by precision."""
 
 
@@ -42,7 +42,7 @@ class Machine:
     free_gb: float
 
     @classmethod
-    def this(cls, device: str, results: Path = Path()) -> Self:
+    def detect(cls, device: str, results: Path = Path()) -> Self:
         """Returns this machine, with results in a folder that need not exist; on a processor nobody asks for GPUs."""
         memory: tuple[float, ...] = ()
         if device.startswith("cuda"):
@@ -53,15 +53,19 @@ class Machine:
         return cls(memory, shutil.disk_usage(folder).free / GIGABYTE)
 
 
-def obstacles(name: str, grid: Grid, machine: Machine) -> list[str]:
+def list_obstacles(name: str, grid: Grid, machine: Machine) -> list[str]:
     """Returns a sentence about everything that keeps a method of a grid from running on a machine."""
     needs_start = any(cell.start_key for cell in grid.cells if cell.method == name)
     weights_dir = grid.profile.run.weights_dir
-    of_start = weights_to_get(FIRST_CHUNK, grid.first_chunk, weights_dir) if needs_start else []
-    return [*of_start, *weights_to_get(name, grid.methods[name], weights_dir), *lacking(name, grid, machine)]
+    of_start = describe_missing_weights(FIRST_CHUNK, grid.first_chunk, weights_dir) if needs_start else []
+    return [
+        *of_start,
+        *describe_missing_weights(name, grid.methods[name], weights_dir),
+        *describe_missing_hardware(name, grid, machine),
+    ]
 
 
-def weights_to_get(name: str, settings: Settings, weights_dir: str) -> list[str]:
+def describe_missing_weights(name: str, settings: Settings, weights_dir: str) -> list[str]:
     """Returns a sentence about every setting whose weights are not here, plain paths included.
 
     Those are `weights` and `parts` of a class that takes `weights_dir`. A plugin may mean something else by them, so no
@@ -127,7 +131,7 @@ def skip_reasons(grid: Grid, catalog: Catalog) -> dict[str, str]:
     for name, settings in grid.methods.items():
         optional = getattr(catalog.methods[name].cls, "optional_weights", ()) if settings else ()
         for _, missing in missing_weights(name, settings, weights_dir, optional):
-            found.setdefault(name, missing_reason(missing, name, weights_dir))
+            found.setdefault(name, explain_skipped_method(missing, name, weights_dir))
     return found
 
 
@@ -167,14 +171,14 @@ def _missing_companions(location: str) -> Iterator[MissingWeightsError]:
             yield MissingWeightsError(text, entry)
 
 
-def missing_reason(missing: MissingWeightsError, method: str, weights_dir: str) -> str:
+def explain_skipped_method(missing: MissingWeightsError, method: str, weights_dir: str) -> str:
     """Returns why a method is skipped and how to get its weights, where they are listed under another method, too."""
     if missing.entry is None or missing.entry.methods[0] == method or method not in missing.entry.methods:
         return str(missing)
     return f"{missing}; `{fetch_command([method], weights_dir)}` fetches everything {method} reads"
 
 
-def lacking(name: str, grid: Grid, machine: Machine) -> Iterator[str]:
+def describe_missing_hardware(name: str, grid: Grid, machine: Machine) -> Iterator[str]:
     """Yields what a machine lacks for a method of a grid beside weights: a GPU, memory on it, room for the videos."""
     if grid.profile.run.device.startswith("cuda"):
         size, wanted = _gpu_memory(name, grid.methods[name])
@@ -205,7 +209,7 @@ def networks_gb(settings: Settings) -> float | None:
         if entry is not None
     ]
     parameters = {part: billions for entry in found for part, billions in entry.parameters.items()}
-    sizes = [billions * BYTES[precisions.get(part, usual)] for part, billions in parameters.items()]
+    sizes = [billions * BYTES_PER_PARAMETER[precisions.get(part, usual)] for part, billions in parameters.items()]
     if not sizes:
         return None
     return {"none": sum(sizes), "model": max(sizes), "sequential": 0.0}[settings.get(OFFLOAD, "none")]

@@ -38,9 +38,11 @@ def plan_pairs(grid: Grid, catalog: Catalog, store: Store) -> ReferencePairs:
     row = grid.reference
     if not row or not needs_reference(catalog, grid.metrics):
         return ReferencePairs()
-    stored = [] if row in grid.methods else [record for record in store.outlines() if record.method == row]
+    stored = (
+        [] if row in grid.methods else [record for record in store.records_without_series() if record.method == row]
+    )
     identities = [*map(VideoIdentity.from_cell, grid.cells), *map(VideoIdentity.from_record, stored)]
-    cells = {cell.key: cell for cell in (*grid.cells, *map(_cell_of, stored))}
+    cells = {cell.key: cell for cell in (*grid.cells, *map(_cell_from_record, stored))}
     return ReferencePairs(row, {key: cells[partner] for key, partner in match_all_models(identities, row).items()})
 
 
@@ -58,6 +60,6 @@ def shard_with_pairs(grid: Grid, shard: tuple[int, int], pairs: ReferencePairs) 
     return replace(grid, cells=tuple(cells))
 
 
-def _cell_of(record: Record) -> Cell:
+def _cell_from_record(record: Record) -> Cell:
     external = ExternalVideo(record.source) if record.source else None
     return Cell(record.key, record.method, record.prompt, record.seed, start_key="", external=external)

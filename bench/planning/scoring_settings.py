@@ -29,7 +29,7 @@ from metrics.errors import SettingError, WeightsError
 from metrics.features.cache import FeatureCache, default_folder
 from metrics.registry import GROUPS
 
-FAR = 1_000_000
+MAX_SEAM_FRAME = 1_000_000
 """Where boundaries given by chunk length end; those behind the last frame are ignored."""
 
 
@@ -37,7 +37,7 @@ DEFAULT_PROFILE = "paper"
 """Says how videos are scored where nothing else does."""
 
 
-def boundaries(seams: str, chunk: int | None, first: int | None) -> Sequence[int]:
+def parse_seams(seams: str, chunk: int | None, first: int | None) -> Sequence[int]:
     """Returns chunk boundaries from "16,24,…", or from the length of the chunks and of the first one."""
     if seams and chunk is not None:
         raise ConfigError("give chunk boundaries with --seams or with --chunk and --first, not both")
@@ -47,7 +47,7 @@ def boundaries(seams: str, chunk: int | None, first: int | None) -> Sequence[int
         start = chunk if first is None else first
         if chunk < 1 or start < 1:
             raise ConfigError("--chunk and --first must be 1 or more")
-        return range(start, FAR, chunk)
+        return range(start, MAX_SEAM_FRAME, chunk)
     words = [word.strip() for word in seams.split(",") if word.strip()]
     if not all(word.isascii() and word.isdigit() and int(word) > 0 for word in words):
         raise ConfigError(f"--seams {seams!r}: give frame numbers from 1 on, separated by commas")
@@ -88,7 +88,7 @@ def scoring_folder(profile: str | None) -> str:
     return f"results/{named.name}" if named is not None and named.table else "results/scores"
 
 
-def metrics_of(profile: str, names: Sequence[str]) -> dict[str, Metric | WeightsError]:
+def build_profile_metrics(profile: str, names: Sequence[str]) -> dict[str, Metric | WeightsError]:
     """Returns the metrics of a profile as `score` sets them up: what `metrics.score_frames` takes for `profile`."""
     found: dict[str, Metric | WeightsError] = {}
     try:

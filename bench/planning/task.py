@@ -78,7 +78,7 @@ class Outcome:
         return cls(task, record.status, record.reason, record=record)
 
 
-class Wanted:
+class TaskPlanner:
     """The videos and scores that a command wants: says of a cell what it lacks, to the plan and again to the worker.
 
     A finished video is made again only with `redo` "all", and what failed or was refused with "failed". What was
@@ -122,7 +122,7 @@ class Wanted:
             elif (
                 not self.is_current(name, score)
                 or ("fps" in info.reads and score.stated_fps != fps)
-                or ("prompt" in info.reads and _text_of(score, record) != text)
+                or ("prompt" in info.reads and _scored_prompt(score, record) != text)
             ):
                 found[name] = f"{name} has other settings"
             elif OMITTED in score.parts and name in self._completable:
@@ -134,13 +134,13 @@ class Wanted:
         return score.version == self._infos[metric].version and matches_settings(score.settings, self.settings[metric])
 
 
-def _text_of(score: StoredScore, record: Record) -> str:
+def _scored_prompt(score: StoredScore, record: Record) -> str:
     """Returns the text that a metric read; earlier releases did not keep it, and scored by the prompt."""
     return score.text or serialize_prompt(replace(record.prompt, score_prompt="", style="").scored_text)
 
 
 @dataclass
-class Todo:
+class PendingWork:
     """All that is left of a grid.
 
     Attributes:
@@ -155,7 +155,7 @@ class Todo:
     renamed: list[Cell] = field(default_factory=list)
     damage: list[str] = field(default_factory=list)
 
-    def why_scored(self) -> str:
+    def explain_rescoring(self) -> str:
         """Returns a sentence on why videos are scored again; empty if none is."""
         scored: list[Iterable[str]] = [task.stale.values() for task in self.tasks if task.kind == "scores"]
         scored += [[task.reread] for task in self.tasks if task.reread]
@@ -164,14 +164,14 @@ class Todo:
 
 
 @gc_disabled()
-def todo(grid: Grid, catalog: Catalog, store: Store) -> Todo:
+def find_pending_work(grid: Grid, catalog: Catalog, store: Store) -> PendingWork:
     """Returns what is left to do; changes nothing."""
-    wanted = Wanted(catalog, grid.metrics, grid.redo, grid.profile.run.weights_dir)
+    wanted = TaskPlanner(catalog, grid.metrics, grid.redo, grid.profile.run.weights_dir)
     lacking = skip_reasons(grid, catalog)
-    left, reworded = Todo(), _Reworded(store)
+    left, reworded = PendingWork(), _RewordedPromptLookup(store)
     for cell in grid.cells:
         try:
-            stored = store.outline(cell)
+            stored = store.find_without_series(cell)
         except CorruptFileError as error:
             stored = None
             left.damage.append(str(error))
@@ -182,14 +182,14 @@ def todo(grid: Grid, catalog: Catalog, store: Store) -> Todo:
             if reason := lacking.get(cell.method) or (lacking[FIRST_CHUNK] if needs_start else ""):
                 left.skipped += [(cell, reason)] if record is None or record.reason != reason else []
                 continue
-        elif record is not None and _with_current_names(record, cell, grid, wanted) != stored:
+        elif record is not None and _with_current_metadata(record, cell, grid, wanted) != stored:
             left.renamed.append(cell)
         if task is not None:
             left.tasks.append(task)
     return left
 
 
-def skip(grid: Grid, skipped: Iterable[tuple[Cell, str]], store: Store) -> list[str]:
+def save_skipped(grid: Grid, skipped: Iterable[tuple[Cell, str]], store: Store) -> list[str]:
     """Writes the records of cells whose method has no weights here; returns a sentence per reason why videos stay."""
     kept = Counter[str]()
     for cell, reason in skipped:
@@ -199,19 +199,19 @@ def skip(grid: Grid, skipped: Iterable[tuple[Cell, str]], store: Store) -> list[
     return [f"{count} finished videos stay as they are, because {reason}" for reason, count in kept.items()]
 
 
-def rename(grid: Grid, catalog: Catalog, cells: Iterable[Cell], store: Store) -> None:
+def update_records(grid: Grid, catalog: Catalog, cells: Iterable[Cell], store: Store) -> None:
     """Writes what a command says anew of finished videos.
 
     Each record is read again under its lock, since another command may have written it meanwhile.
     """
-    wanted, reworded = Wanted(catalog, grid.metrics), _Reworded(store)
+    wanted, reworded = TaskPlanner(catalog, grid.metrics), _RewordedPromptLookup(store)
     for cell in cells:
         with store.lock(cell) as mine:
-            if mine and (record := store.sound(cell) or reworded.find(cell)) is not None:
-                store.save(_with_current_names(record, cell, grid, wanted))
+            if mine and (record := store.find_valid(cell) or reworded.find(cell)) is not None:
+                store.save(_with_current_metadata(record, cell, grid, wanted))
 
 
-def _with_current_names(record: Record, cell: Cell, grid: Grid, wanted: Wanted) -> Record:
+def _with_current_metadata(record: Record, cell: Cell, grid: Grid, wanted: TaskPlanner) -> Record:
     """Returns a record with what this command says of its video: the scoring text; all names of an external one.
 
     A score that this command would compute alike is one of its profile, too.
@@ -234,7 +234,7 @@ def _with_current_names(record: Record, cell: Cell, grid: Grid, wanted: Wanted) 
     return record if same else replace(record, **today)
 
 
-class _Reworded:
+class _RewordedPromptLookup:
     """Finds videos that were scored with another prompt in the same place.
 
     The prompt is part of a cell's key; where a list was corrected, the scores that read no text are kept.
@@ -250,7 +250,7 @@ class _Reworded:
         if video is None or not video.content:
             return None
         if cell.method not in self._rows:
-            self._rows[cell.method] = self._store.of_rows([cell.method])
+            self._rows[cell.method] = self._store.records_of_methods([cell.method])
         for old in reversed(self._rows[cell.method]):
             if (old.status, old.content, old.seed) != ("ok", video.content, cell.seed):
                 continue

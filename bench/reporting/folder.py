@@ -15,7 +15,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from bench.errors import StoreError
-from bench.store.files import read_json, replacing, write_json
+from bench.store.files import atomic_write, read_json, write_json
 
 FILE_LIST = ".files.json"
 """Name of the list of what a report wrote, in its folder."""
@@ -54,7 +54,7 @@ class ReportFolder:
         """Yields a temporary path that becomes the file `name` when the block ends without an error."""
         path = self.path / name
         path.parent.mkdir(exist_ok=True)
-        with replacing(path) as temporary:
+        with atomic_write(path) as temporary:
             yield temporary
         self.written.add(name)
 

@@ -34,7 +34,7 @@ from bench.reporting.tables.stability import format_stability_latex, tabulate_su
 from bench.reporting.templates import format_drift_markdown, format_results_markdown
 from bench.reporting.terminal import summary as terminal
 from bench.reporting.terminal.text_table import format_text_table
-from bench.store.files import is_there
+from bench.store.files import path_exists
 
 WORKBOOK_SHEETS = {"Table 1": "table1.csv", "Scores": "scores.csv", "Tests": "comparisons.csv", "Videos": "videos.csv"}
 """Tables of the workbook by the names of their sheets."""
@@ -131,7 +131,7 @@ def build_video_links(sources: Sources, folder: Path) -> dict[str, str]:
     """Returns the address of every video that is here, by key, for a page in `folder`: relative if made."""
     addresses = {}
     for key, path in sources.videos.items():
-        if not is_there(path):
+        if not path_exists(path):
             continue
         external = bool(sources.places[key][1].source)
         relative = os.path.relpath(path.absolute(), folder.absolute())

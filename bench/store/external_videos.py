@@ -37,19 +37,19 @@ class HashedFiles:
 
 def size_on_disk(path: Path) -> int:
     """Returns the bytes of a video file, or of the pictures in a folder."""
-    return sum(file.stat().st_size for file in _files_of(path))
+    return sum(file.stat().st_size for file in _list_files(path))
 
 
-def _files_of(path: Path) -> list[Path]:
+def _list_files(path: Path) -> list[Path]:
     return frame_files(path) if path.is_dir() else [stored_file(path)]
 
 
-def first_frames(count: int) -> str:
+def truncation_flag(count: int) -> str:
     """Returns the remark in tables on a video that was read no further than `count` frames."""
     return f"first {count} frames"
 
 
-ASSUMED_RATE = f"{DEFAULT_FPS:g} frames a second assumed"
+ASSUMED_RATE_FLAG = f"{DEFAULT_FPS:g} frames a second assumed"
 """Remark in tables on a video that states no frame rate."""
 
 
@@ -58,7 +58,7 @@ def stated_rate(record: Record) -> float:
 
     The rate of an animated image is a `RoundedRate`, so that `same_rate` allows for its rounded delays.
     """
-    if ASSUMED_RATE in record.flags:
+    if ASSUMED_RATE_FLAG in record.flags:
         return 0.0
     return record.fps if _is_resampled(record) else with_rounding(record.fps, _delay_step(record))
 
@@ -101,36 +101,36 @@ def _delay_step(record: Record) -> float:
     return DELAY_STEPS.get(record.source.rpartition(".")[2].lower(), 0.0)
 
 
-def digest_of(path: Path) -> str:
+def video_digest(path: Path) -> str:
     """Returns the SHA-256 of a video file, or a hash of the pictures in a folder and of their order."""
     return file_digest(path) if path.is_file() else content_hash(path)
 
 
-SETTLED = 2.0
+TIMESTAMP_RESOLUTION = 2.0
 """Seconds after which a file that changes again has another time: some file systems count in whole seconds."""
 
 
 def hash_video(path: Path, num_frames: int | None) -> HashedFiles:
     """Returns what is known of the bytes of a video, which are read once."""
-    marks = marks_of(path)
+    marks = stat_fingerprint(path)
     hashes = file_hashes(path)
     sha256 = hashes[0].hex() if path.is_file() else content_name(hashes, None)
     return HashedFiles(content_name(hashes, num_frames), sha256, marks)
 
 
-def marks_of(path: Path) -> str:
+def stat_fingerprint(path: Path) -> str:
     """Returns what shows whether the files of a video have changed, as one line; see `HashedFiles`."""
     try:
-        found = [file.stat() for file in _files_of(path)]
+        found = [file.stat() for file in _list_files(path)]
     except OSError:  # whoever reads it next says so
         return ""
-    if time.time() - max(max(status.st_mtime, status.st_ctime) for status in found) < SETTLED:
+    if time.time() - max(max(status.st_mtime, status.st_ctime) for status in found) < TIMESTAMP_RESOLUTION:
         return ""
     marks = [(status.st_size, status.st_mtime_ns, status.st_ctime_ns, status.st_ino) for status in found]
     return hashlib.sha256(repr(marks).encode()).hexdigest()
 
 
-def checked_external_video(record: Record) -> Path:
+def verify_external_video(record: Record) -> Path:
     """Returns the path of an external video after comparing its SHA-256 with the one in its record."""
     path, name = Path(record.source), escape_text(record.source)
     if find_file(stored_file(path)) is None:
@@ -138,7 +138,7 @@ def checked_external_video(record: Record) -> Path:
     if not record.video_sha256:  # scored by a release that did not note which file it was
         return path
     try:
-        same = size_on_disk(path) == record.video_bytes and digest_of(path) == record.video_sha256
+        same = size_on_disk(path) == record.video_bytes and video_digest(path) == record.video_sha256
     except (VideoError, OSError) as error:
         raise StoreError(f"{name}: the video cannot be read any more: {error}") from error
     if not same:

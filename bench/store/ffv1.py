@@ -24,7 +24,7 @@ from typing import Any, Self
 import numpy as np
 
 from bench.errors import CorruptFileError, TransientStorageError
-from bench.store.files import read_bytes, read_error, replacing
+from bench.store.files import atomic_write, read_bytes, read_error
 from generators.api import Frames
 
 
@@ -44,7 +44,7 @@ class VideoWriter:
         import av
 
         # `bitexact` leaves out the random segment number and the library's version: same frames, same bytes.
-        temporary = self._stack.enter_context(replacing(self.path))
+        temporary = self._stack.enter_context(atomic_write(self.path))
         container = av.open(str(temporary), "w", format="matroska", options={"fflags": "bitexact"})
         self._container = self._stack.enter_context(container)
         return self
@@ -81,7 +81,7 @@ def read_video(path: Path, chunk: int = 16) -> Iterator[Frames]:
     from av.video.reformatter import VideoReformatter
 
     converter = VideoReformatter()  # one for all frames: to set it up takes as long as to decode a small frame
-    with _decoding(path) as pictures:
+    with _open_decoder(path) as pictures:
         pending: list[Frames] = []
         for picture in pictures:
             pending.append(np.asarray(converter.reformat(picture, format="rgb24").to_ndarray(), np.uint8))
@@ -92,7 +92,7 @@ def read_video(path: Path, chunk: int = 16) -> Iterator[Frames]:
             yield np.stack(pending)
 
 
-def read_sound_video(path: Path, num_frames: int) -> Iterator[Frames]:
+def read_verified_video(path: Path, num_frames: int) -> Iterator[Frames]:
     """Yields what `read_video` does, of a video whose hash was right a moment ago: what fails is the storage.
 
     A decoder takes a read error for the end of the video, or for damage.
@@ -115,7 +115,7 @@ def read_whole_video(path: Path) -> Frames:
 
     Its bytes are read before they are decoded: a decoder takes a read error for the end of the video.
     """
-    with _decoding(path, read_bytes(path)) as pictures:
+    with _open_decoder(path, read_bytes(path)) as pictures:
         frames = [picture.to_ndarray(format="rgb24") for picture in pictures]
     if len({frame.shape for frame in frames}) != 1:
         raise CorruptFileError(f"{path}: corrupt (no frames of one size in it); run again and it is made anew")
@@ -125,7 +125,7 @@ def read_whole_video(path: Path) -> Frames:
 def pick_frames(path: Path, wanted: Collection[int]) -> dict[int, Frames]:
     """Returns some frames [H, W, 3] of a stored video by index; decodes none behind the last of them."""
     found: dict[int, Frames] = {}
-    with _decoding(path) as pictures:
+    with _open_decoder(path) as pictures:
         for index, picture in enumerate(pictures):
             if index in wanted:
                 found[index] = picture.to_ndarray(format="rgb24")
@@ -135,7 +135,7 @@ def pick_frames(path: Path, wanted: Collection[int]) -> dict[int, Frames]:
 
 
 @contextmanager
-def _decoding(path: Path, content: bytes | None = None) -> Iterator[Iterator[Any]]:
+def _open_decoder(path: Path, content: bytes | None = None) -> Iterator[Iterator[Any]]:
     """Yields the pictures of a video file, or of its `content` where that has been read."""
     import av
 

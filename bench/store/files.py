@@ -35,48 +35,48 @@ from bench.errors import TRANSIENT_ERRNOS, ConfigError, CorruptFileError, StoreE
 P = ParamSpec("P")
 T = TypeVar("T")
 
-PAUSES = (0.1, 0.5, 2.0, 5.0, 20.0, 60.0)
+RETRY_DELAYS = (0.1, 0.5, 2.0, 5.0, 20.0, 60.0)
 """Seconds between the tries of one request: a storage may be away for a minute."""
 
-NOTICED = 5.0
+MIN_ANNOUNCED_DELAY = 5.0
 """Seconds from which on a pause is announced."""
 
-NO_LOCKS = (errno.ENOSYS, errno.ENOLCK, errno.EOPNOTSUPP)
+LOCKS_UNSUPPORTED = (errno.ENOSYS, errno.ENOLCK, errno.EOPNOTSUPP)
 """How file systems answer that have no locks."""
 
 WRITER_LOCK = ".lock"
 """Suffix of the lock file that the writer of a temporary file holds."""
 
-DAY = 86400.0
+ABANDONED_AFTER_SECONDS = 86400.0
 """Seconds without a change after which a temporary file of another machine is removed."""
 
-HOW_TO_MAKE = "make it with `python -m bench run`, or from your videos with `python -m bench score`"
+CREATE_RUN_HINT = "make it with `python -m bench run`, or from your videos with `python -m bench score`"
 """What to do where there is no run."""
 
 
-LEFT_BY_SYSTEMS = frozenset({"__macosx", "icon\r", "thumbs.db", "ehthumbs.db", "desktop.ini", "@eadir", "lost+found"})
+SYSTEM_FILE_NAMES = frozenset({"__macosx", "icon\r", "thumbs.db", "ehthumbs.db", "desktop.ini", "@eadir", "lost+found"})
 """Names without a dot before them, in small letters: of macOS, Windows, network drives and file systems."""
 
 
 # -- storage that fails for a moment -----------------------------------------------------------------------------------
 
 
-def patient(request: Callable[P, T]) -> Callable[P, T]:
-    """Returns a request that is made again after each of `PAUSES` as long as it raises PassingError.
+def retry_transient(request: Callable[P, T]) -> Callable[P, T]:
+    """Returns a request that is made again after each of `RETRY_DELAYS` as long as it raises PassingError.
 
     After the last one the storage counts as gone: that is a StoreError, for which nobody waits once more.
     """
 
     @wraps(request)
     def tried(*args: P.args, **kwargs: P.kwargs) -> T:
-        pauses = iter(PAUSES)
+        pauses = iter(RETRY_DELAYS)
         while True:
             try:
                 return request(*args, **kwargs)
             except TransientStorageError as error:
                 if (pause := next(pauses, None)) is None:
                     raise StoreError(str(error)) from error
-                if pause >= NOTICED:
+                if pause >= MIN_ANNOUNCED_DELAY:
                     log_message(f"note: trying again in {pause:g} s: {error}")
                 time.sleep(pause)
 
@@ -92,7 +92,7 @@ def storage_error(sentence: str, cause: OSError) -> StoreError:
 
 
 @contextmanager
-def locked(path: Path, *, wait: bool = False) -> Iterator[bool]:
+def hold_lock(path: Path, *, wait: bool = False) -> Iterator[bool]:
     """Holds a lock while the block runs; yields False if another process holds it. A killed process holds nothing.
 
     Where the file system has no locks, everybody gets them: then two commands may do the same work, and the later
@@ -110,14 +110,14 @@ def locked(path: Path, *, wait: bool = False) -> Iterator[bool]:
                 lock.release()
 
 
-@patient
+@retry_transient
 def _acquire(lock: FileLock, path: Path, wait: bool) -> bool:
     try:
         lock.acquire(blocking=wait)
     except Timeout:
         return False
     except OSError as cause:
-        if cause.errno in NO_LOCKS:
+        if cause.errno in LOCKS_UNSUPPORTED:
             return True
         sentence = f"{path.parent}: cannot be written ({cause.strerror}); make it writable"
         raise storage_error(sentence, cause) from cause
@@ -140,16 +140,16 @@ def _lock(path: Path) -> FileLock:
 
 
 @contextmanager
-def replacing(path: Path) -> Iterator[Path]:
+def atomic_write(path: Path) -> Iterator[Path]:
     """Yields a temporary path beside `path` that replaces it when the block ends without an error.
 
     The content is on the disk before the name is, so that a power cut leaves the old file or the new one.
     """
-    temporary = _temporary(path.parent, path.name)
+    temporary = _temporary_path(path.parent, path.name)
     try:
         # The lock tells `remove_leftovers` that the writer is alive. It is a separate file because locks on SMB mounts
         # are mandatory: a locked file cannot be written through another descriptor (see flock(2), "CIFS details").
-        with locked(temporary.with_name(temporary.name + WRITER_LOCK), wait=True):
+        with hold_lock(temporary.with_name(temporary.name + WRITER_LOCK), wait=True):
             try:
                 temporary.touch()
                 yield temporary
@@ -166,14 +166,14 @@ def replacing(path: Path) -> Iterator[Path]:
 
 def write_json(path: Path, content: Mapping[str, Any]) -> None:
     """Writes a JSON file in one step; NaN and infinities become null."""
-    text = json.dumps(finite(content), indent=1, ensure_ascii=False, allow_nan=False)
+    text = json.dumps(nan_to_none(content), indent=1, ensure_ascii=False, allow_nan=False)
     write_text(path, text + "\n")
 
 
-@patient
+@retry_transient
 def write_text(path: Path, text: str) -> None:
     """Writes a text file in one step."""
-    with replacing(path) as temporary:
+    with atomic_write(path) as temporary:
         # A file name that is not UTF-8 holds surrogates: escaped by a backslash they are JSON's own escapes.
         temporary.write_text(text, encoding="utf-8", errors="backslashreplace")
 
@@ -187,7 +187,7 @@ def check_output(path: Path, option: str, ending: str, made: Path) -> None:
     place = path.absolute().parent
     while not place.exists() and place in (made.absolute(), *made.absolute().parents):
         place = place.parent
-    probe = _temporary(place, path.name)
+    probe = _temporary_path(place, path.name)
     try:
         if path.is_dir():
             raise ConfigError(f"{option} {path}: a folder lies there; name a file")
@@ -211,7 +211,7 @@ def read_json(path: Path) -> dict[str, Any]:
 def parse_json(path: Path, text: bytes) -> dict[str, Any]:
     """Returns the object in the text of a JSON file; raises CorruptFileError if there is none."""
     try:
-        content = json.loads(text.decode(), parse_constant=_finite_number, parse_float=_finite_number)
+        content = json.loads(text.decode(), parse_constant=_parse_finite_float, parse_float=_parse_finite_float)
     except (ValueError, RecursionError) as cause:
         raise CorruptFileError(f"{path}: corrupt ({cause}); the same `run` command makes it anew") from cause
     if not isinstance(content, dict):
@@ -219,15 +219,15 @@ def parse_json(path: Path, text: bytes) -> dict[str, Any]:
     return content
 
 
-def converted(raw: Mapping[str, Any], kind: type[T], path: Path) -> T:
+def parse_as(raw: Mapping[str, Any], kind: type[T], path: Path) -> T:
     """Returns the content of a file as an object of a class; a field of another type is damage."""
     try:
         return msgspec.convert(raw, kind)
     except msgspec.ValidationError as cause:
-        raise wrong(path, str(cause).replace("`$.", "`").replace(" - at ", " at ")) from cause
+        raise schema_error(path, str(cause).replace("`$.", "`").replace(" - at ", " at ")) from cause
 
 
-def wrong(path: Path, problem: str) -> CorruptFileError:
+def schema_error(path: Path, problem: str) -> CorruptFileError:
     """Returns the complaint about a file whose content cannot be right; `problem` is a clause."""
     return CorruptFileError(f"{path}: not as this version writes it ({problem}); `run` makes it anew")
 
@@ -235,7 +235,7 @@ def wrong(path: Path, problem: str) -> CorruptFileError:
 def check_format(where: str | Path, content: Mapping[str, Any], known: int | str, key: str = "format") -> None:
     """Raises StoreError if content is of a newer format than this release reads; without one it is of the first."""
     found = content.get(key, 1)
-    if _number_of(found) > _number_of(known):
+    if _format_number(found) > _format_number(known):
         written = content.get("release")
         by = f"release {written}" if isinstance(written, str) and written else "a newer release"
         raise StoreError(
@@ -244,20 +244,20 @@ def check_format(where: str | Path, content: Mapping[str, Any], known: int | str
         )
 
 
-def _number_of(form: object) -> int:
+def _format_number(form: object) -> int:
     """Returns the number of a format: of 2 and of "judgements 2" it is 2; 0 if there is none."""
     number = form.rpartition(" ")[2] if isinstance(form, str) else str(form)
     return int(number) if number.isdecimal() else 0
 
 
-@patient
+@retry_transient
 def read_bytes(path: Path) -> bytes:
     """Returns the content of a file, all of it; raises CorruptFileError if there is none."""
     with _read_whole(path) as file:
         return file.read()
 
 
-@patient
+@retry_transient
 def file_digest(path: Path) -> str:
     """Returns the SHA-256 of a file, read in pieces; raises like `read_bytes`."""
     with _read_whole(path) as file:
@@ -278,7 +278,7 @@ def _read_whole(path: Path) -> Iterator[BufferedReader]:
         raise TransientStorageError(f"{path}: {read} of {size} bytes could be read; give the same command again")
 
 
-@patient
+@retry_transient
 def find_file(path: Path | str) -> os.stat_result | None:
     """Returns size and times of a file; None only if there certainly is none."""
     try:
@@ -289,7 +289,7 @@ def find_file(path: Path | str) -> os.stat_result | None:
         raise error from cause
 
 
-def is_there(path: Path) -> bool:
+def path_exists(path: Path) -> bool:
     """Returns whether there is a file or folder; raises StoreError if the file system does not say."""
     return find_file(path) is not None
 
@@ -297,18 +297,18 @@ def is_there(path: Path) -> bool:
 def read_error(path: Path, cause: OSError) -> StoreError:
     """Returns the error to raise for a file that cannot be read: CorruptFileError only if it certainly is not there."""
     if cause.errno in (errno.ENOENT, errno.ENOTDIR):
-        return CorruptFileError(f"{path}: not found; {HOW_TO_MAKE}")
+        return CorruptFileError(f"{path}: not found; {CREATE_RUN_HINT}")
     sentence = f"{path}: cannot be read ({cause.strerror or cause}); give the same command again once it can"
     return storage_error(sentence, cause)
 
 
 def is_visible(name: str) -> bool:
     """Returns whether a file or folder of this name is somebody's content."""
-    return not name.startswith(".") and name.lower() not in LEFT_BY_SYSTEMS
+    return not name.startswith(".") and name.lower() not in SYSTEM_FILE_NAMES
 
 
-@patient
-def visible(folder: Path, pattern: str = "*") -> list[Path]:
+@retry_transient
+def list_visible(folder: Path, pattern: str = "*") -> list[Path]:
     """Returns what lies in a folder under names that fit a pattern, sorted; nothing if there is no folder."""
     try:
         return sorted(path for path in folder.iterdir() if is_visible(path.name) and path.match(pattern))
@@ -318,18 +318,18 @@ def visible(folder: Path, pattern: str = "*") -> list[Path]:
         raise read_error(folder, cause) from cause
 
 
-def finite(value: Any) -> Any:
+def nan_to_none(value: Any) -> Any:
     """Returns plain JSON content in which numbers that are not finite are None."""
     if isinstance(value, float):
         return value if math.isfinite(value) else None
     if isinstance(value, Mapping):
-        return {str(key): finite(item) for key, item in value.items()}
+        return {str(key): nan_to_none(item) for key, item in value.items()}
     if isinstance(value, list | tuple):
-        return [finite(item) for item in value]
+        return [nan_to_none(item) for item in value]
     return value
 
 
-@patient
+@retry_transient
 def make_folders(folder: Path, *names: str) -> None:
     """Makes the folder of a run and folders in it, where they do not exist; raises StoreError where it cannot."""
     try:
@@ -354,30 +354,30 @@ def remove_leftovers(folder: Path) -> None:
 
 def _remove_if_abandoned(path: Path) -> None:
     temporary = path.with_name(path.name.removesuffix(WRITER_LOCK)) if path.name.startswith(".tmp-") else path
-    if path.name.startswith(f".tmp-{_machine()}."):
+    if path.name.startswith(f".tmp-{_machine_id()}."):
         lock = temporary.with_name(temporary.name + WRITER_LOCK)
         with suppress(OSError), _lock(lock).acquire(blocking=False):
             temporary.unlink(missing_ok=True)
             lock.unlink()
-    elif path.name.startswith((f".tmp-{_machine()}-", ".lock-")):  # Earlier releases lock the temporary file itself.
+    elif path.name.startswith((f".tmp-{_machine_id()}-", ".lock-")):  # Earlier releases lock the temporary file itself.
         remove_unlocked(path)
     elif path.name.startswith(".tmp-"):
         written = temporary if temporary.exists() else path  # A lock stays as long as its temporary file does.
-        if time.time() - written.lstat().st_mtime > DAY:
+        if time.time() - written.lstat().st_mtime > ABANDONED_AFTER_SECONDS:
             path.unlink()
 
 
-def _temporary(folder: Path, name: str) -> Path:
+def _temporary_path(folder: Path, name: str) -> Path:
     """Return a new path for a temporary file.
 
     Earlier releases remove every unlocked ".tmp-MACHINE-*" file at once. With a dot after the machine, they treat the
     file as another machine's and leave it alone for a day.
     """
-    return folder / f".tmp-{_machine()}.{secrets.token_hex(4)}~{name}"
+    return folder / f".tmp-{_machine_id()}.{secrets.token_hex(4)}~{name}"
 
 
 @cache
-def _machine() -> str:
+def _machine_id() -> str:
     """Returns 12 hex digits for the running kernel: all its processes, in containers too, see each other's locks."""
     boot = Path("/proc/sys/kernel/random/boot_id")
     name = boot.read_text() if boot.exists() else platform.node()
@@ -392,7 +392,7 @@ def _sync(path: Path) -> None:
         os.close(descriptor)
 
 
-def _finite_number(text: str) -> float:
+def _parse_finite_float(text: str) -> float:
     """Returns the number in a text; raises ValueError for NaN and infinities, which `write_json` never writes."""
     if not math.isfinite(value := float(text)):
         raise ValueError(f"{text} is not a finite number")

@@ -24,21 +24,21 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from bench.errors import ConfigError, StoreError, TransientStorageError, wrap_errors
-from bench.store.files import find_file, is_visible, locked, patient, remove_unlocked
+from bench.store.files import find_file, hold_lock, is_visible, remove_unlocked, retry_transient
 
-LOCAL = "longvideo-bench-run-"
+LOCAL_FOLDER_PREFIX = "longvideo-bench-run-"
 """How the names of local folders begin; a lock beside each is held as long as its process lives."""
 
-AT_ONCE = 128
+DOWNLOAD_BATCH_SIZE = 128
 """Objects that are asked for together; where one does not arrive, these are asked for again."""
 
-LASTING = (PermissionError, FileNotFoundError, ValueError, TypeError, NotImplementedError)
+PERMANENT_ERRORS = (PermissionError, FileNotFoundError, ValueError, TypeError, NotImplementedError)
 """Answers that no second request changes."""
 
-NO_CREDENTIALS = "CredentialsError"
+CREDENTIALS_ERROR_SUFFIX = "CredentialsError"
 """End of the names of errors by which the clients of S3 and Google say that nobody gave them any."""
 
-EXPIRED = "xpired"
+EXPIRED_CREDENTIALS_TEXT = "xpired"
 """Part of what storages say of credentials that have run out: whoever gives them out renews them, too."""
 
 
@@ -89,21 +89,21 @@ class Folder:
         """Keeps a file that was written in `path`, if there is one; `keep` says whether it is still needed there."""
 
 
-def local_folder() -> tuple[Path, ExitStack]:
+def create_local_folder() -> tuple[Path, ExitStack]:
     """Returns a new folder and a context that removes it; removes those of processes that were killed."""
     parent = Path(tempfile.gettempdir())
-    for folder in parent.glob(f"{LOCAL}*/"):
-        if remove_unlocked(_lock_of(folder)):
+    for folder in parent.glob(f"{LOCAL_FOLDER_PREFIX}*/"):
+        if remove_unlocked(_lock_path(folder)):
             shutil.rmtree(folder, ignore_errors=True)
-    path = parent / f"{LOCAL}{secrets.token_hex(8)}"
+    path = parent / f"{LOCAL_FOLDER_PREFIX}{secrets.token_hex(8)}"
     local = ExitStack()
-    local.enter_context(locked(_lock_of(path)))
+    local.enter_context(hold_lock(_lock_path(path)))
     path.mkdir(mode=0o700)
     local.callback(shutil.rmtree, path, ignore_errors=True)
     return path, local
 
 
-def _lock_of(folder: Path) -> Path:
+def _lock_path(folder: Path) -> Path:
     return folder.with_name(f"{folder.name}.lock")
 
 
@@ -128,7 +128,7 @@ class ObjectStorage(Folder):
             raise ConfigError(
                 f"--out {address}: {cause}. For s3:// addresses: pip install 'longvideo-bench[remote]'"
             ) from cause
-        path, remove = local_folder()
+        path, remove = create_local_folder()
         super().__init__(path)
         weakref.finalize(self, remove.close)
         self._copies: dict[str, tuple[FileState, FileState | None]] = {}  # states of objects and of their copies here
@@ -151,12 +151,12 @@ class ObjectStorage(Folder):
             about = self._ask(f"look for {name}", partial(self._objects.info, f"{self._root}/{name}"), may_lack=True)
             self._seen.pop(name, None)
             if about:
-                self._seen[name] = _state(about)
+                self._seen[name] = _object_state(about)
         if names:
             return
         found = self._ask("list the objects", lambda: self._objects.find(self._root, detail=True), may_lack=True) or {}
         named = {path.removeprefix(self._root).lstrip("/"): about for path, about in found.items()}
-        self._seen = {name: _state(about) for name, about in named.items() if ".." not in name.split("/")}
+        self._seen = {name: _object_state(about) for name, about in named.items() if ".." not in name.split("/")}
         records = (name for name in self._seen if name.endswith(".json") and is_visible(name.rpartition("/")[2]))
         gone = self._copies.keys() - self._seen.keys()
         self.fetch(*gone, *(name for name in records if not name.startswith("report/")))
@@ -173,8 +173,8 @@ class ObjectStorage(Folder):
             if state is None or name not in self._copies or self._copies[name][0] != state:
                 self._forget(name)
                 wanted += [name] if state else []
-        for first in range(0, len(wanted), AT_ONCE):
-            self._download(wanted[first : first + AT_ONCE])
+        for first in range(0, len(wanted), DOWNLOAD_BATCH_SIZE):
+            self._download(wanted[first : first + DOWNLOAD_BATCH_SIZE])
 
     def upload(self, name: str, *, keep: bool = True) -> None:
         """Puts a file in the place of an object, unless it is a copy of that."""
@@ -189,7 +189,7 @@ class ObjectStorage(Folder):
         if not keep:
             self._forget(name)
 
-    @patient
+    @retry_transient
     def _download(self, names: Sequence[str]) -> None:
         """Downloads objects that are not here yet; raises PassingError if a part of one did not arrive."""
         left = [name for name in names if name not in self._copies]
@@ -209,7 +209,7 @@ class ObjectStorage(Folder):
         (self.path / name).unlink(missing_ok=True)
         self._copies.pop(name, None)
 
-    @patient
+    @retry_transient
     def _ask(self, what: str, request: Callable[[], Any], may_lack: bool = False) -> Any:
         """Returns the answer to a request; with `may_lack`, None where there is no such object."""
         lacking = [FileNotFoundError] if may_lack else []
@@ -226,13 +226,13 @@ class ObjectStorage(Folder):
                 yield
         except StoreError as error:
             cause = error.__cause__
-            lasts = isinstance(cause, LASTING) or type(cause).__name__.endswith(NO_CREDENTIALS)
-            if lasts and EXPIRED not in str(cause):
+            lasts = isinstance(cause, PERMANENT_ERRORS) or type(cause).__name__.endswith(CREDENTIALS_ERROR_SUFFIX)
+            if lasts and EXPIRED_CREDENTIALS_TEXT not in str(cause):
                 raise
             raise TransientStorageError(str(error)) from cause
 
 
-def _state(about: Mapping[str, Any]) -> FileState:
+def _object_state(about: Mapping[str, Any]) -> FileState:
     """Returns the state of an object from what its file system says of it, which S3, Azure and others name differently.
 
     Example:

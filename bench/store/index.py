@@ -18,8 +18,8 @@ import msgspec
 from bench._system.garbage_collection import gc_disabled
 from bench.config.provenance import current_release
 from bench.errors import StoreError
-from bench.store.external_videos import SETTLED, HashedFiles, hash_video, marks_of
-from bench.store.files import read_bytes, replacing
+from bench.store.external_videos import TIMESTAMP_RESOLUTION, HashedFiles, hash_video, stat_fingerprint
+from bench.store.files import atomic_write, read_bytes
 from bench.store.folder import FileState, Folder
 from bench.store.records import Record, read_record
 from metrics.decoding import READER_VERSION
@@ -27,14 +27,14 @@ from metrics.decoding import READER_VERSION
 INDEX_FILE = ".index"
 """Name of the file in the folder of a run."""
 
-WORTH_KEEPING = 100
+MIN_READS_TO_SAVE = 100
 """Files that a command has read when it writes the index: fewer are read in no time."""
 
 DIGEST_BYTES = 32
 
 
 @dataclass
-class _Content:
+class _IndexContent:
     """The content of the file: outlines by name, each behind the state of its file; videos by length and path."""
 
     written_by: str = ""
@@ -54,7 +54,7 @@ class Index:
         self._read = 0
 
     @cached_property
-    def _content(self) -> _Content:
+    def _content(self) -> _IndexContent:
         """The content of the file; nothing if it is damaged, or if another release wrote it."""
         if self._path is not None:
             with suppress(StoreError, msgspec.DecodeError, RecursionError):
@@ -62,11 +62,11 @@ class Index:
                 digest, content = text[:DIGEST_BYTES], text[DIGEST_BYTES:]
                 if hashlib.sha256(content).digest() == digest:
                     with gc_disabled():
-                        known = msgspec.msgpack.decode(content, type=_Content)
-                    return known if known.written_by == _reader() else _Content()
-        return _Content()
+                        known = msgspec.msgpack.decode(content, type=_IndexContent)
+                    return known if known.written_by == _reader_version() else _IndexContent()
+        return _IndexContent()
 
-    def outline(self, files: Folder, name: str) -> Record | None:
+    def find_without_series(self, files: Folder, name: str) -> Record | None:
         """Returns a record without its series, None if there is none; reads its file only if that has changed."""
         state = files.stat(name)
         if state is None:
@@ -80,7 +80,7 @@ class Index:
 
     def hash_video(self, path: Path, num_frames: int | None) -> HashedFiles:
         """Returns what `hash_video` does, and reads the video only if its files have changed."""
-        name, marks = f"{num_frames} {path}", marks_of(path)
+        name, marks = f"{num_frames} {path}", stat_fingerprint(path)
         known = self._content.videos.get(name)
         if known is None or not marks or known.marks != marks:
             known = self._content.videos[name] = hash_video(path, num_frames)
@@ -92,17 +92,17 @@ class Index:
 
         Files that changed a moment ago are left out: they could change again without another time.
         """
-        if self._path is None or self._read < WORTH_KEEPING:
+        if self._path is None or self._read < MIN_READS_TO_SAVE:
             return
-        settled = time.time_ns() - SETTLED * 1e9
+        settled = time.time_ns() - TIMESTAMP_RESOLUTION * 1e9
         records = {name: (state, r) for name, (state, r) in self._content.outlines.items() if state.changed < settled}
         videos = {name: video for name, video in self._content.videos.items() if video.marks}
         with suppress(StoreError, UnicodeEncodeError, OverflowError):  # a name or a number that this form cannot hold
-            content = msgspec.msgpack.encode(_Content(_reader(), records, videos))
-            with replacing(self._path) as temporary:
+            content = msgspec.msgpack.encode(_IndexContent(_reader_version(), records, videos))
+            with atomic_write(self._path) as temporary:
                 temporary.write_bytes(hashlib.sha256(content).digest() + content)
 
 
-def _reader() -> str:
+def _reader_version() -> str:
     """Returns what decides how files are read."""
     return f"{current_release()}, frames {READER_VERSION}"

@@ -28,14 +28,14 @@ from msgspec import Meta
 
 from bench.config.prompt import Prompt
 from bench.store.cell import Positional
-from bench.store.files import check_format, converted, finite, parse_json, read_bytes, write_text, wrong
+from bench.store.files import check_format, nan_to_none, parse_as, parse_json, read_bytes, schema_error, write_text
 from generators.seeds import LARGEST_SEED
 from metrics.api import Score
 from metrics.decoding import FrameFormat
 
 Status = Literal["ok", "failed", "skipped"]
 
-LARGEST = 2**63 - 1
+MAX_STORED_INT = 2**63 - 1
 """Largest integer that is stored: tables and Parquet hold 64 bits."""
 
 Name = Annotated[str, Meta(pattern=r"\A[a-z0-9_]{1,64}\Z")]
@@ -47,11 +47,11 @@ Key = Annotated[str, Meta(pattern=r"\A[A-Za-z0-9_-][A-Za-z0-9_.-]{0,127}\Z")]
 Hash = Annotated[str, Meta(pattern=r"\A[0-9A-Za-z_-]{0,64}\Z")]
 """Hash of a file; names its preview."""
 
-Count = Annotated[int, Meta(ge=0, le=LARGEST)]
+Count = Annotated[int, Meta(ge=0, le=MAX_STORED_INT)]
 Seed = Annotated[int, Meta(ge=0)]
-"""A seed; bounds above 63 bits are beyond `Meta`, so `_inconsistency` holds it to `LARGEST_SEED`."""
+"""A seed; bounds above 63 bits are beyond `Meta`, so `_find_inconsistency` holds it to `LARGEST_SEED`."""
 
-Number = float | Annotated[int, Meta(ge=-LARGEST, le=LARGEST)] | str | bool | None
+Number = float | Annotated[int, Meta(ge=-MAX_STORED_INT, le=MAX_STORED_INT)] | str | bool | None
 """Value of one part of a score."""
 
 RECORD_FORMAT = 1
@@ -121,7 +121,7 @@ class ChunkTime:
     """When a chunk of new frames was ready: seconds since the method began, of its own work alone."""
 
     seconds: Annotated[float, Meta(ge=0)]
-    frames: Annotated[int, Meta(ge=1, le=LARGEST)]
+    frames: Annotated[int, Meta(ge=1, le=MAX_STORED_INT)]
 
 
 @dataclass(frozen=True)
@@ -216,17 +216,17 @@ def read_record(path: Path, *, series: bool = True) -> Record:
     Raises CorruptFileError if any part of it is damaged.
     """
     text = read_bytes(path)
-    record = _decoded(text, series) or _examined(path, text, series)
+    record = _decode_fast(text, series) or _decode_with_checks(path, text, series)
     if (record.method, record.key) != (path.parent.name, path.stem):
-        raise wrong(path, f"it is the record of {record.method}/{record.key}")
-    if problem := _inconsistency(record):
-        raise wrong(path, problem)
+        raise schema_error(path, f"it is the record of {record.method}/{record.key}")
+    if problem := _find_inconsistency(record):
+        raise schema_error(path, problem)
     return record
 
 
-def _decoded(text: bytes, series: bool) -> Record | None:
+def _decode_fast(text: bytes, series: bool) -> Record | None:
     """Returns the record in a text that is as this release writes it; None if it has to be looked at closely."""
-    if not _is_as_written(text) or FORMAT_LINE not in text:
+    if not _has_valid_checksum(text) or FORMAT_LINE not in text:
         return None
     try:
         return msgspec.json.decode(text if series else SERIES_LINE.sub(b"", text), type=Record)
@@ -234,19 +234,19 @@ def _decoded(text: bytes, series: bool) -> Record | None:
         return None
 
 
-def _examined(path: Path, text: bytes, series: bool) -> Record:
+def _decode_with_checks(path: Path, text: bytes, series: bool) -> Record:
     """Returns the record in a text that another release wrote; says what is wrong with one that is damaged."""
     raw = parse_json(path, text)
     check_format(path, raw, RECORD_FORMAT)
     checksum, (first, second) = raw.pop(CHECKSUM, None), UNNAMED_RELEASES
-    record = converted({"release": first if checksum is None else second, **raw}, Record, path)
-    if checksum is not None and checksum != _checksum_of(raw):
-        raise wrong(path, "its checksum is another one")
-    scores = {name: _with_package(name, score) for name, score in record.scores.items()}
+    record = parse_as({"release": first if checksum is None else second, **raw}, Record, path)
+    if checksum is not None and checksum != _compute_checksum(raw):
+        raise schema_error(path, "its checksum is another one")
+    scores = {name: _migrate_package_version(name, score) for name, score in record.scores.items()}
     return replace(record, scores=scores if series else {name: replace(s, series={}) for name, s in scores.items()})
 
 
-def _with_package(metric: str, score: StoredScore) -> StoredScore:
+def _migrate_package_version(metric: str, score: StoredScore) -> StoredScore:
     """Returns a score with the version of its package among its settings, where earlier records keep it in a part."""
     part, package = EARLIER_PACKAGES.get(metric, ("", ""))
     if package in score.settings or part not in score.parts:
@@ -256,11 +256,11 @@ def _with_package(metric: str, score: StoredScore) -> StoredScore:
 
 def write_record(path: Path, record: Record) -> None:
     """Writes a record in one step, after the same checks as at reading."""
-    content = finite(dataclasses.asdict(record))
-    checked = converted(content, Record, path)
-    if problem := _inconsistency(checked):
-        raise wrong(path, problem)
-    write_text(path, _written({"format": RECORD_FORMAT, **content}))
+    content = nan_to_none(dataclasses.asdict(record))
+    checked = parse_as(content, Record, path)
+    if problem := _find_inconsistency(checked):
+        raise schema_error(path, problem)
+    write_text(path, _serialize({"format": RECORD_FORMAT, **content}))
 
 
 def with_finished_scores(record: Record, earlier: Record) -> Record:
@@ -276,7 +276,7 @@ def with_finished_scores(record: Record, earlier: Record) -> Record:
     return replace(record, scores={**record.scores, **{n: score for n, score in kept.items() if score.status == "ok"}})
 
 
-def _inconsistency(record: Record) -> str:
+def _find_inconsistency(record: Record) -> str:
     """Returns a clause about fields of a record that contradict each other or their bounds; empty if none do."""
     if record.seed > LARGEST_SEED:
         return f"`seed` is above {LARGEST_SEED}"
@@ -301,29 +301,29 @@ def _inconsistency(record: Record) -> str:
 # JSON with sorted keys that earlier releases make of the content. So a file is checked without writing it again.
 
 
-def _checksum_of(content: Mapping[str, Any]) -> str:
+def _compute_checksum(content: Mapping[str, Any]) -> str:
     """Returns the checksum of a record's content."""
     return hashlib.sha256(json.dumps(content, sort_keys=True).encode()).hexdigest()
 
 
-def _written(content: Mapping[str, Any]) -> str:
+def _serialize(content: Mapping[str, Any]) -> str:
     """Returns the text of a record's content, with its checksum."""
-    scores = {name: _object(_texts(score), ",\n ") for name, score in content["scores"].items()}
-    text = _object({**_texts(content), "scores": _object(scores, ", ")}, ",\n ")
-    return f"{text[:-1]}{CHECKSUM_LINE}{_checksum_of(content)}{END}"
+    scores = {name: _join_object(_encode_values(score), ",\n ") for name, score in content["scores"].items()}
+    text = _join_object({**_encode_values(content), "scores": _join_object(scores, ", ")}, ",\n ")
+    return f"{text[:-1]}{CHECKSUM_LINE}{_compute_checksum(content)}{END}"
 
 
-def _is_as_written(text: bytes) -> bool:
-    """Returns whether every byte of a text is as `_written` gave it."""
+def _has_valid_checksum(text: bytes) -> bool:
+    """Returns whether every byte of a text is as `_serialize` gave it."""
     content, _, end = text.rpartition(CHECKSUM_LINE.encode())
     checksum = hashlib.sha256(content.replace(b"\n", b"") + b"}").hexdigest()
     return end == f"{checksum}{END}".encode()
 
 
-def _texts(content: Mapping[str, Any]) -> dict[str, str]:
+def _encode_values(content: Mapping[str, Any]) -> dict[str, str]:
     return {name: json.dumps(value, sort_keys=True) for name, value in content.items()}
 
 
-def _object(texts: Mapping[str, str], between: str) -> str:
+def _join_object(texts: Mapping[str, str], between: str) -> str:
     """Returns a JSON object of fields whose values are JSON already."""
     return "{" + between.join(f"{json.dumps(name)}: {text}" for name, text in sorted(texts.items())) + "}"

@@ -19,20 +19,20 @@ from bench._system.garbage_collection import gc_disabled
 from bench.config.provenance import current_release
 from bench.errors import CorruptFileError, StoreError
 from bench.store.cell import Cell
-from bench.store.external_videos import HashedFiles, checked_external_video
-from bench.store.ffv1 import VideoWriter, frames_digest, read_sound_video, read_whole_video
+from bench.store.external_videos import HashedFiles, verify_external_video
+from bench.store.ffv1 import VideoWriter, frames_digest, read_verified_video, read_whole_video
 from bench.store.files import (
-    HOW_TO_MAKE,
+    CREATE_RUN_HINT,
     check_format,
     file_digest,
     find_file,
-    is_there,
-    locked,
+    hold_lock,
+    list_visible,
     make_folders,
+    path_exists,
     read_json,
     remove_leftovers,
     storage_error,
-    visible,
     write_json,
 )
 from bench.store.folder import Folder, ObjectStorage
@@ -76,7 +76,7 @@ class Store:
         """Address for other processes and machines: `open_store` opens the run there."""
         return self._files.location
 
-    def settled(self) -> Store:
+    def absolute(self) -> Store:
         """Returns the same store with an absolute path, for when the working directory may change."""
         return self if self.path.is_absolute() else Store(self.path.absolute())
 
@@ -89,7 +89,7 @@ class Store:
         self._files.upload(name)
         return self._files.address(name)
 
-    def published(self, page: Path) -> str:
+    def upload_report(self, page: Path) -> str:
         """Uploads a page of this run with the files beside it; returns its address."""
         if not page.is_relative_to(self.path):
             return str(page)
@@ -124,7 +124,7 @@ class Store:
         self._fetch_latest("run.json")
         return read_info(self.path / "run.json")
 
-    def known(self) -> RunInfo | None:
+    def info_or_none(self) -> RunInfo | None:
         """Returns the content of run.json; None if there is none, or if it is corrupt and `open` is to replace it."""
         try:
             return self.info()
@@ -135,18 +135,18 @@ class Store:
 
     def records(self) -> list[Record]:
         """Returns the records of the grid in run.json, in its order; raises CorruptFileError if one is damaged."""
-        records, _ = self.survey()
-        self.refuse_damage()
+        records, _ = self.load_records()
+        self.raise_if_corrupt()
         return records
 
-    def refuse_damage(self) -> None:
+    def raise_if_corrupt(self) -> None:
         """Raises CorruptFileError if the latest `survey` found a damaged record."""
         if self._damage:
             more = f" (and {len(self._damage) - 1} more)" if len(self._damage) > 1 else ""
             raise CorruptFileError(self._damage[0] + more)
 
     @gc_disabled()
-    def survey(self) -> tuple[list[Record], tuple[str, ...]]:
+    def load_records(self) -> tuple[list[Record], tuple[str, ...]]:
         """Returns the sound records of the grid in run.json, in its order, and a sentence per corrupt one.
 
         A record keeps the id that its prompt had when it was made. Another prompt may have that id today, so ids are
@@ -169,19 +169,19 @@ class Store:
         self._damage = tuple(damage)
         return records, self._damage
 
-    def unlisted(self) -> list[Record]:
+    def unlisted_records(self) -> list[Record]:
         """Returns the sound records of rows that run.json does not list, the latest of every prompt and seed.
 
         There are such rows where an earlier version wrote run.json, or where it was corrupt and was replaced.
         """
         listed = set(self.info().methods)
-        rows = [folder.name for folder in visible(self.path / "cells") if folder.name not in listed]
-        found = {(r.method, r.prompt_key, r.seed): r for r in self.of_rows(rows)}
+        rows = [folder.name for folder in list_visible(self.path / "cells") if folder.name not in listed]
+        found = {(r.method, r.prompt_key, r.seed): r for r in self.records_of_methods(rows)}
         return list(found.values())
 
-    def of_rows(self, names: Iterable[str]) -> list[Record]:
+    def records_of_methods(self, names: Iterable[str]) -> list[Record]:
         """Returns the sound records of rows, those of earlier commands included, the latest last."""
-        paths = [path for name in names for path in visible(self.path / "cells" / name, "*.json")]
+        paths = [path for name in names for path in list_visible(self.path / "cells" / name, "*.json")]
         found = []
         for path in sorted(paths, key=lambda path: (path.lstat().st_mtime, path.name)):
             with suppress(CorruptFileError):  # `verify` names it
@@ -190,42 +190,42 @@ class Store:
 
     def has_record(self, cell: Cell) -> bool:
         """Returns whether a cell has a record, sound or not."""
-        return self._files.stat(_file_of(cell, ".json")) is not None
+        return self._files.stat(_file_name(cell, ".json")) is not None
 
     def find(self, cell: Cell | Record) -> Record | None:
         """Returns the record of a cell, None if there is none; raises CorruptFileError if a file of it is damaged."""
-        name = _file_of(cell, ".json")
+        name = _file_name(cell, ".json")
         self._files.fetch(name)
-        record = read_record(self.path / name) if is_there(self.path / name) else None
+        record = read_record(self.path / name) if path_exists(self.path / name) else None
         self._check_size(record)
         return record
 
-    def sound(self, cell: Cell | Record) -> Record | None:
+    def find_valid(self, cell: Cell | Record) -> Record | None:
         """Returns the record of a cell; None if there is none, or if it is damaged and the cell is to be made anew."""
         try:
             return self.find(cell)
         except CorruptFileError:
             return None
 
-    def outline(self, cell: Cell) -> Record | None:
+    def find_without_series(self, cell: Cell) -> Record | None:
         """Returns what `find` returns, without the series; commands go through all cells so, several times."""
-        record = self._index.outline(self._files, _file_of(cell, ".json"))
+        record = self._index.find_without_series(self._files, _file_name(cell, ".json"))
         self._check_size(record)
         return record
 
-    def outlines(self) -> Iterator[Record]:
+    def records_without_series(self) -> Iterator[Record]:
         """Yields the sound records of the grid in run.json without their series, in its order; none without a grid."""
-        info = self.known()
+        info = self.info_or_none()
         for name in info.cells if info is not None else ():
             with suppress(CorruptFileError):
-                if (record := self._index.outline(self._files, f"cells/{name}.json")) is not None:
+                if (record := self._index.find_without_series(self._files, f"cells/{name}.json")) is not None:
                     yield record
 
     def hash_video(self, path: Path, num_frames: int | None) -> HashedFiles:
         """Returns what `hash_video` does; a video that has not changed is not read again."""
         return self._index.hash_video(path, num_frames)
 
-    def keep_index(self) -> None:
+    def save_index(self) -> None:
         """Notes what this command has read, so that the next one is quick; see `bench.store.index`."""
         self._index.save()
 
@@ -233,7 +233,7 @@ class Store:
         """Raises CorruptFileError if the video of a record is missing or cut off."""
         if record is None or record.status != "ok" or record.source:
             return
-        name = _file_of(record, ".mkv")
+        name = _file_name(record, ".mkv")
         video = self._files.stat(name)
         if video is None:
             raise CorruptFileError(f"{self.path / name}: the video is missing; it is made anew")
@@ -247,9 +247,9 @@ class Store:
 
         A finished cell stays as it is when a later attempt fails or is skipped, and so does a score of its video.
         """
-        name, video = _file_of(record, ".json"), _file_of(record, ".mkv")
+        name, video = _file_name(record, ".json"), _file_name(record, ".mkv")
         self._files.refresh(name, video)
-        stored = self.sound(record)
+        stored = self.find_valid(record)
         if stored is not None and stored.status == "ok":
             if record.status != "ok":
                 return stored
@@ -264,26 +264,26 @@ class Store:
 
     def record_path(self, record: Record) -> Path:
         """Returns the path of a record."""
-        return self.path / _file_of(record, ".json")
+        return self.path / _file_name(record, ".json")
 
     def video_path(self, record: Record) -> Path:
         """Returns the path of a record's video: in the folder, or that of the external video.
 
         Of external videos a bundle has the names alone; nothing lies below its folder under them.
         """
-        return self.path / (record.source or _file_of(record, ".mkv"))
+        return self.path / (record.source or _file_name(record, ".mkv"))
 
-    def cell_video(self, cell: Cell) -> Path:
+    def prepare_video_path(self, cell: Cell) -> Path:
         """Returns the path under which the video of a cell is to be written."""
         make_folders(self.path, f"cells/{cell.method}")
-        return self.path / _file_of(cell, ".mkv")
+        return self.path / _file_name(cell, ".mkv")
 
     def verified_video(self, record: Record) -> Path:
         """Returns the path of a record's video after comparing its SHA-256; raises CorruptFileError if it differs."""
         if record.source:
-            return checked_external_video(replace(record, source=str(self.video_path(record))))
+            return verify_external_video(replace(record, source=str(self.video_path(record))))
         path = self.video_path(record)
-        self._files.fetch(_file_of(record, ".mkv"))
+        self._files.fetch(_file_name(record, ".mkv"))
         if file_digest(path) != record.video_sha256:
             raise CorruptFileError(f"{path}: damaged, its SHA-256 is not the one in its record; it is made anew")
         return path
@@ -292,7 +292,7 @@ class Store:
         """Yields the frames [t, H, W, 3] of a finished video as they were scored, after checking its bytes."""
         path = self.verified_video(record)
         if not record.source:
-            yield from read_sound_video(path, record.num_frames)
+            yield from read_verified_video(path, record.num_frames)
             return
         try:
             yield from read_frames(path, num_frames=record.num_frames, wanted=record.wanted)
@@ -351,7 +351,7 @@ class Store:
         should share the work by `--shard`.
         """
         folder, key = ("starts", cell.start_key) if start else (f"cells/{cell.method}", cell.key)
-        with locked(self.path / folder / f".lock-{key}", wait=wait) as mine:
+        with hold_lock(self.path / folder / f".lock-{key}", wait=wait) as mine:
             self._files.refresh(f"{folder}/{key}.json", f"{folder}/{key}.mkv")
             yield mine
 
@@ -383,22 +383,22 @@ def open_store(location: str, records: bool = True) -> Store:
     return Store(folder, EarlierScores(folder) if holds_earlier_scores(folder) else None)
 
 
-def latest(results: Path) -> Path:
+def find_latest_run(results: Path) -> Path:
     """Returns the folder of the run that was worked on last, by the time in run.json: copies change that of files."""
-    runs = [folder for folder in visible(results) if Store(folder).exists()]
+    runs = [folder for folder in list_visible(results) if Store(folder).exists()]
     if not runs:
-        raise StoreError(f"{results}: no run there; {HOW_TO_MAKE}, or name a folder with --out")
-    return max(runs, key=_worked_on)
+        raise StoreError(f"{results}: no run there; {CREATE_RUN_HINT}, or name a folder with --out")
+    return max(runs, key=_last_used)
 
 
-def _worked_on(run: Path) -> tuple[datetime, float]:
+def _last_used(run: Path) -> tuple[datetime, float]:
     """Returns the time in a run.json, and for ties that of the file; a damaged one has none."""
-    info, time = Store(run).known(), datetime.min
+    info, time = Store(run).info_or_none(), datetime.min
     with suppress(ValueError):
         time = datetime.fromisoformat((info.latest or info.created) if info else "")
     return time.replace(tzinfo=time.tzinfo or UTC), (run / "run.json").stat().st_mtime
 
 
-def _file_of(cell: Cell | Record, ending: str) -> str:
+def _file_name(cell: Cell | Record, ending: str) -> str:
     """Returns the name of a cell's file in the folder."""
     return f"cells/{cell.method}/{cell.key}{ending}"

@@ -17,7 +17,7 @@ from pathlib import Path
 
 from bench._system.console import escape_text
 from bench.errors import CorruptFileError, StoreError
-from bench.store.files import find_file, is_there, visible
+from bench.store.files import find_file, list_visible, path_exists
 from bench.store.records import read_record
 from bench.store.store import Store
 from metrics.decoding.sources import stored_file
@@ -55,7 +55,7 @@ class Verification:
         )
 
     @contextmanager
-    def noting(self) -> Iterator[None]:
+    def collect_errors(self) -> Iterator[None]:
         """Returns a context that an error of the store ends; its sentence goes to `damage` or `unread`."""
         try:
             yield
@@ -68,35 +68,37 @@ def verify(store: Store) -> Verification:
     if not any(find_file(store.path / name) for name in ("run.json", "cells")):
         raise StoreError(f"{store.path}: no run there; name the folder of a run")
     found, unfinished = Verification(), set[str]()
-    with found.noting():
+    with found.collect_errors():
         unfinished = set(store.info().cells)
     listed, rows = frozenset(unfinished), {cell.partition("/")[0] for cell in unfinished}
-    for path in (path for row in _entries(store.path / "cells", "*", found) for path in _entries(row, "*.json", found)):
-        with found.noting():
+    for path in (
+        path for row in _list_entries(store.path / "cells", "*", found) for path in _list_entries(row, "*.json", found)
+    ):
+        with found.collect_errors():
             record = read_record(path)
             found.records += 1
             unfinished.discard(cell := f"{record.method}/{record.key}")
             if record.source and record.method in rows and cell not in listed:
                 continue  # another video has taken its place in the table, and may have taken its path
-            if record.status == "ok" and record.source and not is_there(stored_file(store.video_path(record))):
+            if record.status == "ok" and record.source and not path_exists(stored_file(store.video_path(record))):
                 name = escape_text(record.source)
                 found.away.append(f"{name}: not there any more; its scores are whole, and `score` takes its new path")
             elif record.status == "ok":
                 store.verified_video(record)
                 found.videos += 1
-    for path in _entries(store.path / "starts", "*.json", found):
-        with found.noting():
+    for path in _list_entries(store.path / "starts", "*.json", found):
+        with found.collect_errors():
             store.load_start(path.stem)
             found.starts += 1
     found.unfinished = len(unfinished)
     return found
 
 
-def _entries(folder: Path, pattern: str, found: Verification) -> list[Path]:
+def _list_entries(folder: Path, pattern: str, found: Verification) -> list[Path]:
     """Returns what lies in a folder without temporary and other hidden files; archives leave out an empty one."""
     entries: list[Path] = []
-    with found.noting():
-        if (folder.is_symlink() or is_there(folder)) and not folder.is_dir():
+    with found.collect_errors():
+        if (folder.is_symlink() or path_exists(folder)) and not folder.is_dir():
             raise CorruptFileError(f"{folder}: not a folder; move it away, and `run` makes it anew")
-        entries += visible(folder, pattern)
+        entries += list_visible(folder, pattern)
     return entries

@@ -26,7 +26,7 @@ from torch.nn.functional import interpolate
 from bench.config.profile import load_profile
 from bench.config.prompt import Prompt
 from bench.inputs.prompt_lists import load_prompts
-from bench.planning.scoring_settings import metrics_of
+from bench.planning.scoring_settings import build_profile_metrics
 from bench.studies.ablation_tables import PLACE, differences, means
 from bench.studies.ablations import DOCUMENT
 from bench.studies.mini_figures import draw_sheet
@@ -76,7 +76,7 @@ def scores_of(frames: Frames, truth: Frames, text: str, joins: Sequence[int], ov
     Seams are where a chunk that is not blended would join the one before. Blending moves joins about, so for every
     overlap the largest contrast of any place in it counts, too.
     """
-    metrics, features, shifted = metrics_of("mini", ["seams", "clip"]), dict[Feature, Arrays](), []
+    metrics, features, shifted = build_profile_metrics("mini", ["seams", "clip"]), dict[Feature, Arrays](), []
     for shift in range(overlap + 1):
         scorer = VideoScorer({}, text, FPS)
         scorer.tables = features  # the first scorer fills them, so that networks read the frames once

@@ -24,7 +24,7 @@ from bench.analysis.sources import Sources
 from bench.analysis.temporal.derived_scores import shared_break_metrics, with_breaks, with_noise_and_blur
 from bench.config.catalog import find_plugins
 from bench.config.prompt import Prompt
-from bench.planning.scoring_settings import metrics_of
+from bench.planning.scoring_settings import build_profile_metrics
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import SCHEMA, RunInfo, external_method_info
 from bench.validation.markdown import markdown_table
@@ -80,7 +80,7 @@ def scored(task: Task) -> dict[str, StoredScore]:
     if kind == "noise":
         frames = add_noise(frames, np.full(FRAMES, strength), seed)
     scorer = VideoScorer({}, caption(scene), FPS)
-    scorer.add_all(metrics_of(PROFILE, ()))
+    scorer.add_all(build_profile_metrics(PROFILE, ()))
     scorer.update(frames)
     scores = {name: StoredScore(score.value, score.parts, score.series) for name, score in scorer.compute().items()}
     video = Record("", "", "", Prompt("", ""), 0, "ok", num_frames=FRAMES, fps=FPS, scores=scores)
@@ -102,7 +102,7 @@ def compared(old: Sequence[Task], new: Sequence[Task], scores: ScoresByTask) -> 
 @cache
 def _run_info() -> RunInfo:
     known = find_plugins().metrics
-    metrics = tuple(known[name].info for name in metrics_of(PROFILE, ()))
+    metrics = tuple(known[name].info for name in build_profile_metrics(PROFILE, ()))
     rows = {side: external_method_info(side, side) for side in SIDES}
     return RunInfo(SCHEMA, PROFILE, "", "", SIDES, metrics, (), (0,), PROFILE, {}, {}, method_infos=rows)
 

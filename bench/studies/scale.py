@@ -28,7 +28,7 @@ from bench.inputs.collection import collect
 from bench.planning.grid import run_info
 from bench.planning.options import ScoreOptions
 from bench.planning.prepare import prepare_scoring
-from bench.store.external_videos import digest_of
+from bench.store.external_videos import video_digest
 from bench.store.records import Record, write_record
 from bench.store.store import Store
 from bench.studies.speed import moving_texture
@@ -101,7 +101,7 @@ def copy_scores(scored: Sequence[Record], manifest: Path, run: Path) -> None:
         }
         record = replace(original, key=cell.key, prompt=cell.prompt, seed=cell.seed, scores=scores)
         record = replace(record, source=str(path), content=cell.external.content, video_bytes=path.stat().st_size)
-        write_record(store.record_path(record), replace(record, video_sha256=digest_of(path)))
+        write_record(store.record_path(record), replace(record, video_sha256=video_digest(path)))
 
 
 def judge_a_pair(run: Path, file: Path) -> None:

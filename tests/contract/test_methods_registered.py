@@ -10,7 +10,7 @@ import pytest
 from bench.config.catalog import Plugin, find_plugins
 from bench.config.profile import Profile, load_profile
 from bench.config.settings import construct, resolve_settings, shared_settings
-from bench.execution.check import checks_of_method, sample_start
+from bench.execution.check import check_method, sample_first_chunk
 from generators.api import Frames, Method, MethodInfo, Request
 from generators.load_times import load_times
 
@@ -67,7 +67,7 @@ def quick_profile(plugin: Plugin[MethodInfo]) -> Profile:
 def video_of(method: Method, profile: Profile, seed: int) -> Frames:
     video = profile.video
     request = Request("a red circle bouncing up and down on grass", seed, 20, video.height, video.width, video.fps)
-    return np.concatenate(list(method.generate(request, sample_start(video))))
+    return np.concatenate(list(method.generate(request, sample_first_chunk(video))))
 
 
 def test_no_registered_method_is_broken() -> None:
@@ -77,7 +77,7 @@ def test_no_registered_method_is_broken() -> None:
 
 
 def test_contract(built: Built) -> None:
-    findings = list(checks_of_method(built.plugin, built.profile))
+    findings = list(check_method(built.plugin, built.profile))
     assert len(findings) == 6
     assert [finding for finding in findings if not finding.ok] == []
 

@@ -17,7 +17,7 @@ from baselines.adapters.program.command import Command
 from bench.config.catalog import CLASS_KEY, find_plugins, strip_description
 from bench.config.profile import VideoSettings, load_profile
 from bench.config.settings import construct, list_weight_locations, resolve_settings
-from bench.execution.check import sample_start
+from bench.execution.check import sample_first_chunk
 from generators.api import Request
 from generators.pipelines import compile_blocks
 from generators.weights import required_weights
@@ -183,7 +183,7 @@ def video_of_program(name: str, clone: Path, prompt: str = "a red ball") -> Any:
     own = resolve_settings(Command, strip_description(SECTIONS[name]), {}, name)
     argv = [sys.executable, *own["argv"][1:]]
     made = construct(Command, own | {"cwd": str(clone), "argv": argv, "height": 32, "width": 48}, name)
-    start = sample_start(VideoSettings(240, 32, 48, 16.0))
+    start = sample_first_chunk(VideoSettings(240, 32, 48, 16.0))
     return np.concatenate(list(made.generate(Request(prompt, 0, 240, 32, 48, 16.0), start)))
 
 

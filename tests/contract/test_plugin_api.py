@@ -12,7 +12,7 @@ from bench.cli import main
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.errors import PluginError
-from bench.execution.check import checks_of
+from bench.execution.check import check_plugins
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -63,7 +63,9 @@ GOOD = "yield np.repeat(start.frames[-1:], missing, axis=0)"
 def failures(tmp_path: Path, source: str) -> dict[str, str]:
     file = tmp_path / "candidate.py"
     file.write_text(source)
-    return {finding.check: finding.detail for finding in checks_of(str(file), load_profile("mini")) if not finding.ok}
+    return {
+        finding.check: finding.detail for finding in check_plugins(str(file), load_profile("mini")) if not finding.ok
+    }
 
 
 def test_the_document_shows_a_method_and_a_metric_that_work(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

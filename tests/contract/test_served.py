@@ -21,7 +21,7 @@ from baselines.adapters.program.served import parse_message
 from bench.config.catalog import find_plugins, strip_description
 from bench.config.profile import load_profile
 from bench.config.settings import drop_added_defaults, resolve_settings
-from bench.execution.cost import Meter
+from bench.execution.cost import CostMeter
 from bench.store.store import Store
 from generators.api import ChunkTiming, InitialChunk, Request, TextChange, TimedFrames
 from tests.conftest import REPOSITORY
@@ -285,7 +285,7 @@ def test_answers_are_found_among_prints() -> None:
 
 
 def test_costs_are_those_that_the_program_had() -> None:
-    meter = Meter()
+    meter = CostMeter()
     meter.begin(counts=True)
     for times in (ChunkTiming(2.0, loading_seconds=60.0), ChunkTiming(1.0)):
         with meter.step():

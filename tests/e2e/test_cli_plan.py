@@ -11,7 +11,7 @@ from bench.cli import main
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.errors import ConfigError
-from bench.planning.grid import Grid, part_of, plan, shard_of
+from bench.planning.grid import Grid, parse_shard, plan, select_shard
 from bench.planning.options import RunOptions
 from bench.planning.prepare import prepare_run
 from bench.store.store import Store
@@ -48,19 +48,19 @@ def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 def test_shards_share_no_cell_and_leave_none() -> None:
     spec = grid()
     for shards in (1, 2, 4, 7):
-        cells = [cell for i in range(shards) for cell in part_of(spec, (i + 1, shards)).cells]
+        cells = [cell for i in range(shards) for cell in select_shard(spec, (i + 1, shards)).cells]
         assert sorted(cell.key for cell in cells) == sorted(cell.key for cell in spec.cells)
 
 
 def test_parts_count_from_one() -> None:
     with pytest.raises(ConfigError, match=r"parts count from 1: give 1/8 to 8/8"):
-        shard_of("0/8")
+        parse_shard("0/8")
 
 
 @pytest.mark.parametrize("text", ["0/0", "3/2", "2", "a/b", "1/0", "-1/2", "1/2/3"])
 def test_a_shard_that_is_none_is_refused(text: str) -> None:
     with pytest.raises(ConfigError, match="such as 2/8"):
-        shard_of(text)
+        parse_shard(text)
 
 
 def test_shards_fill_one_folder_together(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -137,7 +137,7 @@ def test_a_new_folder_names_the_run_that_has_most_of_its_videos(
     planned = prepare_run(RunOptions(methods="still", prompts="2"))
     for name, cells in (("first", planned.grid.cells[:1]), ("second one", planned.grid.cells)):
         for cell in cells:
-            Store(tmp_path / "results" / name).cell_video(cell).touch()
+            Store(tmp_path / "results" / name).prepare_video_path(cell).touch()
     capsys.readouterr()
     prepare_run(RunOptions(methods="still,pan", prompts="2"))
     has = "results/second one has 2 of these 4 videos: with --out 'results/second one' only the others are made"

@@ -21,7 +21,7 @@ from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.config.provenance import installed_version
 from bench.errors import BenchError, ConfigError, StoreError
-from bench.execution.executors.ray import check_node, connect, fits
+from bench.execution.executors.ray import check_node, connect, count_workers_on_node
 from bench.execution.run import execute
 from bench.execution.summary import RunSummary
 from bench.planning.grid import Grid, plan, run_info
@@ -204,7 +204,7 @@ def test_a_cell_that_kills_its_worker_three_times_says_so(here: Path, cluster: A
 
 
 def test_a_worker_that_cannot_start_reports_the_cause(here, cluster, monkeypatch):
-    monkeypatch.setattr("bench.execution.executors.pool.STARTS", 1)
+    monkeypatch.setattr("bench.execution.executors.pool.MAX_FAILED_STARTS", 1)
     Path("plugin.py").write_text(f"{PLUGIN}\nif os.getpid() != {os.getpid()}:\n    import only_on_the_driver\n")
     with pytest.raises(BenchError, match=r"could not start: .*plugin.py.*No module named 'only_on_the_driver'"):
         ran("out", f"run.address={cluster.address}", "run.workers=1")
@@ -333,4 +333,4 @@ def test_a_node_that_does_not_see_the_folder_or_has_another_version_is_named(her
 def test_workers_that_fit_on_a_node_are_counted(
     need: dict[str, float], resources: dict[str, float], count: int
 ) -> None:
-    assert fits(need, resources) == count
+    assert count_workers_on_node(need, resources) == count

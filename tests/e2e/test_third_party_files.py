@@ -121,7 +121,7 @@ def _bundle(path: Path, files: dict[str, bytes]) -> None:
 def test_a_small_bundle_with_much_in_it_is_refused_before_it_is_read(
     name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("bench.store.bundles.LARGEST_SMALL", 2**20)
+    monkeypatch.setattr("bench.store.bundles.ALWAYS_ALLOWED_BYTES", 2**20)
     with zipfile.ZipFile(tmp_path / "b.zip", "w", zipfile.ZIP_DEFLATED) as archive:
         archive.writestr(name, b"[" + b"0," * 2**20 + b"0]")
     monkeypatch.setattr("zipfile.ZipFile.open", lambda *arguments: pytest.fail("read"))
@@ -138,7 +138,7 @@ def test_a_hash_that_is_none_is_damage(field: str, sample: Path, tmp_path: Path)
     record.pop("checksum", None)
     files[name] = json.dumps({**record, field: "../../../../" + "a" * 20}).encode()
     _bundle(tmp_path / "b.zip", files)
-    _, damage = unpack(tmp_path / "b.zip", tmp_path).survey()
+    _, damage = unpack(tmp_path / "b.zip", tmp_path).load_records()
     assert f"at `{field}`" in damage[0]
 
 

@@ -15,7 +15,7 @@ from torchvision.models.optical_flow import raft_large
 
 from baselines.i2vgen_xl.method import I2vgenXl
 from bench.config.profile import load_profile
-from bench.execution.check import sample_start
+from bench.execution.check import sample_first_chunk
 from generators.api import Frames, Request
 from metrics.features.flow_statistics import FlowStatisticsPass
 from metrics.flow.raft_streaming import RaftFlow
@@ -85,7 +85,7 @@ def test_mawe_is_that_of_the_released_script_and_faster() -> None:
 
 def test_offloading_leaves_less_on_the_gpu() -> None:
     own = load_profile("mini").methods["i2vgen_xl"] | {"num_inference_steps": 2, "device": DEVICE, "dtype": "bfloat16"}
-    start = sample_start(load_profile("mini").video)
+    start = sample_first_chunk(load_profile("mini").video)
     left = {}
     for offload in ("none", "model", "sequential"):
         before = torch.cuda.memory_allocated()

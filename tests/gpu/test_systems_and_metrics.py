@@ -16,7 +16,7 @@ from baselines.adapters.diffusers_pipeline.method import DiffusersVideo
 from bench.config.catalog import find_plugins, strip_description
 from bench.config.profile import VideoSettings, load_profile
 from bench.config.settings import construct, resolve_settings
-from bench.execution.check import sample_start
+from bench.execution.check import sample_first_chunk
 from generators.api import Request
 from metrics.api import Metric, StyledPrompt
 from metrics.features.amt import AmtS
@@ -66,7 +66,7 @@ def test_a_system_of_today(name: str, tmp_path: Path, monkeypatch: pytest.Monkey
     settings = scaled(name, tmp_path) | {"device": "cuda", "dtype": own["dtype"], "offload": own["offload"]}
     settings["compile"] = own["compile"] and torch.cuda.is_available()
     method = construct(DiffusersVideo, settings, name)
-    request, start = Request("a red ball", 0, 20, 64, 64, 10.0), sample_start(VideoSettings(20, 64, 64, 10.0))
+    request, start = Request("a red ball", 0, 20, 64, 64, 10.0), sample_first_chunk(VideoSettings(20, 64, 64, 10.0))
     with some_gpu(), tiny_modern.permissive(getattr(diffusers, method.pipeline)):
         video = np.concatenate(list(method.generate(request, start)))
     assert video.shape == (4, 64, 64, 3)

@@ -13,7 +13,7 @@ from bench.errors import ConfigError
 from bench.reporting.export import data_files
 from bench.reporting.export.csv_text import format_csv
 from bench.reporting.templates import format_drift_markdown
-from bench.store.external_videos import ASSUMED_RATE
+from bench.store.external_videos import ASSUMED_RATE_FLAG
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import SCHEMA, RunInfo
 from generators.api import TextChange
@@ -89,7 +89,7 @@ def test_a_single_pair_is_tested_alone_by_every_definition(run):
 
 def test_a_rate_that_is_assumed_makes_no_segments(run):
     info, records = run
-    assumed = [replace(r, flags=(ASSUMED_RATE,)) for r in records]
+    assumed = [replace(r, flags=(ASSUMED_RATE_FLAG,)) for r in records]
     assert (read(info, records).results.scores["reading"] == "segment").any()
     assert not (read(info, assumed).results.scores["reading"] == "segment").any()
 
@@ -125,7 +125,7 @@ def test_drifts_take_the_place_of_scores(run):
 @pytest.mark.parametrize(
     ("definition", "change", "words"),
     [
-        ("std_2s", {"flags": (ASSUMED_RATE,)}, "states no frame rate"),
+        ("std_2s", {"flags": (ASSUMED_RATE_FLAG,)}, "states no frame rate"),
         ("first_last_5s", {"num_frames": 40}, "a video of 40 frames is too short"),
         (
             "vde",
@@ -148,7 +148,7 @@ def test_a_drift_without_a_value_says_why(run, definition, change, words):
 
 def test_a_rate_that_was_assumed_leaves_drifts_in_frames_alone(run):
     info, records = run
-    flagged = [replace(r, flags=(ASSUMED_RATE,)) for r in records]
+    flagged = [replace(r, flags=(ASSUMED_RATE_FLAG,)) for r in records]
     for given in (records, flagged):
         data = read(info, given, reading="start_end_15")
         assert all(own["clip@start_end_15"] is not None for own in data.values.values())

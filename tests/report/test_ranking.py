@@ -29,13 +29,13 @@ from bench.analysis.temporal.breaks_summary import sentences
 from bench.analysis.temporal.breaks_table import kinds_of_breaks
 from bench.config.catalog import find_plugins
 from bench.config.prompt import Prompt
-from bench.planning.common_format import IRREGULAR, RATE_UNKNOWN
+from bench.planning.common_format import JUDDER_NOTE, UNKNOWN_RATE_NOTE
 from bench.reporting.export.csv_text import format_csv
 from bench.reporting.export.data_files import tabulate_mean_scores, tabulate_results
 from bench.reporting.tables.latex import format_results_latex
 from bench.reporting.templates import format_results_markdown
 from bench.reporting.terminal.summary import format_summary
-from bench.store.external_videos import ASSUMED_RATE
+from bench.store.external_videos import ASSUMED_RATE_FLAG
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import SCHEMA, RunInfo
 from bench.validation.metrics_under_test import MEASUREMENTS
@@ -505,7 +505,7 @@ def test_a_row_with_videos_that_most_rows_lack_says_so_and_the_answer_counts_sha
 
 @pytest.mark.parametrize(
     ("fps", "flags", "words"),
-    [(10.05, (), []), (10.2, (), ["other rate"]), (24.0, (ASSUMED_RATE,), ["rate assumed 8/8"])],
+    [(10.05, (), []), (10.2, (), ["other rate"]), (24.0, (ASSUMED_RATE_FLAG,), ["rate assumed 8/8"])],
 )
 def test_rates_that_differ_by_rounding_are_one_and_unknown_ones_tell_nothing(
     fps: float, flags: tuple[str, ...], words: list[str]
@@ -607,11 +607,11 @@ def test_nobody_is_best_among_rows_that_cannot_be_compared() -> None:
     made = data_of({"a": [1.0] * 3, "b": [2.0] * 3, "c": [3.0] * 3})
     unknown = report_of(made.info, [replace(r, prompt=Prompt(r.key, "")) for r in made.results.records])
     longer = {"b": {"num_frames": 58, "fps": 24.0}, "c": {"num_frames": 90, "width": 576, "height": 320}}
-    unstated = {"b": {"num_frames": 58, "fps": 24.0}, "c": {"num_frames": 90, "flags": (ASSUMED_RATE,)}}
+    unstated = {"b": {"num_frames": 58, "fps": 24.0}, "c": {"num_frames": 90, "flags": (ASSUMED_RATE_FLAG,)}}
     for data, why in (
-        (as_given(made, **unstated), f"--rate 10 --frames 24{RATE_UNKNOWN}{IRREGULAR}."),
+        (as_given(made, **unstated), f"--rate 10 --frames 24{UNKNOWN_RATE_NOTE}{JUDDER_NOTE}."),
         (as_given(unknown), "they share no prompts; give all the same prompts."),
-        (as_given(made, **longer), f"score them with --size 96x64 --rate 10 --frames 24{IRREGULAR}."),
+        (as_given(made, **longer), f"score them with --size 96x64 --rate 10 --frames 24{JUDDER_NOTE}."),
     ):
         first = format_summary(data).splitlines()[0]
         assert first.startswith("A, B and C cannot be compared: ")

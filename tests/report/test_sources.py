@@ -18,7 +18,7 @@ from bench.reporting import write_report
 from bench.store.bundles import unpack
 from bench.store.files import file_digest
 from bench.store.records import StoredScore
-from bench.store.run_info import external_method_info, external_rows, merge_run_info
+from bench.store.run_info import external_method_info, external_methods, merge_run_info
 from bench.store.store import Store
 from generators.api import TextChange
 from metrics.api import MetricInfo
@@ -165,7 +165,7 @@ def test_given_videos_leave_prompts_and_settings_of_the_run_they_join() -> None:
         "metrics": {"match": {"scale": 1}},
     }
     assert both.metrics == (WOBBLE, match)
-    assert external_rows(both.method_infos) == {"mine"}
+    assert external_methods(both.method_infos) == {"mine"}
     again = merge_run_info(both, info("a", ["svd", "still"]))
     assert again.methods == ("svd", "still", "mine")
 

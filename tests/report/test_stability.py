@@ -15,7 +15,7 @@ from bench.reporting.figures.survival_chart import trace_survival
 from bench.reporting.tables.display import arrange_for_display, find_shared_flags
 from bench.reporting.tables.latex import format_results_latex
 from bench.reporting.terminal.summary import format_summary
-from bench.store.external_videos import ASSUMED_RATE, first_frames
+from bench.store.external_videos import ASSUMED_RATE_FLAG, truncation_flag
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from metrics.api import MetricInfo
@@ -107,7 +107,7 @@ def test_no_model_is_praised_for_a_guard_metric(stability):
 
 def test_videos_without_a_frame_rate_have_no_survival_curve():
     info, records = stability_run(VIDEOS)
-    report = report_of(info, [replace(r, flags=(ASSUMED_RATE,)) for r in records])
+    report = report_of(info, [replace(r, flags=(ASSUMED_RATE_FLAG,)) for r in records])
     assert (report.stability, report.leads_with_stability) == ((), False)
 
 
@@ -186,7 +186,7 @@ def folder(tmp_path_factory):
     info, records = with_stillness(VIDEOS | {"twin": VIDEOS["shaky"]}, dict.fromkeys([*VIDEOS, "twin"], 0.0))
     store.open(info)
     for record in records:
-        store.save(film(store, replace(record, flags=(first_frames(NUM_FRAMES),))))
+        store.save(film(store, replace(record, flags=(truncation_flag(NUM_FRAMES),))))
     return write_report(store).parent
 
 
@@ -207,7 +207,7 @@ def test_data_files_keep_their_order_and_titles(folder):
 def test_the_page_states_a_note_on_all_models_once_and_shows_curves_per_window_first(folder):
     page = (folder / "index.html").read_text()
     visible = page.partition('<section id="details">')[0]
-    assert visible.count(first_frames(NUM_FRAMES)) == 1
+    assert visible.count(truncation_flag(NUM_FRAMES)) == 1
     assert re.findall(r'<section id="(\w+)"', visible) == ["survival", "compare", "table", "curves"]
     assert "window-degradation.svg" in visible
 

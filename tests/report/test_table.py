@@ -17,7 +17,7 @@ from bench.reporting.folder import ReportFolder
 from bench.reporting.tables.formatting import format_cost_label, format_value, group_by_hardware
 from bench.reporting.tables.latex import format_costs_latex
 from bench.reporting.templates import format_results_markdown
-from bench.store.external_videos import ASSUMED_RATE
+from bench.store.external_videos import ASSUMED_RATE_FLAG
 from bench.store.records import ChunkTime, Record, StoredScore
 from bench.store.store import Store
 from tests.report.sample import NUM_FRAMES, PROMPTS, record, row, run_info
@@ -97,7 +97,7 @@ def test_videos_of_another_rate_that_last_as_long_are_of_one_length() -> None:
     assert unlike_most([fast, made("as many", 121, 8.0)], "length") == frozenset()
     assert unlike_most([made("slow", 33, 16.0), made("fast", 49, 24.0)], "length") == frozenset()
     assert unlike_most([fast, made("one more", 122, 24.0)], "length") == {"one more"}
-    assert unlike_most([slow, replace(fast, flags=(ASSUMED_RATE,))], "length") == {"fast"}
+    assert unlike_most([slow, replace(fast, flags=(ASSUMED_RATE_FLAG,))], "length") == {"fast"}
 
 
 def test_the_start_most_methods_had_is_the_shared_one() -> None:

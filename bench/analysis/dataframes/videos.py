@@ -18,7 +18,7 @@ import pandas as pd
 from bench._system.console import escape_text
 from bench.analysis.dataframes.costs import COSTS, costs_of, hardware_of, holds_loading
 from bench.analysis.sources import Sources
-from bench.store.records import LARGEST, Record
+from bench.store.records import MAX_STORED_INT, Record
 from bench.store.run_info import column_order
 from bench.store.store import Store
 
@@ -54,7 +54,7 @@ def videos_of(sources: Sources) -> pd.DataFrame:
 
 def seed_type(seeds: Iterable[int]) -> Literal["int64", "uint64"]:
     """Returns the type of a column of seeds: unsigned only where one needs it."""
-    return "uint64" if max(seeds, default=0) > LARGEST else "int64"
+    return "uint64" if max(seeds, default=0) > MAX_STORED_INT else "int64"
 
 
 def _row(record: Record, store: Store, there: Record) -> dict[str, Any]:

@@ -18,7 +18,7 @@ from bench.analysis.human_eval.bradley_terry import Strength, Wins, strengths
 from bench.errors import ConfigError, StoreError
 from bench.inputs.tables.columns import TableSchema
 from bench.inputs.tables.reader import read_table
-from bench.store.files import check_format, visible, write_json
+from bench.store.files import check_format, list_visible, write_json
 from bench.store.records import Record
 
 JUDGEMENT_FORMAT = "longvideo-bench judgements 1"
@@ -103,7 +103,7 @@ def keep_judgements(path: Path, run: Path) -> Path:
         ) from cause
     write_json(target, content)
     if TAKEN_BACK not in content:
-        for kept in visible(run / FOLDER, "*.json"):
+        for kept in list_visible(run / FOLDER, "*.json"):
             earlier = _export(kept)
             if kept != target and TAKEN_BACK not in earlier and _ids(content) & _ids(earlier):
                 kept.unlink()
@@ -113,7 +113,7 @@ def keep_judgements(path: Path, run: Path) -> Path:
 def remove_judgements(path: Path, run: Path) -> int:
     """Takes the answers of an export out of all that a run keeps; returns how many there were."""
     unwanted, copy, removed = _ids(_export(path, quiet=True)), _copy_of(path, run), 0
-    for kept in list(visible(run / FOLDER, "*.json")):
+    for kept in list(list_visible(run / FOLDER, "*.json")):
         export = _export(kept)
         answers = export["answers"]
         left = [] if kept == copy else [answer for answer in answers if str(answer.get("id")) not in unwanted]
@@ -142,7 +142,7 @@ def kept_judgements(runs: Iterable[Path], records: Sequence[Record]) -> tuple[li
     exports all its answers every time, so an answer in several exports, known by its `id`, counts once; and so does
     an export that several of the runs keep, known by its name, which is made from its content.
     """
-    exports = {path.name: path for run in runs for path in visible(run / FOLDER, "*.json")}
+    exports = {path.name: path for run in runs for path in list_visible(run / FOLDER, "*.json")}
     answers: dict[str, tuple[Path, int, Any]] = {}
     taken_back: set[str] = set()
     for path in exports.values():

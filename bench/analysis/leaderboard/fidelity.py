@@ -12,7 +12,7 @@ import pandas as pd
 
 from bench.analysis.results import Results
 from bench.analysis.temporal.windows import SPANS
-from bench.execution.reference_scoring import refusals
+from bench.execution.reference_scoring import describe_uncompared
 from metrics.reference.fidelity import IDENTICAL_PSNR
 
 FOLLOWS = 25.0
@@ -36,7 +36,7 @@ def followed(results: Results) -> Iterator[str]:
         return
     titles = {record.method: record.title for record in results.records}
     name = titles.get(results.info.reference, results.info.reference)
-    yield from refusals(results.records, name)
+    yield from describe_uncompared(results.records, name)
     psnr = results.summary[(results.summary["metric"] == "psnr") & (results.summary["n"] > 0)]
     for method, seconds in psnr[psnr["reading"] == "second"].groupby("method", observed=True):
         yield f"{titles[method]} {_follows(results, method, seconds, name)}."

@@ -21,8 +21,8 @@ import numpy as np
 
 from bench._system.console import join_words
 from bench.config.settings import UNRECORDED_VERSIONS
-from bench.planning.common_format import close
-from bench.store.external_videos import ASSUMED_RATE, first_frames, stated_rate
+from bench.planning.common_format import nearly_equal
+from bench.store.external_videos import ASSUMED_RATE_FLAG, stated_rate, truncation_flag
 from bench.store.records import UNNAMED_RELEASES, Record, StoredScore
 from bench.store.run_info import EXTERNAL
 from generators.api import MethodInfo
@@ -87,17 +87,17 @@ def _as_long(one: tuple[int, float], other: tuple[int, float]) -> bool:
     Videos of as many frames are, and so are those of different rates that last as long, to a frame.
     """
     (frames, rate), (others, other_rate) = one, other
-    if frames == others or not rate or not other_rate or close(rate, other_rate):
+    if frames == others or not rate or not other_rate or nearly_equal(rate, other_rate):
         return frames == others
     seconds, other_seconds = frames / rate, others / other_rate
-    return close(seconds, other_seconds) or abs(seconds - other_seconds) <= 1 / min(rate, other_rate)
+    return nearly_equal(seconds, other_seconds) or abs(seconds - other_seconds) <= 1 / min(rate, other_rate)
 
 
 FACTS: Mapping[str, tuple[Callable[[Record], Any], Callable[[Any, Any], bool]]] = {
     "start": (lambda record: record.start or None, eq),
     "length": (lambda record: (record.num_frames, stated_rate(record)), _as_long),
     "size": (lambda record: (record.height, record.width), eq),
-    "rate": (lambda record: stated_rate(record) or None, close),
+    "rate": (lambda record: stated_rate(record) or None, nearly_equal),
     "coding": (lambda record: record.lossy if record.source else bool(record.lossy), eq),
 }
 """In what videos may differ: the fact of a video, None where unknown, and when two are one."""
@@ -250,7 +250,8 @@ FLAGS: Mapping[FlagKind, Flag] = {
         f"{END_UNKNOWN} {{count}}", "for {videos}, the file does not show whether frames are missing at the end."
     ),
     FlagKind.ASSUMED_FRAME_RATE: Flag(
-        "rate assumed {count}", f"{{videos}} state no frame rate: {ASSUMED_RATE}. Metrics that need one have no value."
+        "rate assumed {count}",
+        f"{{videos}} state no frame rate: {ASSUMED_RATE_FLAG}. Metrics that need one have no value.",
     ),
     FlagKind.VARIABLE_FRAME_RATE: Flag(
         "uneven rate {count}", "{videos} have a variable frame rate ({detail}). Times use the file's stated frame rate."
@@ -288,11 +289,11 @@ MISMATCH_FLAGS: Mapping[str, FlagKind] = {
 DETAILS: Mapping[FlagKind, Callable[[Record], object]] = {
     FlagKind.CONVERTED: lambda record: record.wanted or "",
     FlagKind.TRUNCATED: lambda record: (
-        first_frames(record.num_frames) if first_frames(record.num_frames) in record.flags else ""
+        truncation_flag(record.num_frames) if truncation_flag(record.num_frames) in record.flags else ""
     ),
     FlagKind.CORRUPT_FRAMES: lambda record: record.damaged,
     FlagKind.UNKNOWN_END: lambda record: END_UNKNOWN in record.flags,
-    FlagKind.ASSUMED_FRAME_RATE: lambda record: ASSUMED_RATE in record.flags,
+    FlagKind.ASSUMED_FRAME_RATE: lambda record: ASSUMED_RATE_FLAG in record.flags,
     FlagKind.VARIABLE_FRAME_RATE: lambda record: next(
         (flag for flag in record.flags if flag.startswith(f"{UNEVEN_FPS_PREFIX} ")), ""
     ),

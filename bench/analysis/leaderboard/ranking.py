@@ -20,7 +20,7 @@ from bench.analysis.leaderboard.flags import FLOW, FlagKind, computed_by_flow, d
 from bench.analysis.leaderboard.rows import BLOCKS, MINIATURE, TableRow
 from bench.analysis.stats.significance import SIGNIFICANT, fewest_prompts
 from bench.analysis.temporal.windows import metric_of
-from bench.planning.common_format import Make, close, common_make, options_that_make_alike
+from bench.planning.common_format import VideoSpec, common_spec, nearly_equal, suggest_format_options
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 from metrics.api import MetricInfo
@@ -403,7 +403,7 @@ def _shapes(made: Sequence[Record]) -> str:
     rates = sorted({rate for record in made if (rate := stated_rate(record))})
     found = [f"{frames[0]} to {frames[-1]} frames"] if len(frames) > 1 else []
     found += [f"{len(sizes)} sizes"] if len(sizes) > 1 else []
-    if rates and not close(rates[0], rates[-1]):
+    if rates and not nearly_equal(rates[0], rates[-1]):
         found.append(f"{rates[0]:.3g} to {rates[-1]:.3g} frames a second")
     return join_words(found)
 
@@ -419,7 +419,7 @@ def _options(made: Sequence[Record]) -> list[str]:
     """
     if not made:
         return []
-    given, own = [Make.of(r) for r in made if r.source], [Make.of(r) for r in made if not r.source]
-    options, frames = options_that_make_alike(given, own), common_make(given, own).frames
+    given, own = [VideoSpec.of(r) for r in made if r.source], [VideoSpec.of(r) for r in made if not r.source]
+    options, frames = suggest_format_options(given, own), common_spec(given, own).frames
     commands = [f"score them with {options}"] if options else []
     return commands + ([f"run with --frames {frames}"] if any(make.frames != frames for make in own) else [])

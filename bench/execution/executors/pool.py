@@ -21,7 +21,7 @@ from bench.planning.task import Outcome, Task
 from bench.store.records import StoredScore
 from bench.store.store import Store
 
-STARTS = 5
+MAX_FAILED_STARTS = 5
 """Workers that may die while they start, one after another, before the run ends."""
 
 
@@ -29,32 +29,32 @@ class WorkerLost(Exception):
     """A worker is gone; the text says how it ended, in a clause such as "killed by SIGKILL (signal 9)"."""
 
 
-class Hand(Protocol):
+class WorkerHandle(Protocol):
     """A worker somewhere, which does a task at a time and keeps its weights loaded."""
 
-    def give(self, task: Task | None) -> Future[Any]:
+    def submit(self, task: Task | None) -> Future[Any]:
         """Gives it a task, or none first: that is done when it has started."""
 
-    def answer(self, future: Future[Any]) -> Outcome | None:
+    def result(self, future: Future[Any]) -> Outcome | None:
         """Returns what became of the task; raises WorkerLost, or what ends the run."""
 
     def end(self, *, now: bool) -> None:
         """Ends it: at once, or after it has put its things away."""
 
 
-class Here:
+class InProcessWorker:
     """A worker in this process, which does its task when it is asked for the answer."""
 
     def __init__(self, grid: Grid, store: Store) -> None:
         self._worker = Worker(grid, store)
 
-    def give(self, task: Task | None) -> Future[Task | None]:
+    def submit(self, task: Task | None) -> Future[Task | None]:
         """Returns a future that holds the task."""
         future = Future[Task | None]()
         future.set_result(task)
         return future
 
-    def answer(self, future: Future[Task | None]) -> Outcome | None:
+    def result(self, future: Future[Task | None]) -> Outcome | None:
         """Does the task."""
         task = future.result()
         return None if task is None else self._worker.run(task)
@@ -73,12 +73,17 @@ class Pool:
     """
 
     def __init__(
-        self, grid: Grid, store: Store, hire: Callable[[], Hand], size: Callable[[], int], patience: float | None = None
+        self,
+        grid: Grid,
+        store: Store,
+        hire: Callable[[], WorkerHandle],
+        size: Callable[[], int],
+        patience: float | None = None,
     ) -> None:
         self._grid, self._store, self._hire, self.size, self._patience = grid, store, hire, size, patience
-        self._loaded: dict[Hand, set[str]] = {}  # all workers, and the methods of the tasks that each has had
-        self._idle: list[Hand] = []
-        self._busy: dict[Future[Any], tuple[Hand, Task | None]] = {}
+        self._loaded: dict[WorkerHandle, set[str]] = {}  # all workers, and the methods of the tasks that each has had
+        self._idle: list[WorkerHandle] = []
+        self._busy: dict[Future[Any], tuple[WorkerHandle, Task | None]] = {}
         self._failed_starts = 0
 
     def __enter__(self) -> Self:
@@ -104,7 +109,7 @@ class Pool:
                 hand, task = self._busy.pop(future)
                 self._idle.append(hand)
                 try:
-                    outcome = hand.answer(future)
+                    outcome = hand.result(future)
                 except WorkerLost as lost:
                     yield from self._lost(task, str(lost), waiting, note)
                     continue
@@ -118,7 +123,7 @@ class Pool:
                     continue
                 self._failed_starts = 0
                 if outcome is not None and outcome.status == "locked":
-                    note(f"{_named(outcome.task)}: another command is at it; this one waits for it in the end")
+                    note(f"{_task_label(outcome.task)}: another command is at it; this one waits for it in the end")
                     waiting.append(replace(outcome.task, waits=True))
                 elif outcome is not None:
                     yield outcome
@@ -133,7 +138,7 @@ class Pool:
         for _ in range(min(self.size(), missing) - len(self._loaded)):
             hand = self._hire()
             self._loaded[hand] = set()
-            self._busy[hand.give(None)] = hand, None
+            self._busy[hand.submit(None)] = hand, None
         while self._idle and waiting:
             hand = self._idle.pop(0)
             of_others = set[str]().union(*self._loaded.values()) - self._loaded[hand]
@@ -141,7 +146,7 @@ class Pool:
             task = waiting.pop(place)
             if task.cell.external is None:  # An external video needs no method, so any worker can take it.
                 self._loaded[hand].add(task.cell.method)
-            self._busy[hand.give(task)] = hand, task
+            self._busy[hand.submit(task)] = hand, task
 
     def _lost(self, task: Task | None, how: str, waiting: list[Task], note: Callable[[str], None]) -> Iterator[Outcome]:
         """Ends a lost worker and lets its task wait again; yields the task's outcome if that has happened too often.
@@ -154,16 +159,16 @@ class Pool:
             gone.end(now=True)
         if task is None:
             self._failed_starts += 1
-            if self._failed_starts == STARTS:
-                raise BenchError(f"{STARTS} workers died while they started, the last one so: {how}")
+            if self._failed_starts == MAX_FAILED_STARTS:
+                raise BenchError(f"{MAX_FAILED_STARTS} workers died while they started, the last one so: {how}")
         elif len(task.lost) < self._grid.profile.run.max_retries:
-            note(f"{_named(task)}: worker {how}; tried again on another one")
+            note(f"{_task_label(task)}: worker {how}; tried again on another one")
             waiting.insert(0, replace(task, lost=(*task.lost, how)))
         else:
-            yield given_up(self._grid, self._store, replace(task, lost=(*task.lost, how)))
+            yield record_lost_task(self._grid, self._store, replace(task, lost=(*task.lost, how)))
 
 
-def given_up(grid: Grid, store: Store, task: Task) -> Outcome:
+def record_lost_task(grid: Grid, store: Store, task: Task) -> Outcome:
     """Returns the outcome of a task whose workers were lost too often; the record of its cell says how they ended.
 
     A video or a score that was finished meanwhile stays: `Store.save` sees to that.
@@ -173,7 +178,7 @@ def given_up(grid: Grid, store: Store, task: Task) -> Outcome:
     if task.kind == "start":
         return Outcome(task, "failed", reason)
     store.refresh()
-    record = store.sound(task.cell) if task.kind == "scores" else None
+    record = store.find_valid(task.cell) if task.kind == "scores" else None
     if record is None:
         record = empty_record(grid, task.cell, "failed", reason)
     failed = dict.fromkeys(task.stale, StoredScore(None, reason=reason, status="failed"))
@@ -181,5 +186,5 @@ def given_up(grid: Grid, store: Store, task: Task) -> Outcome:
     return Outcome(task, "failed", reason, record=saved, unscored=failed)
 
 
-def _named(task: Task) -> str:
+def _task_label(task: Task) -> str:
     return f"{task.cell.method} · {task.cell.prompt.id}"

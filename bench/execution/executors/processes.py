@@ -20,17 +20,21 @@ from tqdm import tqdm
 
 from bench.config.environment import safe_path_env, temporary_env
 from bench.errors import BenchError
-from bench.execution.executors.gpus import VISIBLE
+from bench.execution.executors.gpus import VISIBLE_DEVICES_VARIABLE
 from bench.execution.executors.pool import WorkerLost
 from bench.execution.worker import Worker
 from bench.planning.grid import Grid
 from bench.planning.task import Outcome, Task
 from bench.store.store import open_store
 
-PATIENCE = 10.0
+SHUTDOWN_SECONDS = 10.0
 """Seconds that a process gets to end by itself."""
 
-MEMORY = {"MALLOC_MMAP_THRESHOLD_": str(2**30), "MALLOC_TRIM_THRESHOLD_": str(2**30), "THP_MEM_ALLOC_ENABLE": "1"}
+ALLOCATOR_VARIABLES = {
+    "MALLOC_MMAP_THRESHOLD_": str(2**30),
+    "MALLOC_TRIM_THRESHOLD_": str(2**30),
+    "THP_MEM_ALLOC_ENABLE": "1",
+}
 """Variables by which the GNU C library and torch keep the memory that they free, for the next tensor.
 
 Else every large block goes back to the kernel at once, the next layer of a network asks for one of the same size, and
@@ -45,7 +49,7 @@ class Footprint(NamedTuple):
     uses_torch: bool
 
 
-class OneProcess:
+class ProcessWorker:
     """A process with a worker.
 
     `free` holds the GPUs that no process sees, as `CUDA_VISIBLE_DEVICES` names them, or None for all; it takes the
@@ -57,23 +61,23 @@ class OneProcess:
 
     def __init__(self, grid: Grid, location: str, free: list[str | None]) -> None:
         self._free, self._gpus = free, free.pop(0)
-        self._context = Spawning()
+        self._context = TrackingSpawnContext()
         self.opencv_threads = 0
         with safe_path_env():  # Python starts a process of its own that looks after semaphores
-            self._pool = ProcessPoolExecutor(1, self._context, _begin, (grid, location))
+            self._pool = ProcessPoolExecutor(1, self._context, _initialize_process, (grid, location))
 
-    def give(self, task: Task | None) -> Future[Any]:
+    def submit(self, task: Task | None) -> Future[Any]:
         """Sends a task, or starts the process; one that died meanwhile is found by `answer`."""
-        seen = {} if self._gpus is None else {VISIBLE: self._gpus}
+        seen = {} if self._gpus is None else {VISIBLE_DEVICES_VARIABLE: self._gpus}
         try:
-            with temporary_env(**seen, **MEMORY), safe_path_env(), _without_main():
-                return self._pool.submit(_work, task, self.opencv_threads)
+            with temporary_env(**seen, **ALLOCATOR_VARIABLES), safe_path_env(), _without_main():
+                return self._pool.submit(_run_task, task, self.opencv_threads)
         except BrokenProcessPool as error:
             future: Future[Any] = Future()
             future.set_exception(error)
             return future
 
-    def answer(self, future: Future[Any]) -> Outcome | None:
+    def result(self, future: Future[Any]) -> Outcome | None:
         """Returns what the process has answered."""
         answer: Outcome | None = self._wait_for(future)
         return answer
@@ -91,21 +95,21 @@ class OneProcess:
         error = future.exception()
         if isinstance(error, BrokenProcessPool):
             self._pool.shutdown()  # it knows how the process ended when it has waited for it
-            raise WorkerLost(ending(self._context.latest.exitcode))
+            raise WorkerLost(describe_exit(self._context.latest.exitcode))
         if isinstance(error, KeyboardInterrupt):
             raise WorkerLost("interrupted")
         return future.result()
 
     def end(self, *, now: bool) -> None:
         """Ends the process, by force if it does not end by itself."""
-        force = threading.Timer(0.0 if now else PATIENCE, self._context.latest.kill)
+        force = threading.Timer(0.0 if now else SHUTDOWN_SECONDS, self._context.latest.kill)
         force.start()
         self._pool.shutdown()
         force.cancel()
         self._free.append(self._gpus)
 
 
-class Spawning(SpawnContext):
+class TrackingSpawnContext(SpawnContext):
     """Starts processes anew, not as copies of this one, and remembers the latest."""
 
     latest: SpawnProcess
@@ -130,7 +134,7 @@ def _without_main() -> Iterator[None]:
         sys.modules["__main__"] = main
 
 
-def ending(exit_code: int | None) -> str:
+def describe_exit(exit_code: int | None) -> str:
     """Returns how a process ended, in a clause; `multiprocessing` gives minus the number of a signal that ended it.
 
     Example:
@@ -149,7 +153,7 @@ WORKERS: list[Worker | BenchError] = []
 """The worker of a spawned process, or the error that prevented its creation."""
 
 
-def _begin(grid: Grid, location: str) -> None:
+def _initialize_process(grid: Grid, location: str) -> None:
     threading.Thread(target=_end_with_parent, daemon=True).start()
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # a task hears Ctrl-C; between two, the parent ends this process
     # The lock that tqdm makes for itself is a semaphore of the system, and Python warns of those that a process leaves
@@ -168,7 +172,7 @@ def _get_worker() -> Worker:
     return worker
 
 
-def _work(task: Task | None, opencv_threads: int) -> Outcome | None:
+def _run_task(task: Task | None, opencv_threads: int) -> Outcome | None:
     if opencv_threads:
         import cv2
 

@@ -37,10 +37,10 @@ from bench.planning.grid import Grid
 from bench.planning.task import Outcome, Task
 from bench.store.store import Store, open_store
 
-PATIENCE = 2.0
+POLL_SECONDS = 2.0
 """Seconds after which the cluster is asked again whether it has room for more workers."""
 
-ANSWER_SECONDS = 5.0
+CONNECT_SECONDS = 5.0
 """How long an address may take to answer."""
 
 SCALE_UP_SECONDS = 1200.0
@@ -53,21 +53,21 @@ GIGABYTE = 1e9
 
 
 @contextmanager
-def actors(grid: Grid, store: Store, tasks: int) -> Iterator[Pool]:
+def open_actor_pool(grid: Grid, store: Store, tasks: int) -> Iterator[Pool]:
     """Returns a context with as many actors as were asked for, else as the cluster has room for while they work."""
-    run, need = grid.profile.run, needed(grid.profile.run)
+    run, need = grid.profile.run, worker_resources(grid.profile.run)
     sent = replace(grid, cells=())
     # Ray prints a paragraph about every lost worker to standard output; what matters of it is in the pool's notes.
     with Path(os.devnull).open("w") as nowhere, redirect_stdout(nowhere), connect(run.address, run.workers, need):
-        if not room(need) and run.address != "local" and _has_autoscaler():
+        if not cluster_capacity(need) and run.address != "local" and _has_autoscaler():
             _wait_for_node(need)
-        refuse(need)
+        require_capacity(need)
         with Pool(
             grid,
             store,
-            hire=lambda: OneActor(sent, store, need),
-            size=lambda: max(1, min(run.workers or room(need), tasks)),
-            patience=PATIENCE,
+            hire=lambda: ActorHandle(sent, store, need),
+            size=lambda: max(1, min(run.workers or cluster_capacity(need), tasks)),
+            patience=POLL_SECONDS,
         ) as pool:
             yield pool
 
@@ -90,7 +90,7 @@ class RayWorker:
         return self._worker.run(task)
 
 
-class OneActor:
+class ActorHandle:
     """An actor of the cluster, seen from here, which starts when a node has what it needs."""
 
     def __init__(self, grid: Grid, store: Store, need: Mapping[str, float]) -> None:
@@ -101,7 +101,7 @@ class OneActor:
         self._actor = ray.remote(RayWorker).options(max_restarts=0, **reserved).remote(grid, store.location)
         self._created, self._node = store.info().created, ""
 
-    def give(self, task: Task | None) -> Future[Any]:
+    def submit(self, task: Task | None) -> Future[Any]:
         """Sends a task, or asks the actor which node it is on."""
         if task is None:
             asked = self._actor.greet.remote(self._created, installed_version("longvideo-bench"))
@@ -110,7 +110,7 @@ class OneActor:
         future: Future[Any] = asked.future()
         return future
 
-    def answer(self, future: Future[Any]) -> Outcome | None:
+    def result(self, future: Future[Any]) -> Outcome | None:
         """Returns what the actor has answered."""
         import ray
 
@@ -119,7 +119,7 @@ class OneActor:
         except ray.exceptions.RayTaskError as error:
             raise error.cause from error
         except ray.exceptions.RayError as error:
-            raise WorkerLost(_ending(error, self._node)) from error
+            raise WorkerLost(_describe_actor_loss(error, self._node)) from error
         if isinstance(answer, str):
             self._node = answer
             return None
@@ -132,7 +132,7 @@ class OneActor:
         ray.kill(self._actor, no_restart=True)
 
 
-def _ending(error: Exception, node: str) -> str:
+def _describe_actor_loss(error: Exception, node: str) -> str:
     """Returns how an actor was lost, in a clause."""
     import ray.exceptions as known
 
@@ -157,28 +157,28 @@ def _extract_cause(error: Exception) -> str:
 # -- the cluster -------------------------------------------------------------------------------------------------------
 
 
-def needed(run: RunSettings) -> dict[str, float]:
+def worker_resources(run: RunSettings) -> dict[str, float]:
     """Returns what one worker reserves, as Ray names it: cores, GPUs or a fraction of one, bytes of memory."""
     gpus = run.gpus_per_worker or float(run.device.startswith("cuda"))
     need = {"CPU": run.cpus_per_worker or run.threads, "GPU": gpus, "memory": round(run.memory_gb * GIGABYTE)}
     return {name: amount for name, amount in need.items() if amount}
 
 
-def fits(need: Mapping[str, float], resources: Mapping[str, float]) -> int:
+def count_workers_on_node(need: Mapping[str, float], resources: Mapping[str, float]) -> int:
     """Returns how many workers fit on a node with these resources."""
     return min(int(resources.get(name, 0.0) / amount + 1e-9) for name, amount in need.items())
 
 
-def room(need: Mapping[str, float]) -> int:
+def cluster_capacity(need: Mapping[str, float]) -> int:
     """Returns how many workers the living nodes have room for, whoever uses them now."""
-    return sum(fits(need, node["Resources"]) for node in _nodes())
+    return sum(count_workers_on_node(need, node["Resources"]) for node in _live_nodes())
 
 
-def refuse(need: Mapping[str, float]) -> None:
+def require_capacity(need: Mapping[str, float]) -> None:
     """Raises ConfigError if no node has what a worker needs."""
-    if room(need):
+    if cluster_capacity(need):
         return
-    most = {name: max(node["Resources"].get(name, 0.0) for node in _nodes()) for name in ("CPU", "GPU")}
+    most = {name: max(node["Resources"].get(name, 0.0) for node in _live_nodes()) for name in ("CPU", "GPU")}
     raise ConfigError(
         f"a worker needs {_describe_resources(need)}, and no node of the cluster has that: the most on one node "
         f"are {most['CPU']:g} CPUs and {most['GPU']:g} GPUs. Give a smaller --gpus-per-worker or --cpus-per-worker, or "
@@ -201,7 +201,7 @@ def _has_autoscaler() -> bool:
     import ray
     from ray.experimental.internal_kv import _internal_kv_get
 
-    if any(node["Labels"].get("ray.io/node-group") for node in _nodes()):
+    if any(node["Labels"].get("ray.io/node-group") for node in _live_nodes()):
         return True
     status = json.loads(_internal_kv_get(AUTOSCALER_STATUS) or "{}")
     types = set(status.get("autoscaler_report", {}).get("active_nodes", {}))
@@ -225,7 +225,7 @@ def _wait_for_node(need: Mapping[str, float]) -> None:
 
 def check_node(store: Store, created: str, version: str | None) -> str:
     """Returns the name of this node, if it sees the run that the driver has created, and has the driver's version."""
-    node, run = socket.gethostname(), store.known()
+    node, run = socket.gethostname(), store.info_or_none()
     if run is None or run.created != created:
         raise StoreError(
             f"node {node} does not see the run in {store.location}: give --out a folder that all nodes share under the "
@@ -239,13 +239,13 @@ def check_node(store: Store, created: str, version: str | None) -> str:
 @contextmanager
 def connect(address: str, workers: int, need: Mapping[str, float]) -> Iterator[None]:
     """Returns a context with a connection to a cluster; with "local" one is started that holds so many workers."""
-    _settle(address)
+    _set_ray_defaults(address)
     try:
         import ray
     except ImportError as cause:
         raise ConfigError("--executor ray needs Ray: pip install 'longvideo-bench[ray]'") from cause
     if address not in ("local", "auto"):
-        _knock(address)
+        _check_reachable(address)
     own: dict[str, Any] = {}
     if address == "local":
         own = {"include_dashboard": False, "num_cpus": max(count_usable_cores(), workers * int(need["CPU"]))}
@@ -260,7 +260,7 @@ def connect(address: str, workers: int, need: Mapping[str, float]) -> Iterator[N
         ray.shutdown()
 
 
-def _settle(address: str) -> None:
+def _set_ray_defaults(address: str) -> None:
     """Decides what Ray would otherwise decide with a warning at its first use; the user's own choices stay.
 
     A cluster that is started here is closed to others by a token that only it and this process know; Ray's own way
@@ -273,20 +273,20 @@ def _settle(address: str) -> None:
         os.environ.update(RAY_AUTH_MODE="token", RAY_AUTH_TOKEN=secrets.token_hex(32))
 
 
-def _nodes() -> list[dict[str, Any]]:
+def _live_nodes() -> list[dict[str, Any]]:
     import ray
 
     return [node for node in ray.nodes() if node["Alive"]]
 
 
-def _knock(address: str) -> None:
+def _check_reachable(address: str) -> None:
     host, _, port = address.removeprefix("ray://").rpartition(":")
     if address.startswith("ray://") or not host or not port.isdigit():
         raise ConfigError(
             f"--address {address!r}: give local, auto, or HOST:PORT of the head node (port 6379 by default)"
         )
     try:
-        socket.create_connection((host, int(port)), ANSWER_SECONDS).close()
+        socket.create_connection((host, int(port)), CONNECT_SECONDS).close()
     except (OSError, OverflowError) as cause:
         raise ConfigError(
             f"--address {address}: nobody answers there ({cause}). Start the head node with `ray start --head`, "

@@ -16,7 +16,7 @@ from dataclasses import dataclass, replace
 from bench._system.resources import available_memory, count_usable_cores
 from bench.execution.executors import open_executor
 from bench.execution.executors.pool import Pool, WorkerLost
-from bench.execution.executors.processes import Footprint, OneProcess
+from bench.execution.executors.processes import Footprint, ProcessWorker
 from bench.planning.grid import Grid
 from bench.planning.readiness import missing_weights
 from bench.planning.task import Task
@@ -120,16 +120,16 @@ def open_scaled_pool(grid: Grid, store: Store, tasks: Sequence[Task], note: Call
 def _open_processes(grid: Grid, store: Store, tasks: Sequence[Task], budget: WorkerBudget) -> Iterator[Pool]:
     """Start the workers, measure the first one, and open a pool of those that fit. Raises WorkerLost on entry."""
     sent = replace(grid, cells=())
-    started: list[OneProcess] = []
+    started: list[ProcessWorker] = []
 
-    def start_worker() -> OneProcess:
-        return OneProcess(sent, store.location, [None])
+    def start_worker() -> ProcessWorker:
+        return ProcessWorker(sent, store.location, [None])
 
     try:
         try:
             for _ in range(budget.count_workers()):
                 started.append(start_worker())
-                started[-1].give(None)  # The others import their modules while the first one loads the metrics.
+                started[-1].submit(None)  # The others import their modules while the first one loads the metrics.
         except (OSError, NotImplementedError) as error:  # Some sandboxes have no semaphores or limit processes.
             raise WorkerLost(f"could not be started: {error}") from error
         metrics = {name for task in tasks for name in (grid.metrics if task.kind == "video" else task.stale)}
@@ -139,7 +139,7 @@ def _open_processes(grid: Grid, store: Store, tasks: Sequence[Task], budget: Wor
         while len(started) > count:
             started.pop().end(now=True)
 
-        def next_worker() -> OneProcess:
+        def next_worker() -> ProcessWorker:
             worker = started.pop(0) if started else start_worker()
             worker.opencv_threads = max(1, budget.cores // count)  # OpenCV's results do not depend on its threads.
             return worker
@@ -160,7 +160,7 @@ def _find_videos_to_decode(grid: Grid, store: Store, tasks: Sequence[Task]) -> l
     def is_skipped_again(task: Task) -> bool:
         if task.kind != "scores" or not unavailable.issuperset(task.stale):
             return False
-        record = store.outline(task.cell)
+        record = store.find_without_series(task.cell)
         scores = {} if record is None else record.scores
         return all(name in scores and scores[name].status == "skipped" for name in task.stale)
 

@@ -23,7 +23,7 @@ from bench.analysis.sources import Sources
 from bench.reporting.export.redact_paths import create_redactor
 from bench.reporting.folder import ReportFolder
 from bench.store.bundles import BUNDLE_FORMAT
-from bench.store.files import finite, replacing, visible
+from bench.store.files import atomic_write, list_visible, nan_to_none
 from bench.store.records import Record
 from bench.store.run_info import RunInfo
 
@@ -58,7 +58,7 @@ def write_bundle(sources: Sources, report: ReportFolder, page: str, target: Path
     files |= {"run.json": encode_json(short.info(sources.info))}
     files |= {f"cells/{r.method}/{r.key}.json": encode_json(short.record(r)) for r in sources.records}
     for store in {id(store): store for store, _ in sources.places.values()}.values():
-        for path in visible(store.path / "judgements", "*.json"):
+        for path in list_visible(store.path / "judgements", "*.json"):
             files[f"judgements/{path.name}"] = path.read_bytes()
     write_zip(files, sources.info.name, target)
 
@@ -77,7 +77,7 @@ def write_zip(files: Mapping[str, bytes], run: str, target: Path, compression: i
     """
     digests = {name: hashlib.sha256(file).hexdigest() for name, file in files.items()}
     listing = json.dumps({"format": BUNDLE_FORMAT, "run": run, "files": digests}, indent=1, ensure_ascii=False)
-    with replacing(target) as temporary, zipfile.ZipFile(temporary, "w") as bundle:
+    with atomic_write(target) as temporary, zipfile.ZipFile(temporary, "w") as bundle:
         for name, file in {"bundle.json": listing.encode(), **files}.items():
             entry = zipfile.ZipInfo(name, _FIXED_TIMESTAMP)
             entry.external_attr = 0o644 << 16
@@ -87,6 +87,6 @@ def write_zip(files: Mapping[str, bytes], run: str, target: Path, compression: i
 
 def encode_json(part: RunInfo | Record) -> bytes:
     """Returns the JSON of a run's description or of a record."""
-    return json.dumps(finite(dataclasses.asdict(part)), indent=1, ensure_ascii=False, allow_nan=False).encode(
+    return json.dumps(nan_to_none(dataclasses.asdict(part)), indent=1, ensure_ascii=False, allow_nan=False).encode(
         "utf-8", "backslashreplace"
     )

@@ -66,7 +66,7 @@ def test_once_weights_are_fetched_the_same_command_computes_the_scores_that_lack
     options = ["--metrics", "darkness,brightness", "--set", "metrics.darkness.breaks=weights", "--seeds", "0,1"]
     assert command(*options) == 1  # it is named itself
     with monkeypatch.context() as unread:
-        unread.setattr("bench.execution.worker.read_sound_video", None)  # without a metric, no video is read
+        unread.setattr("bench.execution.worker.read_verified_video", None)  # without a metric, no video is read
         assert command(*options) == 1
     said = capsys.readouterr()
     assert "4 videos ok, no score by darkness: weights are missing" in said.out

@@ -11,7 +11,7 @@ import pytest
 import bench
 from bench.execution import reference_phase
 from bench.execution.executors.pool import Pool
-from bench.execution.executors.processes import OneProcess
+from bench.execution.executors.processes import ProcessWorker
 from bench.store.ffv1 import VideoWriter
 from metrics.reference.fidelity import Psnr
 from tests.support.tiny_grid import call
@@ -128,9 +128,9 @@ def test_on_a_cluster_the_workers_compare_and_the_head_loads_no_metric(monkeypat
     """A worker process of this machine stands in for the Ray actors."""
 
     def open_cluster(grid, store, tasks):
-        return Pool(grid, store, hire=lambda: OneProcess(grid, store.location, [None]), size=lambda: 1)
+        return Pool(grid, store, hire=lambda: ProcessWorker(grid, store.location, [None]), size=lambda: 1)
 
     write_rows("ab")
-    monkeypatch.setattr("bench.execution.executors.ray.actors", open_cluster)
+    monkeypatch.setattr("bench.execution.executors.ray.open_actor_pool", open_cluster)
     monkeypatch.setattr(Psnr, "beside", lambda *_: pytest.fail("the head node loaded a metric"))
     assert fast_scores("fast", reference="base", executor="ray").value.tolist() == [RIGHT_PARTNER] * 2

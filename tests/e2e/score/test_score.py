@@ -18,7 +18,7 @@ import pytest
 
 from bench.cli import main
 from bench.errors import StoreError
-from bench.store.external_videos import digest_of
+from bench.store.external_videos import video_digest
 from bench.store.store import Store
 from metrics.decoding import frame_files, read_frames
 from metrics.features.cache import content_hash
@@ -41,14 +41,14 @@ def test_a_video_is_hashed_once(here: Path, monkeypatch: pytest.MonkeyPatch, vid
         hashed.append(Path(file.name).name)
         return real(file, name)
 
-    monkeypatch.setattr("bench.store.external_videos.SETTLED", 0.0)  # as if it had been written long ago
+    monkeypatch.setattr("bench.store.external_videos.TIMESTAMP_RESOLUTION", 0.0)  # as if it had been written long ago
     monkeypatch.setattr(hashlib, "file_digest", digest)
     with pytest.raises(SystemExit):
         main(["score", video, "--metrics", "scuts", "--out", "out", "--executor", "serial"])
     (record,) = Store("out").records()
     files = [file.name for file in frame_files(Path(video))] if video == "pictures" else [video]
     assert [name for name in hashed if name in files] == files
-    assert record.video_sha256 == digest_of(Path(video))
+    assert record.video_sha256 == video_digest(Path(video))
     assert record.content == content_hash(Path(video))
 
 

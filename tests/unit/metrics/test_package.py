@@ -60,8 +60,8 @@ def test_an_unknown_metric_is_named_with_the_known_ones():
 
 
 def test_a_profile_for_gpus_scores_on_the_processor_where_there_is_none(monkeypatch):
-    from bench.planning.scoring_settings import metrics_of
+    from bench.planning.scoring_settings import build_profile_metrics
 
     for there, device in ((False, "cpu"), (True, "cuda")):
         monkeypatch.setattr("torch.cuda.is_available", lambda there=there: there)
-        assert metrics_of("gate", ["stillness"])["stillness"].device == device
+        assert build_profile_metrics("gate", ["stillness"])["stillness"].device == device

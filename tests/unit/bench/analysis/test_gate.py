@@ -148,7 +148,7 @@ def test_the_answer_comes_first_and_each_reason_once(tmp_path: Path, capsys: pyt
         about, lacking = store.info(), StoredScore(None, status="skipped", reason="no weights here")
         further = [replace(about.metrics[0], name=name, title=name.title()) for name in ("warp", "glow")]
         store.open(replace(about, metrics=(*about.metrics, *further)))
-        for made in store.survey()[0]:
+        for made in store.load_records()[0]:
             store.save(replace(made, scores={**made.scores, "warp": lacking, "glow": lacking}))
     answer = f"{new} is worse on Wobble; not compared on Warp and Glow."
     assert call("compare", str(old), str(new)) == 0
@@ -299,7 +299,7 @@ def test_nothing_in_common_is_an_error_with_both_sides(old: Path, tmp_path: Path
 
 def test_seeds_of_other_programs_pair_as_in_a_report(old: Path, tmp_path: Path) -> None:
     brought = rows(tmp_path / "brought", {"ours": (12 + SPREAD).tolist()}, seed=42)
-    for made in Store(brought).survey()[0]:
+    for made in Store(brought).load_records()[0]:
         Store(brought).save(replace(made, source="clip.mp4"))
     found = compare(old, brought)
     assert (found.pairs, found.rows[0].verdict) == (12, "worse")
@@ -314,7 +314,7 @@ def test_a_metric_without_a_margin_says_why_it_was_not_compared(
         store = Store(folder)
         about, lacking = store.info(), StoredScore(None, status="skipped", reason="no weights here")
         store.open(replace(about, metrics=(*about.metrics, replace(about.metrics[0], name="warp", title="Warp"))))
-        for made in store.survey()[0]:
+        for made in store.load_records()[0]:
             store.save(replace(made, scores={**made.scores, "warp": lacking}))
     assert compare(*folders).rows[0].smallest == compare(*folders, "wobble").rows[0].smallest
     for options in (("--margin", "wobble=5%"), ("--fail-if-worse", "--allow-missing")):
@@ -358,7 +358,7 @@ def test_noise_and_blur_are_compared_without_a_metric_of_their_own(tmp_path: Pat
     runs = []
     for name, more in (("old", 0.0), ("new", 0.5)):
         store = Store(rows(tmp_path / name, {"ours": [1.0] * 12}))
-        for made, level in zip(store.survey()[0], (SPREAD + 3).tolist(), strict=True):
+        for made, level in zip(store.load_records()[0], (SPREAD + 3).tolist(), strict=True):
             measured = {"noise": [level] * 24, "edge_width": [level] * 24}
             measured[series] = [level + more] * 24
             store.save(replace(made, scores={**made.scores, "exposure": StoredScore(0.0, {}, measured, "1")}))

@@ -15,7 +15,7 @@ from bench.analysis.dataframes.costs import LIVE_COSTS, costs_of, hardware_of, w
 from bench.analysis.dataframes.latency import Playback, playback, prompt_latency
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError, CorruptFileError
-from bench.execution.cost import Meter
+from bench.execution.cost import CostMeter
 from bench.inputs.timing import match_timings
 from bench.store.cell import Cell, ExternalVideo
 from bench.store.ffv1 import VideoWriter
@@ -97,7 +97,7 @@ def test_every_figure_has_a_column() -> None:
 def test_the_meter_keeps_when_each_chunk_was_ready(monkeypatch: pytest.MonkeyPatch) -> None:
     now = [100.0]
     monkeypatch.setattr("bench.execution.cost.time", SimpleNamespace(perf_counter=lambda: now[0]))
-    meter = Meter()
+    meter = CostMeter()
     for seconds in (2.0, 0.5):
         with meter.step():
             now[0] += seconds

@@ -168,7 +168,7 @@ def test_of_several_published_tables_the_one_with_other_videos_is_named() -> Non
 def test_a_derived_column_lacks_the_weights_of_the_metric_that_it_is_read_from(tmp_path: Path) -> None:
     store = scored(tmp_path / "a", "vbench-long")
     lacking = StoredScore(None, status="skipped", reason="no weights here")
-    for made in store.survey()[0]:
+    for made in store.load_records()[0]:
         store.save(replace(made, scores={**made.scores, "dynamic_degree": lacking, "motion_smoothness": lacking}))
     assert "not measured, for lack of weights: Motion Smoothness, Dynamic Degree" in table(store).deviations
 
@@ -348,7 +348,7 @@ def test_speeds_come_from_the_times_of_the_chunks(tmp_path: Path, gpu: str, diff
         ("self-forcing", {"throughput_fps": 21.2, "latency_s": 0.5}),
     ):
         store = scored(tmp_path / profile, profile)
-        for made in store.survey()[0]:
+        for made in store.load_records()[0]:
             store.save(replace(made, chunks=(ChunkTime(0.5, 12), ChunkTime(24 / 21.2, 12)), timed_on=gpu))
         found = table(store)
         assert {name: found.rows[0].values[name] for name in expected} == pytest.approx(expected)

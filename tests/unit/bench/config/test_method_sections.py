@@ -18,7 +18,7 @@ from bench.config.profile import Profile, load_profile
 from bench.config.prompt import Prompt
 from bench.config.settings import cache_key_settings, list_weight_locations
 from bench.errors import ConfigError, PluginError
-from bench.execution.check import checks_of
+from bench.execution.check import check_plugins
 from bench.inputs.prompt_lists import load_prompts
 from bench.planning.grid import Grid, plan, run_info, run_name
 from bench.store.records import Record
@@ -124,12 +124,12 @@ def test_the_guide_s_first_chunk_runs_in_the_precision_of_its_siblings(tmp_path:
 def test_check_tries_the_sections_of_a_profile(tmp_path: Path) -> None:
     file = tmp_path / "own.toml"
     file.write_text(f'extends = "mini"\nname = "own"\n[methods.mine]\n{WAN}')
-    checks = {check.check: check for check in checks_of(str(file), load_profile(str(file)))}
+    checks = {check.check: check for check in check_plugins(str(file), load_profile(str(file)))}
     assert checks["it is a dataclass whose settings have defaults or stand in the profile"].ok
     assert 'no weights at "w"' in checks["it leaves the shared first chunk as it is"].detail
     file.write_text('extends = "mini"\nname = "own"\n')
     with pytest.raises(PluginError, match="nothing to check"):
-        list(checks_of(str(file), load_profile(str(file))))
+        list(check_plugins(str(file), load_profile(str(file))))
 
 
 def test_weights_inside_tables_are_named_and_hashed() -> None:

@@ -11,7 +11,7 @@ import pytest
 
 from bench._system.resources import available_memory, count_usable_cores
 from bench.config.profile import load_profile
-from bench.execution.executors import slots
+from bench.execution.executors import worker_slots
 
 
 @pytest.mark.parametrize(
@@ -38,7 +38,7 @@ def test_a_quota_counts_like_fewer_cores(
 def test_there_is_a_worker_for_every_core_of_the_job(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "cpu_count", lambda: 128)
     monkeypatch.setattr(os, "sched_getaffinity", lambda process: {17})
-    assert slots(load_profile("mini").run, lambda: ()) == [None]
+    assert worker_slots(load_profile("mini").run, lambda: ()) == [None]
 
 
 def write_files(root, files):

@@ -14,16 +14,16 @@ from torch import nn
 from torch.utils.flop_counter import FlopCounterMode
 
 from bench.config.provenance import collect_provenance
-from bench.execution.cost import Footprint, Meter
-from bench.execution.executors.processes import MEMORY
-from bench.execution.flop_counter import operations
-from bench.execution.methods import KeptMethod
+from bench.execution.cost import CostMeter, MemoryTracker
+from bench.execution.executors.processes import ALLOCATOR_VARIABLES
+from bench.execution.flop_counter import count_flops
+from bench.execution.methods import LoadedMethod
 from generators.load_times import loading_weights
 from generators.pipelines import quiet_libraries
 
 
 @contextmanager
-def making(meter: Meter, num_frames: int) -> Iterator[None]:
+def making(meter: CostMeter, num_frames: int) -> Iterator[None]:
     """Returns a context around a step that makes a chunk of so many frames."""
     with meter.step():
         yield
@@ -31,7 +31,7 @@ def making(meter: Meter, num_frames: int) -> Iterator[None]:
 
 
 def counted(run: Callable[[], object]) -> int:
-    with torch.no_grad(), operations() as counter:
+    with torch.no_grad(), count_flops() as counter:
         run()
     return counter.total
 
@@ -73,7 +73,7 @@ def test_counting_does_not_change_a_bit(mode: type[torch.no_grad | torch.inferen
     image, tokens = torch.randn(2, 3, 33, 33), torch.randn(2, 32, 64)
     with mode():
         alone = network(image), layer(tokens, tokens, tokens)[0]
-        with operations() as counter:
+        with count_flops() as counter:
             watched = network(image), layer(tokens, tokens, tokens)[0]
     assert all(torch.equal(a, b) for a, b in zip(alone, watched, strict=True))
     assert counter.total > 0
@@ -81,7 +81,7 @@ def test_counting_does_not_change_a_bit(mode: type[torch.no_grad | torch.inferen
 
 def test_counting_takes_no_time_of_other_operations() -> None:
     tokens, seen = torch.ones(4, 4), []
-    with torch.no_grad(), operations() as counter:
+    with torch.no_grad(), count_flops() as counter:
         sys.setprofile(lambda frame, event, _: seen.append(frame.f_code.co_name) if event == "call" else None)
         for _ in range(100):
             tokens = tokens.view(2, 8).add(1).view(4, 4)
@@ -93,7 +93,7 @@ def test_counting_takes_no_time_of_other_operations() -> None:
 def test_time_per_frame_leaves_out_the_first_chunk(monkeypatch: pytest.MonkeyPatch) -> None:
     now = [100.0]
     monkeypatch.setattr("bench.execution.cost.time", SimpleNamespace(perf_counter=lambda: now[0]))
-    meter = Meter()
+    meter = CostMeter()
     for seconds in (8.0, 1.0, 2.0):
         with making(meter, 2):
             now[0] += seconds
@@ -122,7 +122,7 @@ def test_weights_that_a_method_loads_count_once_and_for_the_video_they_were_load
         if parts:
             load(parts - 1)
 
-    meter = Meter()
+    meter = CostMeter()
     if tried:
         with making(meter, 2):
             load(parts=1)
@@ -144,7 +144,7 @@ def test_weights_that_a_method_loads_count_once_and_for_the_video_they_were_load
 def test_a_video_that_loads_nothing_has_no_time_of_loading() -> None:
     with quiet_libraries():  # imports diffusers, if nobody has
         pass
-    meter = Meter()
+    meter = CostMeter()
     with making(meter, 2), quiet_libraries():
         pass
     assert meter.finish(0.0)["loading_seconds"] is None
@@ -158,7 +158,7 @@ def test_only_the_first_chunk_is_counted_though_an_inference_mode_outlives_it() 
         yield torch.ones(4, 4) @ torch.ones(4, 4)
 
     made = steps()
-    meter = Meter()
+    meter = CostMeter()
     meter.begin(counts=True)
     for length in (2, 8, 8):
         with making(meter, length):
@@ -200,7 +200,7 @@ for _ in range(5):
     np.ones(2**24)
 print(resource.getrusage(resource.RUSAGE_SELF).ru_minflt - before)
 """
-    environment = {**os.environ, **MEMORY}
+    environment = {**os.environ, **ALLOCATOR_VARIABLES}
     faults = subprocess.run(
         [sys.executable, "-c", program], check=True, capture_output=True, text=True, env=environment
     )
@@ -209,7 +209,7 @@ print(resource.getrusage(resource.RUSAGE_SELF).ru_minflt - before)
 
 def test_what_torch_compiles_is_not_counted() -> None:
     for compiled in (False, True):
-        method = KeptMethod("mine", object, {"device": "cpu", "compile": compiled})
+        method = LoadedMethod("mine", object, {"device": "cpu", "compile": compiled})
         assert method.meter(counts=True).counting is not compiled
 
 
@@ -231,7 +231,7 @@ def test_on_a_gpu_the_networks_of_metrics_do_not_count(monkeypatch: pytest.Monke
     monkeypatch.setattr(torch._C, "_cuda_memoryStats", stats, raising=False)
     monkeypatch.setattr(torch._C, "_cuda_resetPeakMemoryStats", reset, raising=False)
     monkeypatch.setattr(torch.cuda, "is_available", lambda: True)
-    footprint = Footprint("cuda:1")
+    footprint = MemoryTracker("cuda:1")
     for own, of_metrics in ((300, 2000), (20, 0)):
         with footprint.step():
             allocated[0] += own
@@ -242,15 +242,15 @@ def test_on_a_gpu_the_networks_of_metrics_do_not_count(monkeypatch: pytest.Monke
 
 def test_the_gpu_that_a_method_runs_on_is_the_one_watched(monkeypatch: pytest.MonkeyPatch) -> None:
     watched: list[str] = []
-    monkeypatch.setattr("bench.execution.cost.Footprint", watched.append)
+    monkeypatch.setattr("bench.execution.cost.MemoryTracker", watched.append)
     for settings in ({"device": "cuda:1"}, {}):
-        KeptMethod("mine", object, settings).meter()
+        LoadedMethod("mine", object, settings).meter()
     assert watched == ["cuda:1", ""]
 
 
 def test_what_another_program_takes_is_unknown() -> None:
     busy = [sys.executable, "-c", "sum(range(10**7))"]
-    meter = Meter()
+    meter = CostMeter()
     meter.begin(counts=True)
     with making(meter, 1):
         subprocess.run(busy, check=True)

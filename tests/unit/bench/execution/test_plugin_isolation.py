@@ -26,8 +26,8 @@ from bench.errors import (
     sanitize,
     wrap_errors,
 )
-from bench.execution.contracts import checked_score
-from bench.execution.isolation import contained, plugin_step
+from bench.execution.contracts import validate_score
+from bench.execution.isolation import isolated_state, plugin_step
 from metrics.api import Score
 
 
@@ -111,7 +111,7 @@ def test_an_interrupt_ends_the_run_whatever_a_plugin_makes_of_it(answer: type[Ba
     ],
 )
 def test_scores_become_plain(score: Score, expected: Score) -> None:
-    found = checked_score(score, "m")
+    found = validate_score(score, "m")
     assert found == expected
     assert type(found.value) in (float, type(None))
     assert all(type(part) in (float, int, bool, str, type(None)) for part in found.parts.values())
@@ -137,7 +137,7 @@ def test_scores_become_plain(score: Score, expected: Score) -> None:
 )
 def test_scores_that_are_none_name_the_metric(score: Any, words: str) -> None:
     with pytest.raises(MetricFailure) as refused:
-        checked_score(score, "m")
+        validate_score(score, "m")
     assert words in str(refused.value)
 
 
@@ -160,7 +160,7 @@ def test_scores_that_are_none_name_the_metric(score: Any, words: str) -> None:
     ],
 )
 def test_what_is_changed_is_named_and_put_back(change: Callable[[], object], name: str) -> None:
-    with contained(0, 1, []):
+    with isolated_state(0, 1, []):
         for _ in range(2):  # the second time it is a change again
             with plugin_step() as changed:
                 change()
@@ -170,14 +170,14 @@ def test_what_is_changed_is_named_and_put_back(change: Callable[[], object], nam
 def test_folder_and_environment_are_put_back_and_what_libraries_add_stays(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HOME", "/mine")
     folder = Path.cwd()
-    with contained(0, 1, []):
+    with isolated_state(0, 1, []):
         os.environ.update(HOME="/none", LONGVIDEO_ADDED="1")
         os.chdir("/")
     assert (os.environ["HOME"], os.environ.pop("LONGVIDEO_ADDED"), Path.cwd()) == ("/mine", "1", folder)
 
 
 def test_what_is_printed_goes_to_standard_error(capfd: pytest.CaptureFixture[str]) -> None:
-    with contained(0, 1, []):
+    with isolated_state(0, 1, []):
         print("one")
         os.write(1, b"two\n")
     print("three")
@@ -221,7 +221,7 @@ def test_precision_set_by_the_newer_interface_of_torch_breaks_nobody() -> None:
 def test_threads_left_behind_are_named() -> None:
     go_on = threading.Event()
     threads = [threading.Thread(target=go_on.wait, name="t", daemon=daemon) for daemon in (False, True)]
-    with contained(0, 1, warned := []):
+    with isolated_state(0, 1, warned := []):
         for thread in threads:
             thread.start()
     assert warned == ["a plugin left the thread t behind: the command waits for its end"]
@@ -232,7 +232,7 @@ def test_threads_left_behind_are_named() -> None:
 
 def test_global_generators_give_the_same_whatever_ran_before() -> None:
     def drawn() -> tuple[float, float]:
-        with contained(3, 1, []):
+        with isolated_state(3, 1, []):
             return float(np.random.rand()), float(torch.rand(()))  # noqa: NPY002
 
     first = drawn()
@@ -256,7 +256,7 @@ class M:
     try:
         load_plugin_file(str(tmp_path / "plugin.py"))
         assert Path.cwd() == before
-        with contained(0, 1, []):
+        with isolated_state(0, 1, []):
             assert torch.get_default_dtype() == torch.float32
     finally:
         torch.set_default_dtype(torch.float32)

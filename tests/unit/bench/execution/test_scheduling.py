@@ -13,11 +13,11 @@ from bench.config.catalog import find_plugins
 from bench.config.profile import RunSettings, load_profile
 from bench.config.prompt import Prompt
 from bench.errors import BenchError, ConfigError, StoreError, TransientStorageError
-from bench.execution.cost import machine_facts
-from bench.execution.executors import slots
-from bench.execution.executors.gpus import VISIBLE, gpu_shares, refuse_missing_gpu, visible_gpus
-from bench.execution.executors.pool import Pool, WorkerLost, given_up
-from bench.execution.executors.processes import ending
+from bench.execution.cost import describe_machine
+from bench.execution.executors import worker_slots
+from bench.execution.executors.gpus import VISIBLE_DEVICES_VARIABLE, assign_gpus, check_gpu_index, visible_gpus
+from bench.execution.executors.pool import Pool, WorkerLost, record_lost_task
+from bench.execution.executors.processes import describe_exit
 from bench.execution.worker import Worker
 from bench.planning.grid import Grid, empty_record, plan, run_info
 from bench.planning.task import Outcome, Task
@@ -36,7 +36,7 @@ class Mortal:
     def __init__(self, pool: Fake) -> None:
         self.pool = pool
 
-    def give(self, task: Task | None) -> Future[Any]:
+    def submit(self, task: Task | None) -> Future[Any]:
         assert self not in self.pool.ended
         self.pool.started += task is None
         self.pool.given.setdefault(self, []).extend([task.cell.key] if task else [])
@@ -44,7 +44,7 @@ class Mortal:
         future.set_result(task)
         return future
 
-    def answer(self, future: Future[Any]) -> Outcome | None:
+    def result(self, future: Future[Any]) -> Outcome | None:
         task = future.result()
         key = task.cell.key if task else ""
         if key.startswith("hindered"):
@@ -140,11 +140,11 @@ def test_a_cell_that_was_finished_before_its_worker_was_lost_stays_finished(tmp_
     ends = ("killed by SIGKILL (signal 9)", "ended with exit code 1")
     lost = Task("video", cell, lost=ends)
     reason = "its worker was lost 2 times: killed by SIGKILL (signal 9); then ended with exit code 1"
-    assert given_up(spec, store, lost).record.reason == store.find(cell).reason == reason
+    assert record_lost_task(spec, store, lost).record.reason == store.find(cell).reason == reason
     other = open_store(store.location)
-    other.cell_video(cell).write_bytes(b"abc")
+    other.prepare_video_path(cell).write_bytes(b"abc")
     made = other.save(finished(spec, cell))
-    assert given_up(spec, store, lost).record == store.find(cell) == made
+    assert record_lost_task(spec, store, lost).record == store.find(cell) == made
 
 
 def finished(spec: Grid, cell: Cell) -> Record:
@@ -175,28 +175,28 @@ def test_a_worker_does_what_another_command_has_left_of_its_task(tmp_path: Path)
     ],
 )
 def test_every_worker_sees_its_own_gpus(gpus: str, per_worker: float, workers: int, expected: list[str]) -> None:
-    assert gpu_shares(tuple(gpus), per_worker, workers) == expected
+    assert assign_gpus(tuple(gpus), per_worker, workers) == expected
 
 
 def test_every_slice_of_a_divided_gpu_has_its_worker(monkeypatch: pytest.MonkeyPatch) -> None:
     """CUDA itself counts one slice, however many there are."""
     monkeypatch.setattr(torch.cuda, "device_count", lambda: 1)
-    monkeypatch.setenv(VISIBLE, "MIG-4f1c,MIG-GPU-8a2b/1/0, MIG-9d3e")
+    monkeypatch.setenv(VISIBLE_DEVICES_VARIABLE, "MIG-4f1c,MIG-GPU-8a2b/1/0, MIG-9d3e")
     slices = ["MIG-4f1c", "MIG-GPU-8a2b/1/0", "MIG-9d3e"]
-    assert slots(run_of("device=cuda"), visible_gpus) == slices
-    assert slots(run_of("device=cuda", "gpus_per_worker=0.5"), visible_gpus) == slices * 2
+    assert worker_slots(run_of("device=cuda"), visible_gpus) == slices
+    assert worker_slots(run_of("device=cuda", "gpus_per_worker=0.5"), visible_gpus) == slices * 2
     with pytest.raises(ConfigError, match="one slice of a divided GPU"):
-        slots(run_of("device=cuda", "gpus_per_worker=2"), visible_gpus)
+        worker_slots(run_of("device=cuda", "gpus_per_worker=2"), visible_gpus)
     monkeypatch.setattr(torch.cuda, "device_count", lambda: 0)
     assert visible_gpus() == ()
 
 
 def test_a_gpu_that_a_worker_does_not_have_is_refused_before_it_starts() -> None:
-    refuse_missing_gpu(run_of("device=cuda:1"), lambda: ("0", "1"))
+    check_gpu_index(run_of("device=cuda:1"), lambda: ("0", "1"))
     with pytest.raises(ConfigError, match=r'"cuda:2", but this process sees 2 GPUs'):
-        refuse_missing_gpu(run_of("device=cuda:2"), lambda: ("0", "1"))
+        check_gpu_index(run_of("device=cuda:2"), lambda: ("0", "1"))
     with pytest.raises(ConfigError, match=r"--set run\.device=cuda$"):
-        refuse_missing_gpu(run_of("device=cuda:1", "executor=ray"), lambda: ("0", "1"))
+        check_gpu_index(run_of("device=cuda:1", "executor=ray"), lambda: ("0", "1"))
 
 
 @pytest.mark.parametrize(
@@ -210,7 +210,7 @@ def test_a_gpu_that_a_worker_does_not_have_is_refused_before_it_starts() -> None
 )
 def test_workers_that_do_not_fit_are_refused(gpus: str, per_worker: float, workers: int, words: str) -> None:
     with pytest.raises(ConfigError, match=words):
-        gpu_shares(tuple(gpus), per_worker, workers)
+        assign_gpus(tuple(gpus), per_worker, workers)
 
 
 def run_of(*overrides: str) -> RunSettings:
@@ -221,9 +221,9 @@ def test_gpus_are_asked_for_only_where_the_run_uses_them() -> None:
     def none() -> tuple[str, ...]:
         raise AssertionError("asked")
 
-    assert slots(run_of("workers=3"), none) == [None] * 3
-    assert slots(run_of("device=cuda:1"), none) == [None]
-    assert slots(run_of("device=cuda"), lambda: ("0", "GPU-5")) == ["0", "GPU-5"]
+    assert worker_slots(run_of("workers=3"), none) == [None] * 3
+    assert worker_slots(run_of("device=cuda:1"), none) == [None]
+    assert worker_slots(run_of("device=cuda"), lambda: ("0", "GPU-5")) == ["0", "GPU-5"]
 
 
 @pytest.mark.parametrize(
@@ -233,7 +233,7 @@ def test_gpus_are_asked_for_only_where_the_run_uses_them() -> None:
 @pytest.mark.parametrize("profile", ["paper", "modern"])
 def test_gpus_fill_as_the_document_on_scaling_says(profile: str, gpus: str, per_worker: str, seen: list[str]) -> None:
     run = load_profile(profile, ["run.executor=processes", f"run.gpus_per_worker={per_worker}"]).run
-    assert slots(run, lambda: tuple(gpus)) == seen
+    assert worker_slots(run, lambda: tuple(gpus)) == seen
 
 
 @pytest.mark.parametrize("value", ["-1", "1.5", "nan", "inf"])
@@ -243,8 +243,8 @@ def test_a_senseless_share_of_gpus_is_refused(value: str) -> None:
 
 
 def test_the_note_on_a_killed_process_says_what_may_have_killed_it() -> None:
-    assert ending(-9).startswith("killed by SIGKILL (signal 9), as the kernel does where memory runs out")
-    assert ending(3) == "ended with exit code 3"
+    assert describe_exit(-9).startswith("killed by SIGKILL (signal 9), as the kernel does where memory runs out")
+    assert describe_exit(3) == "ended with exit code 3"
 
 
 def test_the_record_names_the_machine(tmp_path: Path) -> None:
@@ -252,6 +252,6 @@ def test_the_record_names_the_machine(tmp_path: Path) -> None:
     said = "NVRM version: NVIDIA UNIX Open Kernel Module for x86_64  570.86.15  Release Build"
     (tmp_path / "driver/nvidia/version").write_text(said)
     (tmp_path / "cpuinfo").write_text("processor\t: 0\nmodel name\t: AMD EPYC  9654\n")
-    assert set(machine_facts("cpu", tmp_path)) == {"node", "device", "processor"}
-    assert machine_facts("cpu", tmp_path)["processor"] == "AMD EPYC 9654"
-    assert machine_facts("cuda", tmp_path)["driver"] == "570.86.15"
+    assert set(describe_machine("cpu", tmp_path)) == {"node", "device", "processor"}
+    assert describe_machine("cpu", tmp_path)["processor"] == "AMD EPYC 9654"
+    assert describe_machine("cuda", tmp_path)["driver"] == "570.86.15"

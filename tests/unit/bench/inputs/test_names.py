@@ -18,7 +18,7 @@ from bench.inputs.collection import collect
 from bench.inputs.manifest import VideoEntry
 from bench.inputs.method_names import MAX_NAME_LENGTH, assign_method_names, choose_model_titles, make_method_name
 from bench.reporting.terminal.text_table import format_text_table
-from bench.store.store import Store, latest
+from bench.store.store import Store, find_latest_run
 from bench.store.verify import verify
 from metrics.decoding import probe
 from metrics.decoding.sources import find_existing_spelling
@@ -91,14 +91,14 @@ def test_latest_is_by_the_time_in_the_run_not_of_its_folder(tmp_path: Path) -> N
     """A copy gives every file a new time, in any order."""
     for name, day in (("a", 3), ("b", 1), ("c", 2)):
         Store(tmp_path / name).open(replace(info(name, ["svd"]), created=f"2030-01-0{day}T00:00:00+00:00"))
-    assert latest(tmp_path) == tmp_path / "a"
+    assert find_latest_run(tmp_path) == tmp_path / "a"
     again = replace(info("b", ["pan"]), latest="2030-01-04T00:00:00.5+00:00")
     Store(tmp_path / "b").open(again)
-    assert latest(tmp_path) == tmp_path / "b"
+    assert find_latest_run(tmp_path) == tmp_path / "b"
     (tmp_path / "b" / "run.json").write_text("torn")
     (tmp_path / "._a").mkdir()
     (tmp_path / "._a" / "run.json").write_text("{}")
-    assert latest(tmp_path) == tmp_path / "a"
+    assert find_latest_run(tmp_path) == tmp_path / "a"
 
 
 @pytest.mark.parametrize("name", ["._{}", ".DS_Store", "Thumbs.db", "desktop.ini", "Icon\r"])
@@ -111,7 +111,7 @@ def test_files_that_systems_leave_are_no_part_of_a_run(tmp_path: Path, name: str
     (tmp_path / "judgements" / name.format("0123456789abcdef.json")).write_bytes(b"\0\5\x16\7")
     assert verify(store).sentence() == before
     assert kept_judgements([tmp_path], store.records()) == ([], 0)
-    assert store.unlisted() == []
+    assert store.unlisted_records() == []
 
 
 def test_a_folder_with_brackets_is_taken_literally(tmp_path: Path) -> None:

@@ -39,7 +39,7 @@ def test_a_program_that_changed_since_its_videos_is_named(
     work, said = prepared()
     cell = work.grid.cells[0]
     work.store.open(replace(info("run", ["mine"]), cells=(f"mine/{cell.key}",)))
-    work.store.cell_video(cell).write_bytes(b"x")
+    work.store.prepare_video_path(cell).write_bytes(b"x")
     work.store.save(record("mine", cell.prompt, 1.0, key=cell.key))
     assert "changed after" not in said + prepared()[1]
     Path("last.pt").touch()

@@ -11,7 +11,7 @@ import pytest
 
 import bench
 from bench.cli import main
-from bench.planning.common_format import Make, options_that_make_alike
+from bench.planning.common_format import VideoSpec, suggest_format_options
 from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store
 from metrics.decoding import FrameFormat, read_frames
@@ -57,7 +57,7 @@ def test_scores_know_how_frames_were_read(tmp_path: Path, capsys: pytest.Capture
     with pytest.raises(SystemExit, match="0"):
         main(["score", *words, *options])
     assert "frames are brought to 32x32, 8 fps as they are read" in capsys.readouterr().err
-    records = [*Store(str(out)).survey()[0]]
+    records = [*Store(str(out)).load_records()[0]]
     assert {(r.width, r.height, r.fps, r.num_frames) for r in records} == {(32, 32, 8.0, 12)}
     shown = np.concatenate([*Store(str(out)).frames(records[0])])[11]
     assert (shown.shape, shown[16, 16, 0]) == ((32, 32, 3), 50 + 100 * 11 // 8)
@@ -96,7 +96,7 @@ def test_a_corrected_rate_picks_other_frames_than_those_in_the_cache(tmp_path: P
 
 
 def test_videos_without_a_rate_are_not_given_that_of_all() -> None:
-    said = options_that_make_alike([Make(32, 32, 16.0, 32), Make(32, 32, 8.0, 16), Make(32, 32, 0.0, 16)])
+    said = suggest_format_options([VideoSpec(32, 32, 16.0, 32), VideoSpec(32, 32, 8.0, 16), VideoSpec(32, 32, 0.0, 16)])
     assert said == "--rate 8 (with a manifest whose column fps has the rate of those that state none)"
 
 

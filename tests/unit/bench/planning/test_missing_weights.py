@@ -15,7 +15,7 @@ from bench.execution.scorer import Scorer
 from bench.planning.grid import metric_settings
 from bench.planning.metric_weights import explain_missing_models
 from bench.planning.readiness import metrics_without_weights
-from bench.planning.task import Wanted
+from bench.planning.task import TaskPlanner
 from bench.store.cell import Cell
 from bench.store.records import Record
 from generators.weights.locations import torch_checkpoints
@@ -91,7 +91,7 @@ def test_an_incomplete_score_is_recomputed_only_once_the_weights_are_there(tmp_p
     cell = Cell(key="a", method="ours", prompt=prompt, seed=0, start_key="")
 
     def find_stale():
-        return Wanted(find_plugins(), metrics, weights_dir=str(tmp_path / "weights")).stale(cell, record)
+        return TaskPlanner(find_plugins(), metrics, weights_dir=str(tmp_path / "weights")).stale(cell, record)
 
     assert find_stale() == {}
     add_file(tmp_path / file)

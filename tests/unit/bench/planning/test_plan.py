@@ -22,8 +22,8 @@ from bench.config.settings import (
 )
 from bench.errors import ConfigError, PluginError
 from bench.planning.grid import Grid, choose_prompts, content_key, plan, run_name
-from bench.planning.prepare import nothing_new
-from bench.planning.readiness import Machine, obstacles
+from bench.planning.prepare import note_if_too_short
+from bench.planning.readiness import Machine, list_obstacles
 from generators.weights import MissingWeightsError, weights_table
 from metrics import GROUPS
 
@@ -110,7 +110,7 @@ def test_what_never_looks_at_the_first_chunk_does_not_need_it(tmp_path: Path) ->
     assert needs == {"shown": True, "alone": False, "text": False, "freenoise": False, "freenoise_animatediff": True}
     lacking = load_profile(str(file), ["first_chunk.weights=hub:nobody/nothing"])
     both = plan(catalog, lacking, methods="alone,shown")
-    alone, shown = (obstacles(name, both, Machine((), 1.0)) for name in both.methods)
+    alone, shown = (list_obstacles(name, both, Machine((), 1.0)) for name in both.methods)
     assert (alone, "nobody/nothing" in shown[0]) == ([], True)
 
 
@@ -152,7 +152,9 @@ def test_the_same_command_has_the_same_name(grey: str, prompts: str) -> None:
 @pytest.mark.parametrize(("methods", "frames", "said"), [("still,truth", 16, 1), ("still", 17, 0), ("truth", 16, 0)])
 def test_videos_that_end_with_the_shared_first_chunk_are_named(methods: str, frames: int, said: int) -> None:
     catalog = find_plugins()
-    notes = nothing_new(plan(catalog, load_profile("mini", [f"video.num_frames={frames}"]), methods=methods), catalog)
+    notes = note_if_too_short(
+        plan(catalog, load_profile("mini", [f"video.num_frames={frames}"]), methods=methods), catalog
+    )
     assert len(notes) == said
     assert all("16 frames lie within" in note and "Still would add no frame" in note for note in notes)
 

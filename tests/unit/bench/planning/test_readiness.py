@@ -10,14 +10,14 @@ from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.errors import ConfigError
 from bench.planning.grid import plan
-from bench.planning.readiness import Machine, obstacles
+from bench.planning.readiness import Machine, list_obstacles
 from generators.weights import hub_snapshot, required_weights
 
 LARGE = Machine(gpu_gb=(80.0,), free_gb=1e6)
 
 
 def reasons(name: str, profile: str, machine: Machine, *overrides: str) -> tuple[str, ...]:
-    return tuple(obstacles(name, plan(find_plugins(), load_profile(profile, overrides), methods=name), machine))
+    return tuple(list_obstacles(name, plan(find_plugins(), load_profile(profile, overrides), methods=name), machine))
 
 
 def test_a_method_with_all_it_needs_can_run() -> None:

@@ -20,8 +20,8 @@ from tests.support.stores import PROMPTS, info, record, run
 @pytest.fixture(autouse=True)
 def at_once(monkeypatch: pytest.MonkeyPatch) -> None:
     """Keeps an index of few files, which were written just now."""
-    monkeypatch.setattr(index, "WORTH_KEEPING", 1)
-    monkeypatch.setattr(index, "SETTLED", -1.0)
+    monkeypatch.setattr(index, "MIN_READS_TO_SAVE", 1)
+    monkeypatch.setattr(index, "TIMESTAMP_RESOLUTION", -1.0)
 
 
 @pytest.fixture
@@ -43,18 +43,18 @@ def folder(tmp_path: Path, read: list[str]) -> Path:
     store = run(tmp_path / "run", info("a", ["svd"]), {"svd": 4.0}, source="/clips/a.mp4")
     store.save(record("svd", PROMPTS[1], 5.0, source="/clips/b.mp4"))
     store.save(record("svd", PROMPTS[2], 6.0, source="/clips/c.mp4"))
-    assert len(list(store.outlines())) == 3
-    store.keep_index()
+    assert len(list(store.records_without_series())) == 3
+    store.save_index()
     read.clear()
     return store.path
 
 
 def test_only_what_has_changed_is_read(folder: Path, read: list[str]) -> None:
-    assert [outline.scores["wobble"].value for outline in Store(folder).outlines()] == [4.0, 5.0, 6.0]
+    assert [outline.scores["wobble"].value for outline in Store(folder).records_without_series()] == [4.0, 5.0, 6.0]
     assert read == []
     Store(folder).save(record("svd", PROMPTS[1], 7.0, source="/clips/b.mp4"))
     (folder / "cells/svd/svd-crane-24.json").unlink()
-    assert [outline.scores["wobble"].value for outline in Store(folder).outlines()] == [4.0, 7.0]
+    assert [outline.scores["wobble"].value for outline in Store(folder).records_without_series()] == [4.0, 7.0]
     assert read == ["svd-otter-24"]
 
 
@@ -64,14 +64,14 @@ def test_a_record_that_is_damaged_under_its_old_size_and_time_is_noticed(folder:
     path.write_bytes(path.read_bytes().replace(b"5.0", b"6.0", 1))
     os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
     with pytest.raises(CorruptFileError, match="checksum"):
-        Store(folder).outline(stores.Cell("svd-otter-24", "svd", PROMPTS[1], 0, ""))
+        Store(folder).find_without_series(stores.Cell("svd-otter-24", "svd", PROMPTS[1], 0, ""))
 
 
 @pytest.mark.parametrize("damage", [b"", b"\x00" * 40, None])
 def test_without_a_sound_index_all_is_read(folder: Path, read: list[str], damage: bytes | None) -> None:
     path = folder / ".index"
     path.write_bytes(path.read_bytes()[:-1] + b"\x00" if damage is None else damage)
-    assert len(list(Store(folder).outlines())) == len(read) == 3
+    assert len(list(Store(folder).records_without_series())) == len(read) == 3
 
 
 @pytest.mark.parametrize("setting", [2**70, "/clips/\udc80.mp4"])
@@ -80,8 +80,8 @@ def test_what_the_index_cannot_hold_costs_nothing(tmp_path: Path, read: list[str
     store = run(tmp_path / "run", info("a", ["svd"], prompts=PROMPTS[:1]), {"svd": 4.0}, scores={"wobble": score})
     for _ in range(2):
         store = Store(store.path)
-        assert [outline.scores["wobble"] for outline in store.outlines()] == [score]
-        store.keep_index()
+        assert [outline.scores["wobble"] for outline in store.records_without_series()] == [score]
+        store.save_index()
     assert len(read) == 2
 
 
@@ -89,8 +89,8 @@ def test_an_index_that_cannot_be_written_costs_nothing(folder: Path) -> None:
     (folder / ".index").unlink()
     (folder / ".index").mkdir()
     store = Store(folder)
-    assert len(list(store.outlines())) == 3
-    store.keep_index()
+    assert len(list(store.records_without_series())) == 3
+    store.save_index()
 
 
 def test_an_unchanged_video_is_hashed_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -99,11 +99,11 @@ def test_an_unchanged_video_is_hashed_once(tmp_path: Path, monkeypatch: pytest.M
     other.write_bytes(b"others")
     for path in (video, other):
         os.utime(path, (0, 0))
-    monkeypatch.setattr("bench.store.external_videos.SETTLED", -1.0)
+    monkeypatch.setattr("bench.store.external_videos.TIMESTAMP_RESOLUTION", -1.0)
     found = Store(tmp_path).hash_video(video, None)
     store = Store(tmp_path)
     assert store.hash_video(video, None) == found
-    store.keep_index()
+    store.save_index()
     monkeypatch.setattr(index, "hash_video", lambda path, num_frames: replace(found, content="read"))
     assert Store(tmp_path).hash_video(video, None) == found
     assert Store(tmp_path).hash_video(video, 8).content == "read"

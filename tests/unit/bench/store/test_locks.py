@@ -16,7 +16,7 @@ import pytest
 
 from bench.errors import StoreError
 from bench.store import files
-from bench.store.files import DAY, locked, remove_leftovers, replacing
+from bench.store.files import ABANDONED_AFTER_SECONDS, atomic_write, hold_lock, remove_leftovers
 
 pytestmark = pytest.mark.usefixtures("impatient")
 
@@ -32,7 +32,7 @@ def path(tmp_path: Path) -> Path:
 
 
 def _write_for_ever(folder: Path, ready: Connection) -> None:
-    with locked(folder / ".lock-k1"), replacing(folder / "a.mkv") as temporary:
+    with hold_lock(folder / ".lock-k1"), atomic_write(folder / "a.mkv") as temporary:
         temporary.write_bytes(b"half")
         if os.fork() == 0:  # what a plugin leaves behind keeps no lock, once it runs
             ready.send(temporary)
@@ -48,7 +48,7 @@ def killed_while_writing(folder: Path) -> Path:
     process.start()
     assert here.poll(PATIENCE)
     temporary = here.recv()
-    with locked(folder / ".lock-k1") as mine:
+    with hold_lock(folder / ".lock-k1") as mine:
         assert not mine
     remove_leftovers(folder)
     assert temporary.exists()
@@ -59,16 +59,16 @@ def killed_while_writing(folder: Path) -> Path:
 
 
 def test_one_of_two_gets_a_lock_and_its_file_goes(path: Path) -> None:
-    with locked(path) as mine, locked(path) as other:
+    with hold_lock(path) as mine, hold_lock(path) as other:
         assert (mine, other) == (True, False)
     assert list(path.parent.iterdir()) == []
-    with locked(path) as mine:
+    with hold_lock(path) as mine:
         assert mine
 
 
 def test_the_lock_of_a_killed_process_is_free_and_its_files_are_swept(path: Path) -> None:
     temporary = killed_while_writing(path.parent)
-    with locked(path) as mine:
+    with hold_lock(path) as mine:
         assert mine
     assert temporary.exists()
     remove_leftovers(path.parent)
@@ -77,7 +77,7 @@ def test_the_lock_of_a_killed_process_is_free_and_its_files_are_swept(path: Path
 
 def _try(path: Path, together: Barrier, results: multiprocessing.Queue[bool]) -> None:
     together.wait(PATIENCE)
-    with locked(path) as mine:
+    with hold_lock(path) as mine:
         results.put(mine)
         together.wait(PATIENCE)  # it is held until all have tried
 
@@ -106,9 +106,9 @@ def test_without_locks_everybody_works_and_nothing_is_swept(
         raise OSError(code, os.strerror(code))
 
     monkeypatch.setattr(fcntl, "flock", refuse)
-    with locked(path) as mine, locked(path) as other:
+    with hold_lock(path) as mine, hold_lock(path) as other:
         assert (mine, other) == (True, True)
-    with replacing(path.parent / "a.json") as temporary:
+    with atomic_write(path.parent / "a.json") as temporary:
         temporary.write_text("{}")
         remove_leftovers(path.parent)
     assert [file.name for file in path.parent.iterdir()] == ["a.json"]
@@ -121,19 +121,19 @@ def test_a_lock_that_cannot_be_asked_for_is_an_error_and_not_another_process(
         raise OSError(errno.EMFILE, os.strerror(errno.EMFILE))
 
     monkeypatch.setattr(os, "open", refuse)
-    with pytest.raises(StoreError, match="Too many open files") as raised, locked(path):
+    with pytest.raises(StoreError, match="Too many open files") as raised, hold_lock(path):
         pass
     assert isinstance(raised.value.__cause__.__cause__, OSError)
     monkeypatch.undo()
-    with locked(path) as mine:
+    with hold_lock(path) as mine:
         assert mine
 
 
 def test_a_lock_whose_file_a_plugin_closed_is_free_again(path: Path) -> None:
-    with locked(path):
+    with hold_lock(path):
         (descriptor,) = [link for link in Path("/proc/self/fd").iterdir() if link.resolve() == path.resolve()]
         os.close(int(descriptor.name))
-    with locked(path) as mine:
+    with hold_lock(path) as mine:
         assert mine
 
 
@@ -141,7 +141,7 @@ def test_files_of_other_machines_are_swept_after_a_day(tmp_path: Path) -> None:
     young, old = tmp_path / ".tmp-0123456789ab-7~a", tmp_path / ".tmp-0123456789ab-7~b"
     for file in (young, old, tmp_path / "k1.json"):
         file.write_text("")
-    then = time.time() - DAY - 60
+    then = time.time() - ABANDONED_AFTER_SECONDS - 60
     os.utime(old, (then, then))
     remove_leftovers(tmp_path)
     assert sorted(path.name for path in tmp_path.iterdir()) == [young.name, "k1.json"]
@@ -149,28 +149,28 @@ def test_files_of_other_machines_are_swept_after_a_day(tmp_path: Path) -> None:
 
 def test_the_file_that_is_written_is_not_locked(tmp_path):
     """On SMB mounts, a locked file cannot be written through another descriptor."""
-    with replacing(tmp_path / "a.json") as temporary, temporary.open("w") as file:
+    with atomic_write(tmp_path / "a.json") as temporary, temporary.open("w") as file:
         fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
         file.write("{}")
     assert [file.name for file in tmp_path.iterdir()] == ["a.json"]
 
 
 def test_a_failed_write_leaves_nothing(tmp_path):
-    with pytest.raises(KeyboardInterrupt), replacing(tmp_path / "a.json"):
+    with pytest.raises(KeyboardInterrupt), atomic_write(tmp_path / "a.json"):
         raise KeyboardInterrupt
     assert list(tmp_path.iterdir()) == []
 
 
 def test_earlier_releases_leave_our_temporary_files_alone(tmp_path):
-    removed_when_unlocked = (f".tmp-{files._machine()}-", ".lock-")
-    with replacing(tmp_path / "a.json"):
+    removed_when_unlocked = (f".tmp-{files._machine_id()}-", ".lock-")
+    with atomic_write(tmp_path / "a.json"):
         names = [file.name for file in tmp_path.iterdir()]
     assert len(names) == 2
     assert not any(name.startswith(removed_when_unlocked) for name in names)
 
 
 def test_the_temporary_file_of_an_earlier_release_stays_while_it_is_locked(tmp_path):
-    temporary = tmp_path / f".tmp-{files._machine()}-0a0b0c0d~a.mkv"
+    temporary = tmp_path / f".tmp-{files._machine_id()}-0a0b0c0d~a.mkv"
     with temporary.open("w") as file:
         fcntl.flock(file, fcntl.LOCK_EX)
         remove_leftovers(tmp_path)

@@ -72,7 +72,7 @@ def test_a_digit_that_flipped_is_found(path: Path) -> None:
 def test_a_record_is_read_without_writing_it_again(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     record = read_record(path)
     write_record(path, record)
-    monkeypatch.delattr("bench.store.records._checksum_of")  # takes ten times as long as reading
+    monkeypatch.delattr("bench.store.records._compute_checksum")  # takes ten times as long as reading
     assert read_record(path) == record
 
 

@@ -9,7 +9,7 @@ import time
 import pytest
 
 from bench.errors import MetricFailure, StoreError, TransientStorageError, wrap_errors
-from bench.store.files import patient, storage_error
+from bench.store.files import retry_transient, storage_error
 
 
 def library(code: int) -> None:
@@ -34,7 +34,7 @@ def test_only_what_may_be_over_soon_is_tried_again(
     monkeypatch.setattr(time, "sleep", pauses.append)
     asked: list[int] = []
 
-    @patient
+    @retry_transient
     def ask(code: int) -> None:
         asked.append(code)
         cause = OSError(code, os.strerror(code))
@@ -42,7 +42,7 @@ def test_only_what_may_be_over_soon_is_tried_again(
 
     for code in (errno.EIO, errno.EACCES):
         with pytest.raises(StoreError, match="no"):
-            patient(ask)(code)  # a request within another one is not waited for twice
+            retry_transient(ask)(code)  # a request within another one is not waited for twice
     assert asked == [errno.EIO] * 7 + [errno.EACCES]
     assert pauses == [0.1, 0.5, 2.0, 5.0, 20.0, 60.0]
     assert capsys.readouterr().err.splitlines() == [f"note: trying again in {pause} s: no" for pause in (5, 20, 60)]

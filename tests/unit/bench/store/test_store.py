@@ -25,13 +25,13 @@ from bench.config.profile import load_profile
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError, CorruptFileError, StoreError
 from bench.planning.grid import Grid
-from bench.planning.task import rename
+from bench.planning.task import update_records
 from bench.store.cell import Cell, ExternalVideo
-from bench.store.files import check_output, file_digest, replacing
-from bench.store.folder import LOCAL, ObjectStorage, _state
+from bench.store.files import atomic_write, check_output, file_digest
+from bench.store.folder import LOCAL_FOLDER_PREFIX, ObjectStorage, _object_state
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import SCHEMA, RunInfo
-from bench.store.store import Store, latest, open_store
+from bench.store.store import Store, find_latest_run, open_store
 from generators.api import InitialChunk
 from metrics.api import MetricInfo
 
@@ -68,7 +68,7 @@ def info(*cells: str) -> RunInfo:
 def store(tmp_path: Path) -> Store:
     store = Store(tmp_path / "run")
     store.open(info("still/k1", "still/k2"))
-    store.cell_video(CELL).write_bytes(b"abc")
+    store.prepare_video_path(CELL).write_bytes(b"abc")
     store.save(RECORD)
     return store
 
@@ -99,7 +99,7 @@ def test_numbers_that_are_not_finite_become_null(store: Store) -> None:
 
 @pytest.mark.parametrize("text", ['{"key": "k1", "met', "[1]", '{"key": "k1"}', "", "\udcff"])
 def test_a_torn_record_is_named(store: Store, text: str) -> None:
-    path = store.cell_video(CELL).with_suffix(".json")
+    path = store.prepare_video_path(CELL).with_suffix(".json")
     path.write_text(text, encoding="utf-8", errors="surrogateescape")
     with pytest.raises(StoreError, match=r"k1\.json.*anew"):
         store.records()
@@ -107,7 +107,7 @@ def test_a_torn_record_is_named(store: Store, text: str) -> None:
 
 @pytest.mark.parametrize("content", [b"ab", None])
 def test_a_torn_video_is_named(store: Store, content: bytes | None) -> None:
-    video = store.cell_video(CELL)
+    video = store.prepare_video_path(CELL)
     video.unlink()
     if content is not None:
         video.write_bytes(content)
@@ -127,12 +127,12 @@ def test_a_torn_run_json_is_written_anew_and_named(store: Store, content: str) -
 
 @pytest.mark.parametrize("suffix", [".json", ".mkv"])
 def test_a_pipe_in_the_place_of_a_file_is_named_and_nobody_waits_for_it(store: Store, suffix: str) -> None:
-    path = store.cell_video(CELL).with_suffix(suffix)
+    path = store.prepare_video_path(CELL).with_suffix(suffix)
     path.unlink()
     os.mkfifo(path)
     with pytest.raises(StoreError, match=rf"k1\{suffix}: .*anew"):
         store.find(CELL)
-    with replacing(store.cell_video(CELL)) as temporary:
+    with atomic_write(store.prepare_video_path(CELL)) as temporary:
         temporary.write_bytes(b"abc")
     store.save(RECORD)
     assert store.find(CELL) == RECORD
@@ -141,8 +141,8 @@ def test_a_pipe_in_the_place_of_a_file_is_named_and_nobody_waits_for_it(store: S
 def test_damaged_records_are_surveyed_and_the_others_read(store: Store) -> None:
     other = dataclasses.replace(RECORD, key="k2")
     store.save(other)
-    store.cell_video(CELL).with_suffix(".json").write_text("{")
-    records, (said,) = store.survey()
+    store.prepare_video_path(CELL).with_suffix(".json").write_text("{")
+    records, (said,) = store.load_records()
     assert records == [other]
     assert "k1.json" in said
 
@@ -169,7 +169,7 @@ def test_a_failed_write_leaves_the_old_file(tmp_path: Path) -> None:
     path.write_text("old")
 
     def fail() -> None:
-        with replacing(path) as temporary:
+        with atomic_write(path) as temporary:
             temporary.write_text("new")
             raise RuntimeError
 
@@ -181,7 +181,7 @@ def test_a_failed_write_leaves_the_old_file(tmp_path: Path) -> None:
 
 def test_a_folder_in_the_place_of_a_file_stays(tmp_path: Path) -> None:
     (tmp_path / "videos").mkdir()
-    with pytest.raises(StoreError, match="videos: cannot be written"), replacing(tmp_path / "videos") as temporary:
+    with pytest.raises(StoreError, match="videos: cannot be written"), atomic_write(tmp_path / "videos") as temporary:
         temporary.write_text("new")
     assert [path.name for path in tmp_path.iterdir()] == ["videos"]
 
@@ -216,7 +216,7 @@ def test_a_name_that_cannot_be_a_file_is_refused_and_nothing_is_left(
 
 
 def test_temporary_files_that_no_process_writes_are_swept(store: Store) -> None:
-    with replacing(store.cell_video(CELL)) as mine:
+    with atomic_write(store.prepare_video_path(CELL)) as mine:
         mine.write_bytes(b"x")
         left = mine.with_name(f"{mine.name}2")
         left.write_bytes(b"x")
@@ -227,11 +227,11 @@ def test_temporary_files_that_no_process_writes_are_swept(store: Store) -> None:
 
 def test_latest_is_the_run_started_last(tmp_path: Path) -> None:
     with pytest.raises(StoreError, match="no run there"):
-        latest(tmp_path)
+        find_latest_run(tmp_path)
     for age, name in enumerate(("a", "b")):
         Store(tmp_path / name).open(info())
         os.utime(tmp_path / name / "run.json", (1000 - age, 1000 - age))
-    assert latest(tmp_path) == tmp_path / "a"
+    assert find_latest_run(tmp_path) == tmp_path / "a"
 
 
 def given(store: Store, path: str) -> tuple[Cell, Grid]:
@@ -242,11 +242,11 @@ def given(store: Store, path: str) -> tuple[Cell, Grid]:
 
 
 def repair(spec: Grid, cell: Cell, store: Store) -> None:
-    rename(spec, Catalog({}, {}, {}), [cell], store)
+    update_records(spec, Catalog({}, {}, {}), [cell], store)
 
 
 def test_a_failure_takes_the_place_of_a_record_whose_video_is_gone(store: Store) -> None:
-    store.cell_video(CELL).unlink()
+    store.prepare_video_path(CELL).unlink()
     failure = dataclasses.replace(RECORD, status="failed", reason="why", scores={})
     assert store.save(failure) == store.find(CELL) == failure
 
@@ -265,7 +265,7 @@ def test_local_copies_of_a_bucket_are_swept_once_their_process_is_gone(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
-    (tmp_path / f"{LOCAL}abc" / "cells").mkdir(parents=True)
+    (tmp_path / f"{LOCAL_FOLDER_PREFIX}abc" / "cells").mkdir(parents=True)
     alive = open_store(f"file://{tmp_path}/run")
     open_store(f"file://{tmp_path}/run")
     assert sorted(tmp_path.iterdir()) == [alive.path, alive.path.with_name(f"{alive.path.name}.lock")]
@@ -275,7 +275,7 @@ def test_local_copies_of_a_bucket_are_swept_once_their_process_is_gone(
 
 def test_in_a_bucket_what_another_command_finished_meanwhile_is_seen_and_stays(tmp_path: Path) -> None:
     locking, failing, other = (open_store(f"file://{tmp_path}/run") for _ in range(3))
-    other.cell_video(CELL).write_bytes(b"abc")
+    other.prepare_video_path(CELL).write_bytes(b"abc")
     other.save(RECORD)
     with locking.lock(CELL):
         assert locking.find(CELL) == RECORD
@@ -326,7 +326,7 @@ def test_the_examples_in_docstrings_run(name: str, tmp_path: Path, monkeypatch: 
 @pytest.fixture
 def sound(store: Store) -> Store:
     """A store with a sound cell and a sound first chunk."""
-    store.save(dataclasses.replace(RECORD, video_sha256=file_digest(store.cell_video(CELL))))
+    store.save(dataclasses.replace(RECORD, video_sha256=file_digest(store.prepare_video_path(CELL))))
     frames = np.zeros((4, 16, 16, 3), np.uint8)
     store.save_start("s1", InitialChunk(frames, frames[:, ::2, ::2]), 8.0)
     return store
@@ -342,8 +342,8 @@ def test_a_first_chunk_that_is_refined_at_its_own_size_comes_back(store: Store) 
 
 READS: dict[str, tuple[Callable[[Store], object], str]] = {
     "record": (lambda store: store.find(CELL), "cells/still/k1.json"),
-    "survey": (lambda store: store.survey(), "cells/still/k1.json"),
-    "run": (lambda store: store.known(), "run.json"),
+    "survey": (lambda store: store.load_records(), "cells/still/k1.json"),
+    "run": (lambda store: store.info_or_none(), "run.json"),
     "video": (lambda store: store.verified_video(RECORD), "cells/still/k1.mkv"),
     "start": (lambda store: store.load_start("s1"), "starts/s1.json"),
     "first chunk": (lambda store: store.load_start("s1"), "starts/s1.mkv"),
@@ -410,8 +410,8 @@ def test_objects_that_do_not_arrive_are_not_called_damaged(tmp_path: Path, monke
     there = f"file://{tmp_path}/run"
     store = open_store(there)
     store.open(info("still/k1"))
-    store.cell_video(CELL).write_bytes(b"abc")
-    digest = file_digest(store.cell_video(CELL))
+    store.prepare_video_path(CELL).write_bytes(b"abc")
+    digest = file_digest(store.prepare_video_path(CELL))
     made = store.save(dataclasses.replace(RECORD, video_sha256=digest))
     real = LocalFileSystem.get_file
 
@@ -431,12 +431,12 @@ def test_objects_that_do_not_arrive_are_not_called_damaged(tmp_path: Path, monke
     assert store.verified_video(made).read_bytes() == b"abc"
     monkeypatch.setattr(LocalFileSystem, "info", refuse)
     with pytest.raises(StoreError, match="HTTP 503"):
-        open_store(there, records=False).known()
+        open_store(there, records=False).info_or_none()
 
 
 @pytest.mark.parametrize("key", ["ETag", "etag", "LastModified", "last_modified"])
 def test_every_kind_of_storage_has_a_mark_of_change(key: str) -> None:
-    assert _state({"size": 3, key: "a"}) != _state({"size": 3, key: "b"})
+    assert _object_state({"size": 3, key: "a"}) != _object_state({"size": 3, key: "b"})
 
 
 @pytest.mark.usefixtures("impatient")

@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from bench.planning.common_format import Make, options_that_make_alike
+from bench.planning.common_format import VideoSpec, suggest_format_options
 from metrics.decoding import FrameFormat, VideoReader, probe, read_frames
 from metrics.decoding.delays import build_timeline
 from metrics.decoding.headers import count_frames, read_header
@@ -152,9 +152,9 @@ def test_only_videos_that_read_differently_are_outdated(tmp_path):
     ],
 )
 def test_the_advised_rate_divides_all_rates(rates, advice):
-    assert options_that_make_alike([Make(32, 32, rate, 2 * int(rate)) for rate in rates]) == advice
+    assert suggest_format_options([VideoSpec(32, 32, rate, 2 * int(rate)) for rate in rates]) == advice
 
 
 def test_advice_warns_when_rates_have_no_usable_divisor():
-    advice = options_that_make_alike([Make(32, 32, 24, 48), Make(32, 32, 25, 50)])
+    advice = suggest_format_options([VideoSpec(32, 32, 24, 48), VideoSpec(32, 32, 25, 50)])
     assert advice.startswith("--rate 24 (the frame rates have no usable common divisor")
