@@ -1,4 +1,4 @@
-"""Generators: the contract of a method, the shared first chunk and the reference method."""
+"""Video generation: the method interface, the shared first chunk, StreamingT2V and the toy models."""
 
 from generators._compat import install as _install_deprecated_names
 

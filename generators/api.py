@@ -1,8 +1,8 @@
-"""The interface of a method: implement it to add a system to the benchmark.
+"""The method interface. Implement it to add a model to the benchmark.
 
-A method is a class with a `generate` function, stamped with `@method(...)`. It is a dataclass: its fields are its
-settings, with defaults, and profiles set them by name. Fields called `device`, `dtype` and `weights_dir` are filled
-from the profile when the profile sets them. Construction is cheap and loads nothing; the first `generate` loads.
+A method is a dataclass with a `generate` function, decorated with `@method(...)`. Its fields are its settings. They
+have defaults, and profiles set them by name. Fields called `device`, `dtype` and `weights_dir` are filled in from the
+profile if the profile sets them. The constructor must be cheap: load the weights in the first call to `generate`.
 
 Example:
     >>> import dataclasses
@@ -49,11 +49,11 @@ __all__ = [
 ]
 
 Frames = NDArray[np.uint8]
-"""RGB video frames [T, H, W, 3], uint8 in 0..255, T >= 1: the only array type that packages exchange."""
+"""RGB video frames [T, H, W, 3], uint8, T >= 1. This is the only array type that the packages exchange."""
 
 
 NAME_PATTERN = "[a-z0-9_]{1,64}"
-"""Pattern of the names of methods and groups, which are also folder names and command-line arguments."""
+"""Regular expression for method and group names, which are also used as folder names and command-line arguments."""
 
 
 @dataclass(frozen=True)
@@ -61,8 +61,8 @@ class TextChange:
     """A change of the prompt during the video.
 
     Attributes:
-        at: first frame that the text is for, counted from the start of the video; >= 1.
-        text: what the video shows from there on.
+        at: index of the first frame that the new prompt applies to, counted from the start of the video; >= 1.
+        text: the new prompt.
     """
 
     at: int
@@ -71,21 +71,21 @@ class TextChange:
 
 @dataclass(frozen=True)
 class Request:
-    """One video to make.
+    """A request to generate one video.
 
     Attributes:
-        prompt: what the video shows, as the user wrote it; where the text changes, the first one.
-        seed: fixes the video together with the prompt; >= 0.
-        num_frames: length of the whole video in frames, the shared first chunk included.
+        prompt: the prompt as the user wrote it. If the prompt changes during the video, this is the first one.
+        seed: random seed, >= 0. The seed and the prompt determine the video.
+        num_frames: length of the whole video in frames, including the shared first chunk.
         height: frame height in pixels.
         width: frame width in pixels.
-        fps: frames per second at which the video is shown.
-        changes: the texts that follow the first one, by rising frame. A method that says `follows_prompts` reads them,
-            any other makes the whole video from `prompt`.
+        fps: playback frame rate.
+        changes: later prompts, in order of frame. Methods declared with `follows_prompts` read them. All other methods
+            generate the whole video from `prompt`.
 
     Example:
         >>> request = Request("rain", 0, 100, 8, 8, 10.0, changes=(TextChange(40, "sunshine"),))
-        >>> [(piece.first, piece.stop, piece.text) for piece in request.prompt_segments(16)]
+        >>> [(segment.first, segment.stop, segment.text) for segment in request.prompt_segments(16)]
         [(16, 40, 'rain'), (40, 100, 'sunshine')]
     """
 
@@ -98,19 +98,19 @@ class Request:
     changes: tuple[TextChange, ...] = ()
 
     def prompt_segments(self, first: int) -> list[PromptSegment]:
-        """Returns the stretches of one text each that frames `first` .. `num_frames` - 1 fall into, in order."""
-        begins = [TextChange(0, self.prompt), *self.changes]
+        """Split the frames from `first` to the end of the video into consecutive segments with one prompt each."""
+        starts = [TextChange(0, self.prompt), *self.changes]
         ends = [change.at for change in self.changes] + [self.num_frames]
-        pieces = [
-            PromptSegment(max(first, begin.at), min(end, self.num_frames), begin.text)
-            for begin, end in zip(begins, ends, strict=True)
+        segments = [
+            PromptSegment(max(first, start.at), min(end, self.num_frames), start.text)
+            for start, end in zip(starts, ends, strict=True)
         ]
-        return [piece for piece in pieces if piece.first < piece.stop]
+        return [segment for segment in segments if segment.first < segment.stop]
 
 
 @dataclass(frozen=True)
 class PromptSegment:
-    """Frames `first` <= i < `stop` of a video, which one text is for."""
+    """The frames `first` <= i < `stop` of a video, and the prompt that applies to them."""
 
     first: int
     stop: int
@@ -119,11 +119,11 @@ class PromptSegment:
 
 @dataclass(frozen=True)
 class InitialChunk:
-    """The shared first chunk every method continues.
+    """The shared first chunk that every method continues.
 
     Attributes:
-        frames: [T, height, width, 3] at the size of the request (refined in the paper profile).
-        base: [T, h, w, 3] the same frames at the size of the model that drew them.
+        frames: [T, height, width, 3], at the requested resolution (refined in the `paper` profile).
+        base: [T, h, w, 3], the same frames at the native resolution of the model that generated them.
     """
 
     frames: Frames
@@ -132,12 +132,12 @@ class InitialChunk:
 
 @dataclass(frozen=True)
 class ChunkTiming:
-    """What a chunk took in another program, which the clock of the harness does not see.
+    """Timing of a chunk that was generated by another program, where the benchmark cannot measure it.
 
     Attributes:
-        seconds: from the request, or from the chunk before, until it was ready.
-        loading_seconds: what loading the weights took, if that was for this video and is no part of `seconds`.
-        cold: whether `seconds` hold the loading of the weights.
+        seconds: time from the request, or from the previous chunk, until this chunk was ready.
+        loading_seconds: time spent loading weights, if they were loaded for this video and `seconds` excludes it.
+        cold: True if `seconds` includes loading the weights.
     """
 
     seconds: float
@@ -146,41 +146,40 @@ class ChunkTiming:
 
 
 class TimedFrames(np.ndarray[Any, np.dtype[np.uint8]]):
-    """A chunk of frames that another program made, with its times; what is computed from it has none.
+    """A chunk of frames that was generated by another program, together with its timing.
 
-    Times that are None say that the frames go on with the chunk before them: a long one can come in parts.
-    `lossy` says whether the program saved the frames with lossy compression.
+    Arrays derived from it do not keep the timing. If `times` is None, the frames belong to the previous chunk, so a
+    long chunk can be delivered in parts. `lossy` is True if the program saved the frames with lossy compression.
     """
 
     times: ChunkTiming | None
     lossy: bool
 
     def __new__(cls, frames: Frames, times: ChunkTiming | None, lossy: bool = False) -> TimedFrames:
-        """Returns the frames, which are not copied."""
-        made = frames.view(cls)
-        made.times = times
-        made.lossy = lossy
-        return made
+        """Wrap `frames` without copying them."""
+        timed = frames.view(cls)
+        timed.times = times
+        timed.lossy = lossy
+        return timed
 
 
 @dataclass(frozen=True)
 class MethodInfo:
-    """Metadata of a method, as `list methods` prints it; available without importing torch.
+    """Metadata of a method, as printed by `list methods`. It is available without importing torch.
 
     Attributes:
-        name: identifier on the command line and name of a folder: 1 to 64 lower case letters, digits, underscores; not
-            "all" and not the name of a group.
-        title: name in tables, as its authors write it.
-        paper: citation such as "arXiv:2403.14773", empty if there is none.
-        licence: licence of the released weights ("none" where no weights are needed).
-        continues_start: True if the video continues `InitialChunk.frames`; False if the method makes every frame
-            itself.
-        group: "table" for systems and "floor" for trivial baselines, both part of `all`; "ceiling" for an upper
-            bound; or another name (such as "ablations") selected explicitly.
-        follows_prompts: True if the method reads `Request.changes`; False if it reads the first text only.
+        name: identifier on the command line, and folder name: 1 to 64 lower case letters, digits and underscores. It
+            must not be "all" or the name of a group.
+        title: display name in tables, spelled as the model's authors do.
+        paper: citation such as "arXiv:2403.14773"; empty if there is none.
+        licence: license of the pretrained weights; "none" if the method needs no weights.
+        continues_start: True if the video continues `InitialChunk.frames`; False if the method generates every frame.
+        group: "table" for models and "floor" for trivial baselines, both included in `all`; "ceiling" for an upper
+            bound; or any other name (such as "ablations"), which has to be selected explicitly.
+        follows_prompts: True if the method reads `Request.changes`; False if it uses only the first prompt.
         note: remark shown with the method in tables, such as "not run here"; empty for none.
-        reads_start: False if `generate` never looks at the shared first chunk, which is then not drawn for it. Where
-            that depends on settings, the class has a property `needs_start`, which says it for its own.
+        reads_start: False if `generate` never uses the shared first chunk, which is then not generated for this method.
+            If that depends on the settings, define a `needs_start` property on the class.
     """
 
     name: str
@@ -195,23 +194,25 @@ class MethodInfo:
 
 
 class UnsupportedRequestError(Exception):
-    """A method cannot make this video in principle, such as a renderer whose grammar lacks the prompt's words.
+    """Raised when a method cannot generate the requested video by design.
 
-    The cell then counts as skipped, with this sentence as the reason, and not as a failure of the method.
+    An example is a procedural renderer whose grammar does not cover the prompt. The video is recorded as skipped, with
+    the error message as the reason, and does not count as a failure of the method.
     """
 
 
 class Method(Protocol):
-    """A way to make a long video. Classes are stamped with `@method`, which sets `info`."""
+    """A long-video generator. Decorate the class with `@method`, which sets `info`."""
 
     info: ClassVar[MethodInfo]
 
     def generate(self, request: Request, start: InitialChunk) -> Iterator[Frames]:
-        """Yields the new frames of the video in order, in chunks of any size >= 1.
+        """Yield the new frames of the video in order, in chunks of any length >= 1.
 
-        The total is exact: `request.num_frames - len(start.frames)` where `info.continues_start`, else
-        `request.num_frames`. Every chunk is uint8 [t, request.height, request.width, 3]. Where one chunk ends and
-        the next begins is a seam, and the harness records it. The same request and start give the same bytes.
+        The total must be exactly `request.num_frames - len(start.frames)` if `info.continues_start` is set, and
+        `request.num_frames` otherwise. Every chunk is uint8 [t, request.height, request.width, 3]. The boundary between
+        two chunks is a seam, and the benchmark records its position. The same request and first chunk must produce
+        identical frames.
         """
 
 
@@ -230,32 +231,33 @@ def method(
     note: str = "",
     reads_start: bool = True,
 ) -> Callable[[type[M]], type[M]]:
-    """Stamps a class as a method: sets its `info` (see `MethodInfo` for the arguments).
+    """Return a class decorator that declares a method by setting its `info`. See `MethodInfo` for the arguments.
 
     Raises:
-        ValueError: the name or the group is not made as it must be.
+        ValueError: the name or the group does not match `NAME_PATTERN`.
     """
-    for word, said in (("name", name), ("group", group)):
-        if not re.fullmatch(NAME_PATTERN, said):
-            raise ValueError(f"{word} {said!r}: give 1 to 64 lower case letters, digits and underscores")
+    for argument, value in (("name", name), ("group", group)):
+        if not re.fullmatch(NAME_PATTERN, value):
+            raise ValueError(f"invalid {argument} {value!r}: use 1 to 64 lower case letters, digits and underscores")
     info = MethodInfo(name, title, paper, licence, continues_start, group, follows_prompts, note, reads_start)
 
-    def stamp(cls: type[M]) -> type[M]:
+    def decorate(cls: type[M]) -> type[M]:
         cls.info = info  # type: ignore[attr-defined]
         return cls
 
-    return stamp
+    return decorate
 
 
 @dataclass(frozen=True)
 class MethodClassInfo:
-    """Metadata of a class whose methods are sections of a profile: `[methods.NAME]` with `class = "..."`.
+    """Metadata of a method class, which profiles instantiate in sections `[methods.NAME]` with `class = "..."`.
 
     Attributes:
-        name: value of `class` in a section.
-        continues_start: returns, for the settings of a section, whether its videos continue the shared first chunk.
-        follows_prompts: likewise for `MethodInfo.follows_prompts`; True for those that continue the first chunk.
-        draws_start: True if the class has `draw(request) -> Start` and may be the class of [first_chunk].
+        name: the value of `class` that selects it.
+        continues_start: function of a section's settings that returns `MethodInfo.continues_start`.
+        follows_prompts: the same for `MethodInfo.follows_prompts`, or a constant. True applies to the methods that
+            continue the first chunk.
+        draws_start: True if the class has `draw(request) -> InitialChunk` and can therefore be used in [first_chunk].
     """
 
     name: str
@@ -271,15 +273,15 @@ def method_class(
     follows_prompts: Callable[[Mapping[str, Any]], bool] | bool = False,
     draws_start: bool = False,
 ) -> Callable[[type[M]], type[M]]:
-    """Stamps a class whose methods are sections of a profile: sets its `class_info` (see `MethodClassInfo`).
+    """Return a class decorator that declares a method class by setting its `class_info` (see `MethodClassInfo`).
 
-    Title, paper, licence and group of such a method come from its section, every other key is a setting: a field of the
-    class. In all else it is a method: a dataclass with `generate`.
+    Each profile section that uses the class defines one method. The section gives the title, paper, license and group.
+    Every other key sets a field of the class. Like any method, the class is a dataclass with a `generate` function.
     """
     info = MethodClassInfo(name, continues_start, follows_prompts, draws_start)
 
-    def stamp(cls: type[M]) -> type[M]:
+    def decorate(cls: type[M]) -> type[M]:
         cls.class_info = info  # type: ignore[attr-defined]
         return cls
 
-    return stamp
+    return decorate

@@ -1,7 +1,7 @@
-"""The shared first chunk: sixteen frames from text, made once per prompt and seed and continued by every method.
+"""The shared first chunk: 16 frames that are generated once per prompt and seed, and continued by every method.
 
-The released ModelScope model and the miniature one run through the same class; only `weights` differs. The same model
-without memory is the floor `naive` in baselines/naive.py.
+The pretrained ModelScope model and the toy model use the same class and differ only in `weights`. The trivial baseline
+`naive` (baselines/naive.py) uses this model for every chunk, without any memory of the previous one.
 
 Source: StreamingT2V section 5.1 (one first chunk for all methods) and Picsart-AI-Research/StreamingT2V,
 t2v_enhanced/model_init.py and model_func.py (DPM-Solver++, 50 steps, guidance 9, 256x256, no negative prompt).
@@ -40,21 +40,21 @@ if TYPE_CHECKING:
 
 @dataclass
 class FirstChunk(ImageVaeSettings):
-    """A text-to-video model that draws first chunks.
+    """The text-to-video model that generates first chunks.
 
     Attributes:
         weights: location of a `TextToVideoSDPipeline` folder (see `generators.weights.resolve_weights`).
-        scheduler: a solver's class name in diffusers; empty for the checkpoint's own.
-        guidance_scale: weight of classifier-free guidance; 1 or less turns it off.
-        negative_prompt: what the unconditional branch reads.
-        num_frames: frames of a chunk.
-        base_height: height at which the model draws, in pixels; a multiple of 8.
-        base_width: width at which the model draws, in pixels; a multiple of 8.
-        refiner: location of the refiner's weights; empty to enlarge by bicubic resizing where sizes differ.
-        refiner_start: noise level the refiner starts from, a timestep of 1000.
-        refiner_guidance_scale: weight of the refiner's guidance; 1 or less turns it off, at half the cost.
-        canvas_height: rows in pixels the refiner works on; the frame lies centred on black.
-        canvas_width: columns in pixels the refiner works on.
+        scheduler: class name of a diffusers scheduler; empty to use the checkpoint's scheduler.
+        guidance_scale: classifier-free guidance scale; 1 or less disables guidance.
+        negative_prompt: prompt of the unconditional branch.
+        num_frames: number of frames in a chunk.
+        base_height: native height of the model in pixels; a multiple of 8.
+        base_width: native width of the model in pixels; a multiple of 8.
+        refiner: location of the refiner's weights; empty to use bicubic resizing instead.
+        refiner_start: timestep, out of 1000, at which the refiner starts denoising.
+        refiner_guidance_scale: the refiner's guidance scale; 1 or less disables guidance and halves the cost.
+        canvas_height: height in pixels of the refiner's canvas. The frame is centered on it and padded with black.
+        canvas_width: width in pixels of the refiner's canvas.
     """
 
     weights: str = "hub:ali-vilab/text-to-video-ms-1.7b"
@@ -77,21 +77,21 @@ class FirstChunk(ImageVaeSettings):
         check_steps("num_inference_steps", self.num_inference_steps)
 
     def draw(self, request: Request) -> InitialChunk:
-        """Returns the first chunk of a video.
+        """Generate the first chunk of a video.
 
         Raises:
-            MissingWeightsError: the weights, or the refiner's, are not on this machine.
+            MissingWeightsError: the weights of the model or of the refiner have not been downloaded.
         """
         (base,) = next(self.clips(request, [0], batch=1))
         return InitialChunk(frames=self.refined(base, request, chunk=0), base=base)
 
     def clips(self, request: Request, chunks: Sequence[int], batch: int) -> Iterator[list[Frames]]:
-        """Yields clips drawn from the prompt alone, `batch` of them per network call.
+        """Generate independent clips from the prompt, and yield them in batches.
 
         Args:
-            request: the prompt and the seed.
-            chunks: number of each chunk in its video, which with the seed fixes its noise.
-            batch: clips per network call.
+            request: provides the prompt and the seed.
+            chunks: index of each chunk in its video. The index and the seed determine the noise.
+            batch: number of clips per pipeline call.
         """
         with quiet_libraries():
             text = self._encode(request.prompt)
@@ -100,15 +100,15 @@ class FirstChunk(ImageVaeSettings):
             yield self._sample(text, seeds)
 
     def refined(self, base: Frames, request: Request, chunk: int) -> Frames:
-        """Returns a clip at the size of the request: refined where a refiner is set, else resized.
+        """Bring a clip to the requested resolution, with the refiner if one is set and by resizing otherwise.
 
-        Its number in the video fixes the refiner's noise, with the seed.
+        `chunk` is the clip's index in the video. The index and the seed determine the refiner's noise.
         """
         if not self.refiner:
             return resize(base, request.height, request.width)
         seed = chunk_seed(request.seed, request.prompt, chunk)
-        pieces = self._refiner.refine(to_tensor(base), request.prompt, request.height, request.width, seed)
-        return np.concatenate([to_frames(piece) for piece in pieces])
+        segments = self._refiner.refine(to_tensor(base), request.prompt, request.height, request.width, seed)
+        return np.concatenate([to_frames(segment) for segment in segments])
 
     @cached_property
     @loading_weights()
@@ -124,15 +124,15 @@ class FirstChunk(ImageVaeSettings):
     @cached_property
     @loading_weights()
     def _refiner(self) -> Refiner:
-        """The refiner over one chunk, as the authors call it for 16 frames; what it lacks is the base model's."""
+        """The refiner for a single chunk, as the authors run it. Missing components come from the base model."""
         from generators.components.loading import load_codec, load_text_encoder
         from generators.streaming_t2v import loading
         from generators.streaming_t2v.refiner import Refiner
 
         folder = loading.refiner_folder(self.refiner, self.weights_dir)
-        base = [resolve_weights(self.weights, self.weights_dir)]
+        base_folders = [resolve_weights(self.weights, self.weights_dir)]
         parts = loading.load_refiner_parts(
-            folder, self, lambda: load_codec(base, self, 1).vae, lambda: load_text_encoder(base, self)
+            folder, self, lambda: load_codec(base_folders, self, 1).vae, lambda: load_text_encoder(base_folders, self)
         )
         return Refiner(
             *parts,
@@ -146,7 +146,7 @@ class FirstChunk(ImageVaeSettings):
         )
 
     def _encode(self, prompt: str) -> tuple[torch.Tensor, torch.Tensor | None]:
-        """Returns the text embeddings [1, L, C] of the prompt and, under guidance, of the negative prompt."""
+        """Return the embeddings [1, L, C] of the prompt and, with guidance, of the negative prompt."""
         import torch
 
         with torch.no_grad():

@@ -1,7 +1,7 @@
-"""Resizes frames, and converts them to tensors and back.
+"""Resize frames, and convert them to and from tensors.
 
-Only uint8 arrays travel between the first chunk, the methods and the harness; a method meets floats inside its network
-and nowhere else. Both directions are here, so that every system rounds and resizes the same way.
+The first chunk, the methods and the benchmark exchange only uint8 arrays. Floating-point frames exist only inside a
+method. Both conversions are defined here, so that every model rounds and resizes in the same way.
 
 Example:
     >>> import numpy as np
@@ -22,7 +22,9 @@ if TYPE_CHECKING:
 
 
 def resize(frames: Frames, height: int, width: int) -> Frames:
-    """Returns the frames scaled to [T, height, width, 3], bicubic and anti-aliased; the same array if the size fits.
+    """Resize frames to [T, height, width, 3] with anti-aliased bicubic interpolation.
+
+    If the frames already have that size, the input array is returned.
 
     Source: Picsart-AI-Research/StreamingT2V, t2v_enhanced/inference_utils.py: `Image.resize` with Pillow's default
     filter, which is bicubic with support scaled by the reduction.
@@ -36,24 +38,24 @@ def resize(frames: Frames, height: int, width: int) -> Frames:
 
 
 def to_tensor(frames: Frames | torch.Tensor) -> torch.Tensor:
-    """Returns frames as networks read them: [..., 3, H, W] in -1..1, float32, channels last in memory."""
+    """Convert frames to a float32 tensor [..., 3, H, W] in -1..1, with channels-last memory layout."""
     import torch
 
     return torch.asarray(frames, copy=True).movedim(-1, -3).float() / 127.5 - 1
 
 
 def to_frames(video: torch.Tensor) -> Frames:
-    """Returns a decoded video [T, 3, H, W] in 0..1 as frames, values rounded to the nearest of 0..255.
+    """Convert a decoded video [T, 3, H, W] in 0..1 to uint8 frames, rounding to the nearest value.
 
     Raises:
-        ValueError: a value is not finite, which half precision can cause.
+        ValueError: a value is NaN or infinite, which can happen in half precision.
     """
     finite = video.isfinite().all()
     pixels = (video.float() * 255.0).round().clamp(0, 255).byte()
     frames = np.ascontiguousarray(pixels.permute(0, 2, 3, 1).cpu().numpy())
-    if not bool(finite):  # asked last: a GPU is waited for once
+    if not bool(finite):  # checked last, so that there is only one GPU synchronization
         raise ValueError(
-            f"the network made values that are not finite (dtype {str(video.dtype).removeprefix('torch.')} after "
+            f"the model produced values that are not finite (dtype {str(video.dtype).removeprefix('torch.')} after "
             'decoding): set dtype = "bfloat16" or dtype = "float32" for this method'
         )
     return frames

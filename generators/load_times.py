@@ -1,4 +1,4 @@
-"""Measures how long methods load weights that they keep, for the harness that runs them.
+"""Measure the time that methods spend loading weights, so that it can be reported separately from generation.
 
 Example:
     >>> seconds: list[float] = []
@@ -23,34 +23,37 @@ _listener: ContextVar[list[float] | None] = ContextVar("_listener", default=None
 
 @contextmanager
 def loading_weights() -> Iterator[None]:
-    """Counts the time of a block, or as a decorator that of a function, as loading weights.
+    """Count the duration of a block, or of a decorated function, as loading time.
 
-    What is loaded within counts once. Where nobody measures, nothing happens.
+    Nested uses are counted once. Outside `load_times`, this has no effect.
     """
-    listener, began = _listener.get(), time.perf_counter()
-    outer = _listener.set(None)
+    listener = _listener.get()
+    start = time.perf_counter()
+    token = _listener.set(None)
     try:
         yield
     finally:
-        _listener.reset(outer)
+        _listener.reset(token)
         if listener is not None:
-            listener.append(time.perf_counter() - began)
+            listener.append(time.perf_counter() - start)
 
 
 @contextmanager
 def timed_imports() -> Iterator[None]:
-    """Counts a block of imports as loading, if it is their first time: those of networks take seconds."""
-    listener, began, known = _listener.get(), time.perf_counter(), len(sys.modules)
+    """Count a block of imports as loading time if it imports anything new. Model libraries take seconds to import."""
+    listener = _listener.get()
+    start = time.perf_counter()
+    num_modules = len(sys.modules)
     yield
-    if listener is not None and len(sys.modules) > known:
-        listener.append(time.perf_counter() - began)
+    if listener is not None and len(sys.modules) > num_modules:
+        listener.append(time.perf_counter() - start)
 
 
 @contextmanager
 def load_times(seconds: list[float]) -> Iterator[None]:
-    """Returns a context in which a list takes the seconds of every `loading_weights`."""
-    outer = _listener.set(seconds)
+    """Append the duration of every `loading_weights` and `timed_imports` block inside this context to `seconds`."""
+    token = _listener.set(seconds)
     try:
         yield
     finally:
-        _listener.reset(outer)
+        _listener.reset(token)

@@ -1,7 +1,7 @@
-"""Shared code for diffusers pipelines: settings, loading, device placement, text encoding, noise.
+"""Shared code for diffusers pipelines: settings, loading, device placement, text encoding and random generators.
 
-Released and miniature weights go through `load_pipeline`, so that only the folder differs between them. Nothing here
-touches the network, and diffusers' and transformers' bars and notices are off only while a call of ours runs.
+Pretrained and toy weights are both loaded by `load_pipeline`, so only their folder differs. Nothing in this module
+downloads anything. The progress bars and warnings of diffusers and transformers are disabled only during our calls.
 """
 
 from __future__ import annotations
@@ -56,19 +56,20 @@ __all__ = [
 DTYPES = ("float32", "float16", "bfloat16")
 OFFLOADS = ("none", "model", "sequential")
 TEXT_FILLS = ("zero", "tokenizer")
-"""Padding of short prompts: token 0, as in open_clip, or the tokenizer's own padding token."""
+"""Options for padding short prompts: with token 0, as open_clip does, or with the tokenizer's padding token."""
 
 
 @dataclass(kw_only=True)
 class PipelineSettings:
-    """Where and how a pipeline runs.
+    """Device, precision and weight-loading settings of a pipeline.
 
     Attributes:
         device: "cpu", "cuda" or "cuda:N".
         dtype: one of `DTYPES`.
-        weights_dir: folder that holds "hub:" weights on machines without a hub cache; empty for the cache.
+        weights_dir: folder with "hub:" weights, for machines without a Hub cache; empty to use the cache.
         variant: file variant of the checkpoint, such as "fp16"; empty for plain file names.
-        offload: "none"; "model" keeps one network at a time on the GPU; "sequential" one layer at a time.
+        offload: CPU offloading. "none" disables it, "model" keeps one model at a time on the GPU, and "sequential" one
+            layer at a time.
     """
 
     device: str = "cpu"
@@ -81,16 +82,16 @@ class PipelineSettings:
         check_option("dtype", self.dtype, DTYPES)
         check_option("offload", self.offload, OFFLOADS)
         if self.offload != "none" and self.device == "cpu":
-            raise ValueError(f'offload = "{self.offload}" moves networks between CPU and GPU: set device = "cuda"')
+            raise ValueError(f'offload = "{self.offload}" moves models between the CPU and a GPU: set device = "cuda"')
 
 
 @dataclass(kw_only=True)
 class ImageVaeSettings(PipelineSettings):
-    """Settings of pipelines that decode with Stable Diffusion's image autoencoder, which can trade time for memory.
+    """Settings of pipelines that use Stable Diffusion's image VAE, which can trade speed for memory.
 
     Attributes:
         vae_slicing: encode and decode one frame at a time.
-        vae_tiling: encode and decode a frame in tiles; seams between tiles can show.
+        vae_tiling: encode and decode each frame in tiles. The tile borders can be visible.
     """
 
     vae_slicing: bool = False
@@ -98,25 +99,27 @@ class ImageVaeSettings(PipelineSettings):
 
 
 def check_sides(size: tuple[int, int], multiple: int) -> None:
-    """Raises ValueError unless height and width are multiples of a number."""
+    """Raise ValueError unless the height and the width are multiples of `multiple`."""
     if any(side % multiple for side in size):
-        raise ValueError(f"{size[0]} x {size[1]} pixels: set a height and width that are multiples of {multiple}")
+        raise ValueError(
+            f"cannot generate {size[0]} x {size[1]} pixels: set a height and width that are multiples of {multiple}"
+        )
 
 
 def check_steps(name: str, steps: int) -> None:
-    """Raises ValueError unless a number of solver steps is 1 or more."""
+    """Raise ValueError unless the setting `name`, a number of denoising steps, is at least 1."""
     if steps < 1:
-        raise ValueError(f"{name} = {steps}: a solver takes 1 step or more")
+        raise ValueError(f"{name} = {steps}: the number of steps must be at least 1")
 
 
 def check_option(name: str, value: str, options: tuple[str, ...]) -> None:
-    """Raises ValueError, naming the setting and its options, unless `value` is one of them."""
+    """Raise ValueError unless `value` is one of `options`. The message names the setting and lists the options."""
     if value not in options:
         raise ValueError(f'{name} = "{value}" is not one of {", ".join(repr(option) for option in options)}')
 
 
 def torch_dtype(name: str) -> torch.dtype:
-    """Returns torch's dtype for one of `DTYPES`."""
+    """Return the torch dtype for a name in `DTYPES`."""
     import torch
 
     dtype: torch.dtype = getattr(torch, name)
@@ -125,10 +128,10 @@ def torch_dtype(name: str) -> torch.dtype:
 
 @contextmanager
 def quiet_libraries() -> Iterator[None]:
-    """Silences diffusers' and transformers' notices and bars inside the block and restores them afterwards.
+    """Disable the warnings and progress bars of diffusers and transformers inside the block.
 
-    Errors still show. The harness draws its own progress, and the notices (deprecated pipelines, truncated prompts)
-    would be repeated for every chunk.
+    Errors are still logged. The benchmark shows its own progress, and the warnings (about deprecated pipelines or
+    truncated prompts) would be repeated for every chunk.
     """
     with ExitStack() as restore:
         for log in _logging_modules():
@@ -143,7 +146,7 @@ def quiet_libraries() -> Iterator[None]:
 @cache
 @loading_weights()
 def _logging_modules() -> tuple[Any, Any]:
-    """Returns diffusers' and transformers' settings of notices; the first import takes seconds, as loading does."""
+    """Return the logging modules of diffusers and transformers. Their slow first import counts as loading time."""
     from diffusers.utils import logging as diffusers_logging
     from transformers.utils import logging as transformers_logging
 
@@ -157,21 +160,21 @@ def load_pipeline(
     components: Mapping[str, object] | None = None,
     part_dtypes: Mapping[str, str] | None = None,
 ) -> Any:
-    """Returns the diffusers pipeline stored in a folder with a model_index.json, quiet, in the wanted precision.
+    """Load a diffusers pipeline from a local folder, in the configured precision and without log output.
 
     Args:
-        folder: where it lies; only safetensors are read.
-        components: parts that replace those in the folder, or that it does not have.
-        part_dtypes: precision of single parts by name, where it differs from the settings.
+        folder: a folder with a model_index.json. Only safetensors files are read.
+        components: components that replace or complete those in the folder.
+        part_dtypes: precision by component name, for components that do not use `settings.dtype`.
 
     Raises:
-        MissingWeightsError: the folder is no pipeline folder, or a network of it lacks tensors.
+        MissingWeightsError: the folder is not a pipeline folder, or one of its models has missing tensors.
     """
     precisions = {name: torch_dtype(dtype) for name, dtype in (part_dtypes or {}).items()}
     if not (folder / "model_index.json").is_file():
         raise MissingWeightsError(
-            f"{folder} holds no model_index.json, so it is not a pipeline folder: fetch the whole repository, or point "
-            "the method's weights setting at the folder that holds that file"
+            f"{folder} has no model_index.json, so it is not a pipeline folder. Download the whole repository, or set "
+            f"the method's weights to the folder that contains that file"
         )
     with quiet_libraries(), require_all_keys(folder):
         pipeline = pipeline_class.from_pretrained(
@@ -187,12 +190,13 @@ def load_pipeline(
 
 
 def load_network(network_class: Any, folder: Path, settings: PipelineSettings) -> Any:
-    """Returns one network of a pipeline, stored in a folder of its own (config.json and safetensors).
+    """Load one model from a folder that contains a config.json and safetensors files.
 
-    The settings' file variant is used where the folder has it: authors of add-on networks often publish one file only.
+    `settings.variant` is used only if the folder has that variant, because add-on models are often published as a
+    single file.
     """
     if not (folder / "config.json").is_file():
-        raise MissingWeightsError(f"{folder} holds no config.json, so it is not a network's folder: fetch it again")
+        raise MissingWeightsError(f"{folder} has no config.json, so it is not a model folder. Download it again")
     variant = settings.variant if any(folder.glob(f"*.{settings.variant}.*")) else ""
     with quiet_libraries(), require_all_keys(folder):
         return network_class.from_pretrained(
@@ -205,47 +209,49 @@ def load_network(network_class: Any, folder: Path, settings: PipelineSettings) -
 
 
 def quicken(settings: PipelineSettings, *parts: object) -> None:
-    """Does nothing: plugins of release 0.2.0 call it to make networks faster, which never changed a frame."""
+    """Do nothing. Kept because plugins for release 0.2.0 call it for a speedup, which never changed the output."""
 
 
 def load_part(pipeline_class: Any, name: str, folder: Path, settings: PipelineSettings) -> Any:
-    """Returns one part of a pipeline (network, tokenizer, processor) that is stored in a folder of its own.
+    """Load one pipeline component (a model, tokenizer or processor) from a separate folder.
 
-    A network's configuration names its class; where that is unknown, as after a renaming, and for any other part it is
-    the class that the pipeline expects.
+    A model's class is taken from its configuration. If that class is unknown, for example because it was renamed, or if
+    the component is not a model, the class in the pipeline's signature is used.
     """
-    expected = inspect.signature(pipeline_class).parameters
-    if name not in expected:
-        raise ValueError(f"parts.{name}: {pipeline_class.__name__} has no such part; there are {', '.join(expected)}")
-    wanted = expected[name].annotation
-    if not (folder / "config.json").is_file() and isinstance(wanted, type):
+    parameters = inspect.signature(pipeline_class).parameters
+    if name not in parameters:
+        raise ValueError(
+            f"parts.{name}: {pipeline_class.__name__} has no such component. Available: {', '.join(parameters)}"
+        )
+    annotation = parameters[name].annotation
+    if not (folder / "config.json").is_file() and isinstance(annotation, type):
         with quiet_libraries():
-            return wanted.from_pretrained(folder, local_files_only=True)  # type: ignore[attr-defined]
-    return load_network(_network_class(folder, name, wanted), folder, settings)
+            return annotation.from_pretrained(folder, local_files_only=True)  # type: ignore[attr-defined]
+    return load_network(_network_class(folder, name, annotation), folder, settings)
 
 
 def _network_class(folder: Path, name: str, expected: object) -> Any:
-    """Returns the class that the configuration of a network names, in diffusers or in transformers, or the expected."""
+    """Return the diffusers or transformers class named in a model's configuration, or `expected` if it is unknown."""
     import diffusers
     import transformers
 
     if not (folder / "config.json").is_file():
-        raise MissingWeightsError(f"parts.{name}: {folder} holds no config.json, so it is not a network's folder")
+        raise MissingWeightsError(f"parts.{name}: {folder} has no config.json, so it is not a model folder")
     config = json.loads((folder / "config.json").read_text(encoding="utf-8"))
-    wanted = str(config.get("_class_name") or (config.get("architectures") or [""])[0])
-    found = getattr(diffusers if "_class_name" in config else transformers, wanted, None)
-    if not isinstance(found, type):
-        found = expected
-    if not isinstance(found, type):
+    class_name = str(config.get("_class_name") or (config.get("architectures") or [""])[0])
+    model_class = getattr(diffusers if "_class_name" in config else transformers, class_name, None)
+    if not isinstance(model_class, type):
+        model_class = expected
+    if not isinstance(model_class, type):
         raise MissingWeightsError(
-            f"parts.{name}: {folder} holds a {wanted or 'network without a name'}, which is not known here: fetch the "
-            "folder again, or update diffusers and transformers"
+            f"parts.{name}: {folder} contains an unknown model class ({class_name or 'no name given'}). Download the "
+            f"folder again, or update diffusers and transformers"
         )
-    return found
+    return model_class
 
 
 def move_to_device(pipeline: Any, settings: PipelineSettings) -> None:
-    """Moves a pipeline to its device, or lets diffusers move its parts there and back as they are needed."""
+    """Move a pipeline to its device, or enable the CPU offloading that the settings ask for."""
     if settings.offload == "model":
         pipeline.enable_model_cpu_offload(device=settings.device)
     elif settings.offload == "sequential":
@@ -255,10 +261,10 @@ def move_to_device(pipeline: Any, settings: PipelineSettings) -> None:
 
 
 def hook_vae_encode(vae: Any) -> None:
-    """Makes an offloaded autoencoder move to the GPU also for a pipeline that calls its inner `_encode`.
+    """Make an offloaded VAE move to the GPU when a pipeline calls its private `_encode` method.
 
-    diffusers moves it there for `encode` and `decode` alone, and AnyFlow's pipelines call neither for the frames they
-    are given. Autoencoders of images have no such method.
+    diffusers hooks only `encode` and `decode`, and AnyFlow's pipelines call neither for their conditioning frames. A
+    VAE without `_encode` is left unchanged.
     """
     from diffusers.utils.accelerate_utils import apply_forward_hook
 
@@ -268,37 +274,39 @@ def hook_vae_encode(vae: Any) -> None:
 
 
 def patch_safety_checker(checker: Any) -> None:
-    """Lets diffusers move NVIDIA's safety checker, without which its pipelines do not run, between CPU and GPU.
+    """Patch NVIDIA's safety checker, which its pipelines require, so that diffusers can move it between devices.
 
-    The checker of the package cosmos_guardrail (0.3) is a network to diffusers, but its `to` returns nothing and its
-    `device` fails. The package is optional, so it is known by name; anything else stays as it is.
+    diffusers treats the checker from cosmos_guardrail 0.3 as a model, but its `to` returns None and its `device`
+    raises. That package is optional, so the class is recognized by name. Any other object is left unchanged.
     """
-    released = type(checker)
-    if released.__name__ != "CosmosSafetyChecker":
+    original_class = type(checker)
+    if original_class.__name__ != "CosmosSafetyChecker":
         return
 
     def to(self: Any, *arguments: Any, **options: Any) -> Any:
-        released.to(self, *arguments, **options)
+        original_class.to(self, *arguments, **options)
         return self
 
     def device(self: Any) -> torch.device:
-        place: torch.device = next(value.device for network in self.nn_models for value in network.parameters())
-        return place
+        first_device: torch.device = next(value.device for network in self.nn_models for value in network.parameters())
+        return first_device
 
-    checker.__class__ = type(f"Movable{released.__name__}", (released,), {"to": to, "device": property(device)})
+    checker.__class__ = type(
+        f"Movable{original_class.__name__}", (original_class,), {"to": to, "device": property(device)}
+    )
 
 
 def compile_blocks(pipeline: Any) -> None:
-    """Compiles the blocks that a pipeline's networks repeat, each kind once; the first call then takes minutes."""
+    """Compile the repeated blocks of a pipeline's models, once per block type. The first call then takes minutes."""
     networks = [part for part in pipeline.components.values() if getattr(part, "_repeated_blocks", None)]
     if not networks:
-        raise ValueError(f"compile = true: no network of {type(pipeline).__name__} can be compiled block by block")
+        raise ValueError(f"compile = true: no model in {type(pipeline).__name__} can be compiled block by block")
     for network in networks:
         network.compile_repeated_blocks()
 
 
 def limit_vae_memory(vae: Any, settings: ImageVaeSettings) -> None:
-    """Makes an image autoencoder work on slices or tiles, as the settings say."""
+    """Enable slicing or tiling of an image VAE according to the settings."""
     if settings.vae_slicing:
         vae.enable_slicing()
     if settings.vae_tiling:
@@ -311,46 +319,51 @@ def use_scheduler(
     overrides: Mapping[str, object] | None = None,
     where_known: Mapping[str, object] | None = None,
 ) -> None:
-    """Gives a pipeline another solver for the noise schedule its checkpoint was trained with.
+    """Replace a pipeline's scheduler, keeping the noise schedule that the checkpoint was trained with.
 
     Args:
-        name: a solver's class name in diffusers; empty keeps the checkpoint's own.
-        overrides: entries of the scheduler's configuration to change.
-        where_known: likewise entries that not every solver has.
+        name: class name of a diffusers scheduler; empty to keep the checkpoint's class.
+        overrides: scheduler settings to change. An unknown setting is an error.
+        where_known: scheduler settings to change only if this scheduler has them.
     """
     if not name and not overrides:
         return
     import diffusers
 
-    solver: Any = getattr(diffusers, name, None) if name else type(pipeline.scheduler)
-    known_solver = isinstance(solver, type) and issubclass(solver, diffusers.SchedulerMixin)
-    if not known_solver:
+    scheduler_class: Any = getattr(diffusers, name, None) if name else type(pipeline.scheduler)
+    is_scheduler = isinstance(scheduler_class, type) and issubclass(scheduler_class, diffusers.SchedulerMixin)
+    if not is_scheduler:
         raise ValueError(
-            f"scheduler = {name!r} is no solver of diffusers {diffusers.__version__}; see its list of schedulers"
+            f"scheduler = {name!r} is not a scheduler in diffusers {diffusers.__version__}. Use a class name from its "
+            f"documentation, such as 'DDIMScheduler'"
         )
-    known = inspect.signature(solver).parameters
+    parameters = inspect.signature(scheduler_class).parameters
     for entry in overrides or {}:
-        if entry not in known:
-            close = ", ".join(get_close_matches(entry, known)) or ", ".join(known)
-            raise ValueError(f"scheduler setting {entry!r}: {solver.__name__} has none of that name; there are {close}")
-    entries = {entry: value for entry, value in (where_known or {}).items() if entry in known} | dict(overrides or {})
+        if entry not in parameters:
+            suggestions = ", ".join(get_close_matches(entry, parameters)) or ", ".join(parameters)
+            raise ValueError(
+                f"unknown scheduler setting {entry!r} for {scheduler_class.__name__}. Possible settings: {suggestions}"
+            )
+    entries = {entry: value for entry, value in (where_known or {}).items() if entry in parameters} | dict(
+        overrides or {}
+    )
     with quiet_libraries():
-        pipeline.scheduler = solver.from_config(pipeline.scheduler.config, **entries)
+        pipeline.scheduler = scheduler_class.from_config(pipeline.scheduler.config, **entries)
 
 
 def clip_token_ids(tokenizer: Any, texts: Sequence[str], fill: str, length: int = 0) -> torch.Tensor:
-    """Returns token ids [N, L] of texts, truncated or padded to a length, that of the tokenizer if left out.
+    """Return the token ids [N, L] of `texts`, truncated or padded to `length` (by default the tokenizer's maximum).
 
-    There is no attention mask: CLIP's text encoder and the networks conditioned on it attend to every position, so the
-    padding token matters. A converted tokenizer may have another one than the encoder saw in training, hence `fill`,
-    one of `TEXT_FILLS`.
+    No attention mask is returned. CLIP's text encoder and the models conditioned on it attend to every position, so the
+    padding token affects the result. A converted tokenizer may pad with a different token than the encoder was trained
+    with. `fill`, one of `TEXT_FILLS`, selects the token.
 
     Source: mlfoundations/open_clip, src/open_clip/tokenizer.py (rows of zeros that the text is written into).
     """
     length = length or tokenizer.model_max_length
-    read = tokenizer(list(texts), padding="max_length", max_length=length, truncation=True, return_tensors="pt")
-    ids: torch.Tensor = read.input_ids
-    return ids.masked_fill(read.attention_mask == 0, 0) if fill == "zero" else ids
+    encoded = tokenizer(list(texts), padding="max_length", max_length=length, truncation=True, return_tensors="pt")
+    ids: torch.Tensor = encoded.input_ids
+    return ids.masked_fill(encoded.attention_mask == 0, 0) if fill == "zero" else ids
 
 
 def encode_text(
@@ -362,13 +375,13 @@ def encode_text(
     *,
     penultimate: bool = False,
 ) -> torch.Tensor:
-    """Returns text tokens [N, L, C] of CLIP's last layer, for texts padded or cut to the encoder's length.
+    """Return CLIP's last hidden states [N, L, C] for `texts`, padded or truncated to the encoder's length.
 
     Args:
-        device: where the encoder computes; an offloaded one is elsewhere before.
-        penultimate: the hidden states before the last layer, through the final layer norm, with which models
-            conditioned on OpenCLIP-H were trained. The pipelines' own `clip_skip` reads an attribute that transformers
-            dropped in 5.6.
+        device: the device that the encoder runs on. An offloaded encoder is on another device until it is called.
+        penultimate: return the hidden states of the second-to-last layer, after the final layer norm. Models
+            conditioned on OpenCLIP-H were trained on these. The pipelines' `clip_skip` cannot be used, because it reads
+            an attribute that transformers removed in 5.6.
 
     Source: ali-vilab/VGen, tools/modules/clip_embedder.py (layer "penultimate").
     """
@@ -386,17 +399,17 @@ def encode_text(
 def encode_penultimate(
     tokenizer: Any, text_encoder: Any, texts: Sequence[str], device: str, fill: str = "tokenizer"
 ) -> torch.Tensor:
-    """Returns text tokens [N, L, C] of the last but one layer (see `encode_text`)."""
+    """Return CLIP's hidden states [N, L, C] of the second-to-last layer. See `encode_text`."""
     return encode_text(tokenizer, text_encoder, texts, device, fill, penultimate=True)
 
 
 def cpu_generator(seed: int) -> torch.Generator:
-    """Returns a new generator on the CPU, so that noise does not depend on device, order or batch size."""
+    """Return a seeded CPU generator, so that the noise does not depend on the device, call order or batch size."""
     return seeded_generator(seed, "cpu")
 
 
 def seeded_generator(seed: int, device: str) -> torch.Generator:
-    """Returns a new generator on a device."""
+    """Return a seeded generator on `device`."""
     import torch
 
     return torch.Generator(device).manual_seed(seed)
@@ -404,9 +417,9 @@ def seeded_generator(seed: int, device: str) -> torch.Generator:
 
 @contextmanager
 def forked_rng(seed: int, device: str) -> Iterator[None]:
-    """Seeds torch's global generators inside the block and restores their state afterwards.
+    """Seed torch's global generators inside the block, and restore their state afterward.
 
-    For the few places where a diffusers pipeline samples an autoencoder's posterior without taking a generator.
+    This is needed where a diffusers pipeline samples from a VAE posterior without accepting a generator.
     """
     import torch
 

@@ -1,6 +1,7 @@
-"""Networks that were made from a base model, on disk: whole, or only what differs from that model.
+"""Save and load networks that are derived from a base model, either in full or as the tensors that differ from it.
 
-A folder holds `config.json` and one safetensors file, which says by a fingerprint whether it needs the base model.
+A folder contains `config.json` and one safetensors file. If the file needs the base model, its metadata has that
+model's fingerprint.
 """
 
 from __future__ import annotations
@@ -25,42 +26,44 @@ CONFIG_FILE = "config.json"
 WEIGHTS_FILE = "diffusion_pytorch_model.safetensors"
 
 BASE_FINGERPRINT_KEY = "base_fingerprint"
-"""Metadata key of a weights file that stores only the difference to its base model."""
+"""Metadata key that marks a weights file as containing only the tensors that differ from the base model."""
 
 
 class DerivedNetwork(nn.Module, ABC):
-    """A network that begins with the weights of a base model; `config` is a dataclass."""
+    """A network that is initialized from the weights of a base model. `config` is a dataclass."""
 
     config: Any
 
     @abstractmethod
     def inherited(self, base: Mapping[str, Tensor]) -> dict[str, Tensor]:
-        """Every tensor that a new network takes over from its base model, under the network's names."""
+        """Return the tensors that a new network copies from its base model, under this network's names."""
 
     def begin(self, base: Mapping[str, Tensor]) -> Self:
-        """Takes the base model's tensors over and returns the network."""
-        taken = {name: value.clone() for name, value in self.inherited(base).items()}
-        load_strict(self, self.state_dict() | taken, "the base model")
+        """Initialize the network from the base model's state dict, and return it."""
+        inherited = {name: value.clone() for name, value in self.inherited(base).items()}
+        load_strict(self, self.state_dict() | inherited, "the base model")
         return self
 
     def save_pretrained(
         self, folder: Path, dtype: torch.dtype | None = None, base: Mapping[str, Tensor] | None = None
     ) -> None:
-        """Writes the configuration and the weights into a folder.
+        """Save the configuration and the weights to a folder.
 
         Args:
-            dtype: type to cast to; None keeps each tensor's own.
-            base: tensors of the base model: what still equals them is left out, and loading needs them again.
+            dtype: dtype to cast to; None keeps each tensor's dtype.
+            base: the base model's state dict. If given, tensors that still equal it are omitted, and loading requires
+                it.
         """
         folder.mkdir(parents=True, exist_ok=True)
-        state, notes = self.state_dict(), {}
+        state = self.state_dict()
+        metadata = {}
         if base is not None:
-            taken = self.inherited(base)
-            same = {name for name, value in taken.items() if torch.equal(value.cpu(), state[name].cpu())}
-            state = {name: value for name, value in state.items() if name not in same}
-            notes = {BASE_FINGERPRINT_KEY: fingerprint(base)}
+            inherited = self.inherited(base)
+            unchanged = {name for name, value in inherited.items() if torch.equal(value.cpu(), state[name].cpu())}
+            state = {name: value for name, value in state.items() if name not in unchanged}
+            metadata = {BASE_FINGERPRINT_KEY: fingerprint(base)}
         stored = {name: value.to(dtype or value.dtype).contiguous() for name, value in state.items()}
-        save_file(stored, folder / WEIGHTS_FILE, notes)
+        save_file(stored, folder / WEIGHTS_FILE, metadata)
         (folder / CONFIG_FILE).write_text(json.dumps(asdict(self.config), indent=2) + "\n", encoding="utf-8")
 
 
@@ -75,26 +78,30 @@ def load_derived_network(
     device: str,
     base: Mapping[str, Tensor] | None,
 ) -> N:
-    """The network that `DerivedNetwork.save_pretrained` wrote into a folder, in evaluation mode.
+    """Load a network saved by `DerivedNetwork.save_pretrained`, in evaluation mode.
 
     Args:
-        build: makes a network from the file of its configuration.
-        remedy: what to do where the folder holds none.
-        base: tensors of the base model, for a network that was saved without them (see `required_base_fingerprint`).
+        build: function that creates the network from the path of its configuration file.
+        remedy: advice for the error message if the folder contains no network.
+        base: the base model's state dict, for a network that was saved without it (see `required_base_fingerprint`).
     """
     if not (folder / CONFIG_FILE).is_file() or not (folder / WEIGHTS_FILE).is_file():
-        raise MissingWeightsError(f"{folder} holds no {CONFIG_FILE} with {WEIGHTS_FILE}: {remedy}")
+        raise MissingWeightsError(f"{folder} must contain {CONFIG_FILE} and {WEIGHTS_FILE}: {remedy}")
     with torch.device("meta"):
         network = build(folder / CONFIG_FILE)
     source = str(folder / WEIGHTS_FILE)
     state: dict[str, Tensor] = load_file(folder / WEIGHTS_FILE, device=device)
-    if wanted := required_base_fingerprint(folder):
+    expected = required_base_fingerprint(folder)
+    if expected:
         if base is None:
-            raise CheckpointError(f"{source} holds only what differs from its base model: give the base model, too")
-        if (found := fingerprint(base)) != wanted:
             raise CheckpointError(
-                f"{source} was trained over a base model with fingerprint {wanted}, but the one given has {found}: "
-                "point base_weights at that model, or train the network again over this one"
+                f"{source} contains only the tensors that differ from its base model: pass the base model as well"
+            )
+        actual = fingerprint(base)
+        if actual != expected:
+            raise CheckpointError(
+                f"{source} was trained from a base model with fingerprint {expected}, but the given base model has "
+                f"{actual}. Set base_weights to the original base model, or retrain the network from this one"
             )
         state = network.inherited(base) | state
         source += " with its base model"
@@ -103,14 +110,14 @@ def load_derived_network(
 
 
 def required_base_fingerprint(folder: Path) -> str:
-    """Fingerprint of the base model without which the network in a folder is not complete; empty if it is."""
+    """Return the fingerprint of the base model that the network in `folder` needs; empty if it needs none."""
     with safe_open(folder / WEIGHTS_FILE, framework="pt") as file:
-        notes: dict[str, str] = file.metadata() or {}
-    return notes.get(BASE_FINGERPRINT_KEY, "")
+        metadata: dict[str, str] = file.metadata() or {}
+    return metadata.get(BASE_FINGERPRINT_KEY, "")
 
 
 def fingerprint(base: Mapping[str, Tensor]) -> str:
-    """SHA-256 of a base model's tensors and their names, rounded to half precision, 16 digits."""
+    """Return the first 16 hex digits of the SHA-256 of a state dict's names and half-precision values."""
     digest = hashlib.sha256()
     for name in sorted(base):
         digest.update(name.encode())

@@ -1,4 +1,4 @@
-"""The frozen networks around the streaming network: text encoder, image encoder and autoencoder."""
+"""Wrappers for the frozen models around a denoiser: CLIP's text encoder, CLIP's image encoder and the VAE."""
 
 from __future__ import annotations
 
@@ -27,13 +27,16 @@ class TextEncoder:
     model: CLIPTextModel
 
     def __call__(self, prompts: Sequence[str], fill: str = "tokenizer", *, penultimate: bool = False) -> Tensor:
-        """Tokens [len(prompts), N, D]; arguments as `generators.pipelines.encode_text`."""
+        """Return the embeddings [len(prompts), N, D]. See `generators.pipelines.encode_text` for the arguments."""
         return encode_text(self.tokenizer, self.model, prompts, self.model.device, fill, penultimate=penultimate)
 
 
 @dataclass(frozen=True)
 class ImageEncoder:
-    """Frames -> pooled and projected CLIP embeddings, not normalised; `mean` and `std` are those of its training."""
+    """CLIP's image encoder. It returns pooled and projected embeddings that are not normalized.
+
+    `mean` and `std` are the pixel statistics that the model was trained with.
+    """
 
     model: CLIPVisionModelWithProjection
     mean: tuple[float, ...] = CLIP_MEAN
@@ -41,7 +44,7 @@ class ImageEncoder:
 
     @torch.no_grad()
     def __call__(self, frames: Tensor) -> Tensor:
-        """Embeddings [N, W] of frames [N, 3, H, W] in -1..1."""
+        """Return the embeddings [N, W] of frames [N, 3, H, W] in -1..1."""
         pixels = clip_pixels(frames, self.model.config.image_size, self.mean, self.std)
         embeddings: Tensor = self.model(pixels.to(self.model.device, self.model.dtype)).image_embeds
         return embeddings
@@ -53,10 +56,10 @@ def clip_pixels(
     mean: tuple[float, ...] = CLIP_MEAN,
     std: tuple[float, ...] = CLIP_STD,
 ) -> Tensor:
-    """Frames [B, 3, size, size] as CLIP reads them, from frames [B, 3, H, W] in -1..1.
+    """Resize and normalize frames [B, 3, H, W] in -1..1 to CLIP's input [B, 3, size, size].
 
-    Bicubic with corners aligned. The released code blurs before it shrinks; at its 256 pixels that blur changes
-    nothing, and other sizes are ours.
+    Resizing is bicubic with aligned corners. The official code blurs before it downscales. That blur has no effect at
+    256 pixels, the only resolution that the official code uses, so it is omitted.
 
     Source: Picsart-AI-Research/StreamingT2V, image_embedder.py.
     """
@@ -69,10 +72,11 @@ def clip_pixels(
 
 @dataclass(frozen=True)
 class LatentCodec:
-    """Frames in -1..1 <-> latents of about unit variance, `batch` frames at a time.
+    """Converter between frames in -1..1 and latents of about unit variance, `batch` frames at a time.
 
     Attributes:
-        device: where the autoencoder computes; empty for where it is, which an offloaded one leaves for it.
+        device: the device that the VAE runs on; empty for its current device. Set it for an offloaded VAE, which moves
+            only when it is called.
     """
 
     vae: AutoencoderKL
@@ -81,21 +85,23 @@ class LatentCodec:
 
     @property
     def factor(self) -> int:
-        """Pixels per latent cell along each side."""
+        """The VAE's spatial downsampling factor."""
         return int(2 ** (len(self.vae.config.block_out_channels) - 1))
 
     def noise(self, frames: Tensor, generator: torch.Generator) -> Tensor:
-        """Unit noise shaped like the latents of frames."""
+        """Sample standard normal noise in the shape of the latents of `frames`."""
         sides = (side // self.factor for side in frames.shape[-2:])
         return torch.randn(len(frames), self.vae.config.latent_channels, *sides, generator=generator)
 
     @torch.no_grad()
     def encode(self, frames: Tensor, noise: Tensor | None = None) -> Tensor:
-        """Latents [N, C, h, w] of frames [N, 3, H, W]: the posterior's mode, or a sample made with unit noise.
+        """Encode frames [N, 3, H, W] to latents [N, C, h, w].
 
-        The sample has the precision of the noise, if that is finer than the autoencoder's.
+        Without `noise`, the result is the mode of the posterior. With standard normal `noise`, it is a sample, in the
+        precision of the noise if that is higher than the VAE's.
         """
-        vae, device = self.vae, self.device or self.vae.device
+        vae = self.vae
+        device = self.device or self.vae.device
         parts = (part.to(device, vae.dtype, non_blocking=True) for part in torch.split(frames, self.batch))
         posteriors = [vae.encode(part).latent_dist for part in parts]
         latents = torch.cat([posterior.mean for posterior in posteriors])
@@ -107,6 +113,6 @@ class LatentCodec:
 
     @torch.no_grad()
     def decode(self, latents: Tensor) -> Tensor:
-        """Frames [N, 3, H, W] in -1..1, clamped, of latents [N, C, h, w]."""
+        """Decode latents [N, C, h, w] to frames [N, 3, H, W], clamped to -1..1."""
         scaled = (latents / self.vae.config.scaling_factor).to(self.vae.dtype)
         return torch.cat([self.vae.decode(part).sample for part in torch.split(scaled, self.batch)]).clamp(-1, 1)

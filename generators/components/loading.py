@@ -23,17 +23,19 @@ _CONFIG_FILES = {"tokenizer": "tokenizer_config.json", "scheduler": "scheduler_c
 
 
 def find_component(name: str, folders: Sequence[Path]) -> Path:
-    """The first sub-folder `name` that holds a network."""
+    """Return the first subfolder called `name` that has a configuration file, searching `folders` in order."""
     config = _CONFIG_FILES.get(name, "config.json")
     for folder in folders:
         if (folder / name / config).is_file():
             return folder / name
     searched = ", ".join(str(folder) for folder in folders)
-    raise MissingWeightsError(f'no folder "{name}" with a {config} in {searched}: fetch or convert the weights again')
+    raise MissingWeightsError(
+        f'no folder "{name}" with a {config} in {searched}: download or convert the weights again'
+    )
 
 
 def load_text_encoder(folders: Sequence[Path], settings: PipelineSettings) -> TextEncoder:
-    """Tokenizer and text encoder."""
+    """Load CLIP's tokenizer and text encoder."""
     with quiet_libraries():
         tokenizer = CLIPTokenizer.from_pretrained(find_component("tokenizer", folders), local_files_only=True)
     model = load_network(CLIPTextModel, find_component("text_encoder", folders), settings)
@@ -41,22 +43,24 @@ def load_text_encoder(folders: Sequence[Path], settings: PipelineSettings) -> Te
 
 
 def load_codec(folders: Sequence[Path], settings: PipelineSettings, batch: int) -> LatentCodec:
-    """The autoencoder, taking `batch` frames at a time; channels lie last in memory, where convolutions are faster."""
+    """Load the VAE, to process `batch` frames at a time. It uses channels-last memory for faster convolutions."""
     vae = load_network(AutoencoderKL, find_component("vae", folders), settings)
     return LatentCodec(vae.to(settings.device, memory_format=torch.channels_last).eval(), batch)
 
 
 def load_image_encoder(folders: Sequence[Path], settings: PipelineSettings) -> ImageEncoder:
-    """The CLIP image encoder with the mean and deviation its `feature_extractor` names, if there is one."""
-    place = find_component("image_encoder", folders)
-    model = load_network(CLIPVisionModelWithProjection, place, settings).to(settings.device).eval()
-    described = place.parent / "feature_extractor" / "preprocessor_config.json"
-    values: dict[str, Any] = json.loads(described.read_text(encoding="utf-8")) if described.is_file() else {}
+    """Load CLIP's image encoder, with the pixel statistics of the adjacent `feature_extractor` if there is one."""
+    folder = find_component("image_encoder", folders)
+    model = load_network(CLIPVisionModelWithProjection, folder, settings).to(settings.device).eval()
+    preprocessor_config = folder.parent / "feature_extractor" / "preprocessor_config.json"
+    values: dict[str, Any] = (
+        json.loads(preprocessor_config.read_text(encoding="utf-8")) if preprocessor_config.is_file() else {}
+    )
     return ImageEncoder(model, tuple(values.get("image_mean", CLIP_MEAN)), tuple(values.get("image_std", CLIP_STD)))
 
 
 def load_scheduler(folders: Sequence[Path]) -> DDIMScheduler:
-    """The noise schedule the base model was trained with, as DDIM; it never clips, as latents have no range."""
+    """Load the model's noise schedule as a DDIM scheduler. Clipping is disabled, because latents are unbounded."""
     with quiet_libraries():
         config = DDIMScheduler.load_config(find_component("scheduler", folders))
         return DDIMScheduler.from_config(config, clip_sample=False)

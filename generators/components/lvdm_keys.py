@@ -1,8 +1,8 @@
-"""Converts parameter names of latent video diffusion checkpoints to those of diffusers.
+"""Convert the parameter names of latent video diffusion (lvdm) checkpoints to those of diffusers.
 
-ModelScope's text-to-video network was retrained by several groups with its original names (`input_blocks.4.1.…`), while
-diffusers knows the same network as `UNet3DConditionModel`. One walk over the block structure translates them all:
-MS-Vid2Vid-XL (the refiner), VideoCrafter2 and DynamiCrafter.
+Several groups retrained ModelScope's text-to-video U-Net and kept its original names (`input_blocks.4.1.…`). diffusers
+implements the same architecture as `UNet3DConditionModel`. One mapping of the block structure covers MS-Vid2Vid-XL (the
+refiner), VideoCrafter2 and DynamiCrafter.
 
 Example:
     >>> import torch
@@ -37,17 +37,17 @@ _RESIDUAL_BLOCK = {
     "out_layers.0": "resnets.{0}.norm2",
     "out_layers.3": "resnets.{0}.conv2",
     "skip_connection": "resnets.{0}.conv_shortcut",
-    "temopral_conv": "temp_convs.{0}",  # spelt so in every released file
+    "temopral_conv": "temp_convs.{0}",  # misspelled in all official checkpoints
 }
-"""Parts of a residual block and of the temporal convolution in it, by its number in its level."""
+"""Layers of a residual block and of its temporal convolution. `{0}` is the block's index within its level."""
 
 
 def convert_lvdm_keys(state_dict: Mapping[str, Tensor]) -> dict[str, Tensor]:
-    """The tensors of one network, without an outer prefix, under the names of diffusers' `UNet3DConditionModel`.
+    """Rename a U-Net's state dict, given without an outer prefix, to the names of `UNet3DConditionModel`.
 
-    The number of levels and of residual blocks a level is read off the names themselves. 1x1 convolutions around
-    transformers become the linear layers diffusers has there. What diffusers has no place for keeps a plain name:
-    `fps_embedding.linear_{1,2}` and the image keys `attn2.to_{k,v}_ip`.
+    The numbers of levels and of residual blocks per level are inferred from the keys. The 1x1 convolutions around
+    transformers are reshaped to the linear layers that diffusers uses. Layers that diffusers lacks are named
+    `fps_embedding.linear_{1,2}` and `attn2.to_{k,v}_ip` (the image keys and values).
 
     Source: structure of ModelScope's unet_sd.py and of lvdm's openaimodel3d.py.
     """
@@ -59,28 +59,31 @@ def convert_lvdm_keys(state_dict: Mapping[str, Tensor]) -> dict[str, Tensor]:
 
 
 def _module_names(keys: Iterable[str]) -> dict[str, str]:
-    """Names of modules in `UNet3DConditionModel` by those of a checkpoint; the first that a key begins with counts."""
-    listed = list(keys)
-    down = _block_numbers(listed, r"input_blocks\.(\d+)\.(?:0\.)?op\.")
+    """Map the checkpoint's module names to those of `UNet3DConditionModel`. The first matching prefix applies."""
+    key_list = list(keys)
+    downsamplers = _block_numbers(key_list, r"input_blocks\.(\d+)\.(?:0\.)?op\.")
     names = dict(_OUTSIDE_BLOCKS)
     level = layer = 0
-    for number in _block_numbers(listed, r"input_blocks\.(\d+)\.")[1:]:
+    for number in _block_numbers(key_list, r"input_blocks\.(\d+)\.")[1:]:
         block = f"input_blocks.{number}"
-        if number in down:
+        if number in downsamplers:
             names |= dict.fromkeys((f"{block}.op", f"{block}.0.op"), f"down_blocks.{level}.downsamplers.0.conv")
-            level, layer = level + 1, 0
+            level = level + 1
+            layer = 0
         else:
             names |= _layer_names(block, f"down_blocks.{level}", layer)
             layer += 1
-    for number in _block_numbers(listed, r"output_blocks\.(\d+)\."):
-        level, layer = divmod(number, min(down, default=number + 2))  # a level has a block more than on the way down
+    for number in _block_numbers(key_list, r"output_blocks\.(\d+)\."):
+        level, layer = divmod(
+            number, min(downsamplers, default=number + 2)
+        )  # up levels have one more block than down levels
         names |= _layer_names(f"output_blocks.{number}", f"up_blocks.{level}", layer)
-    last = {f"middle_block.3.{old}": f"mid_block.{new.format(1)}" for old, new in _RESIDUAL_BLOCK.items()}
-    return names | _layer_names("middle_block", "mid_block", 0) | last
+    second_resnet = {f"middle_block.3.{old}": f"mid_block.{new.format(1)}" for old, new in _RESIDUAL_BLOCK.items()}
+    return names | _layer_names("middle_block", "mid_block", 0) | second_resnet
 
 
 def _layer_names(block: str, level: str, layer: int) -> dict[str, str]:
-    """Residual block, upsampler and both transformers of a block, by their names in the checkpoint."""
+    """Map the names of one block: its residual block, its upsampler and its two transformers."""
     residual = {f"{block}.0.{old}": f"{level}.{new.format(layer)}" for old, new in _RESIDUAL_BLOCK.items()}
     upsampler = {f"{block}.{part}.conv": f"{level}.upsamplers.0.conv" for part in (1, 2, 3)}
     transformers = {f"{block}.1": f"{level}.attentions.{layer}", f"{block}.2": f"{level}.temp_attentions.{layer}"}

@@ -1,1 +1,1 @@
-"""A small procedural world of captioned clips, and the networks trained on it."""
+"""A synthetic dataset of captioned 64x64 clips, and the toy models that are trained on it."""

@@ -1,7 +1,7 @@
-"""Shared code for training the miniature denoisers: batches of latents, text embeddings, noise, initial weights.
+"""Shared code for training the toy denoisers: latent batches, text embeddings, noise and weight initialization.
 
-Every U-Net of the project starts from one text-to-image network, as the released ones all start from Stable Diffusion,
-and reads the text encoder that was trained with it, frozen from then on.
+Every toy U-Net is initialized from the same text-to-image model, just as the pretrained ones are initialized from
+Stable Diffusion. They all use the text encoder that was trained with that model and then frozen.
 """
 
 from __future__ import annotations
@@ -26,7 +26,8 @@ from generators.training import Recipe, StepRandom, TrainingTask, save_half_prec
 IndexArray = NDArray[np.int64]
 
 PACKAGE_DIR = Path(__file__).parent
-CACHE_DIR, WEIGHTS_DIR = PACKAGE_DIR / "cache", PACKAGE_DIR / "weights"
+CACHE_DIR = PACKAGE_DIR / "cache"
+WEIGHTS_DIR = PACKAGE_DIR / "weights"
 
 NOISE_SCHEDULE = {
     "num_train_timesteps": 1000,
@@ -34,17 +35,20 @@ NOISE_SCHEDULE = {
     "prediction_type": "v_prediction",
     "timestep_spacing": "trailing",
 }
-"""Nichol and Dhariwal's cosine schedule ends in pure noise, which small latents of bright and dark grounds need."""
+"""Nichol and Dhariwal's cosine schedule.
+
+It ends in pure noise. Otherwise the brightness of the background would remain visible in the small latents.
+"""
 
 
 @dataclass(frozen=True)
 class Batch:
-    """Clips of one step.
+    """The clips of one training step.
 
     Attributes:
-        clean: latents [B, 4, F, 8, 8].
-        captions: what the network is told, some of it left out for guidance.
-        shown: whatever else a task shows its network.
+        clean: clean latents [B, 4, F, 8, 8].
+        captions: the captions, some of which are empty to train classifier-free guidance.
+        shown: any additional conditioning that the task gives its model.
     """
 
     clean: Tensor
@@ -53,13 +57,14 @@ class Batch:
 
 
 class DenoisingTask(TrainingTask):
-    """Denoising clips given the text, with v-prediction; one caption in ten is left out, for guidance.
+    """Text-conditioned denoising with v-prediction. One caption in ten is dropped for classifier-free guidance.
 
-    A system adds its network (`build`) and, where that is shown more than the text, `draw` and `predict`.
+    Subclasses implement `build`. If the model has conditioning other than text, they also override `draw` and
+    `predict`.
 
     Attributes:
-        folder: where the trained network goes, below the folder of all weights.
-        penultimate: the network reads text as those on OpenCLIP-H do (`FrozenTextEncoder.encode`).
+        folder: output folder of the trained model, relative to the weights folder.
+        penultimate: use the text encoder's second-to-last layer, as models conditioned on OpenCLIP-H do.
     """
 
     folder: str
@@ -72,62 +77,70 @@ class DenoisingTask(TrainingTask):
 
     @cached_property
     def text(self) -> FrozenTextEncoder:
-        """The encoder of captions."""
+        """The frozen text encoder."""
         return FrozenTextEncoder()
 
     @cached_property
     def alphas(self) -> Tensor:
-        """The noise, as `schedule` has it."""
+        """The cached result of `schedule`."""
         return self.schedule()
 
     def schedule(self) -> Tensor:
-        """Returns the cumulative alphas [steps] of the noise."""
+        """Return the cumulative alphas [steps] of the noise schedule."""
         alphas: Tensor = DDIMScheduler(**NOISE_SCHEDULE).alphas_cumprod
         return alphas
 
     def draw(self, random: StepRandom) -> Batch:
-        """Returns the clips of one step."""
+        """Sample the batch for one step."""
         clips, captions = sample_clips(self.library, random, self.recipe.batch, self.num_frames)
         return Batch(clips.transpose(1, 2), drop_captions(captions, random))
 
     def context(self, network: Any, captions: Sequence[str]) -> Tensor:
-        """Returns the text as the network reads it, [B, 32, 96]."""
+        """Return the text embeddings [B, 32, 96] that condition the model."""
         return self.text.encode(captions, self.penultimate)
 
     def times(self, clean: Tensor, random: StepRandom) -> Tensor:
-        """Returns the timestep of each clip, [B]."""
+        """Sample one timestep per clip, [B]."""
         return torch.randint(0, len(self.alphas), (len(clean),), generator=random.noise)
 
     def predict(self, network: Any, noisy: Tensor, times: Tensor, context: Tensor, clip: Batch) -> Tensor:
-        """Returns v as the network sees it, shaped like the noisy latents."""
+        """Return the model's v-prediction, in the shape of the noisy latents."""
         v: Tensor = network(noisy, times, context).sample
         return v
 
     def loss(self, network: Any, random: StepRandom) -> tuple[Tensor, Mapping[str, float | Tensor]]:
-        """Returns the mean squared error of v on one batch. Source: Salimans and Ho (arXiv:2202.00512), appendix D."""
-        clip = self.draw(random)
-        noise = torch.randn(clip.clean.shape, generator=random.noise)
-        times = self.times(clip.clean, random)
-        signal, spread = noise_coefficients(self.alphas, times, noise.ndim)
-        noisy, velocity = signal * clip.clean + spread * noise, signal * noise - spread * clip.clean
-        predicted = self.predict(network, noisy, times, self.context(network, clip.captions), clip)
+        """Return the mean squared error of the v-prediction on one batch.
+
+        Source: Salimans and Ho (arXiv:2202.00512), appendix D.
+        """
+        batch = self.draw(random)
+        noise = torch.randn(batch.clean.shape, generator=random.noise)
+        times = self.times(batch.clean, random)
+        signal_scale, noise_scale = noise_coefficients(self.alphas, times, noise.ndim)
+        noisy = signal_scale * batch.clean + noise_scale * noise
+        velocity = signal_scale * noise - noise_scale * batch.clean
+        predicted = self.predict(network, noisy, times, self.context(network, batch.captions), batch)
         return (predicted - velocity).square().mean(), {}
 
     def export(self, network: Any, weights: Path) -> None:
-        """Writes the network; text encoder and autoencoder are shared."""
+        """Save the denoiser only. The text encoder and the VAE are shared with other models."""
         save_half_precision(network, weights / self.folder)
 
 
 def write_model_index(folder: Path, pipeline: str, **parts: str) -> None:
-    """Writes the `model_index.json` of a pipeline; parts are classes by name, of transformers where they are CLIP's."""
+    """Write a pipeline's `model_index.json`.
+
+    `parts` maps component names to class names. CLIP classes are from transformers, and all others from diffusers.
+    """
     index = {"_class_name": pipeline} | {
-        name: ["transformers" if kind.startswith("CLIP") else "diffusers", kind] for name, kind in parts.items()
+        name: ["transformers" if class_name.startswith("CLIP") else "diffusers", class_name]
+        for name, class_name in parts.items()
     }
     (folder / "model_index.json").write_text(json.dumps(index, indent=1) + "\n", encoding="utf-8")
 
 
 def sample_stills(library: LatentDataset, random: StepRandom, batch: int) -> tuple[Tensor, list[str]]:
-    """Returns single frames [batch, 4, 8, 8] and their captions."""
+    """Sample the latents [batch, 4, 8, 8] of single frames, and their captions."""
     rows = random.scenes.integers(len(library.stills), size=batch)
     return library.stills[torch.as_tensor(rows)].float(), [library.still_captions[i] for i in rows]
 
@@ -135,10 +148,10 @@ def sample_stills(library: LatentDataset, random: StepRandom, batch: int) -> tup
 def sample_clips(
     library: LatentDataset, random: StepRandom, batch: int, num_frames: int, odds: NDArray[np.float64] | None = None
 ) -> tuple[Tensor, list[str]]:
-    """Returns neighbouring frames [batch, num_frames, 4, 8, 8] of random clips, and their captions.
+    """Sample the latents [batch, num_frames, 4, 8, 8] of consecutive frames from random clips, and their captions.
 
     Args:
-        odds: sampling weight of each clip, positive, not normalised; None for uniform.
+        odds: positive, unnormalized sampling weight of each clip; None for uniform sampling.
     """
     p = None if odds is None else odds / odds.sum()
     rows = random.scenes.choice(len(library.clips), size=batch, p=p)
@@ -149,9 +162,9 @@ def sample_clips(
 def sample_clips_with_embeddings(
     library: LatentDataset, random: StepRandom, batch: int, num_frames: int
 ) -> tuple[Tensor, list[str], Tensor, Tensor]:
-    """Returns clips as `sample_clips` does, starting at frames that have a stored image embedding.
+    """Sample clips like `sample_clips`, but start each one at a frame that has a cached image embedding.
 
-    Also rows and columns [batch] of their embeddings in the library's `looks`.
+    Returns the latents, the captions, and the row and column indices [batch] of those embeddings in the dataset.
     """
     rows = random.scenes.integers(len(library.clips), size=batch)
     columns = random.scenes.integers((library.clips.shape[1] - num_frames) // EMBEDDING_STRIDE + 1, size=batch)
@@ -160,33 +173,33 @@ def sample_clips_with_embeddings(
 
 
 def consecutive_frames(clips: Tensor, rows: IndexArray, starts: IndexArray, num_frames: int) -> Tensor:
-    """Returns frames start to start + num_frames - 1 [B, num_frames, ...] of those clips, out of clips [N, T, ...]."""
+    """Select `num_frames` frames from `starts` in each clip in `rows`: [N, T, ...] -> [B, num_frames, ...]."""
     return clips[torch.as_tensor(rows)[:, None], torch.as_tensor(starts)[:, None] + torch.arange(num_frames)]
 
 
 def drop_captions(captions: Sequence[str], random: StepRandom, share: float = 0.1) -> list[str]:
-    """Returns the captions, a random share of them empty, for classifier-free guidance (Ho and Salimans, 2022)."""
+    """Replace each caption by "" with probability `share`, for classifier-free guidance (Ho and Salimans, 2022)."""
     return [text if random.scenes.random() > share else "" for text in captions]
 
 
 class FrozenTextEncoder:
-    """The frozen miniature text encoder, with a cache of encoded captions."""
+    """The frozen toy text encoder, with a cache of encoded captions."""
 
     def __init__(self, weights: Path = WEIGHTS_DIR) -> None:
         self._encoder = load_text_encoder([weights / "text_to_video"], frozen_settings())
-        self._known: dict[tuple[str, bool], Tensor] = {}
+        self._cache: dict[tuple[str, bool], Tensor] = {}
 
     def encode(self, captions: Sequence[str], penultimate: bool = False) -> Tensor:
-        """Returns contexts [len(captions), 32, 96]; `penultimate` as networks on OpenCLIP-H read the text."""
-        new = [text for text in dict.fromkeys(captions) if (text, penultimate) not in self._known]
-        if new:
-            states = self._encoder(new, penultimate=penultimate)
-            self._known.update({(text, penultimate): state for text, state in zip(new, states, strict=True)})
-        return torch.stack([self._known[text, penultimate] for text in captions])
+        """Return the embeddings [len(captions), 32, 96], from the second-to-last layer if `penultimate` is set."""
+        uncached = [text for text in dict.fromkeys(captions) if (text, penultimate) not in self._cache]
+        if uncached:
+            states = self._encoder(uncached, penultimate=penultimate)
+            self._cache.update({(text, penultimate): state for text, state in zip(uncached, states, strict=True)})
+        return torch.stack([self._cache[text, penultimate] for text in captions])
 
 
 def noise_coefficients(alphas: Tensor, times: Tensor, dims: int) -> tuple[Tensor, Tensor]:
-    """Returns the factors (signal, spread) of clean latents and noise, [B, 1, ...] with `dims` axes."""
+    """Return the scales of the clean latents and of the noise at `times`, each [B, 1, ...] with `dims` axes."""
     alpha = alphas[times].view(-1, *[1] * (dims - 1))
     return alpha.sqrt(), (1 - alpha).sqrt()
 
@@ -194,29 +207,29 @@ def noise_coefficients(alphas: Tensor, times: Tensor, dims: int) -> tuple[Tensor
 def init_from_image_model(
     network: nn.Module, weights: Path = WEIGHTS_DIR, rename: Callable[[str], str] = str
 ) -> list[str]:
-    """Initialises a network from the text-to-image model where names and shapes match; returns the names copied.
+    """Initialize a model from the text-to-image model where names and shapes match, and return the copied names.
 
-    Additional input channels of a convolution start at zero, so that concatenated conditions have no effect at first. A
-    linear layer also initialises a 1x1 convolution.
+    Additional input channels of a convolution are set to zero, so that concatenated conditioning has no effect at
+    first. A linear layer can also initialize a 1x1 convolution.
 
     Args:
-        rename: name of a tensor in the text-to-image network -> its name in `network`.
+        rename: maps a tensor's name in the text-to-image model to its name in `network`.
     """
     base = UNet2DConditionModel.from_pretrained(weights / "text_to_image" / "unet", torch_dtype=torch.float32)
     state = network.state_dict()
     copied = []
     for name, tensor in base.state_dict().items():
-        mine = state.get(rename(name))
-        if mine is not None and mine.ndim > 2 == tensor.ndim:
-            tensor = tensor.view(*tensor.shape, *[1] * (mine.ndim - 2))
-        if mine is None or mine.shape[0] != tensor.shape[0] or mine.shape[2:] != tensor.shape[2:]:
+        target = state.get(rename(name))
+        if target is not None and target.ndim > 2 and tensor.ndim == 2:
+            tensor = tensor.view(*tensor.shape, *[1] * (target.ndim - 2))
+        if target is None or target.shape[0] != tensor.shape[0] or target.shape[2:] != tensor.shape[2:]:
             continue
         with torch.no_grad():
-            if mine.ndim > 1 and mine.shape[1] > tensor.shape[1]:
-                mine.zero_()
-                mine[:, : tensor.shape[1]] = tensor
-            elif mine.shape == tensor.shape:
-                mine.copy_(tensor)
+            if target.ndim > 1 and target.shape[1] > tensor.shape[1]:
+                target.zero_()
+                target[:, : tensor.shape[1]] = tensor
+            elif target.shape == tensor.shape:
+                target.copy_(tensor)
             else:
                 continue
         copied.append(rename(name))

@@ -1,7 +1,7 @@
-"""Clips of the miniature world with one artefact of known kind, position and strength, to validate metrics.
+"""Synthetic clips with one artifact of known kind, position and strength, for validating metrics.
 
-Every fault changes what a frame shows (another time, another object, another colour, less sharpness), so the affected
-frames, the discontinuities and the exact optical flow are known.
+Each fault changes the time, object, color or sharpness of frames in a known way. The affected frames, the
+discontinuities and the exact optical flow are therefore known as well.
 """
 
 from __future__ import annotations
@@ -33,33 +33,33 @@ STRENGTH_UNITS = {
     "return": "frames",
     "stop": "frames at the end",
 }
-"""Unit of the strength of every kind of fault; see `Fault`."""
+"""The unit of `Fault.strength` for each kind of fault."""
 
 DRIFT_DIRECTION = np.array([1.0, 0.0, -1.0], dtype=np.float32)
-"""Direction of the colour drift in RGB: towards red, as in the over-exposed ends of long videos made chunk by chunk."""
+"""RGB direction of the color drift: toward red, as at the overexposed end of autoregressively generated videos."""
 
 
 @dataclass(frozen=True)
 class Fault:
-    """One fault.
+    """The description of one fault.
 
     Attributes:
         kind: a key of `STRENGTH_UNITS`:
-            "cut": from `at` on, a scene in another place covers the picture; 1 is a hard cut, less is translucent;
-            "freeze": the picture of frame `at - 1` stands still, then motion goes on where it stopped;
-            "loop": the video starts over and over; where it does follows from the strength, `at` is not read;
-            "drift": colour shifts from `at` on, linearly, up to the last frame;
-            "blur": sharpness goes likewise;
-            "flicker": brightness jumps at random in every frame from `at` on;
-            "seam": time skips, in all layers at once, at `at` and every `every` frames after it;
-            "identity": from `at` to the last frame one object turns into another one, in colour and shape;
-            "exposure": all channels grow brighter from `at` on, linearly, up to the last frame;
-            "dip": all channels grow darker from `at` on and are sound again `at` frames before the end, as a half wave;
-            "return": for so many frames from `at` on, the video shows its first frames again;
-            "stop": the last so many frames show the picture before them; `at` is not read.
-        strength: how bad, >= 0, in the kind's unit; 0 is the sound clip.
-        at: first frame it may touch, >= 1.
-        every: for "seam", frames from one seam to the next; 0 for a single one.
+            "cut": from `at`, a scene with another background covers the frame; 1 is a hard cut, less is translucent;
+            "freeze": frame `at - 1` is held, and then the motion resumes where it stopped;
+            "loop": the video restarts periodically; the strength sets the period, and `at` is ignored;
+            "drift": the color shifts linearly from `at` to the last frame;
+            "blur": the blur increases linearly from `at` to the last frame;
+            "flicker": from `at`, every frame gets a random brightness offset;
+            "seam": time skips forward in all layers, at `at` and every `every` frames after it;
+            "identity": from `at` to the last frame, one object fades into one of another color and shape;
+            "exposure": the brightness increases linearly from `at` to the last frame;
+            "dip": the brightness dips as half a sine wave, from `at` until `at` frames before the end;
+            "return": from `at`, the video replays its first `strength` frames;
+            "stop": the last `strength` frames repeat the frame before them; `at` is ignored.
+        strength: severity >= 0, in the unit of this kind; 0 leaves the clip unchanged.
+        at: the first frame that can be affected, >= 1.
+        every: for "seam", the number of frames between seams; 0 for a single seam.
     """
 
     kind: str
@@ -69,46 +69,48 @@ class Fault:
 
     def __post_init__(self) -> None:
         if self.kind not in STRENGTH_UNITS:
-            raise ValueError(f"no fault is called {self.kind!r}; there are {', '.join(STRENGTH_UNITS)}")
+            raise ValueError(f"unknown fault {self.kind!r}. Available: {', '.join(STRENGTH_UNITS)}")
         if self.strength < 0 or self.at < 1 or self.every < 0:
             raise ValueError(f"a fault needs strength >= 0, at >= 1 and every >= 0, not {self}")
         if self.kind in ("cut", "identity") and self.strength > 1:
-            raise ValueError(f"the strength of {self.kind!r} is a share of 0..1, not {self.strength}")
+            raise ValueError(f"the strength of {self.kind!r} must be a fraction between 0 and 1, not {self.strength}")
         if self.kind == "loop" and self.strength >= 1:
-            raise ValueError(f"a loop repeats less than all of its frames: a share below 1, not {self.strength}")
+            raise ValueError(
+                f"the strength of 'loop' is the fraction of repeated frames and must be below 1, not {self.strength}"
+            )
 
 
 class FaultyClip:
-    """A clip with one fault in it; deterministic, any part of it can be asked for.
+    """A clip with one fault. It is deterministic, and any range of frames can be rendered independently.
 
     Args:
-        seed: as for `generators.mini.renderer.Clip`; it also fixes the flicker and what takes the object's or the
-            scene's
-            place.
-        num_frames: length, which some faults grow towards; > fault.at.
+        seed: as for `generators.mini.renderer.Clip`. It also determines the flicker and the replacement object or
+            scene.
+        num_frames: length of the clip, > fault.at. Gradual faults reach their full strength at the last frame.
 
     Attributes:
-        times: float32 [num_frames], which time of the sound clip every frame shows.
-        affected: bool [num_frames], True where a frame is not the sound clip's.
-        jumps: frames that do not follow from the one before: after a cut, a seam, or where a loop starts over.
+        times: float32 [num_frames], the time in the original clip that each frame shows.
+        affected: bool [num_frames], True for frames that differ from the original clip.
+        jumps: indices of frames that do not continue the previous frame: after a cut, a seam or the restart of a loop.
     """
 
     def __init__(self, scene: Scene, seed: int, fault: Fault, num_frames: int) -> None:
         if num_frames <= fault.at and fault.kind != "loop":
             raise ValueError(f"a fault at frame {fault.at} needs a longer clip than {num_frames} frames")
-        self.num_frames, self.fault = num_frames, fault
+        self.num_frames = num_frames
+        self.fault = fault
         self._clip = Clip(scene, seed)
         self._other = _overlay_clip(scene, seed, fault.kind)
         self.times = _source_times(fault, num_frames)
         self._opacity = _overlay_opacity(fault, num_frames)
         self._shift = _color_shift(fault, num_frames, seed)
         self._sigma = _linear_ramp(fault, num_frames) if fault.kind == "blur" else np.zeros(num_frames, np.float32)
-        spoilt = (self._opacity > 0) | (self._shift != 0).any(axis=1) | (self._sigma > 0)
-        self.affected: NDArray[np.bool_] = spoilt | (self.times != np.arange(num_frames))
+        altered = (self._opacity > 0) | (self._shift != 0).any(axis=1) | (self._sigma > 0)
+        self.affected: NDArray[np.bool_] = altered | (self.times != np.arange(num_frames))
         self.jumps = _find_jumps(fault, self.times)
 
     def render(self, start: int, stop: int) -> Frames:
-        """Returns frames start <= t < stop, uint8 [stop - start, 64, 64, 3]."""
+        """Render the frames start <= t < stop as uint8 [stop - start, 64, 64, 3]."""
         part = slice(start, stop)
         frames: Frames = self._clip.render_at(self.times[part])
         opacity = self._opacity[part, None, None, None]
@@ -120,12 +122,12 @@ class FaultyClip:
         return _blur(frames, self._sigma[part]) if self._sigma[part].any() else frames
 
     def stream(self, chunk: int = 64) -> Iterator[Frames]:
-        """Yields all frames in order, in chunks of at most `chunk`."""
+        """Yield all frames in order, in chunks of at most `chunk` frames."""
         for start in range(0, self.num_frames, chunk):
             yield self.render(start, min(start + chunk, self.num_frames))
 
     def flow(self, index: int, size: int = 64) -> tuple[FloatArray, NDArray[np.bool_]]:
-        """Returns exact flow and occlusion from frame `index` to the next; see `Clip.flow`."""
+        """Return the exact optical flow and occlusion from frame `index` to the next frame; see `Clip.flow`."""
         if self.fault.kind == "cut" and index + 1 in self.jumps:
             raise ValueError(f"frame {index + 1} shows another scene: there is no flow across a cut")
         step = float(self.times[index + 1] - self.times[index])
@@ -133,11 +135,11 @@ class FaultyClip:
 
 
 def splice_clips(clips: Sequence[Clip], cuts: Sequence[int], num_frames: int, chunk: int = 64) -> Iterator[Frames]:
-    """Yields frames that show one clip after the other, in order, in chunks.
+    """Yield a video that cuts from each clip to the next, in chunks.
 
     Args:
-        clips: one more than cuts; each runs on its own time, so the second starts in the middle of its motion.
-        cuts: first frame of every clip but the first, ascending, 0 < cut < num_frames.
+        clips: one more clip than there are cuts. All clips use the video's clock, so later clips start in mid-motion.
+        cuts: the first frame of every clip except the first, ascending, with 0 < cut < num_frames.
     """
     edges = [0, *cuts, num_frames]
     for clip, (first, last) in zip(clips, pairwise(edges), strict=True):
@@ -146,38 +148,40 @@ def splice_clips(clips: Sequence[Clip], cuts: Sequence[int], num_frames: int, ch
 
 
 def add_noise(frames: Frames, grey_levels: NDArray[np.floating], seed: int) -> Frames:
-    """Returns frames [T, H, W, 3] with independent normal noise of a standard deviation [T] in every pixel."""
+    """Add independent Gaussian noise to frames [T, H, W, 3]. `grey_levels` [T] is its standard deviation per frame."""
     noise = np.random.default_rng([seed, 3]).standard_normal(frames.shape, dtype=np.float32)
     return _to_uint8(frames + grey_levels.astype(np.float32)[:, None, None, None] * noise)
 
 
 def change_background(scene: Scene, rng: np.random.Generator) -> Scene:
-    """Returns a random scene with another background."""
-    while (other := grammar.random_scene(rng)).background == scene.background:
-        pass
+    """Return a new random scene whose background differs from that of `scene`."""
+    other = grammar.random_scene(rng)
+    while other.background == scene.background:
+        other = grammar.random_scene(rng)
     return other
 
 
 def change_first_object(scene: Scene, rng: np.random.Generator) -> Scene:
-    """Returns the scene with its first object in another colour and shape that can be told from the background."""
-    thing = scene.things[0]
+    """Return the scene with another shape and color for its first object, avoiding low-contrast colors."""
+    scene_object = scene.things[0]
     taken = {t.colour for t in scene.things} | {
-        c for c, ground in grammar.LOW_CONTRAST_PAIRS if ground == scene.background
+        c for c, background in grammar.LOW_CONTRAST_PAIRS if background == scene.background
     }
-    colour = str(rng.choice([c for c in grammar.COLORS if c not in taken]))
-    shape = str(rng.choice([s for s in grammar.SHAPES if s != thing.shape]))
-    return replace(scene, things=(replace(thing, colour=colour, shape=shape), *scene.things[1:]))
+    color = str(rng.choice([c for c in grammar.COLORS if c not in taken]))
+    shape = str(rng.choice([s for s in grammar.SHAPES if s != scene_object.shape]))
+    return replace(scene, things=(replace(scene_object, colour=color, shape=shape), *scene.things[1:]))
 
 
 def _overlay_clip(scene: Scene, seed: int, kind: str) -> Clip | None:
+    """Return the clip that an "identity" or "cut" fault blends in, or None for other kinds."""
     rng = np.random.default_rng([seed, 1])
     if kind == "identity":
-        return Clip(change_first_object(scene, rng), seed)  # the same seed: the same path, size and ground
+        return Clip(change_first_object(scene, rng), seed)  # the same seed gives the same path, size and background
     return Clip(change_background(scene, rng), seed + 1) if kind == "cut" else None
 
 
 def _source_times(fault: Fault, num_frames: int) -> FloatArray:
-    """Returns the time of the sound clip that every frame shows, [num_frames]."""
+    """Return the time in the original clip that each frame shows, [num_frames]."""
     frame = np.arange(num_frames)
     if fault.kind == "freeze":
         held = round(fault.strength)
@@ -188,22 +192,22 @@ def _source_times(fault: Fault, num_frames: int) -> FloatArray:
         seams = np.arange(fault.at, num_frames, fault.every) if fault.every else np.array([fault.at])
         return (frame + fault.strength * np.searchsorted(seams, frame, side="right")).astype(np.float32)
     elif fault.kind == "return":
-        back = (frame >= fault.at) & (frame < fault.at + round(fault.strength))
-        frame = np.where(back, frame - fault.at, frame)
+        replayed = (frame >= fault.at) & (frame < fault.at + round(fault.strength))
+        frame = np.where(replayed, frame - fault.at, frame)
     elif fault.kind == "stop":
         frame = np.minimum(frame, num_frames - 1 - round(fault.strength))
     return frame.astype(np.float32)
 
 
 def _linear_ramp(fault: Fault, num_frames: int) -> FloatArray:
-    """Returns 0 before `at`, then a straight line up to the strength at the last frame, [num_frames]."""
+    """Return a ramp [num_frames] that is 0 before `fault.at` and rises linearly to the strength at the last frame."""
     frame = np.arange(num_frames)
-    share = np.clip((frame - fault.at + 1) / (num_frames - fault.at), 0, 1)
-    return (fault.strength * share).astype(np.float32)
+    fraction = np.clip((frame - fault.at + 1) / (num_frames - fault.at), 0, 1)
+    return (fault.strength * fraction).astype(np.float32)
 
 
 def _overlay_opacity(fault: Fault, num_frames: int) -> FloatArray:
-    """Returns the share of the other clip in every frame, [num_frames]."""
+    """Return the opacity of the overlay clip in each frame, [num_frames]."""
     if fault.kind == "identity":
         return _linear_ramp(fault, num_frames)
     shown = fault.strength if fault.kind == "cut" else 0.0
@@ -211,14 +215,14 @@ def _overlay_opacity(fault: Fault, num_frames: int) -> FloatArray:
 
 
 def _color_shift(fault: Fault, num_frames: int, seed: int) -> FloatArray:
-    """Returns what is added to every frame's colour in grey levels, [num_frames, 3]."""
+    """Return the RGB offset of each frame in gray levels, [num_frames, 3]."""
     if fault.kind == "drift":
         return _linear_ramp(fault, num_frames)[:, None] * DRIFT_DIRECTION
     if fault.kind == "exposure":
         return np.repeat(_linear_ramp(fault, num_frames)[:, None], 3, axis=1)
     if fault.kind == "dip":
-        share = (np.arange(num_frames) - fault.at) / max(1, num_frames - 2 * fault.at)
-        wave = np.where((share > 0) & (share < 1), np.sin(np.pi * np.clip(share, 0, 1)), 0)
+        fraction = (np.arange(num_frames) - fault.at) / max(1, num_frames - 2 * fault.at)
+        wave = np.where((fraction > 0) & (fraction < 1), np.sin(np.pi * np.clip(fraction, 0, 1)), 0)
         return np.repeat(-fault.strength * wave[:, None], 3, axis=1).astype(np.float32)
     shift = np.zeros((num_frames, 3), np.float32)
     if fault.kind == "flicker":
@@ -228,6 +232,7 @@ def _color_shift(fault: Fault, num_frames: int, seed: int) -> FloatArray:
 
 
 def _find_jumps(fault: Fault, times: FloatArray) -> tuple[int, ...]:
+    """Return the indices of the frames that do not continue the previous frame."""
     if fault.kind == "cut":
         return (fault.at,) if fault.strength > 0 else ()
     step = np.diff(times)
@@ -235,7 +240,7 @@ def _find_jumps(fault: Fault, times: FloatArray) -> tuple[int, ...]:
 
 
 def _blur(frames: Frames, sigma: FloatArray) -> Frames:
-    """Returns frames [T, H, W, 3] blurred by a Gaussian of sigma [T] pixels each; the border is reflected."""
+    """Apply a Gaussian blur with `sigma` [T] pixels to frames [T, H, W, 3], reflecting at the border."""
     import cv2
 
     pairs = zip(frames, sigma, strict=True)

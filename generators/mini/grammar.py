@@ -1,7 +1,7 @@
-"""Captions of the miniature world: its vocabulary, and the grammar that converts scenes to captions and back.
+"""The captions of the toy dataset: their vocabulary, and the grammar that converts between scenes and captions.
 
-Properties that a caption does not mention (sizes, phases, the pattern of the background) are drawn from a seed when
-the scene is rendered.
+Properties that a caption does not mention (sizes, phases, the background pattern) are sampled from a seed when the
+scene is rendered.
 """
 
 from __future__ import annotations
@@ -44,17 +44,17 @@ PHRASES = (
     "and",
     "the camera",
 )
-"""All that captions are put together from: every word in them is a token of the miniature text encoders."""
+"""All phrases that captions consist of. Each of their words is a single token of the toy text encoders."""
 
 LOW_CONTRAST_PAIRS = frozenset(
     {("green", "grass"), ("blue", "sea"), ("yellow", "sand"), ("white", "snow"), ("blue", "night sky")}
 )
-"""(colour, background) pairs with too little contrast to see the object; the grammar excludes them."""
+"""Pairs (color, background) in which an object would be hard to see. Random scenes exclude them."""
 
 
 @dataclass(frozen=True)
 class SceneObject:
-    """One object of a scene; every attribute is one of this module's words."""
+    """One object in a scene. Every attribute is a phrase from this module's vocabulary."""
 
     colour: str
     shape: str
@@ -64,7 +64,7 @@ class SceneObject:
 
 @dataclass(frozen=True)
 class Scene:
-    """What a clip shows: one or two things, a background and a camera move."""
+    """The content of a clip: one or two objects, a background and a camera move."""
 
     things: tuple[SceneObject, ...]
     background: str
@@ -82,62 +82,66 @@ _CAPTION_PATTERN = re.compile(
 
 
 def caption(scene: Scene) -> str:
-    """Returns the sentence that describes a scene."""
-    things = " and ".join(_describe_object(thing) for thing in scene.things)
+    """Return the caption that describes a scene."""
+    objects = " and ".join(_describe_object(scene_object) for scene_object in scene.things)
     camera = "" if scene.camera == "stays" else f", the camera {scene.camera}"
-    return f"{things} {BACKGROUND_PHRASES[scene.background]}{camera}"
+    return f"{objects} {BACKGROUND_PHRASES[scene.background]}{camera}"
 
 
-def _describe_object(thing: SceneObject) -> str:
-    texture = "" if thing.texture == "plain" else f"{thing.texture} "
-    return f"a {texture}{thing.colour} {thing.shape} {thing.motion}"
+def _describe_object(scene_object: SceneObject) -> str:
+    texture = "" if scene_object.texture == "plain" else f"{scene_object.texture} "
+    return f"a {texture}{scene_object.colour} {scene_object.shape} {scene_object.motion}"
 
 
 def parse(text: str) -> Scene:
-    """Returns the scene that a caption describes; the inverse of `caption`.
+    """Parse a caption into a scene. This is the inverse of `caption`.
 
     Raises:
         ValueError: the text is not a sentence of this grammar.
     """
-    whole = _CAPTION_PATTERN.fullmatch(text.strip())
-    things = [re.fullmatch(_OBJECT_PATTERN, part) for part in _split_objects(whole["things"])] if whole else []
-    if whole is None or not things or any(thing is None for thing in things):
+    match = _CAPTION_PATTERN.fullmatch(text.strip())
+    objects = [re.fullmatch(_OBJECT_PATTERN, part) for part in _split_objects(match["things"])] if match else []
+    if match is None or not objects or any(scene_object is None for scene_object in objects):
         raise ValueError(
-            f"not a caption of the miniature world: {text!r}; write it like "
+            f"not a caption of the toy dataset: {text!r}; write it like "
             "'a striped red square spinning on sand, the camera pans left'"
         )
     return Scene(
-        tuple(SceneObject(t["colour"], t["shape"], t["texture"] or "plain", t["motion"]) for t in things if t),
-        next(background for background, where in BACKGROUND_PHRASES.items() if where == whole["where"]),
-        whole["camera"] or "stays",
+        tuple(
+            SceneObject(groups["colour"], groups["shape"], groups["texture"] or "plain", groups["motion"])
+            for groups in objects
+            if groups
+        ),
+        next(background for background, phrase in BACKGROUND_PHRASES.items() if phrase == match["where"]),
+        match["camera"] or "stays",
     )
 
 
 def _split_objects(text: str) -> list[str]:
-    # "and" also occurs inside motions ("up and down"), so only an "and" that opens a new noun phrase splits.
+    # "and" also occurs inside motions ("up and down"), so split only where it starts a new noun phrase.
     return re.split(r" and (?=an? )", text)
 
 
 def random_scene(rng: np.random.Generator, two_things: float = 0.2) -> Scene:
-    """Returns a random scene; with probability `two_things` it holds two things of different colour and shape.
+    """Sample a scene. With probability `two_things`, it has two objects of different colors and shapes.
 
-    Something always moves: where every thing stands still the camera does not. Circles spin only when striped, since
-    a plain one would spin unseen.
+    Every scene has motion: if all objects stand still, the camera moves. A spinning circle is always striped, because
+    the rotation of a plain circle is invisible.
     """
     background = str(rng.choice(BACKGROUNDS))
-    visible = [colour for colour in COLORS if (colour, background) not in LOW_CONTRAST_PAIRS]
+    visible = [color for color in COLORS if (color, background) not in LOW_CONTRAST_PAIRS]
     count = 2 if rng.random() < two_things else 1
-    colours = rng.choice(visible, size=count, replace=False)
+    colors = rng.choice(visible, size=count, replace=False)
     shapes = rng.choice(SHAPES, size=count, replace=False)
-    things = tuple(_random_object(rng, str(colour), str(shape)) for colour, shape in zip(colours, shapes, strict=True))
-    still = all(thing.motion == "standing still" for thing in things)
+    objects = tuple(_random_object(rng, str(color), str(shape)) for color, shape in zip(colors, shapes, strict=True))
+    still = all(scene_object.motion == "standing still" for scene_object in objects)
     cameras = CAMERA_MOVES[1:] if still else CAMERA_MOVES
     weights = np.array([3.0 if camera == "stays" else 1.0 for camera in cameras])
     camera = str(rng.choice(cameras, p=weights / weights.sum()))
-    return Scene(things, background, camera)
+    return Scene(objects, background, camera)
 
 
-def _random_object(rng: np.random.Generator, colour: str, shape: str) -> SceneObject:
+def _random_object(rng: np.random.Generator, color: str, shape: str) -> SceneObject:
     motion = str(rng.choice(MOTIONS))
     striped = rng.random() < 0.3 or (shape == "circle" and motion == "spinning")
-    return SceneObject(colour, shape, "striped" if striped else "plain", motion)
+    return SceneObject(color, shape, "striped" if striped else "plain", motion)

@@ -1,8 +1,8 @@
-"""Training pairs of the miniature refiner: clips at full size and degraded copies of them.
+"""Training pairs for the toy refiner: full-resolution clips and degraded copies of them.
 
-Each clip is rendered at 128 pixels, the target, and at 64 pixels. The small one is blurred, gets grain and errors in
-its latents, and is enlarged. Rendering uses all cores; the networks run on the device. Both versions are cached as
-latents.
+Each clip is rendered at 128 pixels (the target) and at 64 pixels. The small version is blurred, gets grain and latent
+noise, and is then upscaled. Rendering uses all CPU cores, and the models run on the default device. Both versions are
+cached as latents.
 """
 
 from __future__ import annotations
@@ -28,25 +28,25 @@ from generators.mini.window_samples import perturb_latents
 from generators.training import StepRandom
 
 REFINED_SIZE = 128
-"""Side of a refined frame in pixels."""
+"""Height and width of a refined frame in pixels."""
 
 CHUNK_FRAMES = 24
-"""Frames of a refiner's chunk."""
+"""Number of frames in a refiner chunk."""
 
 MAX_BLUR, MAX_GRAIN = 1.2, 0.1
-"""Largest standard deviation of the blur, in pixels of a small frame, and of its grain, in units of -1..1."""
+"""Maximum standard deviation of the blur, in low-resolution pixels, and of the grain, for pixel values in -1..1."""
 
 BLUR_KERNEL = 11
-"""Side of its kernel in pixels: four times the largest deviation to either side."""
+"""Size of the blur kernel in pixels. It covers four times `MAX_BLUR` on each side."""
 
 
 @dataclass(frozen=True)
 class RefinerPairs:
-    """Latents of both versions at unit variance, on the default device.
+    """Unit-variance latents of both versions of the clips, on the default device.
 
     Attributes:
-        clean: [clips, FRAMES, 4, LARGE / 8, LARGE / 8] float16, of the clip rendered at full size.
-        spoilt: the same shape, of the spoilt small clip enlarged.
+        clean: [clips, CHUNK_FRAMES, 4, REFINED_SIZE / 8, REFINED_SIZE / 8] float16, of the full-resolution clips.
+        spoilt: the same shape, of the degraded and upscaled clips.
     """
 
     clean: Tensor
@@ -55,14 +55,14 @@ class RefinerPairs:
 
 
 def load_pairs(clips: int, cache: Path, weights: Path) -> RefinerPairs:
-    """Returns the pairs on the default device, made if not in `cache`."""
+    """Load `clips` pairs onto the default device, computing them first if they are not in `cache`."""
     tensors = load_or_compute(cache, f"pairs_{clips}", (weights / REFINER_VAE,), partial(_encode_pairs, clips, weights))
     captions = [random_clip(StepRandom.of("pairs", number).scenes)[1] for number in range(clips)]
     return RefinerPairs(tensors["clean"], tensors["spoilt"], captions)
 
 
 def render_pair(number: int) -> tuple[Frames, Frames]:
-    """Returns clip `number` of the pairs at both sizes, [FRAMES, side, side, 3]."""
+    """Render clip `number` at the high and the low resolution, each [CHUNK_FRAMES, size, size, 3]."""
     rng = StepRandom.of("pairs", number).scenes
     clip, _ = random_clip(rng)
     times = np.arange(CHUNK_FRAMES) + rng.uniform(0, 200)
@@ -70,7 +70,7 @@ def render_pair(number: int) -> tuple[Frames, Frames]:
 
 
 def degrade_frames(frames: Tensor, codec: LatentCodec, random: StepRandom) -> Tensor:
-    """Returns small frames [T, 3, h, w] in -1..1 as a generator would draw them; most are spoilt a little only."""
+    """Add the typical defects of generated video to frames [T, 3, h, w] in -1..1. Most clips change only slightly."""
     blur, grain = np.array([MAX_BLUR, MAX_GRAIN]) * random.scenes.random(2) ** 2
     frames = gaussian_blur(frames, BLUR_KERNEL, max(float(blur), 1e-3))
     frames = frames + float(grain) * torch.randn(frames.shape, generator=random.noise, device=random.noise.device)
@@ -79,7 +79,7 @@ def degrade_frames(frames: Tensor, codec: LatentCodec, random: StepRandom) -> Te
 
 
 def upscale_frames(frames: Tensor, random: StepRandom) -> Tensor:
-    """Returns frames [T, 3, LARGE, LARGE] in -1..1, by the refiner's bicubic filter or a bilinear one."""
+    """Upscale frames in -1..1 to `REFINED_SIZE`, choosing bicubic (as the refiner does) or bilinear at random."""
     mode = "bicubic" if random.scenes.random() < 0.5 else "bilinear"
     return interpolate(frames, size=(REFINED_SIZE, REFINED_SIZE), mode=mode, antialias=True).clamp(-1, 1)
 
@@ -91,10 +91,11 @@ def _encode_pairs(clips: int, weights: Path) -> dict[str, Tensor]:
         torch.get_default_device(),
     )
     noise = torch.Generator(device).manual_seed(0)
-    clean, spoilt = [], []
+    clean = []
+    degraded = []
     for number, (large, small) in enumerate(parallel_map(render_pair, range(clips))):
         random = StepRandom(number, StepRandom.of("pairs-spoilt", number).scenes, noise)
         clean.append(codec.encode(to_tensor(large)).half().cpu())
-        worse = upscale_frames(degrade_frames(to_tensor(small).to(device), codec, random), random)
-        spoilt.append(codec.encode(worse).half().cpu())
-    return {"clean": torch.stack(clean), "spoilt": torch.stack(spoilt)}
+        upscaled = upscale_frames(degrade_frames(to_tensor(small).to(device), codec, random), random)
+        degraded.append(codec.encode(upscaled).half().cpu())
+    return {"clean": torch.stack(clean), "spoilt": torch.stack(degraded)}

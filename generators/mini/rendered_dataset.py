@@ -1,6 +1,6 @@
-"""Rendered clips and stills for the training of the miniature networks, rendered on all cores and cached on disk.
+"""The rendered clips and stills for training the toy models. They are rendered on all CPU cores and cached on disk.
 
-The seed of a clip is its number, so any clip can be rendered again, also for times before its first frame.
+A clip's index is its seed, so any clip can be rendered again, also at times before its first cached frame.
 """
 
 from __future__ import annotations
@@ -27,25 +27,25 @@ S = TypeVar("S")
 T = TypeVar("T")
 
 NUM_CLIPS, CLIP_FRAMES, NUM_STILLS = 8000, 51, 40000
-"""Whole clips, frames in each (as long as the longest chunk of any network), and further single frames."""
+"""Number of clips, frames per clip (the longest chunk of any toy model), and number of additional single frames."""
 
 MAX_START_TIME = 200.0
-"""Clips begin at a random time before this one, in frames of their scene's time."""
+"""Each clip starts at a random time between 0 and this value, in frames."""
 
 _CLIPS_PER_JOB = 100
-"""Clips in a run that one process renders at a time."""
+"""Number of clips that a worker process renders per job."""
 
 _PREFETCH_PER_CORE = 8
-"""Runs per core that are made before their reader asks for them."""
+"""Number of jobs per core that are submitted ahead of the consumer."""
 
 
 @dataclass(frozen=True)
 class RenderedDataset:
-    """Frames of the world with their captions, on the default device.
+    """Rendered frames and their captions, on the default device.
 
     Attributes:
-        clips: [CLIPS, CLIP_FRAMES, 64, 64, 3] uint8.
-        stills: [STILLS, 64, 64, 3] uint8, single frames of other clips.
+        clips: [NUM_CLIPS, CLIP_FRAMES, 64, 64, 3] uint8.
+        stills: [NUM_STILLS, 64, 64, 3] uint8, single frames from other clips.
     """
 
     clips: Tensor
@@ -55,14 +55,14 @@ class RenderedDataset:
 
 
 def dataset_clip(number: int, kind: str = "clip") -> tuple[Clip, str, float]:
-    """Returns clip `number` (or the clip of still `number`), its caption and the time of its first frame."""
+    """Return the clip with index `number` in the set `kind` ("clip" or "still"), its caption and its start time."""
     rng = StepRandom.of(f"rendered-{kind}", number).scenes
     clip, caption = random_clip(rng)
     return clip, caption, rng.uniform(0, MAX_START_TIME)
 
 
 def load_rendered_dataset(cache: Path) -> RenderedDataset:
-    """Returns the frames, rendered if not in `cache` (5.5 GB; a few minutes on two cores)."""
+    """Load the dataset, rendering it first if it is not in `cache` (5.5 GB; a few minutes on two cores)."""
     return RenderedDataset(
         _load_frames(cache, "clip", NUM_CLIPS, CLIP_FRAMES),
         load_captions(cache, "clip", NUM_CLIPS),
@@ -72,7 +72,7 @@ def load_rendered_dataset(cache: Path) -> RenderedDataset:
 
 
 def load_captions(cache: Path, kind: str, count: int) -> list[str]:
-    """Returns the captions of `count` clips or stills, made if not in `cache`."""
+    """Load the captions of `count` clips or stills, computing them first if they are not in `cache`."""
     path = cache / f"rendered_{kind}_captions.json"
     if not path.exists():
         texts = [dataset_clip(number, kind)[1] for number in range(count)]
@@ -83,38 +83,38 @@ def load_captions(cache: Path, kind: str, count: int) -> list[str]:
 
 
 def parallel_map_ranges(work: Callable[[Sequence[int]], T], count: int) -> list[T]:
-    """Returns, in order, what `work` makes of runs of the numbers 0 to count - 1, in as many processes as cores."""
-    runs = [range(begin, min(begin + _CLIPS_PER_JOB, count)) for begin in range(0, count, _CLIPS_PER_JOB)]
-    return list(parallel_map(work, runs))
+    """Split `range(count)` into short ranges, apply `work` to each in parallel, and return the results in order."""
+    ranges = [range(begin, min(begin + _CLIPS_PER_JOB, count)) for begin in range(0, count, _CLIPS_PER_JOB)]
+    return list(parallel_map(work, ranges))
 
 
-def parallel_map(work: Callable[[S], T], given: Iterable[S]) -> Iterator[T]:
-    """Yields, in order, what `work` makes of each of `given`, in as many processes as cores and a few ahead."""
+def parallel_map(work: Callable[[S], T], items: Iterable[S]) -> Iterator[T]:
+    """Yield `work(item)` for each item in order, using one process per CPU core and a bounded queue."""
     cores = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
-    waiting: deque[Future[T]] = deque()
-    with ProcessPoolExecutor(cores, get_context("spawn")) as pool:  # fork breaks under a GPU's runtime
-        for one in given:
-            waiting.append(pool.submit(work, one))
-            if len(waiting) > _PREFETCH_PER_CORE * cores:
-                yield waiting.popleft().result()
-        while waiting:
-            yield waiting.popleft().result()
+    pending: deque[Future[T]] = deque()
+    with ProcessPoolExecutor(cores, get_context("spawn")) as pool:  # forking is unsafe once CUDA is initialized
+        for item in items:
+            pending.append(pool.submit(work, item))
+            if len(pending) > _PREFETCH_PER_CORE * cores:
+                yield pending.popleft().result()
+        while pending:
+            yield pending.popleft().result()
 
 
 def _load_frames(cache: Path, kind: str, count: int, frames: int) -> Tensor:
     path = cache / f"rendered_{kind}.npy"
     if not path.exists():
         cache.mkdir(parents=True, exist_ok=True)
-        part = path.with_suffix(".tmp")
-        np.lib.format.open_memmap(part, "w+", np.uint8, (count, frames, SIZE, SIZE, 3)).flush()
-        parallel_map_ranges(partial(_render_into_file, part, kind, frames), count)
-        part.replace(path)
+        temporary = path.with_suffix(".tmp")
+        np.lib.format.open_memmap(temporary, "w+", np.uint8, (count, frames, SIZE, SIZE, 3)).flush()
+        parallel_map_ranges(partial(_render_into_file, temporary, kind, frames), count)
+        temporary.replace(path)
     return torch.from_numpy(np.load(path, mmap_mode="c")).to(torch.get_default_device())
 
 
 def _render_into_file(path: Path, kind: str, frames: int, numbers: Sequence[int]) -> None:
-    held = np.lib.format.open_memmap(path, "r+")
+    array = np.lib.format.open_memmap(path, "r+")
     for number in numbers:
-        clip, _, begin = dataset_clip(number, kind)
-        held[number] = clip.render_at(begin + np.arange(frames))
-    held.flush()
+        clip, _, start_time = dataset_clip(number, kind)
+        array[number] = clip.render_at(start_time + np.arange(frames))
+    array.flush()

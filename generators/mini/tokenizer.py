@@ -1,6 +1,6 @@
-"""The tokenizer of the miniature text encoders: CLIP's byte-pair encoding with a vocabulary learned on the grammar.
+"""The tokenizer of the toy text encoders: CLIP's byte-pair encoding with a vocabulary learned from the grammar.
 
-Every word of the grammar is one token; any other text falls back to letters, so users' own prompts are read, too.
+Every word of the grammar is a single token. Other text falls back to characters, so any prompt can be tokenized.
 """
 
 from __future__ import annotations
@@ -13,28 +13,28 @@ from transformers import CLIPTokenizer
 from generators.mini.grammar import PHRASES
 
 PROMPT_LENGTH = 32
-"""Tokens of a prompt for the generators: the grammar's longest sentence has 30, CLIP's 77 cost twice the time."""
+"""Prompt length of the toy generators in tokens. The longest caption has 30, and CLIP's 77 would double the time."""
 
 
 def build_tokenizer(length: int = PROMPT_LENGTH) -> CLIPTokenizer:
-    """Returns the tokenizer for `length` tokens; always the same one, since the corpus is the grammar itself."""
-    letters = Tokenizer(models.BPE(end_of_word_suffix="</w>"))
-    letters.pre_tokenizer = pre_tokenizers.Sequence(
+    """Build the tokenizer with a maximum length of `length`. It is deterministic, because the corpus is fixed."""
+    bpe = Tokenizer(models.BPE(end_of_word_suffix="</w>"))
+    bpe.pre_tokenizer = pre_tokenizers.Sequence(
         [pre_tokenizers.WhitespaceSplit(), pre_tokenizers.ByteLevel(add_prefix_space=False, use_regex=False)]
     )
     alphabet = sorted(pre_tokenizers.ByteLevel.alphabet())
     trainer = trainers.BpeTrainer(
         vocab_size=4096,
         initial_alphabet=alphabet,
-        # Else a hash table numbers the ends of words, and ties between pairs go by number.
+        # Otherwise word endings get their ids in hash order, and ties between merges are broken by id.
         special_tokens=[f"{letter}</w>" for letter in alphabet],
         end_of_word_suffix="</w>",
         show_progress=False,
     )
-    letters.train_from_iterator([*PHRASES, "in the style of"] * 4, trainer)
-    merges = [tuple(pair) for pair in json.loads(letters.to_str())["model"]["merges"]]
+    bpe.train_from_iterator([*PHRASES, "in the style of"] * 4, trainer)
+    merges = [tuple(pair) for pair in json.loads(bpe.to_str())["model"]["merges"]]
     tokens = [*alphabet, *(letter + "</w>" for letter in alphabet), *("".join(pair) for pair in merges)]
-    # CLIP pools the text at the token with the highest number, so the end token comes last.
+    # CLIP pools the text at the token with the highest id, so the end token must come last.
     tokens = [*dict.fromkeys(tokens), "<|startoftext|>", "<|endoftext|>"]
-    vocabulary = {token: number for number, token in enumerate(tokens)}
+    vocabulary = {token: token_id for token_id, token in enumerate(tokens)}
     return CLIPTokenizer(vocab=vocabulary, merges=merges, model_max_length=length)

@@ -1,4 +1,4 @@
-"""`python -m generators.mini.train NAME`: trains one of the miniature networks and exports it to `weights/`."""
+"""Train one of the toy models and export its weights."""
 
 from __future__ import annotations
 
@@ -19,52 +19,53 @@ PACKAGE_DIR = Path(__file__).parent
 
 
 def find_tasks(package: ModuleType, ending: str = "") -> dict[str, type[TrainingTask]]:
-    """Returns the tasks by name that stand in the modules of a package whose names have this ending."""
+    """Return the training tasks by name that are defined in the modules of `package` whose names end with `ending`."""
     tasks = {}
     for module in walk_packages(package.__path__, f"{package.__name__}."):
         if module.name.endswith(ending):
             for value in vars(import_module(module.name)).values():
-                own = isinstance(value, type) and value.__module__ == module.name
-                if own and issubclass(value, TrainingTask) and "name" in vars(value):
+                is_defined_here = isinstance(value, type) and value.__module__ == module.name
+                if is_defined_here and issubclass(value, TrainingTask) and "name" in vars(value):
                     tasks[value.name] = value
     return tasks
 
 
 def build_parser(program: str, description: str) -> argparse.ArgumentParser:
-    """Returns the options that the training of every miniature network has."""
+    """Build a parser with the options that all toy training commands share."""
     parser = argparse.ArgumentParser(prog=program, description=description)
     add = parser.add_argument
-    add("--steps", type=int, help="optimiser steps, if not the task's own number")
-    add("--batch", type=int, help="samples in a step, likewise")
-    add("--learning-rate", type=float, help="likewise")
-    add("--seed", type=int, default=0)
-    add("--device", default="cpu")
-    add("--threads", type=int, default=torch.get_num_threads())
-    add("--until", type=int, help="stop after this many steps in all")
-    add("--cache", type=Path, default=PACKAGE_DIR / "cache", help="checkpoints and logs")
-    add("--weights", type=Path, default=PACKAGE_DIR / "weights", help="where finished networks go")
+    add("--steps", type=int, help="number of optimizer steps (default: set by the task)")
+    add("--batch", type=int, help="samples per step (default: set by the task)")
+    add("--learning-rate", type=float, help="peak learning rate (default: set by the task)")
+    add("--seed", type=int, default=0, help="random seed")
+    add("--device", default="cpu", help="device to train on, such as cpu or cuda")
+    add("--threads", type=int, default=torch.get_num_threads(), help="number of CPU threads")
+    add("--until", type=int, help="save a checkpoint and stop at this step")
+    add("--cache", type=Path, default=PACKAGE_DIR / "cache", help="folder for checkpoints and logs")
+    add("--weights", type=Path, default=PACKAGE_DIR / "weights", help="folder to export the trained model to")
     return parser
 
 
 def train_with_options(make_task: Callable[[], TrainingTask], options: argparse.Namespace) -> None:
-    """Trains a task with the options of `build_parser`, printing the loss; it is made on their device."""
+    """Create a task on the selected device and train it with the options of `build_parser`, printing the loss."""
     torch.set_num_threads(options.threads)
     torch.set_default_device(options.device)
-    torch.set_float32_matmul_precision("high")  # TF32 on GPUs that have it
+    torch.set_float32_matmul_precision("high")  # use TF32 on GPUs that support it
     task = make_task()
-    asked = {name: value for name in ("steps", "batch", "learning_rate", "seed") if (value := vars(options)[name])}
-    task.recipe = replace(task.recipe, **asked)
+    values = vars(options)
+    overrides = {name: values[name] for name in ("steps", "batch", "learning_rate", "seed") if values[name]}
+    task.recipe = replace(task.recipe, **overrides)
     for step, loss in train(task, options.cache / task.name, options.weights, options.until):
         if step % 20 == 0 or step == task.recipe.steps:
             print(f"step {step}: loss {loss:.4f}", flush=True)
 
 
-def train_from_command_line(known: Mapping[str, type[TrainingTask]], program: str, description: str) -> None:
-    """Trains the task that the command line names."""
+def train_from_command_line(tasks: Mapping[str, type[TrainingTask]], program: str, description: str) -> None:
+    """Train the task that is named on the command line."""
     parser = build_parser(program, description)
-    parser.add_argument("name", choices=known)
+    parser.add_argument("name", choices=tasks, help="the model to train")
     options = parser.parse_args()
-    train_with_options(known[options.name], options)
+    train_with_options(tasks[options.name], options)
 
 
 if __name__ == "__main__":

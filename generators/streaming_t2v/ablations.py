@@ -1,6 +1,6 @@
-"""What the paper compares its parts with: other short-term memories, and chunks that do not share their noise.
+"""The ablations of the paper: other short-term memories, and refiner chunks that do not share noise.
 
-Each network here is `StreamingNetwork` with something else in the place of CAM. docs/ablations.md measures them.
+Each network is a `StreamingNetwork` in which CAM is replaced or modified. docs/ablations.md reports the results.
 """
 
 from __future__ import annotations
@@ -34,17 +34,17 @@ __all__ = [
 
 
 def network_class(config: NetworkConfig) -> type[StreamingNetwork]:
-    """The class of the networks with a configuration: StreamingT2V's own or that of an ablation."""
+    """Return the network class for a configuration: `StreamingNetwork` or one of the ablations."""
     if config.short_term == "cam":
         return NumberedFrames if config.cam_positions else StreamingNetwork
     return {"none": WithoutCam, "concat": Concatenation, "sparse": SparseEncoding}[config.short_term]
 
 
 class WithoutCam(StreamingNetwork):
-    """No short-term memory: a window knows the text and the anchor frame only."""
+    """Network without a short-term memory. A window is conditioned only on the prompt and the anchor frame."""
 
     def add_short_term_memory(self, config: NetworkConfig) -> None:
-        """Adds nothing."""
+        """Add no modules."""
 
     def remember(self, frames: Tensor) -> Tensor | None:
         return None
@@ -59,7 +59,10 @@ class WithoutCam(StreamingNetwork):
 
 
 class Concatenation(WithoutCam):
-    """Latents of the last frames as further input channels, zero-padded to the window, with a mask."""
+    """Network that concatenates the latents of the conditioning frames and a mask to its input channels.
+
+    The latents are zero-padded to the length of the window.
+    """
 
     reads_latents: ClassVar[bool] = True
 
@@ -75,14 +78,14 @@ class Concatenation(WithoutCam):
         return super().forward(torch.cat([latents, conditioning.frames], dim=1), timestep, conditioning)
 
     def inherited(self, base: Mapping[str, Tensor]) -> dict[str, Tensor]:
-        """The UNet's tensors; the added input channels start at zero."""
+        """Return the U-Net's tensors, with zero weights for the additional input channels."""
         weight = base["conv_in.weight"]
         added = weight.new_zeros(weight.shape[0], weight.shape[1] + 1, *weight.shape[2:])
         return super().inherited(base) | {"unet.conv_in.weight": torch.cat([weight, added], dim=1)}
 
 
 class SparseEncoding(StreamingNetwork):
-    """A zero-padded encoder in the manner of SparseCtrl, whose features are added."""
+    """Network with a SparseCtrl-style encoder of zero-padded frames, whose features are added to the U-Net's."""
 
     def add_short_term_memory(self, config: NetworkConfig) -> None:
         frame_encoder = FrameEncoder(config.frame_encoder_channels, config.unet.block_out_channels[0], in_channels=4)
@@ -94,21 +97,21 @@ class SparseEncoding(StreamingNetwork):
     def inject(
         self, encoded: EncoderOutput, latents: Tensor, timestep: Tensor, conditioning: Conditioning
     ) -> EncoderOutput:
-        seen = self.sparse(torch.zeros_like(latents), timestep, conditioning.text, conditioning.frames)
-        return self.sparse.add(encoded, seen)
+        features = self.sparse(torch.zeros_like(latents), timestep, conditioning.text, conditioning.frames)
+        return self.sparse.add(encoded, features)
 
     def inherited(self, base: Mapping[str, Tensor]) -> dict[str, Tensor]:
         return add_prefix("unet.", base) | add_prefix("sparse.encoder.", encoder_half(base))
 
 
 class SparseEncoder(FeatureExtractor):
-    """CAM's feature extractor, which sees zeros in place of noise and whose features are added.
+    """A variant of CAM's feature extractor that gets zeros instead of noisy latents, and whose features are added.
 
     Source: StreamingT2V appendix A.3; Guo et al., SparseCtrl (arXiv:2311.16933).
     """
 
     def __init__(self, unet: UNet3DConditionModel, frame_encoder: FrameEncoder, config: VideoUNetConfig) -> None:
-        """`frame_encoder` reads 4 channels: a frame, and whether it is known."""
+        """Build the encoder. `frame_encoder` must take 4 channels: RGB and a mask of the known frames."""
         super().__init__(unet, frame_encoder)
         self.skips = nn.ModuleList(nn.Conv2d(width, width, 1) for width in config.skip_channels)
         self.middle = nn.Conv2d(config.block_out_channels[-1], config.block_out_channels[-1], 1)
@@ -116,22 +119,26 @@ class SparseEncoder(FeatureExtractor):
         zero_init(self.middle)
 
     def add(self, encoded: EncoderOutput, seen: EncoderOutput) -> EncoderOutput:
-        """The UNet's features plus the encoder's, each through a convolution that starts at zero."""
+        """Add the encoder's features `seen` to the U-Net's, each through a zero-initialized convolution."""
         skips = tuple(
-            skip + zero(feature) for zero, skip, feature in zip(self.skips, encoded.skips, seen.skips, strict=True)
+            skip + zero_conv(feature)
+            for zero_conv, skip, feature in zip(self.skips, encoded.skips, seen.skips, strict=True)
         )
         return replace(encoded, skips=skips, middle=encoded.middle + self.middle(seen.middle))
 
 
 def pad_with_mask(known: Tensor, num_frames: int) -> Tensor:
-    """Known frames [B, C, K, h, w] and a mask channel, zero-padded to [B, C + 1, num_frames, h, w]; mask 1 = known."""
-    marked = torch.cat([known, torch.ones_like(known[:, :1])], dim=1)
-    missing = marked.new_zeros(*marked.shape[:2], num_frames - marked.shape[2], *marked.shape[3:])
-    return torch.cat([marked, missing], dim=2)
+    """Append a mask channel to frames [B, C, K, h, w] and zero-pad them to [B, C + 1, num_frames, h, w].
+
+    The mask is 1 for the K known frames and 0 for the padding.
+    """
+    with_mask = torch.cat([known, torch.ones_like(known[:, :1])], dim=1)
+    padding = with_mask.new_zeros(*with_mask.shape[:2], num_frames - with_mask.shape[2], *with_mask.shape[3:])
+    return torch.cat([with_mask, padding], dim=2)
 
 
 class NumberedFrames(StreamingNetwork):
-    """CAM whose attention knows frames by their number, where the paper's order of conditioning frames is free."""
+    """Network whose CAM attention has positional encodings. The paper's CAM ignores the order of the frames."""
 
     def add_short_term_memory(self, config: NetworkConfig) -> None:
         super().add_short_term_memory(config)
@@ -141,34 +148,39 @@ class NumberedFrames(StreamingNetwork):
 
 
 def add_frame_positions(attention: Attention) -> None:
-    """Lets a temporal attention add its frame's position to every query and key.
+    """Make a temporal attention layer add a positional encoding to every query and key.
 
-    Queries have that of their frame in the window, whose first frames the conditioning frames are: without it no query
-    could ask for a place.
+    A query gets the position of its frame in the window, which starts with the conditioning frames. Without it, a query
+    could not select a key by position.
     """
 
-    def add(module: nn.Module, queries: tuple[Tensor], keys: dict[str, Any]) -> tuple[tuple[Tensor], dict[str, Any]]:
-        seen = keys["encoder_hidden_states"]
-        return (queries[0] + frame_positions(queries[0]),), {"encoder_hidden_states": seen + frame_positions(seen)}
+    def add(module: nn.Module, args: tuple[Tensor], kwargs: dict[str, Any]) -> tuple[tuple[Tensor], dict[str, Any]]:
+        queries = args[0]
+        keys = kwargs["encoder_hidden_states"]
+        return (queries + frame_positions(queries),), {"encoder_hidden_states": keys + frame_positions(keys)}
 
     attention.register_forward_pre_hook(add, with_kwargs=True)
 
 
 def frame_positions(tokens: Tensor) -> Tensor:
-    """Sines, then cosines, of the frame numbers 0 .. F - 1 at geometric frequencies 1 .. 1/10000, for tokens [N, F, C].
+    """Return the sinusoidal positional encoding [F, C] for tokens [N, F, C].
+
+    The channels are the sines and then the cosines of the frame indices, at frequencies that fall geometrically from 1
+    to 1/10000.
 
     Source: Vaswani et al., Attention Is All You Need (arXiv:1706.03762), section 3.5.
     """
-    count, half = tokens.shape[1], tokens.shape[2] // 2
-    numbers = torch.arange(count, dtype=torch.float32, device=tokens.device)
+    count = tokens.shape[1]
+    half = tokens.shape[2] // 2
+    positions = torch.arange(count, dtype=torch.float32, device=tokens.device)
     exponents = torch.arange(half, dtype=torch.float32, device=tokens.device) / half
-    angles = numbers[:, None] * 10000.0**-exponents
+    angles = positions[:, None] * 10000.0**-exponents
     return torch.cat([angles.sin(), angles.cos()], dim=-1).to(tokens.dtype)
 
 
 @dataclass(frozen=True)
 class IndependentNoise(SharedNoise):
-    """Noise of which neighbouring chunks share nothing (fig. 4)."""
+    """Noise that is independent between neighboring chunks, also in their overlap (fig. 4)."""
 
     def key(self, step: int, frame: int, chunk: LatentChunk) -> tuple[int, ...]:
         return *super().key(step, frame, chunk), chunk.index

@@ -1,7 +1,8 @@
-"""Appearance Preservation Module (APM): the long-term memory, which keeps things as they were in the first chunk.
+"""Appearance Preservation Module (APM): the long-term memory, which preserves the appearance of the first chunk.
 
-Section 4.2 of the paper. One frame of the first chunk, the anchor, is read by CLIP's image encoder. An MLP turns its
-embedding into a few tokens behind those of the text, and every text cross attention mixes both (eq. 6).
+See section 4.2 of the paper. CLIP's image encoder embeds one frame of the first chunk, the anchor frame. An MLP
+converts the embedding to a few tokens, which are appended to the text tokens. Every text cross-attention layer mixes
+the two (eq. 6).
 
 Example:
     >>> import torch
@@ -23,7 +24,7 @@ __all__ = ["AnchorTokens", "AnchoredCrossAttention", "add_projection_blocks"]
 
 
 class AnchorTokens(nn.Module):
-    """MLP from CLIP image embeddings to tokens in the text's space.
+    """MLP that maps CLIP image embeddings to tokens in the text embedding space.
 
     Source: Picsart-AI-Research/StreamingT2V, image_embedder.py.
     """
@@ -36,16 +37,17 @@ class AnchorTokens(nn.Module):
         )
 
     def forward(self, embeddings: Tensor) -> Tensor:
-        """Image tokens [B, tokens, token_width] from the embeddings [B, A, image_width] of A anchor frames."""
+        """Return image tokens [B, tokens, token_width] for the embeddings [B, A, image_width] of A anchor frames."""
         embedded: Tensor = self.context_embedding(embeddings.mean(dim=1))
         return embedded.reshape(len(embedded), self.tokens, -1)
 
 
 class AnchoredCrossAttention(nn.Module):
-    """Attention processor that mixes the anchor's tokens into the text: x_cross = SiLU(α) x_mixed + x_text (eq. 6).
+    """Attention processor that mixes the anchor tokens into the text: x_cross = SiLU(α) x_mixed + x_text (eq. 6).
 
-    As in the released code each layer has its own α and its own projection to x_mixed: a convolution along the feature
-    axis with the tokens as channels, then a layer norm. α starts at 0, so the layer attends to the plain text.
+    As in the official code, each layer has its own α and its own projection to x_mixed. The projection is a convolution
+    along the feature axis with the tokens as channels, followed by a layer norm. α is initialized to 0, so the layer
+    initially attends to the text alone.
     """
 
     def __init__(self, text_tokens: int, image_tokens: int, width: int) -> None:
@@ -56,12 +58,12 @@ class AnchoredCrossAttention(nn.Module):
         self.alpha = nn.Parameter(torch.zeros(()))
 
     def mix(self, tokens: Tensor) -> Tensor:
-        """SiLU(α) x_mixed, [B, text_tokens, D], from text ++ image tokens [B, text_tokens + image_tokens, D]."""
+        """Return SiLU(α) x_mixed [B, text_tokens, D] for the concatenated tokens [B, text_tokens + image_tokens, D]."""
         mixed: Tensor = self.conv_ln(self.conv(tokens))
         return silu(self.alpha) * mixed
 
     def context(self, tokens: Tensor) -> Tensor:
-        """x_cross, [B, text_tokens, D], from text ++ image tokens."""
+        """Return x_cross [B, text_tokens, D] for the concatenated text and image tokens."""
         return tokens[:, : self.text_tokens] + self.mix(tokens)
 
     def forward(
@@ -75,6 +77,6 @@ class AnchoredCrossAttention(nn.Module):
 
 
 def add_projection_blocks(unet: UNet3DConditionModel, text_tokens: int, image_tokens: int, width: int) -> None:
-    """Lets every text cross attention of a network read text ++ image tokens."""
+    """Make every text cross-attention layer of a U-Net accept concatenated text and image tokens."""
     for _, attention in text_attentions(unet):
         attention.set_processor(AnchoredCrossAttention(text_tokens, image_tokens, width))

@@ -1,10 +1,10 @@
-"""Randomized blending: one denoising process over a video that is too long for the network.
+"""Randomized blending: a single denoising process over a video that is too long for the network.
 
-Section 4.3 of the paper. The video is cut into chunks that overlap. Where they do, neighbours share their noise (eq.
-7), and after every step a random threshold says how many of the shared frames are the left chunk's and how many the
-right one's (eq. 8), so that no seam stays in one place.
+See section 4.3 of the paper. The video is split into overlapping chunks, and neighboring chunks share their noise in
+the overlap (eq. 7). After every step, a random threshold decides how many of the overlapping frames are taken from the
+left chunk and how many from the right one (eq. 8). The seam therefore never stays in one place.
 
-`ChunkedDenoising.lock_step` is the paper's loop. `wavefront` gives the same for videos of any length.
+`ChunkedDenoising.lock_step` is the paper's loop. `wavefront` computes the same result in constant memory.
 
 Example:
     >>> left, right = torch.zeros(1, 4), torch.ones(1, 4)
@@ -38,28 +38,32 @@ __all__ = [
 ]
 
 Blending = Literal["paper", "released", "shared_noise", "independent"]
-"""How overlapping chunks are brought together.
+"""The way in which overlapping chunks are blended. O is the number of overlapping frames.
 
-paper: the noisy latents are blended after each step; the left chunk keeps 0..O of the O frames (eq. 8).
-released: the predicted clean latents are blended within each step; the left chunk keeps 0..O-1 of the O frames.
-shared_noise: nothing is blended; overlapping frames start from and are given the same noise (ablation of fig. 4).
-independent: nothing is shared at all (ablation of fig. 4).
+paper: the noisy latents are blended after each step; the left chunk keeps 0..O frames (eq. 8).
+released: the predicted clean latents are blended within each step, as in the official code; the left chunk keeps
+    0..O-1 frames.
+shared_noise: no blending, but overlapping frames get the same noise (ablation in fig. 4).
+independent: no blending and no shared noise (ablation in fig. 4).
 """
 
 Thresholds = Callable[[int, int], int]
-"""How many shared frames are the left chunk's in a step, at a boundary; boundary b is between chunks b and b + 1."""
+"""Function (step, boundary) -> number of overlapping frames taken from the left chunk.
+
+Boundary b lies between chunks b and b + 1.
+"""
 
 
 @dataclass(frozen=True)
 class LatentChunk:
-    """A chunk of a video on its way through the solver.
+    """The state of one chunk during denoising.
 
     Attributes:
-        start: number of its first frame in the video.
-        latents: [C, F, h, w], noisy; within a step the clean ones predicted from them.
-        noisy: within a step what `latents` were predicted from.
-        previous: clean latents of the last step.
-        is_last: whether this chunk ends the video.
+        start: index of the chunk's first frame in the video.
+        latents: [C, F, h, w]. These are the noisy latents between steps, and the predicted clean latents within a step.
+        noisy: within a step, the noisy latents from which `latents` were predicted.
+        previous: the clean latents predicted in the previous step.
+        is_last: True for the last chunk of the video.
     """
 
     index: int
@@ -71,46 +75,46 @@ class LatentChunk:
 
 
 class Solver(Protocol):
-    """The two halves of a denoising step, between which chunks can be blended."""
+    """A denoising step split into two halves, so that chunks can be blended in between."""
 
     @property
     def num_steps(self) -> int:
-        """Number of steps."""
+        """The number of denoising steps."""
 
     def predict(self, chunk: LatentChunk, step: int) -> LatentChunk:
-        """The chunk with the clean latents that the network predicts."""
+        """Return the chunk with the clean latents that the network predicts."""
 
     def advance(self, chunk: LatentChunk, step: int) -> LatentChunk:
-        """The chunk with the noisy latents of the next step."""
+        """Return the chunk with the noisy latents for the next step."""
 
 
 @dataclass(frozen=True)
 class SharedNoise:
-    """Unit noise of which neighbouring chunks have the same in the frames they share (eq. 7).
+    """Standard normal noise that is identical in the overlapping frames of neighboring chunks (eq. 7).
 
-    The paper puts the noise of the last O frames of one chunk before fresh noise for the next. Here every frame of the
-    video has noise of its own in each step, which is the same in law and does not depend on the order of chunks.
+    The paper concatenates the noise of one chunk's last O frames with fresh noise for the next chunk. Here the noise is
+    seeded per frame and step instead. This has the same distribution and does not depend on the order of the chunks.
     """
 
     seed: int
 
     def __call__(self, step: int, chunk: LatentChunk) -> Tensor:
-        """Noise shaped like the chunk's latents; step -1 is the noise that the video starts from."""
+        """Return noise in the shape of the chunk's latents. Step -1 gives the initial noise."""
         channels, count, *sides = chunk.latents.shape
         noise = []
         for frame in range(chunk.start, chunk.start + count):
-            drawn = np.random.SeedSequence(self.key(step + 1, frame, chunk)).generate_state(1, np.uint64)
-            generator = torch.Generator().manual_seed(int(drawn[0] >> 1))
+            state = np.random.SeedSequence(self.key(step + 1, frame, chunk)).generate_state(1, np.uint64)
+            generator = torch.Generator().manual_seed(int(state[0] >> 1))
             noise.append(torch.randn((channels, *sides), generator=generator))
         return torch.stack(noise, dim=1).to(chunk.latents, non_blocking=True)
 
     def key(self, step: int, frame: int, chunk: LatentChunk) -> tuple[int, ...]:
-        """What the noise of a frame depends on."""
+        """Return the values that seed the noise of one frame."""
         return self.seed, step, frame
 
 
 def random_thresholds(blending: Blending, overlap: int, seed: int) -> Thresholds:
-    """Uniform thresholds that depend on seed, step and boundary only, not on the order of calls.
+    """Return uniformly random thresholds that depend only on the seed, step and boundary, not on the call order.
 
     Source: paper: StreamingT2V eq. 8, {0, ..., O}. released: diffusion_sdedit.py, random.randint(0, O - 1).
     """
@@ -119,7 +123,9 @@ def random_thresholds(blending: Blending, overlap: int, seed: int) -> Thresholds
 
 
 def randomized_blending(left: Tensor, right: Tensor, overlap: int, threshold: int) -> tuple[Tensor, Tensor]:
-    """Two chunks [C, F, ...] that agree on the frames they share: `threshold` of the left one's, then the right one's.
+    """Blend two chunks [C, F, ...] so that they agree in their overlap, and return both.
+
+    The first `threshold` overlapping frames come from the left chunk, and the rest from the right chunk.
 
     Source: StreamingT2V eq. 8.
     """
@@ -130,7 +136,7 @@ def randomized_blending(left: Tensor, right: Tensor, overlap: int, threshold: in
 
 @dataclass(frozen=True)
 class ChunkedDenoising:
-    """Denoises overlapping chunks that are blended in every step."""
+    """A denoising process over overlapping chunks that are blended at every step."""
 
     solver: Solver
     blending: Blending
@@ -138,23 +144,23 @@ class ChunkedDenoising:
     thresholds: Thresholds
 
     def lock_step(self, chunks: Iterable[LatentChunk]) -> Iterator[LatentChunk]:
-        """Denoises chunks as the paper does: all of them make a step before any makes the next."""
+        """Denoise as in the paper: all chunks finish a step before any chunk starts the next one."""
         for step in range(self.solver.num_steps):
             chunks = list(self.step(chunks, step))
         return iter(chunks)
 
     def wavefront(self, chunks: Iterable[LatentChunk]) -> Iterator[LatentChunk]:
-        """The same chunks as `lock_step`, bit for bit, with at most `num_steps` + 1 of them in memory.
+        """Return exactly the same chunks as `lock_step`, with at most `num_steps` + 1 of them in memory.
 
-        Steps take chunks from each other as they need them. A chunk leaves a step as soon as its right neighbour has
-        made it, too: when chunk n arrives, chunk n - 1 ends its first step, chunk n - 2 its second, and so on.
+        The steps form a pipeline of generators. A chunk leaves a step as soon as its right neighbor has computed that
+        step. When chunk n arrives, chunk n - 1 finishes its first step, chunk n - 2 its second, and so on.
         """
         for step in range(self.solver.num_steps):
             chunks = self.step(chunks, step)
         return iter(chunks)
 
     def step(self, chunks: Iterable[LatentChunk], step: int) -> Iterator[LatentChunk]:
-        """Chunks after one more step."""
+        """Lazily apply one denoising step to the chunks, including the blending."""
         chunks = (self.solver.predict(chunk, step) for chunk in chunks)
         if self.blending == "released":
             chunks = self.blended(chunks, step)
@@ -162,39 +168,39 @@ class ChunkedDenoising:
         return self.blended(chunks, step) if self.blending == "paper" else chunks
 
     def blended(self, chunks: Iterator[LatentChunk], step: int) -> Iterator[LatentChunk]:
-        """Yields chunks that agree with their neighbours; holds one, until its right neighbour has come."""
+        """Blend each chunk with its neighbors. A chunk is yielded once its right neighbor has arrived."""
         left = next(chunks)
         for right in chunks:
             threshold = self.thresholds(step, left.index)
-            ours, theirs = randomized_blending(left.latents, right.latents, self.overlap, threshold)
-            yield replace(left, latents=ours)
-            left = replace(right, latents=theirs)
+            left_latents, right_latents = randomized_blending(left.latents, right.latents, self.overlap, threshold)
+            yield replace(left, latents=left_latents)
+            left = replace(right, latents=right_latents)
         yield left
 
     def new_frames(self, chunk: LatentChunk) -> Tensor:
-        """The latents [C, F', h, w] that a finished chunk adds to the one before it."""
+        """Return the latents [C, F', h, w] of a finished chunk without its overlap with the previous chunk."""
         return chunk.latents if chunk.index == 0 else chunk.latents[:, self.overlap :]
 
 
 def split_into_chunks(frames: Iterable[Tensor], chunk: int, overlap: int) -> Iterator[LatentChunk]:
-    """Yields the chunks of a stream of latent frames [C, h, w]; a tail that fills no chunk becomes a shorter one."""
+    """Split a stream of latent frames [C, h, w] into overlapping chunks. The last chunk may be shorter."""
     if chunk < 1 or not 0 <= 2 * overlap <= chunk:
         raise ValueError(
             f"chunks of {chunk} frames cannot overlap by {overlap}: choose an overlap from 0 to {max(chunk, 0) // 2}"
         )
-    held: list[Tensor] = []
+    buffer: list[Tensor] = []
     index = 0
     for frame in frames:
-        if len(held) == chunk:  # another chunk follows for certain
-            yield LatentChunk(index, index * (chunk - overlap), torch.stack(held, dim=1))
-            held = held[chunk - overlap :]
+        if len(buffer) == chunk:  # there is another frame, so this is not the last chunk
+            yield LatentChunk(index, index * (chunk - overlap), torch.stack(buffer, dim=1))
+            buffer = buffer[chunk - overlap :]
             index += 1
-        held.append(frame)
-    if held:
-        yield LatentChunk(index, index * (chunk - overlap), torch.stack(held, dim=1), is_last=True)
+        buffer.append(frame)
+    if buffer:
+        yield LatentChunk(index, index * (chunk - overlap), torch.stack(buffer, dim=1), is_last=True)
 
 
 def chunk_ranges(num_frames: int, chunk: int, overlap: int) -> list[tuple[int, int]]:
-    """(first frame, end) of every chunk of a video."""
+    """Return the frame range (start, stop) of every chunk of a video."""
     chunks = split_into_chunks(torch.empty(num_frames, 0), chunk, overlap)
-    return [(piece.start, piece.start + piece.latents.shape[1]) for piece in chunks]
+    return [(part.start, part.start + part.latents.shape[1]) for part in chunks]

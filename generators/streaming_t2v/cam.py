@@ -1,8 +1,9 @@
-"""Conditional Attention Module (CAM): the short-term memory, by which a window goes on from the one before.
+"""Conditional Attention Module (CAM): the short-term memory, which lets a window continue the previous one.
 
-Section 4.1 of the paper. The feature extractor, a copy of the UNet's encoder half, reads the last frames of the video
-so far. The feature injector lets every skip feature of the UNet attend to the extractor's feature of that depth, per
-pixel and over time (eq. 4 and 5): with attention in place of addition, all frames of a window can use all of them.
+See section 4.1 of the paper. The feature extractor, a copy of the U-Net's encoder half, processes the last frames of
+the video so far. In the feature injector, every skip feature of the U-Net attends to the extractor's feature at the
+same depth, per pixel and over time (eq. 4 and 5). Because the features are attended to rather than added, every frame
+of the window can use every conditioning frame.
 
 Example:
     >>> import torch
@@ -33,44 +34,44 @@ __all__ = [
 ]
 
 INITIAL_LOGIT = 16.0
-"""Attention logit, when training starts, of a feature of unit variance with itself."""
+"""The attention logit of a unit-variance feature with itself at initialization."""
 
 
 class FeatureExtractor(nn.Module):
-    """Features of the conditioning frames for every skip of the UNet and for its middle.
+    """Encoder that computes features of the conditioning frames for each skip connection and for the mid block.
 
     Source: StreamingT2V section 4.1 and fig. 3; Picsart-AI-Research/StreamingT2V, controlnet.py.
     """
 
     def __init__(self, unet: UNet3DConditionModel, frame_encoder: FrameEncoder) -> None:
-        """Takes over the encoder half of `unet`: pass a network of its own, not the one to be steered."""
+        """Take over the encoder half of `unet`, which must be a separate copy of the U-Net that CAM conditions."""
         super().__init__()
         self.encoder = EncoderHalf(unet)
         self.controlnet_cond_embedding = frame_encoder
         share_text_between_frames(self.encoder)
 
     def embed(self, frames: Tensor) -> Tensor:
-        """E_cond's features [(B K), C, h, w] of the conditioning frames [B, K, 3, H, W] in -1..1.
+        """Return E_cond's features [(B K), C, h, w] of the conditioning frames [B, K, 3, H, W] in -1..1.
 
-        They depend on nothing else: once per window is enough for all steps and both branches of guidance.
+        They depend only on the frames, so one call per window serves all steps and both guidance branches.
         """
         features: Tensor = self.controlnet_cond_embedding(frames.flatten(0, 1))
         return features
 
     def forward(self, latents: Tensor, timestep: Tensor, text: Tensor, embedded: Tensor) -> EncoderOutput:
-        """Features of K frames: the first K noisy ones of the window, with `embedded` added to them.
+        """Encode the first K noisy frames of the window, with `embedded` added to their input features.
 
         Args:
-            latents: noisy window [B, C, F, h, w].
-            text: text tokens without image tokens [k B, N, D].
-            embedded: `embed`'s features of the K conditioning frames.
+            latents: the noisy window [B, C, F, h, w].
+            text: text tokens [k B, N, D], without image tokens.
+            embedded: the output of `embed` for the K conditioning frames.
         """
         count = embedded.shape[0] // latents.shape[0]
         return encode(self.encoder, latents[:, :, :count], timestep, text, added=embedded)
 
 
 class FeatureInjector(nn.Module):
-    """A temporal attention for every skip of the UNet and one for its mid-block output."""
+    """One temporal attention layer for each skip connection of the U-Net, and one for its mid block."""
 
     def __init__(self, config: VideoUNetConfig, head_dim: int, norm_groups: int) -> None:
         super().__init__()
@@ -78,7 +79,7 @@ class FeatureInjector(nn.Module):
         self.middle = TemporalAttention(config.block_out_channels[-1], head_dim, norm_groups)
 
     def forward(self, encoded: EncoderOutput, seen: EncoderOutput) -> EncoderOutput:
-        """The UNet's features after they have attended to the extractor's."""
+        """Let the U-Net's features `encoded` attend to the extractor's features `seen`, and return the result."""
         frames = (encoded.num_frames, seen.num_frames)
         skips = tuple(
             attend(skip, feature, *frames)
@@ -88,20 +89,22 @@ class FeatureInjector(nn.Module):
 
 
 class TemporalAttention(nn.Module):
-    """x_SC + P_out(T-MHA(P_in(x_SC), x_CAM)): a skip attends to the extractor's feature, per pixel (eq. 4 and 5).
+    """Per-pixel attention of a skip feature to the extractor's: x_SC + P_out(T-MHA(P_in(x_SC), x_CAM)) (eq. 4 and 5).
 
-    As in the released code there is one more linear layer before P_out, and no positions: the order of the conditioning
-    frames does not matter here. P_out starts at zero. All other layers start as the identity, which is ours: CAM is a
-    copy of what makes the queries, so each frame finds its own counterpart from the first step on. Frames of a clip are
-    so alike that queries start enlarged: a frame's own features then stand out from the others'.
+    As in the official code, there is an additional linear layer before P_out and no positional encoding, so the order
+    of the conditioning frames does not matter here. P_out is initialized to zero.
+
+    Initializing all other layers to the identity is our addition. CAM is a copy of the encoder that produces the
+    queries, so each frame matches its own counterpart from the first training step. The frames of a clip are very
+    similar, so the queries are also scaled up initially to make that match stand out.
     """
 
     def __init__(self, channels: int, head_dim: int, norm_groups: int) -> None:
         super().__init__()
         if channels % head_dim or channels % norm_groups:
             raise ValueError(
-                f"a merger of {channels} channels needs a head size and a group count that divide it, "
-                f"not {head_dim} and {norm_groups}: set merger_head_dim and merger_norm_groups"
+                f"CAM's attention has {channels} channels, which must be divisible by its head size ({head_dim}) and "
+                f"its number of groups ({norm_groups}): set merger_head_dim and merger_norm_groups"
             )
         self.norm = nn.GroupNorm(norm_groups, channels, eps=1e-6)
         self.proj_in = nn.Linear(channels, channels)
@@ -117,7 +120,7 @@ class TemporalAttention(nn.Module):
         zero_init(self.proj_out)
 
     def forward(self, skip: Tensor, seen: Tensor, num_frames: int, num_seen: int) -> Tensor:
-        """The skip feature [(B F), C, h, w] after it has attended to the extractor's [(B K), C, h, w]."""
+        """Let a skip feature [(B F), C, h, w] attend to the extractor's feature `seen` [(B K), C, h, w]."""
         clip = torch.unflatten(skip, 0, (-1, num_frames)).transpose(1, 2)
         queries = self.proj_in(_to_pixel_sequences(self.norm(clip)))  # statistics over time and space
         keys = _to_pixel_sequences(torch.unflatten(seen, 0, (-1, num_seen)).transpose(1, 2))
@@ -127,16 +130,16 @@ class TemporalAttention(nn.Module):
 
 
 def _to_pixel_sequences(clip: Tensor) -> Tensor:
-    """One sequence of frames for every pixel, [(B h w), F, C], of a clip [B, C, F, h, w]."""
+    """Rearrange a clip [B, C, F, h, w] into one sequence per pixel, [(B h w), F, C]."""
     return clip.permute(0, 3, 4, 2, 1).flatten(0, 2)
 
 
 class FrameEncoder(ControlNetConditioningEmbedding):  # type: ignore[misc]
-    """E_cond: features at latent size of frames in -1..1; every level but the first halves their sides.
+    """E_cond, which encodes frames in -1..1 to features at latent resolution.
 
-    The last convolution starts at zero, the others so that they preserve variance. That is our choice: with torch's
-    default the signal vanishes over seven activations (to 1e-4 in the miniature network), and CAM learns nothing for
-    many steps.
+    Every level except the first halves the resolution. The last convolution is initialized to zero, and the others so
+    that they preserve variance. The latter is our addition: with torch's default, the signal vanishes over seven
+    activations (to 1e-4 in the toy model) and CAM learns nothing for many steps.
 
     Source: StreamingT2V section 4.1; ControlNet's condition embedding (arXiv:2302.05543); He et al. (arXiv:1502.01852)
         for the start, with SiLU's mean square of 0.36 for unit input in place of ReLU's.
@@ -150,6 +153,6 @@ class FrameEncoder(ControlNetConditioningEmbedding):  # type: ignore[misc]
 
 
 def zero_init(layer: nn.Module) -> None:
-    """Sets the parameters of a layer to zero, so that what follows it adds nothing when training starts."""
+    """Set a layer's parameters to zero, so that its branch has no effect at the start of training."""
     for parameter in layer.parameters():
         nn.init.zeros_(parameter)

@@ -1,8 +1,8 @@
-"""Converts the released checkpoints to safetensors with the parameter names of this package.
+"""Convert the official checkpoints to safetensors with this package's parameter names.
 
-`streaming_t2v.ckpt` holds six networks with one prefix each, MS-Vid2Vid-XL's file the refiner's UNet under ModelScope's
-names. Both are pickles: they are opened as data, checked against a hash, renamed, compared with the shapes of our
-modules, and written as folders that later runs load directly.
+`streaming_t2v.ckpt` contains six models, each under its own prefix. The MS-Vid2Vid-XL checkpoint contains the refiner's
+U-Net under ModelScope's names. Both files are pickles. They are loaded without running any code, checked against a
+hash, renamed, checked against the shapes of our modules, and saved as folders that later runs load directly.
 
 Example:
     python -m generators.streaming_t2v.checkpoint streaming_t2v.ckpt weights/streaming_t2v --sha256 ab12…
@@ -47,20 +47,21 @@ __all__ = [
 UNUSED_KEYS = {
     r"image_encoder\.model\.(positional_embedding|token_embedding\.weight|ln_final\.(weight|bias)|text_projection)":
         "left over from open_clip's text tower, whose transformer the authors removed; only images are encoded",
-    r"image_encoder\.model\.logit_scale": "temperature of CLIP's contrastive loss; only embeddings are read",
-    r"image_encoder\.(mean|std)": "constants of the CLIP normalisation, which stand in encoders.py",
+    r"image_encoder\.model\.logit_scale": "temperature of CLIP's contrastive loss; only the embeddings are used",
+    r"image_encoder\.(mean|std)": "constants of the CLIP normalisation, which are defined in components/encoders.py",
     r"text_encoder\.text_model\.embeddings\.position_ids": "0, 1, 2, …; a buffer older transformers stored",
 }  # fmt: skip
-"""Tensors of the released file that are not converted (pattern of the name -> reason)."""
+"""Tensors of the official checkpoint that are not converted, as name pattern -> reason."""
 
-_VISUAL, _LAYER = r"image_encoder\.model\.visual", r"image_encoder\.model\.visual\.transformer\.resblocks\.(\d+)"
+_VISUAL = r"image_encoder\.model\.visual"
+_LAYER = r"image_encoder\.model\.visual\.transformer\.resblocks\.(\d+)"
 _VISION = "image_encoder.vision_model"
 RENAME_RULES: dict[str, str | tuple[str, ...]] = {
     r"base_model\.cross_attention_merger_down_blocks\.(\d+)\.temporal_transformer": r"network.injector.skips.\1",
     r"base_model\.cross_attention_merger_mid_block\.temporal_transformer": "network.injector.middle",
     r"base_model\.(.+\.attn2)\.(conv|conv_ln|alpha)": r"network.unet.\1.processor.\2",
     r"base_model": "network.unet",
-    r"unet\.controlnet_cond_embedding": "network.cam.controlnet_cond_embedding",  # CAM is called unet there
+    r"unet\.controlnet_cond_embedding": "network.cam.controlnet_cond_embedding",  # the checkpoint calls CAM "unet"
     r"unet": "network.cam.encoder",
     r"resampler": "network.anchor_tokens",
     r"vae\.(.+\.attentions\.0)\.query": r"vae.\1.to_q",  # in older files
@@ -81,7 +82,7 @@ RENAME_RULES: dict[str, str | tuple[str, ...]] = {
     rf"{_LAYER}\.attn\.in_proj_(\w+)": tuple(rf"{_VISION}.encoder.layers.\1.self_attn.{x}_proj.\2" for x in "qkv"),
     rf"{_LAYER}\.attn": rf"{_VISION}.encoder.layers.\1.self_attn",
 }
-"""What released names begin with, and our names, which begin with the network's folder; the first that fits counts."""
+"""Maps prefixes of the official names to our names, which start with the model's folder. The first match applies."""
 
 AUTOENCODER_CONFIG = {
     "block_out_channels": (128, 256, 512, 512),
@@ -90,19 +91,23 @@ AUTOENCODER_CONFIG = {
     "layers_per_block": 2,
     "scaling_factor": 0.18215,
 }
-"""Stable Diffusion's autoencoder. Source: ali-vilab/text-to-video-ms-1.7b, vae/config.json."""
+"""Configuration of Stable Diffusion's VAE.
+
+Source: ali-vilab/text-to-video-ms-1.7b, vae/config.json.
+"""
 
 
 def map_checkpoint(state_dict: Mapping[str, Tensor]) -> dict[str, Tensors]:
-    """The released tensors under our names, by network: "network", "vae", "text_encoder" and "image_encoder"."""
+    """Rename the official state dict and split it into "network", "vae", "text_encoder" and "image_encoder"."""
     tensors = rename_tensors(state_dict, dict.fromkeys(UNUSED_KEYS, ()) | RENAME_RULES, "StreamingT2V")
-    if (projection := "image_encoder.visual_projection.weight") in tensors:
+    projection = "image_encoder.visual_projection.weight"
+    if projection in tensors:
         tensors[projection] = tensors[projection].T.contiguous()
     return group_by_network(tensors)
 
 
 def released_modules() -> dict[str, nn.Module]:
-    """Every network of the released method at full size on the meta device, so without its weights.
+    """Build all models of the official checkpoint at full size on the meta device, without allocating weights.
 
     Source: ali-vilab/text-to-video-ms-1.7b (vae, text_encoder) and open_clip's ViT-H-14 (image encoder).
     """
@@ -124,46 +129,48 @@ def released_modules() -> dict[str, nn.Module]:
 
 
 def refiner_module() -> UNet3DConditionModel:
-    """MS-Vid2Vid-XL's UNet at full size on the meta device."""
+    """Build MS-Vid2Vid-XL's U-Net at full size on the meta device."""
     with torch.device("meta"):
         return UNet3DConditionModel(attention_head_dim=64, cross_attention_dim=1024)
 
 
 def read_pickle(path: Path, sha256: str = "") -> Tensors:
-    """The tensors of a released file, which must have this hash if one is given."""
+    """Return the state dict of an official checkpoint, and verify the file's SHA-256 if one is given."""
     if not path.is_file():
-        raise CheckpointError(f"{path} does not exist: give the downloaded checkpoint file")
-    state = read_tensors(path, "state_dict")  # before the hash, for which all of the file is read
+        raise CheckpointError(f"{path} does not exist: pass the path of the downloaded checkpoint file")
+    state = read_tensors(path, "state_dict")  # fails faster than the hash, which reads the whole file
     with path.open("rb") as stream:
         digest = hashlib.file_digest(stream, "sha256").hexdigest() if sha256 else ""
     if digest != sha256.lower():
         raise CheckpointError(
-            f"{path} has SHA-256 {digest}, not {sha256}: it is damaged or another file; fetch it again"
+            f"{path} has SHA-256 {digest}, not {sha256}. It is corrupt or a different file: download it again"
         )
     return state
 
 
 def convert_streaming(path: Path, out: Path, sha256: str = "") -> Path:
-    """Writes the networks of `streaming_t2v.ckpt` as folders below `out`, which is returned."""
+    """Convert `streaming_t2v.ckpt` to one folder per model in `out`, and return `out`."""
     tensors = map_checkpoint(read_pickle(path, sha256))
     write_networks(released_modules(), tensors, path, out)
     return out
 
 
 def convert_refiner(path: Path, out: Path, sha256: str = "") -> Path:
-    """Writes MS-Vid2Vid-XL's UNet to `out`/unet under diffusers' names and returns `out`."""
+    """Convert MS-Vid2Vid-XL's U-Net to diffusers' format in `out`/unet, and return `out`."""
     tensors = convert_lvdm_keys(read_pickle(path, sha256))
     write_networks({"unet": refiner_module()}, {"unet": tensors}, path, out)
     return out
 
 
 def main() -> None:
-    """Converts a released file from the command line."""
+    """Run the conversion command."""
     parser = argparse.ArgumentParser(prog="python -m generators.streaming_t2v.checkpoint", description=__doc__)
-    parser.add_argument("file", type=Path, help="streaming_t2v.ckpt, or the refiner's file")
-    parser.add_argument("out", type=Path, help="folder for the converted networks")
-    parser.add_argument("--sha256", default="", help="expected hash of the file")
-    parser.add_argument("--refiner", action="store_true", help="the file is MS-Vid2Vid-XL's")
+    parser.add_argument("file", type=Path, help="streaming_t2v.ckpt, or the refiner's checkpoint")
+    parser.add_argument("out", type=Path, help="output folder for the converted models")
+    parser.add_argument("--sha256", default="", help="expected SHA-256 of the file")
+    parser.add_argument(
+        "--refiner", action="store_true", help="convert the refiner (MS-Vid2Vid-XL) instead of StreamingT2V"
+    )
     options = parser.parse_args()
     convert = convert_refiner if options.refiner else convert_streaming
     try:

@@ -1,8 +1,8 @@
-"""Training task of the streaming network: the denoising loss (eq. 3), and which parameters learn.
+"""The training task of the streaming network: the denoising loss (eq. 3) and the choice of trainable parameters.
 
-A clip is cut in three: an anchor frame from its first part, the conditioning frames, and the window, whose first frames
-are the conditioning frames. The network learns to denoise the window. At initialisation its output equals that of the
-base model, since the layers that add the memories start at zero.
+A sample has three parts: a window of a clip, the conditioning frames (the window's first frames), and an anchor frame
+from earlier in the clip. The network learns to denoise the window. At initialization its output equals the base
+model's, because the layers that inject the memories start at zero.
 """
 
 from __future__ import annotations
@@ -24,14 +24,15 @@ from generators.streaming_t2v.training_samples import Sample, SampleSource
 from generators.training import Recipe, StepRandom, TrainingTask, trainable_parameters
 
 TrainedParts = Literal["released", "memories", "miniature"]
-"""Which parameters are trained.
+"""The set of parameters to train.
 
-released: everything but the temporal layers of the base model, as in the released last stage.
-memories: CAM and APM only; the base model stays as it is.
-miniature: as memories, but a copied encoder half stays the copy it is, apart from CAM's input convolution, which is
-    what a small store of weights can hold; and the base model's temporal layers in the decoder half, which read what
-    the memories bring. Concatenation brings it to the encoder half, and so trains those of the encoder half, too. The
-    first temporal transformer, the largest layer, is always left alone.
+released: everything except the base model's temporal layers, as in the last stage of the official training.
+memories: only CAM and APM. The base model is frozen.
+miniature: the setting of the toy models, which keeps their weights files small. It is like "memories", but a copied
+    encoder half stays frozen except for CAM's input convolution. It also trains the temporal layers in the base model's
+    decoder half, which process the output of the memories. With concatenation, the conditioning enters the encoder
+    half, so its temporal layers are trained as well. The first temporal transformer, the largest layer, is always
+    frozen.
 """
 
 NETWORK_PARTS = {
@@ -44,7 +45,7 @@ NETWORK_PARTS = {
     "base model: temporal layers": (".temp_attentions.", ".temp_convs.", ".transformer_in."),
     "base model: spatial layers": ("unet.",),
 }
-"""Parts of the network (what their parameters' names contain); the first that matches counts."""
+"""Maps each part of the network to substrings of its parameter names. The first match applies."""
 
 WARM_UP_LEARNING_RATE = 3e-3
 """Peak learning rate of the frame encoder's warm-up."""
@@ -52,7 +53,7 @@ WARM_UP_LEARNING_RATE = 3e-3
 
 @dataclass(frozen=True)
 class ParameterCount:
-    """One row of the table of what is trained."""
+    """The total and the trainable number of parameters of one part of the network."""
 
     part: str
     parameters: int
@@ -60,18 +61,19 @@ class ParameterCount:
 
 
 def network_part(name: str) -> str:
-    """The part of the network a parameter belongs to."""
-    return next(part for part, marks in NETWORK_PARTS.items() if any(mark in f".{name}" for mark in marks))
+    """Return the key of `NETWORK_PARTS` that a parameter belongs to."""
+    return next(part for part, patterns in NETWORK_PARTS.items() if any(pattern in f".{name}" for pattern in patterns))
 
 
 def set_trainable(network: StreamingNetwork, trained: TrainedParts) -> None:
-    """Freezes what is not trained.
+    """Freeze all parameters except those selected by `trained`.
 
-    The input convolution of a network that reads conditioning frames by concatenation always is.
+    A network that is conditioned by concatenation always trains its input convolution.
     """
     concat = network.config.short_term == "concat"
     for name, parameter in network.named_parameters():
-        parameter.requires_grad_((concat and name.startswith("unet.conv_in.")) or _is_trained(name, trained, concat))
+        is_concat_input = concat and name.startswith("unet.conv_in.")
+        parameter.requires_grad_(is_concat_input or _is_trained(name, trained, concat))
 
 
 def _is_trained(name: str, trained: TrainedParts, concat: bool) -> bool:
@@ -88,25 +90,25 @@ def _is_trained(name: str, trained: TrainedParts, concat: bool) -> bool:
 
 
 def parameter_table(network: StreamingNetwork) -> list[ParameterCount]:
-    """How many parameters each part has and how many of them are trained, parts without any left out."""
+    """Count the total and the trainable parameters of each part that the network has."""
     counts = {part: [0, 0] for part in NETWORK_PARTS}
     for name, parameter in network.named_parameters():
         count = counts[network_part(name)]
         count[0] += parameter.numel()
         count[1] += parameter.numel() * parameter.requires_grad
-    return [ParameterCount(part, total, on) for part, (total, on) in counts.items() if total]
+    return [ParameterCount(part, total, trainable) for part, (total, trainable) in counts.items() if total]
 
 
 def denoising_loss(
     network: nn.Module, samples: list[Sample], scheduler: DDIMScheduler, random: torch.Generator, noise_draws: int = 1
 ) -> Tensor:
-    """Mean squared error of the network's prediction for noisy windows (eq. 3).
+    """Return the mean squared error of the network's prediction for noised windows (eq. 3).
 
     Args:
-        network: called as `WindowPredictor`, wrapped for several processes or not.
-        scheduler: noise schedule; its prediction_type says whether noise or velocity is predicted.
-        random: draws timesteps and noise, on its own device.
-        noise_draws: a timestep is the largest of so many uniform ones.
+        network: a `WindowPredictor`, possibly wrapped for distributed training.
+        scheduler: the noise schedule. Its `prediction_type` selects noise or velocity as the target.
+        random: generator for the timesteps and the noise, which are sampled on its device.
+        noise_draws: each timestep is the maximum of this many uniform samples.
     """
     device = next(network.parameters()).device
     latents, *conditioning = (
@@ -115,16 +117,16 @@ def denoising_loss(
     )
     noise = torch.randn(latents.shape, generator=random, device=random.device).to(device)
     steps = scheduler.config.num_train_timesteps
-    drawn = torch.randint(steps, (noise_draws, len(samples)), generator=random, device=random.device)
-    timesteps = drawn.amax(dim=0).to(device)
-    velocity = scheduler.config.prediction_type == "v_prediction"
-    target = scheduler.get_velocity(latents, noise, timesteps) if velocity else noise
+    candidates = torch.randint(steps, (noise_draws, len(samples)), generator=random, device=random.device)
+    timesteps = candidates.amax(dim=0).to(device)
+    predicts_velocity = scheduler.config.prediction_type == "v_prediction"
+    target = scheduler.get_velocity(latents, noise, timesteps) if predicts_velocity else noise
     predicted = network(scheduler.add_noise(latents, noise, timesteps), timesteps, *conditioning)
     return mse_loss(predicted.float(), target)
 
 
 class WindowPredictor(nn.Module):
-    """The network with its conditioning in one call, so that wrappers for several GPUs see every parameter."""
+    """Wrapper that prepares the conditioning inside `forward`, so that distributed training tracks every parameter."""
 
     def __init__(self, network: StreamingNetwork) -> None:
         super().__init__()
@@ -133,20 +135,20 @@ class WindowPredictor(nn.Module):
     def forward(
         self, noisy: Tensor, timesteps: Tensor, text: Tensor, anchors: Tensor, frames: Tensor, known: Tensor
     ) -> Tensor:
-        """The prediction [B, C, F, h, w]; the conditioning is that of a batch of `Sample`."""
-        last = known.transpose(1, 2) if self.network.reads_latents else frames
-        predicted: Tensor = self.network(noisy, timesteps, self.network.prepare(text, anchors[:, None], last))
+        """Return the prediction [B, C, F, h, w]. The conditioning arguments are the batched fields of `Sample`."""
+        memory_input = known.transpose(1, 2) if self.network.reads_latents else frames
+        predicted: Tensor = self.network(noisy, timesteps, self.network.prepare(text, anchors[:, None], memory_input))
         return predicted
 
 
 @dataclass
 class StreamingTask(TrainingTask):
-    """A streaming network for the loop in `generators.training`, which writes it into the folder `network`.
+    """Training task for a streaming network, which is exported to the subfolder `network`.
 
     Attributes:
-        network: changed in place.
-        noise_draws: a timestep is the largest of so many uniform ones; 1 as released. More of them spend a small budget
-            where the memories matter: with little noise left, the base model needs none.
+        network: the network, which is trained in place.
+        noise_draws: each timestep is the maximum of this many uniform samples; the official training uses 1. Larger
+            values focus a small training budget on high noise levels. At low noise, the base model needs no memory.
     """
 
     name = "streaming_t2v"
@@ -164,7 +166,7 @@ class StreamingTask(TrainingTask):
         return WindowPredictor(self.network)
 
     def groups(self, network: nn.Module) -> list[dict[str, Any]]:
-        """All parameters decay, as released."""
+        """Return a single group, so that all parameters get weight decay as in the official training."""
         return [{"params": trainable_parameters(network)}]
 
     def loss(self, network: nn.Module, random: StepRandom) -> tuple[Tensor, dict[str, float | Tensor]]:
@@ -181,29 +183,28 @@ class StreamingTask(TrainingTask):
 def warm_up_frame_encoder(
     network: StreamingNetwork, data: SampleSource, steps: int, batch: int, seed: int
 ) -> Iterator[float]:
-    """Trains the frame encoder alone, at low cost, before the whole network; yields the relative error of each step.
+    """Pretrain the frame encoder alone, which is cheap, and yield the relative error of each step.
 
-    It learns to replace autoencoder and input convolution: its targets are the features that the copied encoder half
-    computes from the frame's latents, which the following layers can already use. A network without a frame encoder
-    yields nothing.
+    The frame encoder learns to imitate the VAE encoder followed by the U-Net's input convolution. The copied encoder
+    half can use such features immediately. For a network without a frame encoder, nothing is yielded.
     """
     encoder = next((module for module in network.modules() if isinstance(module, FrameEncoder)), None)
     if encoder is None:
         return
-    first = network.unet.conv_in.weight.detach()
-    optimiser = torch.optim.AdamW(encoder.parameters(), lr=WARM_UP_LEARNING_RATE)
+    conv_in_weight = network.unet.conv_in.weight.detach()
+    optimizer = torch.optim.AdamW(encoder.parameters(), lr=WARM_UP_LEARNING_RATE)
     for step in range(steps):
-        for group in optimiser.param_groups:
+        for group in optimizer.param_groups:
             group["lr"] = WARM_UP_LEARNING_RATE * 0.5 * (1 + math.cos(math.pi * step / steps))
         rng = StepRandom.of("frame_encoder", step, seed=seed).scenes
         samples = [data.sample(rng) for _ in range(batch)]
-        frames = torch.cat([sample.frames for sample in samples]).to(first)
-        known = torch.cat([sample.known.transpose(0, 1) for sample in samples]).to(first)
+        frames = torch.cat([sample.frames for sample in samples]).to(conv_in_weight)
+        latents = torch.cat([sample.known.transpose(0, 1) for sample in samples]).to(conv_in_weight)
         if encoder.conv_in.in_channels > frames.shape[1]:  # the sparse encoder's mask
             frames = torch.cat([frames, torch.ones_like(frames[:, :1])], dim=1)
-        target = conv2d(known, first, padding=1)
+        target = conv2d(latents, conv_in_weight, padding=1)
         loss = mse_loss(encoder(frames), target)
         loss.backward()  # type: ignore[no-untyped-call]
-        optimiser.step()
-        optimiser.zero_grad()
+        optimizer.step()
+        optimizer.zero_grad()
         yield float(loss.detach() / target.var())

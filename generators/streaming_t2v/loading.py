@@ -1,8 +1,8 @@
-"""Loads the networks of the streaming stage and of the refiner from folders of weights.
+"""Load the streaming network and the refiner from weights folders.
 
-A folder of weights holds one sub-folder per network (`network`, `vae`, `text_encoder`, `image_encoder`, …). What the
-method's own folder lacks is loaded from the base model's, which has the same frozen networks. A folder with the
-released checkpoint is converted first (`generators.weights.conversion`).
+A weights folder has one subfolder per model (`network`, `vae`, `text_encoder`, `image_encoder`, …). Components that the
+method's folder lacks are loaded from the base model's folder, which has the same frozen models. A folder with an
+official checkpoint is converted first (see `generators.weights.conversion`).
 """
 
 from __future__ import annotations
@@ -50,29 +50,29 @@ LEGACY_UNET_SETTINGS = {
     "transformer_in_norm_groups": None,
     "temporal_conv_norm_groups": None,
 }
-"""What earlier configurations also said of the UNet: sizes that diffusers gives it."""
+"""U-Net settings found in older configuration files. diffusers fixes them at these values, so they are ignored."""
 
 
 def streaming_folder(location: str, weights_dir: str) -> Path:
-    """The folder of a streaming network; a released checkpoint found there is converted first."""
+    """Return the folder of a streaming network, converting an official checkpoint first if necessary."""
     folder = resolve_weights(location, weights_dir)
     return find_or_convert(folder, "network", ("streaming_t2v.ckpt",), convert_streaming, weights_dir)
 
 
 def refiner_folder(location: str, weights_dir: str) -> Path:
-    """The folder of a refiner; a released file found there is converted first."""
+    """Return the folder of a refiner, converting an official checkpoint first if necessary."""
     return find_or_convert(
         resolve_weights(location, weights_dir), "unet", ("*.pth", "*.ckpt"), convert_refiner, weights_dir
     )
 
 
 def streaming_config(folder: Path) -> NetworkConfig:
-    """Sizes and memories of the network in a folder, which is not loaded for it."""
+    """Read the configuration of the network in a weights folder, without loading its weights."""
     return read_config(find_component("network", [folder]) / CONFIG_FILE)
 
 
 def read_config(path: Path) -> NetworkConfig:
-    """The configuration of a network in a JSON file."""
+    """Read a network configuration from a JSON file."""
     try:
         values = json.loads(path.read_text(encoding="utf-8"), object_hook=_lists_to_tuples)
         sizes = {
@@ -80,7 +80,7 @@ def read_config(path: Path) -> NetworkConfig:
         }
         return NetworkConfig(unet=VideoUNetConfig(**sizes), **values)
     except (ValueError, TypeError, KeyError, AttributeError) as error:
-        raise CheckpointError(f"{path} is not the configuration of a streaming network: {error}") from error
+        raise CheckpointError(f"{path} is not a valid configuration of a streaming network: {error}") from error
 
 
 def _lists_to_tuples(values: dict[str, Any]) -> dict[str, Any]:
@@ -88,42 +88,42 @@ def _lists_to_tuples(values: dict[str, Any]) -> dict[str, Any]:
 
 
 def new_network(config: NetworkConfig, base: Mapping[str, Tensor]) -> StreamingNetwork:
-    """A network whose output equals that of its base video model, whose tensors are given under diffusers' names."""
+    """Create an untrained network whose output equals the base model's. `base` is that model's diffusers state dict."""
     return network_class(config)(config).begin(base)
 
 
 def read_network(
     folder: Path, dtype: torch.dtype = torch.float32, device: str = "cpu", base: Mapping[str, Tensor] | None = None
 ) -> StreamingNetwork:
-    """The network that `save_pretrained` wrote into a folder; arguments and errors as `storage.read_stored`."""
+    """Load a network saved by `save_pretrained`. See `load_derived_network` for the arguments."""
 
     def build(file: Path) -> StreamingNetwork:
         config = read_config(file)
         return network_class(config)(config)
 
     remedy = (
-        "convert the released checkpoint with `python -m generators.streaming_t2v.checkpoint`, or train a network with "
+        "convert the official checkpoint with `python -m generators.streaming_t2v.checkpoint`, or train a network with "
         "`python -m generators.streaming_t2v.train`"
     )
     return load_derived_network(folder, build, remedy, dtype, device, base)
 
 
 def load_streaming_network(folder: Path, settings: PipelineSettings, base: Sequence[Path] = ()) -> StreamingNetwork:
-    """The network of a folder, on its device, in evaluation mode.
+    """Load the streaming network of a weights folder onto its device, in evaluation mode.
 
     Args:
-        folder: holds `network`.
-        base: folders of which one holds the base model's `unet`, for a network stored without what it shares with it.
+        folder: a folder with the subfolder `network`.
+        base: folders to search for the base model's `unet`, if the network was saved without the base model's tensors.
     """
-    place = find_component("network", [folder])
-    shared = load_base(base, settings) if required_base_fingerprint(place) else None
-    return read_network(place, torch_dtype(settings.dtype), settings.device, shared)
+    network_folder = find_component("network", [folder])
+    base_state = load_base(base, settings) if required_base_fingerprint(network_folder) else None
+    return read_network(network_folder, torch_dtype(settings.dtype), settings.device, base_state)
 
 
 def load_base(folders: Sequence[Path], settings: PipelineSettings) -> dict[str, Tensor]:
-    """The tensors of the base video model in full precision on the CPU, under diffusers' names."""
-    exact = PipelineSettings(variant=settings.variant)
-    unet = load_network(UNet3DConditionModel, find_component("unet", folders), exact)
+    """Load the state dict of the base video model in float32 on the CPU."""
+    full_precision = PipelineSettings(variant=settings.variant)
+    unet = load_network(UNet3DConditionModel, find_component("unet", folders), full_precision)
     state: dict[str, Tensor] = unet.state_dict()
     return state
 
@@ -135,26 +135,26 @@ def load_refiner_parts(
     text: Callable[[], TextEncoder],
     dtype: str = "",
 ) -> tuple[UNet3DConditionModel, LatentCodec, TextEncoder]:
-    """The refiner's network, its autoencoder one frame at a time, and its text encoder.
+    """Load the refiner's U-Net, its VAE (set to one frame at a time) and its text encoder.
 
     Args:
-        folder: holds `unet`, and `vae` or `text_encoder` where the refiner has its own.
-        vae: gives the base model's autoencoder, for a refiner without one.
-        text: gives the base model's text encoder, for a refiner without one.
-        dtype: precision of the network alone; empty for that of the settings.
+        folder: a folder with `unet`, and optionally `vae` and `text_encoder`.
+        vae: function that returns the base model's VAE, used if the refiner has none.
+        text: function that returns the base model's text encoder, used if the refiner has none.
+        dtype: precision of the U-Net only; empty for `settings.dtype`.
     """
 
-    def own(name: str) -> bool:
+    def has_component(name: str) -> bool:
         return (folder / name / "config.json").is_file()
 
     return (
         load_refiner_unet(folder, replace(settings, dtype=dtype or settings.dtype)),
-        LatentCodec(load_codec([folder], settings, 1).vae if own("vae") else vae(), batch=1),
-        load_text_encoder([folder], settings) if own("text_encoder") else text(),
+        LatentCodec(load_codec([folder], settings, 1).vae if has_component("vae") else vae(), batch=1),
+        load_text_encoder([folder], settings) if has_component("text_encoder") else text(),
     )
 
 
 def load_refiner_unet(folder: Path, settings: PipelineSettings) -> UNet3DConditionModel:
-    """The refiner's network with its asymmetric downsampling."""
+    """Load the refiner's U-Net and enable its asymmetric downsampling."""
     unet = load_network(UNet3DConditionModel, find_component("unet", [folder]), settings)
     return pad_rows_when_downsampling(unet.to(settings.device).eval())

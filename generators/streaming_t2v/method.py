@@ -1,6 +1,6 @@
-"""StreamingT2V as a method of the benchmark, and four ablations of it.
+"""StreamingT2V and four of its ablations as benchmark methods.
 
-Importing this file does not import torch; the first `generate` loads the networks.
+Importing this module does not import torch. The first call to `generate` loads the models.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ __all__ = [
 ]
 
 BLENDINGS = ("released", "paper", "shared_noise", "independent")
-"""How chunks of the refiner are brought together; see `generators.streaming_t2v.blending`."""
+"""Options for blending the refiner's chunks; see `generators.streaming_t2v.blending.Blending`."""
 
 WEIGHTS_LICENSE = "no licence on its page; derived from ModelScope (CC-BY-NC-4.0)"
 
@@ -47,31 +47,33 @@ ablation_method = partial(paper_method, licence="none", group="ablations")
 @paper_method(name="streaming_t2v", title="StreamingT2V", licence=WEIGHTS_LICENSE)
 @dataclass(kw_only=True)
 class StreamingT2V(PipelineSettings):
-    """Windows of 16 frames conditioned by CAM and APM; refined where the video is larger than the base model's.
+    """Windows of 16 frames conditioned by CAM and APM, refined if the requested resolution exceeds the base model's.
 
     Attributes:
         weights: location of the streaming network (see `generators.weights.resolve_weights`).
-        base_weights: location of the base model: tokenizer, noise schedule, and what `weights` lacks.
-        image_weights: location of a folder with `image_encoder`, if neither of those has one.
-        refiner_weights: location of the refiner; read only where the video is larger than the base model's; empty to
-            enlarge by bicubic resizing there.
-        base_height: rows of the base model's frames in pixels.
-        base_width: columns of the base model's frames in pixels.
-        num_inference_steps: DDIM steps a window.
-        eta: share of fresh noise in a DDIM step.
-        guidance_scale: weight of classifier-free guidance; 1 or less turns it off, at half the cost.
-        negative_prompt: what the unconditional branch reads.
-        blending: "released" or "paper"; for the ablation of fig. 4 "shared_noise" or "independent".
-        refiner_start: noise level the refiner starts from, a timestep of 1000.
-        refiner_steps: solver steps of the refiner.
-        refiner_guidance_scale: weight of the refiner's guidance; 1 or less turns it off, at half the cost.
-        refiner_chunk: frames of a refiner chunk.
-        refiner_overlap: frames two refiner chunks share, at most half of one: blending joins two chunks, not three.
-        canvas_height: rows in pixels the refiner works on.
-        canvas_width: columns in pixels the refiner works on.
-        refiner_dtype: precision of the refiner's network, one of `generators.pipelines.DTYPES`; empty for `dtype`, in
-            which its autoencoder and text encoder run anyway. As released, `dtype` is "float32" and this "float16".
-        vae_batch: frames the autoencoder takes at a time at base size; the refiner decodes them one by one.
+        base_weights: location of the base model, which provides the tokenizer, the noise schedule and any component
+            that `weights` lacks.
+        image_weights: location of a folder with `image_encoder`, if neither `weights` nor `base_weights` has one.
+        refiner_weights: location of the refiner, which is used only if the requested resolution exceeds the base
+            model's. Empty to upscale with bicubic interpolation instead.
+        base_height: native height of the base model in pixels.
+        base_width: native width of the base model in pixels.
+        num_inference_steps: DDIM steps per window.
+        eta: DDIM's eta, the amount of fresh noise in each step.
+        guidance_scale: classifier-free guidance scale; 1 or less disables guidance and halves the cost.
+        negative_prompt: prompt of the unconditional branch.
+        blending: "released" or "paper"; "shared_noise" and "independent" are the ablations in fig. 4.
+        refiner_start: timestep, out of 1000, at which the refiner starts denoising.
+        refiner_steps: number of denoising steps of the refiner.
+        refiner_guidance_scale: the refiner's guidance scale; 1 or less disables guidance and halves the cost.
+        refiner_chunk: number of frames in a refiner chunk.
+        refiner_overlap: number of frames that consecutive refiner chunks share. At most half of a chunk, because a
+            frame can be blended between only two chunks.
+        canvas_height: height in pixels of the refiner's canvas.
+        canvas_width: width in pixels of the refiner's canvas.
+        refiner_dtype: precision of the refiner's U-Net, one of `generators.pipelines.DTYPES`; empty for `dtype`. Its
+            VAE and text encoder always use `dtype`. The official code uses "float16" here and "float32" for `dtype`.
+        vae_batch: number of frames per VAE call at the base resolution. The refiner decodes one frame at a time.
         compile: compile the streaming network with `torch.compile`.
     """
 
@@ -108,38 +110,38 @@ class StreamingT2V(PipelineSettings):
         check_steps("num_inference_steps", self.num_inference_steps)
         check_steps("refiner_steps", self.refiner_steps)
         if not 0 <= self.refiner_overlap <= self.refiner_chunk // 2:
-            raise ValueError(f"refiner_overlap = {self.refiner_overlap} must be 0 to half of refiner_chunk")
+            raise ValueError(f"refiner_overlap = {self.refiner_overlap} must be between 0 and half of refiner_chunk")
         if self.offload != "none":
-            raise ValueError(f'offload = "{self.offload}": StreamingT2V keeps its networks on the device; use "none"')
+            raise ValueError(f'offload = "{self.offload}" is not supported by StreamingT2V: use "none"')
 
     def generate(self, request: Request, start: InitialChunk) -> Iterator[Frames]:
-        """Yields the new frames, eight at a time, or refined chunk by refined chunk.
+        """Yield the new frames, eight at a time, or one refiner chunk at a time if the video is refined.
 
         Raises:
-            ValueError: the first chunk has another size than the base model's, or the video is shorter than it.
-            MissingWeightsError: weights are not on this machine.
-            CheckpointError: weights do not fit.
+            ValueError: the first chunk does not have the base model's resolution, or is longer than the video.
+            MissingWeightsError: the weights have not been downloaded.
+            CheckpointError: the weights do not match the model.
         """
         self._check(request, start)
         if request.num_frames == len(start.frames):
             return
-        small = to_tensor(start.base)
+        base_frames = to_tensor(start.base)
         seed = chunk_seed(request.seed, request.prompt, 1)
         stage = self._stage
-        windows = _stream_windows(stage, request, stage.begin(small, seed), len(start.frames))
-        pieces: Iterator[Frames] = (to_frames(window.frames) for window in windows)
-        refined = self._refined_size(request)
-        if refined is not None:
-            made = (frame * 2 - 1 for window in windows for frame in window.frames)
-            known = to_tensor(resize(start.frames, *refined))
-            texts = [(piece.first, piece.text) for piece in request.prompt_segments(0)]
-            large = self._refiner.refine(chain(small, made), texts, *refined, seed, known)
-            pieces = _skip_frames(map(to_frames, large), len(start.frames))
-        for piece in pieces:
-            yield resize(piece, request.height, request.width)
+        windows = _stream_windows(stage, request, stage.begin(base_frames, seed), len(start.frames))
+        chunks: Iterator[Frames] = (to_frames(window.frames) for window in windows)
+        refined_size = self._refined_size(request)
+        if refined_size is not None:
+            generated = (frame * 2 - 1 for window in windows for frame in window.frames)
+            known = to_tensor(resize(start.frames, *refined_size))
+            prompts = [(segment.first, segment.text) for segment in request.prompt_segments(0)]
+            refined = self._refiner.refine(chain(base_frames, generated), prompts, *refined_size, seed, known)
+            chunks = _skip_frames(map(to_frames, refined), len(start.frames))
+        for chunk in chunks:
+            yield resize(chunk, request.height, request.width)
 
     def _refined_size(self, request: Request) -> tuple[int, int] | None:
-        """Height and width the refiner makes; None where nothing is refined."""
+        """Return the refiner's output size (height, width), or None if the video is not refined."""
         larger = request.height > self.base_height or request.width > self.base_width
         return (request.height, request.width) if larger and self.refiner_weights else None
 
@@ -147,18 +149,19 @@ class StreamingT2V(PipelineSettings):
         if request.num_frames < len(start.frames):
             raise ValueError(
                 f"num_frames = {request.num_frames} is less than the {len(start.frames)} frames of the first chunk: "
-                "ask for at least as many"
+                "request at least that many"
             )
         if start.base.shape[1:3] != (self.base_height, self.base_width):
             height, width = start.base.shape[1:3]
             raise ValueError(
                 f"the first chunk is {width}x{height} pixels but this model continues {self.base_width}x"
-                f"{self.base_height}: set base_height and base_width to the first chunk's, if the weights allow"
+                f"{self.base_height}: set base_height and base_width to the first chunk's size, if the weights "
+                f"support it"
             )
         if len(start.base) != len(start.frames):
             raise ValueError(
-                f"the first chunk has {len(start.base)} frames at base size but {len(start.frames)} at full size: "
-                "make it again"
+                f"the first chunk has {len(start.base)} frames at the base resolution but {len(start.frames)} at the "
+                f"full resolution: generate it again"
             )
 
     @cached_property
@@ -169,25 +172,27 @@ class StreamingT2V(PipelineSettings):
         from generators.streaming_t2v import loading
         from generators.streaming_t2v.streaming import StreamingStage
 
-        own = loading.streaming_folder(self.weights, self.weights_dir)
-        config = loading.streaming_config(own)
-        found = (config.short_term, config.long_term)
-        if found != (self.short_term, self.long_term):
+        folder = loading.streaming_folder(self.weights, self.weights_dir)
+        config = loading.streaming_config(folder)
+        if (config.short_term, config.long_term) != (self.short_term, self.long_term):
             raise CheckpointError(
-                f"{own} holds a network with short_term = {found[0]!r}, long_term = {found[1]}, but "
-                f"{type(self).__name__} needs {self.short_term!r}, {self.long_term}: point `weights` at its own folder"
+                f"{folder} contains a network with short_term = {config.short_term!r}, long_term = "
+                f"{config.long_term}, but {type(self).__name__} needs {self.short_term!r}, {self.long_term}. Set "
+                f"`weights` to this method's folder"
             )
-        folders = [own, resolve_weights(self.base_weights, self.weights_dir)]
-        network = loading.load_streaming_network(own, self, folders)
+        folders = [folder, resolve_weights(self.base_weights, self.weights_dir)]
+        network = loading.load_streaming_network(folder, self, folders)
         if self.compile:
             network.compile()
-        images = folders + ([resolve_weights(self.image_weights, self.weights_dir)] if self.image_weights else [])
+        image_folders = folders + (
+            [resolve_weights(self.image_weights, self.weights_dir)] if self.image_weights else []
+        )
         return StreamingStage(
             network,
             load_scheduler(folders),
             load_codec(folders, self, self.vae_batch),
             load_text_encoder(folders, self),
-            load_image_encoder(images, self) if self.long_term else None,
+            load_image_encoder(image_folders, self) if self.long_term else None,
             self.num_inference_steps,
             self.eta,
             self.guidance_scale,
@@ -218,21 +223,22 @@ class StreamingT2V(PipelineSettings):
 
 
 def _stream_windows(stage: StreamingStage, request: Request, state: StreamState, first: int) -> Iterator[Window]:
-    """Yields windows of new frames from frame `first` on; a window reads the text in force at its first frame."""
+    """Yield windows of new frames, starting at frame `first`. Each uses the prompt that applies to its first frame."""
     size = stage.network.config.new_frames
-    for stretch in request.prompt_segments(first):
-        whole_windows = -(-(stretch.stop - first) // size) * size
-        for window in stage.stream(stretch.text, state, min(whole_windows, request.num_frames - first)):
-            state, first = window.state, first + len(window.frames)
+    for segment in request.prompt_segments(first):
+        num_frames = -(-(segment.stop - first) // size) * size  # rounded up to a multiple of the size
+        for window in stage.stream(segment.text, state, min(num_frames, request.num_frames - first)):
+            state = window.state
+            first = first + len(window.frames)
             yield window
 
 
-def _skip_frames(pieces: Iterator[Frames], count: int) -> Iterator[Frames]:
-    """Yields pieces without their first `count` frames."""
-    for piece in pieces:
-        if count < len(piece):
-            yield piece[count:]
-        count = max(0, count - len(piece))
+def _skip_frames(chunks: Iterator[Frames], count: int) -> Iterator[Frames]:
+    """Yield the chunks of a stream without its first `count` frames."""
+    for chunk in chunks:
+        if count < len(chunk):
+            yield chunk[count:]
+        count = max(0, count - len(chunk))
 
 
 @paper_method(
@@ -240,11 +246,11 @@ def _skip_frames(pieces: Iterator[Frames], count: int) -> Iterator[Frames]:
 )
 @dataclass(kw_only=True)
 class StreamingT2VRefined(StreamingT2V):
-    """With the enhancement stage whatever the size of the video is, whose frames are resized from what it makes.
+    """StreamingT2V that always runs the refiner, and then resizes its output to the requested resolution.
 
     Attributes:
-        refined_height: rows of the refiner's frames in pixels.
-        refined_width: columns of the refiner's frames in pixels.
+        refined_height: height of the refiner's output in pixels.
+        refined_width: width of the refiner's output in pixels.
     """
 
     refined_height: int = 720
@@ -257,7 +263,7 @@ class StreamingT2VRefined(StreamingT2V):
 @ablation_method(name="streaming_t2v_no_apm", title="StreamingT2V without APM")
 @dataclass(kw_only=True)
 class StreamingT2VNoApm(StreamingT2V):
-    """Without the appearance memory: no anchor frame."""
+    """Ablation without the long-term memory: there is no anchor frame."""
 
     long_term: ClassVar[bool] = False
     weights: str = "mini:streaming_t2v_no_apm"
@@ -266,7 +272,7 @@ class StreamingT2VNoApm(StreamingT2V):
 @ablation_method(name="streaming_t2v_no_cam", title="StreamingT2V without CAM")
 @dataclass(kw_only=True)
 class StreamingT2VNoCam(StreamingT2V):
-    """Without the short-term memory: each window knows the text and the anchor frame only."""
+    """Ablation without the short-term memory: each window is conditioned only on the prompt and the anchor frame."""
 
     short_term: ClassVar[str] = "none"
     weights: str = "mini:streaming_t2v_no_cam"
@@ -275,7 +281,7 @@ class StreamingT2VNoCam(StreamingT2V):
 @ablation_method(name="streaming_t2v_concat", title="StreamingT2V, concatenation")
 @dataclass(kw_only=True)
 class StreamingT2VConcat(StreamingT2V):
-    """With the latents of the conditioning frames as input channels instead of CAM."""
+    """Ablation that replaces CAM by concatenating the latents of the conditioning frames to the input channels."""
 
     short_term: ClassVar[str] = "concat"
     weights: str = "mini:streaming_t2v_concat"
@@ -284,7 +290,7 @@ class StreamingT2VConcat(StreamingT2V):
 @ablation_method(name="streaming_t2v_sparse", title="StreamingT2V, sparse encoder")
 @dataclass(kw_only=True)
 class StreamingT2VSparse(StreamingT2V):
-    """With a zero-padded sparse encoder whose features are added, instead of CAM."""
+    """Ablation that replaces CAM by a SparseCtrl-style encoder whose features are added to the U-Net's."""
 
     short_term: ClassVar[str] = "sparse"
     weights: str = "mini:streaming_t2v_sparse"

@@ -1,4 +1,7 @@
-"""The network of the streaming stage: a video UNet with CAM, the short-term memory, and APM, the long-term memory.
+"""The streaming network: a video U-Net with a short-term memory (CAM) and a long-term memory (APM).
+
+In tensor shapes, B is the batch size, k the number of guidance branches, F the number of frames in a window, and K the
+number of conditioning frames.
 
 Example:
     >>> tiny = NetworkConfig(
@@ -37,27 +40,27 @@ __all__ = [
 ]
 
 ShortTerm = Literal["cam", "none", "concat", "sparse"]
-"""How the last frames reach the network: through CAM, or as in one of the `ablations`."""
+"""The short-term memory that conditions the network on the previous frames: CAM or one of the `ablations`."""
 
 DECODER_PREFIXES = ("up_blocks.", "conv_norm_out.", "conv_out.")
-"""Where the names of the parameters in a UNet's decoder half begin."""
+"""Prefixes of the parameter names in a U-Net's decoder half."""
 
 
 @dataclass(frozen=True)
 class NetworkConfig:
-    """Sizes and memories of a network; the defaults are the released ones.
+    """Architecture of a streaming network. The defaults are those of the official model.
 
     Attributes:
-        long_term: whether it has APM.
-        window: frames of one window.
-        conditioning_frames: frames of the video so far that condition it; the first of the window repeat them.
+        long_term: True if the network has APM.
+        window: number of frames in a window.
+        conditioning_frames: number of previous frames that condition a window. The window starts by repeating them.
         text_tokens: length of the encoded prompt.
-        image_tokens: tokens made from the anchor frame.
+        image_tokens: number of tokens computed from the anchor frame.
         image_width: width of the CLIP image embedding.
-        merger_head_dim: size of one head in CAM's temporal attention.
-        merger_norm_groups: groups of the norms there.
-        frame_encoder_channels: width of each level of the frame encoder; its scale must be the autoencoder's.
-        cam_positions: whether CAM's attention knows frames by their number, an ablation.
+        merger_head_dim: head size of CAM's temporal attention.
+        merger_norm_groups: number of normalization groups in CAM's temporal attention.
+        frame_encoder_channels: width of each level of the frame encoder, which must downsample as much as the VAE does.
+        cam_positions: add positional encodings to CAM's attention (an ablation).
 
     Source: Picsart-AI-Research/StreamingT2V, configs/text_to_video/config.yaml and the sizes fixed in its code.
     """
@@ -81,24 +84,24 @@ class NetworkConfig:
             raise ValueError(f"short_term = {self.short_term!r} is not one of {', '.join(get_args(ShortTerm))}")
         if not 0 < self.conditioning_frames < self.window:
             raise ValueError(
-                f"conditioning_frames = {self.conditioning_frames} must be at least 1 and leave new frames in a "
-                f"window of {self.window}"
+                f"conditioning_frames = {self.conditioning_frames} must be at least 1 and less than the window length "
+                f"of {self.window}"
             )
 
     @property
     def new_frames(self) -> int:
-        """Frames a window adds to the video."""
+        """The number of frames that each window adds to the video."""
         return self.window - self.conditioning_frames
 
 
 @dataclass(frozen=True)
 class Conditioning:
-    """What a window is conditioned on, computed once for all denoising steps.
+    """The conditioning of one window, computed once for all denoising steps.
 
     Attributes:
-        text: text tokens [k B, N, D]; what CAM reads.
-        context: text tokens and, behind them, image tokens [k B, N + M, D]; what the UNet reads.
-        frames: the last frames of the video, as the short-term memory reads them.
+        text: text tokens [k B, N, D], for CAM.
+        context: text tokens followed by image tokens [k B, N + M, D], for the U-Net.
+        frames: the conditioning frames as encoded for the short-term memory.
     """
 
     text: Tensor
@@ -107,10 +110,10 @@ class Conditioning:
 
 
 class StreamingNetwork(DerivedNetwork):
-    """Predicts the noise of a window from text, anchor frame and the last frames of the video so far."""
+    """Denoiser for one window, conditioned on the prompt, the anchor frame and the last frames of the video."""
 
     reads_latents: ClassVar[bool] = False
-    """Whether the short-term memory reads latents of the last frames and not their pixels."""
+    """True if the short-term memory takes the latents of the conditioning frames instead of their pixels."""
 
     def __init__(self, config: NetworkConfig) -> None:
         super().__init__()
@@ -126,18 +129,19 @@ class StreamingNetwork(DerivedNetwork):
         self.add_short_term_memory(config)
 
     def add_short_term_memory(self, config: NetworkConfig) -> None:
-        """Gives the network CAM; ablations have something else."""
+        """Create the modules of CAM. Ablations override this method."""
         frame_encoder = FrameEncoder(config.frame_encoder_channels, config.unet.block_out_channels[0])
         self.cam = FeatureExtractor(video_unet(config.unet), frame_encoder)
         self.injector = FeatureInjector(config.unet, config.merger_head_dim, config.merger_norm_groups)
 
     def prepare(self, text: Tensor, image_embeddings: Tensor | None, frames: Tensor) -> Conditioning:
-        """The conditioning of one window; call it once per window.
+        """Compute the conditioning of one window. Call this once per window.
 
         Args:
-            text: text tokens [k B, N, D]; under guidance k = 2, all without the prompt first.
-            image_embeddings: of A anchor frames [k B, A, W]; None for a network without APM.
-            frames: the last frames [B, K, 3, H, W] in -1..1, or their latents [B, K, C, h, w] (see `reads_latents`).
+            text: text tokens [k B, N, D]. With guidance, k = 2 and the unconditional batch comes first.
+            image_embeddings: embeddings [k B, A, W] of A anchor frames; None for a network without APM.
+            frames: the conditioning frames [B, K, 3, H, W] in -1..1, or their latents [B, K, C, h, w] if
+                `reads_latents` is set.
         """
         context = text
         if self.anchor_tokens is not None:
@@ -145,11 +149,11 @@ class StreamingNetwork(DerivedNetwork):
         return Conditioning(text, context, self.remember(frames))
 
     def remember(self, frames: Tensor) -> Tensor | None:
-        """What the short-term memory keeps of the last frames."""
+        """Encode the conditioning frames for the short-term memory."""
         return self.cam.embed(frames)
 
     def forward(self, latents: Tensor, timestep: Tensor, conditioning: Conditioning) -> Tensor:
-        """The prediction [k B, C, F, h, w] for noisy latents [B, C, F, h, w] at a timestep [] or [B]."""
+        """Return the prediction [k B, C, F, h, w] for noisy latents [B, C, F, h, w] and a timestep [] or [B]."""
         encoded = encode(self.unet, latents, timestep, conditioning.context)
         injected = self.inject(encoded, latents, timestep, conditioning)
         return decode(self.unet, injected, conditioning.context)
@@ -157,22 +161,22 @@ class StreamingNetwork(DerivedNetwork):
     def inject(
         self, encoded: EncoderOutput, latents: Tensor, timestep: Tensor, conditioning: Conditioning
     ) -> EncoderOutput:
-        """The UNet's features after they have attended to CAM's."""
+        """Let the U-Net's encoder features attend to CAM's features, and return the result."""
         injected: EncoderOutput = self.injector(
             encoded, self.cam(latents, timestep, conditioning.text, conditioning.frames)
         )
         return injected
 
     def inherited(self, base: Mapping[str, Tensor]) -> dict[str, Tensor]:
-        """The UNet's tensors, and those of its first half for CAM, which begins as a copy of it."""
+        """Return the base model's tensors for the U-Net, and a copy of its encoder half for CAM."""
         return add_prefix("unet.", base) | add_prefix("cam.encoder.", encoder_half(base))
 
 
 def encoder_half(base: Mapping[str, Tensor]) -> dict[str, Tensor]:
-    """The tensors of a UNet's first half."""
+    """Return the part of a U-Net's state dict that belongs to its encoder half."""
     return {name: value for name, value in base.items() if not name.startswith(DECODER_PREFIXES)}
 
 
 def add_prefix(prefix: str, tensors: Mapping[str, Tensor]) -> dict[str, Tensor]:
-    """The tensors under names that begin with a prefix."""
+    """Return a state dict with `prefix` prepended to every name."""
     return {prefix + name: value for name, value in tensors.items()}

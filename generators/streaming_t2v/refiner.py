@@ -1,7 +1,7 @@
-"""The refinement stage: enlarges a long video and adds detail, chunk by chunk, without seams.
+"""The refinement stage, which upscales a long video and adds detail in chunks without visible seams.
 
-SDEdit with MS-Vid2Vid-XL: enlarge, add noise, denoise with randomized blending. Frames go in and come out as a stream;
-the number of frames never changes.
+It applies SDEdit with MS-Vid2Vid-XL: upscale the frames, add noise, and denoise with randomized blending. Frames are
+streamed in and out, and their number does not change.
 """
 
 from __future__ import annotations
@@ -41,11 +41,11 @@ __all__ = [
 BLACK = -1.0
 
 TimedPrompts = Sequence[tuple[int, str]]
-"""What a video shows from which frame on, by rising frame from 0."""
+"""Pairs (first frame, prompt) in order of frame, starting at frame 0."""
 
 
 class CroppedUpsample(nn.Module):
-    """Undoes downsampling with two rows of padding: h rows became h / 2 + 1 and become h again.
+    """Upsampling that undoes a downsampling with two rows of padding, which turned h rows into h / 2 + 1.
 
     Source: ModelScope's video_to_video, unet_v2v.py.
     """
@@ -55,13 +55,13 @@ class CroppedUpsample(nn.Module):
         self.conv = conv
 
     def forward(self, hidden: Tensor, output_size: object = None) -> Tensor:
-        """[N, C, 2 h - 2, 2 w] from [N, C, h, w]; the wanted size that diffusers passes is not needed."""
+        """Upsample [N, C, h, w] to [N, C, 2 h - 2, 2 w]. The `output_size` that diffusers passes is ignored."""
         doubled: Tensor = self.conv(interpolate(hidden, scale_factor=2.0, mode="nearest")[:, :, 1:-1])
         return doubled
 
 
 def pad_rows_when_downsampling(unet: UNet3DConditionModel) -> UNet3DConditionModel:
-    """The same network with the asymmetric down- and upsampling that MS-Vid2Vid-XL was trained with, in place."""
+    """Give a U-Net the asymmetric resampling that MS-Vid2Vid-XL was trained with, in place, and return it."""
     for block in unet.down_blocks:
         for downsampler in block.downsamplers or ():
             downsampler.conv.padding = (2, 1)
@@ -74,19 +74,19 @@ def pad_rows_when_downsampling(unet: UNet3DConditionModel) -> UNet3DConditionMod
 
 
 def check_latent_size(rows: int, columns: int, levels: int) -> None:
-    """Raises ValueError unless a latent of this size survives the refiner's downsampling and upsampling."""
+    """Raise ValueError unless the refiner's upsampling restores latents of this size after its downsampling."""
     for _ in range(levels - 1):
         if rows % 2 or columns % 2:
             raise ValueError(
                 f"the refiner cannot take latents of {rows} rows and {columns} columns at one of its levels: choose a "
-                "canvas whose rows and columns are even at each (720x1280 pixels are)"
+                "canvas whose latent size is even at every level, such as 720x1280 pixels"
             )
         rows, columns = rows // 2 + 1, columns // 2
 
 
 @dataclass(frozen=True)
 class Placement:
-    """Position of a height x width frame, centred on the canvas of the refiner."""
+    """The position of a height x width frame that is centered on the refiner's canvas."""
 
     height: int
     width: int
@@ -105,7 +105,7 @@ class Placement:
         return (self.canvas_height - self.height) // 2, (self.canvas_width - self.width) // 2
 
     def enlarge(self, frames: Tensor) -> Tensor:
-        """Canvas frames [N, 3, canvas] with frames [N, 3, h, w] in -1..1, bicubic, black around them.
+        """Upscale frames [N, 3, h, w] in -1..1 bicubically, and pad them with black to the size of the canvas.
 
         Source: Picsart-AI-Research/StreamingT2V, inference_utils.py (Pillow's bicubic, zero padding).
         """
@@ -117,20 +117,22 @@ class Placement:
         return pad(frames, (left, right, top, bottom), value=BLACK)
 
     def crop(self, canvas: Tensor) -> Tensor:
-        """The picture [N, 3, height, width] on canvas frames."""
+        """Crop the frames [N, 3, height, width] out of the canvas."""
         top, left = self.top_left
         return canvas[..., top : top + self.height, left : left + self.width]
 
 
 @dataclass
 class Refiner:
-    """Enlarges the frames of a long video and adds detail.
+    """Video-to-video model that upscales a long video and adds detail.
+
+    See `method.StreamingT2V` for the attributes that are not described here.
 
     Attributes:
-        unet: a UNet with `pad_rows_when_downsampling`, predicting velocity.
-        chunk: frames of a chunk; this and what is not said here are settings of `method.StreamingT2V`.
-        guidance_rescale: how far the spread of guidance is pulled back, 0..1.
-        prompt_suffix: put behind every prompt.
+        unet: a v-prediction U-Net that has been modified by `pad_rows_when_downsampling`.
+        chunk: number of frames in a chunk.
+        guidance_rescale: strength of guidance rescaling, 0..1 (see `sdedit.guided_prediction`).
+        prompt_suffix: text appended to every prompt.
 
     Source: Picsart-AI-Research/StreamingT2V, model_func.py (video2video_randomized) and video_to_video_model.py.
     """
@@ -162,31 +164,32 @@ class Refiner:
         seed: int,
         known: Tensor | None = None,
     ) -> Iterator[Tensor]:
-        """Yields pieces [T, 3, height, width] in 0..1 of the refined video, in order, each as soon as it is finished.
+        """Yield the refined video in consecutive segments [T, 3, height, width] in 0..1, as they are finished.
 
         Args:
-            frames: the small video, frame by frame, [3, h, w] in -1..1.
-            prompt: what it shows; where the text changes, (first frame, text) from frame 0 on by rising frame.
-            seed: fixes noise and thresholds.
-            known: frames [T, 3, height, width] in -1..1 the refined video begins with; None if all are to be made.
+            frames: the low-resolution video, one frame [3, h, w] in -1..1 at a time.
+            prompt: one prompt, or `TimedPrompts` if the prompt changes during the video.
+            seed: seed of the noise and of the blending thresholds.
+            known: already refined frames [T, 3, height, width] in -1..1 that the output must start with, or None.
 
         Raises:
-            ValueError: sizes the network or its canvas cannot take, an overlap of more than half a chunk.
+            ValueError: the size does not suit the U-Net or the canvas, or the overlap exceeds half a chunk.
         """
-        place = self.placement(height, width)
-        pinned = None if known is None else self._encode(known, place)
-        for latents in self.denoise(self.latents(frames, place, seed), prompt, seed, pinned):
+        placement = self.placement(height, width)
+        known_latents = None if known is None else self._encode(known, placement)
+        for latents in self.denoise(self.latents(frames, placement, seed), prompt, seed, known_latents):
             canvas = self.codec.decode(latents)
-            yield (place.crop(canvas).float() + 1) / 2
+            yield (placement.crop(canvas).float() + 1) / 2
 
     def placement(self, height: int, width: int) -> Placement:
-        """Where frames of height x width pixels lie on the canvas."""
-        factor, levels = self.codec.factor, len(self.unet.config.block_out_channels)
+        """Return the position of height x width frames on the canvas, after validating the canvas size."""
+        factor = self.codec.factor
+        levels = len(self.unet.config.block_out_channels)
         check_latent_size(self.canvas_height // factor, self.canvas_width // factor, levels)
         return Placement(height, width, self.canvas_height, self.canvas_width)
 
     def latents(self, frames: Iterable[Tensor], place: Placement, seed: int) -> Iterator[Tensor]:
-        """Yields latents [C, h, w] of the enlarged frames, sampled from the posterior."""
+        """Upscale each frame and yield its latents [C, h, w], sampled from the VAE posterior."""
         posterior = torch.Generator().manual_seed(seed)
         for frame in frames:
             yield self._encode(frame[None], place, posterior)[0]
@@ -194,9 +197,9 @@ class Refiner:
     def denoise(
         self, latents: Iterable[Tensor], prompt: str | TimedPrompts, seed: int, known: Tensor | None = None
     ) -> Iterator[Tensor]:
-        """Yields pieces [T, C, h, w] of the refined latents, in order, each as soon as it is finished.
+        """Yield the refined latents in consecutive segments [T, C, h, w], as they are finished.
 
-        Arguments are those of `refine`, with the latents of the enlarged frames [C, h, w] and of the known ones.
+        The arguments are as in `refine`, but `latents` (each [C, h, w]) and `known` are encoded upscaled frames.
         """
         solver = SDEdit(
             self._network([(0, prompt)] if isinstance(prompt, str) else prompt),
@@ -213,30 +216,30 @@ class Refiner:
         for chunk in process.wavefront(map(solver.begin, split_into_chunks(latents, self.chunk, self.overlap))):
             yield process.new_frames(chunk).transpose(0, 1)
 
-    def _network(self, texts: TimedPrompts) -> GuidedVelocity:
-        """The network; each chunk reads the text in force at its first new frame."""
-        contexts = [(first, self._context(text)) for first, text in texts]
+    def _network(self, prompts: TimedPrompts) -> GuidedVelocity:
+        """Return the velocity function. Each chunk uses the prompt that applies to its first new frame."""
+        contexts = [(first, self._context(prompt)) for first, prompt in prompts]
 
         @torch.no_grad()
         def velocity(chunk: LatentChunk, latents: Tensor, timestep: int) -> tuple[Tensor, Tensor]:
             first_new = chunk.start + (self.overlap if chunk.index else 0)
             context = next(context for first, context in reversed(contexts) if first <= first_new)
             clip = latents[None].to(context.device, context.dtype, non_blocking=True)
-            moment = torch.full((), timestep, device=context.device)
-            branches = decode(self.unet, encode(self.unet, clip, moment, context), context).float()
-            return branches[0], branches[-1]  # without guidance the same one twice
+            timestep_tensor = torch.full((), timestep, device=context.device)
+            branches = decode(self.unet, encode(self.unet, clip, timestep_tensor, context), context).float()
+            return branches[0], branches[-1]  # without guidance, both are the same branch
 
         return velocity
 
     def _context(self, text: str) -> Tensor:
-        """Text tokens [1 or 2, N, D], under guidance those of the negative prompt first."""
+        """Return the text tokens [1 or 2, N, D]. With guidance, the negative prompt comes first."""
         prompts = [text + self.prompt_suffix]
         if self.guidance_scale > 1:
             prompts.insert(0, self.negative_prompt)
         return self.encode_text(prompts).to(self.unet.dtype)
 
-    def _encode(self, frames: Tensor, place: Placement, posterior: torch.Generator | None = None) -> Tensor:
-        """Latents [N, C, h, w]; a sample of the posterior if a generator is given."""
-        canvas = place.enlarge(frames)
+    def _encode(self, frames: Tensor, placement: Placement, posterior: torch.Generator | None = None) -> Tensor:
+        """Upscale and encode frames to latents [N, C, h, w]. If a generator is given, sample from the posterior."""
+        canvas = placement.enlarge(frames)
         noise = None if posterior is None else self.codec.noise(canvas, posterior).to(self.codec.vae.dtype)
         return self.codec.encode(canvas, noise).float()

@@ -1,7 +1,7 @@
-"""SDEdit with a high-resolution video model: noise levels, solver and guidance of the refinement stage.
+"""SDEdit with a high-resolution video model: the noise schedule, solver and guidance of the refinement stage.
 
-The refiner adds noise to an enlarged video up to a medium level and denoises it again, which keeps layout and motion
-and generates new detail.
+The refiner noises an upscaled video to an intermediate level and denoises it again. This preserves the layout and the
+motion, and generates new detail.
 
 Example:
     >>> schedule = refiner_sigmas()
@@ -36,26 +36,27 @@ __all__ = [
 ]
 
 RELEASED_START = 599
-"""Noise level, a timestep of 1000, from which the released pipeline starts: `total_noise_levels` - 1."""
+"""The timestep, out of 1000, at which the official pipeline starts: `total_noise_levels` - 1."""
 
 GuidedVelocity = Callable[[LatentChunk, Tensor, int], tuple[Tensor, Tensor]]
-"""Network: a chunk, its scaled latents [C, F, h, w] and a timestep -> v-predictions (without prompt, with prompt)."""
+"""Function (chunk, scaled latents [C, F, h, w], timestep) -> (unconditional, conditional) v-prediction."""
 
 Noise = Callable[[int, LatentChunk], Tensor]
-"""Unit noise shaped like the latents of a chunk, for a step; step -1 is the noise that the video starts from."""
+"""Function (step, chunk) -> standard normal noise in the shape of the latents. Step -1 gives the initial noise."""
 
 
 def refiner_sigmas(count: int = 1000, low: float = -15.0, high: float = 15.0) -> Tensor:
-    """Noise level sigma of every timestep of the refiner's training, [count], float32, ascending to exactly 1.
+    """Return the noise level sigma of each training timestep of the refiner, float32 [count], rising to exactly 1.
 
-    The log signal-to-noise ratio falls along a cosine schedule, shifted by 2 at the clean end and by 4 at the noisy
-    end; the whole is scaled so that the last level is pure noise.
+    The log signal-to-noise ratio follows a cosine schedule that is shifted by 2 at the clean end and by 4 at the noisy
+    end. The levels are then scaled so that the last one is pure noise.
 
     Source: Hoogeboom et al., simple diffusion (arXiv:2301.11093), eq. 4-6; ModelScope's video_to_video,
     schedules_sdedit.py.
     """
     time = torch.linspace(0, 1, count, dtype=torch.float64)
-    first, last = math.atan(math.exp(-0.5 * high)), math.atan(math.exp(-0.5 * low))
+    first = math.atan(math.exp(-0.5 * high))
+    last = math.atan(math.exp(-0.5 * low))
     cosine = -2 * torch.log(torch.tan(first + time * (last - first)))
     log_snr = cosine - 2 * ((1 - time) * math.log(2) + time * math.log(4))
     sigmas = torch.sqrt(torch.sigmoid(-log_snr))
@@ -63,37 +64,42 @@ def refiner_sigmas(count: int = 1000, low: float = -15.0, high: float = 15.0) ->
 
 
 def _noise_to_signal_ratio(schedule: Tensor) -> Tensor:
-    """Sigma / alpha of every timestep, infinite at the last."""
+    """Return sigma / alpha for every timestep. It is infinite at the last one."""
     sigmas = schedule.double()
     return sigmas / torch.sqrt(1 - sigmas**2)
 
 
 def solver_sigmas(schedule: Tensor, start: int, steps: int) -> Tensor:
-    """Sigma / alpha at the solver's times, descending, the last one 0; one more entry than network calls.
+    """Return sigma / alpha at the solver's times, descending to 0. There is one more entry than network calls.
 
-    Times run down from `start` in equal parts, `steps` + 1 of them; the last but one is left out. Where rounding puts
-    one more time at the lower end (as for 6 steps from 599), there is one more call, as in the released code.
+    There are `steps` + 1 evenly spaced times from `start` downward, and the lowest is replaced by sigma = 0. Rounding
+    sometimes adds a time at the lower end (for example with 6 steps from 599). There is then one more network call, as
+    in the official code.
 
     Source: ModelScope's video_to_video, diffusion_sdedit.py ("trailing" discretization).
     """
     if steps < 1 or not 0 <= start < len(schedule) - 1:
-        raise ValueError(f"{steps} steps from level {start}: need at least 1 step and 0 <= level < {len(schedule) - 1}")
+        raise ValueError(
+            f"cannot refine with {steps} steps from timestep {start}: need at least 1 step and 0 <= timestep < "
+            f"{len(schedule) - 1}"
+        )
     times = np.arange(start, -1, -((start + 1) / (steps + 1))).clip(0)
     levels = _noise_to_signal_ratio(schedule).log().numpy()
-    below, above = np.floor(times).astype(int), np.ceil(times).astype(int)
+    below = np.floor(times).astype(int)
+    above = np.ceil(times).astype(int)
     weight = times - below
     sigmas = np.exp((1 - weight) * levels[below] + weight * levels[above])
     return torch.from_numpy(np.append(sigmas[:-1], 0.0)).float()
 
 
 def nearest_timestep(schedule: Tensor, sigma: float) -> int:
-    """The timestep whose sigma / alpha is nearest, measured in its logarithm."""
+    """Return the timestep whose sigma / alpha is nearest to `sigma` on a logarithmic scale."""
     levels = _noise_to_signal_ratio(schedule).log().numpy()[:-1]  # the last is infinite
     return int(np.round(np.interp(math.log(sigma), levels, np.arange(len(levels)))))
 
 
 def guided_prediction(negative: Tensor, positive: Tensor, scale: float, rescale: float) -> Tensor:
-    """Classifier-free guidance whose spread is pulled back towards that of the prompt's own prediction.
+    """Apply classifier-free guidance, and rescale the result toward the conditional prediction's standard deviation.
 
     Source: Lin et al., Common diffusion noise schedules (arXiv:2305.08891), eq. 15-16.
     """
@@ -103,15 +109,15 @@ def guided_prediction(negative: Tensor, positive: Tensor, scale: float, rescale:
 
 @dataclass(frozen=True)
 class SDEdit:
-    """DPM-Solver++(2M) SDE with midpoint correction over the released noise levels; a `blending.Solver`.
+    """DPM-Solver++(2M) SDE with midpoint correction over the official noise levels. It implements `blending.Solver`.
 
-    Latents are kept in the solver's variable x = latents / alpha.
+    Latents are stored in the solver's variable x = latents / alpha.
 
     Attributes:
         schedule: sigma of every training timestep.
         start: timestep up to which noise is added.
-        guidance_rescale: how far the spread of the guided prediction is pulled back, 0..1.
-        known: latents [C, T, h, w] that the video begins with, which take the place of what is predicted for them.
+        guidance_rescale: strength of guidance rescaling, 0..1.
+        known: clean latents [C, T, h, w] of the video's first frames, which replace the predictions for those frames.
     """
 
     velocity: GuidedVelocity
@@ -125,7 +131,7 @@ class SDEdit:
 
     @cached_property
     def sigmas(self) -> list[float]:
-        """Sigma / alpha at every step and 0 at the end."""
+        """The ratio sigma / alpha at every step, followed by 0."""
         return [float(sigma) for sigma in solver_sigmas(self.schedule, self.start, self.steps)]
 
     @property
@@ -133,11 +139,11 @@ class SDEdit:
         return len(self.sigmas) - 1
 
     def begin(self, chunk: LatentChunk) -> LatentChunk:
-        """The chunk, whose latents were clean, with the start noise.
+        """Add the initial noise to a chunk of clean latents.
 
-        The released code multiplies by sigma / alpha at the first time where 1 / alpha is meant, so that the network
-        first sees its input scaled by sigma = 0.972. This is reproduced at the released start level, because the
-        paper's results include it, and not at lower ones, where the error would grow (0.47 at 150).
+        The official code multiplies by sigma / alpha where it should multiply by 1 / alpha, so the network's first
+        input is scaled by sigma = 0.972. We reproduce this at the official start timestep, because the paper's results
+        include it. We do not reproduce it at lower timesteps, where the error would be larger (0.47 at timestep 150).
         """
         sigma = self.schedule[self.start]
         alpha = torch.sqrt(1 - sigma**2)
@@ -145,7 +151,7 @@ class SDEdit:
         return replace(chunk, latents=noisy * self.sigmas[0] if self.start == RELEASED_START else noisy / alpha)
 
     def predict(self, chunk: LatentChunk, step: int) -> LatentChunk:
-        """See `blending.Solver`; guidance is rescaled per chunk."""
+        """Predict the chunk's clean latents. Guidance is rescaled per chunk."""
         sigma = self.sigmas[step]
         timestep = nearest_timestep(self.schedule, sigma)
         scaled = chunk.latents / math.sqrt(1 + sigma**2)
@@ -154,25 +160,27 @@ class SDEdit:
         level = self.schedule[timestep]
         clean = torch.sqrt(1 - level**2) * scaled - level * velocity
         if self.known is not None:
-            given = self.known[:, chunk.start : chunk.start + clean.shape[1]].to(clean)
-            clean = torch.cat([given, clean[:, given.shape[1] :]], dim=1)
+            known = self.known[:, chunk.start : chunk.start + clean.shape[1]].to(clean)
+            clean = torch.cat([known, clean[:, known.shape[1] :]], dim=1)
         return replace(chunk, latents=clean, noisy=chunk.latents)
 
     def advance(self, chunk: LatentChunk, step: int) -> LatentChunk:
-        """See `blending.Solver`.
+        """Compute the noisy latents for the next step from the prediction.
 
         Source: Lu et al., DPM-Solver++ (arXiv:2211.01095), SDE variant of algorithm 2 in k-diffusion's form
         ("dpmpp_2m_sde", solver_type "midpoint", eta 1).
         """
-        sigma, following, clean = self.sigmas[step], self.sigmas[step + 1], chunk.latents
-        assert chunk.noisy is not None, "a step begins with `predict`"
-        if following == 0:
+        sigma = self.sigmas[step]
+        next_sigma = self.sigmas[step + 1]
+        clean = chunk.latents
+        assert chunk.noisy is not None, "call `predict` before `advance`"
+        if next_sigma == 0:
             return chunk
-        length = math.log(sigma / following)
-        fresh = -math.expm1(-2 * length)
-        latents = (following / sigma) * math.exp(-length) * chunk.noisy + fresh * clean
+        step_size = math.log(sigma / next_sigma)
+        noise_fraction = -math.expm1(-2 * step_size)
+        latents = (next_sigma / sigma) * math.exp(-step_size) * chunk.noisy + noise_fraction * clean
         if chunk.previous is not None:
-            ratio = length / math.log(self.sigmas[step - 1] / sigma)
-            latents = latents + 0.5 * fresh * ratio * (clean - chunk.previous)
-        latents = latents + following * math.sqrt(fresh) * self.noise(step, chunk)
+            ratio = step_size / math.log(self.sigmas[step - 1] / sigma)
+            latents = latents + 0.5 * noise_fraction * ratio * (clean - chunk.previous)
+        latents = latents + next_sigma * math.sqrt(noise_fraction) * self.noise(step, chunk)
         return replace(chunk, latents=latents, previous=clean)

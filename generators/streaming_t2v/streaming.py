@@ -1,8 +1,8 @@
-"""The streaming stage: a video of any length, one window after another, in constant memory.
+"""The streaming stage, which generates a video of any length one window at a time, in constant memory.
 
-Every window has sixteen frames. Its first eight repeat the end of the video so far, which conditions it through CAM;
-its last eight are new. The anchor frame of the first chunk conditions all windows through APM. Text and anchor are
-encoded once per video, conditioning frames once per window, and only new frames are decoded.
+Every window has 16 frames. The first eight repeat the end of the video so far, which conditions the window through CAM.
+The last eight are new. The anchor frame from the first chunk conditions all windows through APM. The prompt and the
+anchor are encoded once per video and the conditioning frames once per window. Only new frames are decoded.
 """
 
 from __future__ import annotations
@@ -20,15 +20,15 @@ from generators.streaming_t2v.network import Conditioning, StreamingNetwork
 __all__ = ["NoiseSampler", "StreamState", "StreamingStage", "Window"]
 
 NoiseSampler = Callable[[tuple[int, ...]], Tensor]
-"""Unit noise of a shape; calls come in a fixed order."""
+"""Function shape -> standard normal noise. It is called in a fixed order."""
 
 
 @dataclass(frozen=True)
 class StreamState:
-    """State of the video between two windows.
+    """The state of the generation between two windows.
 
     Attributes:
-        frames: the last conditioning frames [K, 3, H, W] in -1..1.
+        frames: the conditioning frames [K, 3, H, W] for the next window, in -1..1.
         anchor: the anchor frame [1, 3, H, W] in -1..1.
         generator: state of the noise generator.
         windows: the number of windows generated so far.
@@ -42,7 +42,7 @@ class StreamState:
 
 @dataclass(frozen=True)
 class Window:
-    """New frames [T, 3, H, W] in 0..1 and the state of the video after them."""
+    """The new frames [T, 3, H, W] of one window in 0..1, and the state after it."""
 
     frames: Tensor
     state: StreamState
@@ -50,11 +50,13 @@ class Window:
 
 @dataclass
 class StreamingStage:
-    """Continues a first chunk under a prompt, window by window.
+    """Autoregressive generator that continues a first chunk window by window.
+
+    See `method.StreamingT2V` for the attributes that are not described here.
 
     Attributes:
-        scheduler: noise schedule the network was trained with, as DDIM.
-        encode_image: None for a network without APM; what follows are settings of `method.StreamingT2V`.
+        scheduler: DDIM scheduler with the noise schedule that the network was trained with.
+        encode_image: the image encoder; None for a network without APM.
 
     Source: Picsart-AI-Research/StreamingT2V, video_ldm.py (predict_step) and its pipeline; defaults as there.
     """
@@ -70,25 +72,27 @@ class StreamingStage:
     negative_prompt: str = ""
 
     def begin(self, start: Tensor, seed: int) -> StreamState:
-        """The state after a first chunk [T, 3, H, W] in -1..1; its frame 0 is the anchor."""
+        """Return the initial state for a first chunk [T, 3, H, W] in -1..1. Its first frame is the anchor."""
         config = self.network.config
         frames, _, height, width = start.shape
         if frames < config.window:
             raise ValueError(
-                f"the first chunk has {frames} frames but a window has {config.window}: give at least that many"
+                f"the first chunk has {frames} frames but a window has {config.window}: the first chunk must be at "
+                f"least that long"
             )
         multiple = self.codec.factor * 2 ** (len(config.unet.block_out_channels) - 1)
         if height % multiple or width % multiple:
             raise ValueError(
-                f"the first chunk is {width}x{height} pixels; both sides must be multiples of {multiple} here"
+                f"the first chunk is {width}x{height} pixels; its height and width must be multiples of {multiple} "
+                f"for this model"
             )
         generator = torch.Generator().manual_seed(seed).get_state()
         return StreamState(start[-config.conditioning_frames :], start[:1], generator)
 
     def stream(self, prompt: str, state: StreamState, new_frames: int) -> Iterator[Window]:
-        """Yields windows until there are `new_frames` new frames; the last window gives fewer where it must.
+        """Yield windows until `new_frames` frames are generated. The last window is truncated if necessary.
 
-        Going on from any yielded state gives the same frames as never having stopped.
+        Resuming from any yielded state produces the same frames as an uninterrupted run.
         """
         text = self.encode_text([self.negative_prompt, prompt] if self._guided else [prompt])
         anchors = self._embed_anchor(state.anchor)
@@ -104,7 +108,7 @@ class StreamingStage:
 
     @torch.no_grad()
     def _embed_anchor(self, anchor: Tensor) -> Tensor | None:
-        """CLIP embeddings [1 or 2, 1, W]; under guidance both branches', and mid grey stands for no anchor."""
+        """Return the CLIP embeddings [1 or 2, 1, W]. With guidance, the unconditional one (mid-gray) comes first."""
         if self.encode_image is None:
             return None
         frames = torch.cat([torch.zeros_like(anchor), anchor]) if self._guided else anchor
@@ -124,30 +128,32 @@ class StreamingStage:
         latents = self.denoise(conditioning, shape, lambda size: torch.randn(size, generator=generator))
         new = self.codec.decode(latents[0].transpose(0, 1)[-config.new_frames :]).float()
         last = torch.cat([state.frames.to(new, non_blocking=True), new])[-config.conditioning_frames :]
-        after = StreamState(last, state.anchor, generator.get_state(), windows=state.windows + 1)
-        return Window((new + 1) / 2, after)
+        next_state = StreamState(last, state.anchor, generator.get_state(), windows=state.windows + 1)
+        return Window((new + 1) / 2, next_state)
 
     @torch.no_grad()
     def denoise(self, conditioning: Conditioning, shape: tuple[int, ...], draw: NoiseSampler) -> Tensor:
-        """Clean latents [1, C, F, h, w] of one window.
+        """Denoise one window and return its clean latents [1, C, F, h, w].
 
         Args:
-            conditioning: of both branches of guidance, the one without prompt first; or of the prompt alone.
-            draw: first the start noise in that shape, then, if eta > 0, one noise [F, C, h, w] a step, as released.
+            conditioning: with guidance, both branches with the unconditional one first; otherwise the conditional one.
+            draw: noise source. As in the official code, it is called once with `shape` for the initial noise and then,
+                if eta > 0, once per step with [F, C, h, w].
         """
-        device, dtype = conditioning.text.device, conditioning.text.dtype
+        device = conditioning.text.device
+        dtype = conditioning.text.dtype
         latents: Tensor = draw(shape).to(device, non_blocking=True) * self.scheduler.init_noise_sigma
         self.scheduler.set_timesteps(self.num_inference_steps)
         for timestep in self.scheduler.timesteps:
             scaled = self.scheduler.scale_model_input(latents, timestep)
             predicted = self.network(scaled.to(dtype), timestep, conditioning).float()
             if self._guided:
-                without, with_prompt = predicted.chunk(2)
-                predicted = without + self.guidance_scale * (with_prompt - without)
+                unconditional, conditional = predicted.chunk(2)
+                predicted = unconditional + self.guidance_scale * (conditional - unconditional)
             noise = None
             if self.eta > 0:
-                fresh = draw((shape[2], shape[1], *shape[3:])).to(device, non_blocking=True)
-                noise = fresh.transpose(0, 1)[None]
+                step_noise = draw((shape[2], shape[1], *shape[3:])).to(device, non_blocking=True)
+                noise = step_noise.transpose(0, 1)[None]
             step = self.scheduler.step(predicted, timestep, latents, eta=self.eta, variance_noise=noise)
             latents = step.prev_sample
         return latents

@@ -1,4 +1,4 @@
-"""`python -m generators.streaming_t2v.train`: trains a streaming network from a base model and captioned clips.
+"""Train a streaming network from a base model and captioned clips.
 
 Example:
     python -m generators.streaming_t2v.train --base LOCATION --images LOCATION --config sizes.json \
@@ -36,93 +36,97 @@ from generators.weights import resolve_weights
 
 
 def build_parser() -> argparse.ArgumentParser:
-    """The command line."""
+    """Build the command-line parser."""
     parser = argparse.ArgumentParser(
         prog="python -m generators.streaming_t2v.train", description=__doc__, fromfile_prefix_chars="@"
     )
     add = parser.add_argument
-    add("--base", required=True, help="location of the base text-to-video pipeline")
-    add("--images", default="", help="location of a folder with image_encoder, if the base has none")
-    add("--config", type=Path, help="network configuration as JSON; the released sizes if left out")
+    add("--base", required=True, help="weights location of the base text-to-video pipeline")
+    add("--images", default="", help="weights location of an image_encoder, if the base pipeline has none")
+    add("--config", type=Path, help="JSON file with the network configuration (default: the official architecture)")
     data = parser.add_mutually_exclusive_group(required=True)
-    data.add_argument("--data", default="", help="module:function that returns the clips (see clips.ClipDataset)")
-    data.add_argument("--samples", default="", help="module:function from NetworkConfig to a clips.SampleSource")
-    add("--out", type=Path, required=True, help="folder of the run; continued if it exists")
-    add("--export", type=Path, help="folder for the finished network, small: float16, without what the base model has")
-    add("--short-term", choices=get_args(ShortTerm), help="short-term memory, for ablations, if not that of --config")
-    add("--no-long-term", action="store_true", help="leave the appearance memory out")
-    add("--cam-positions", action="store_true", help="CAM's attention knows frames by their number, for an ablation")
-    add("--trained", choices=get_args(TrainedParts), default="released", help="which parameters are trained")
-    add("--steps", type=int, required=True)
-    add("--batch", type=int, default=1)
-    add("--accumulate", type=int, default=8)
-    add("--learning-rate", type=float, default=5e-5)
-    add("--schedule", choices=get_args(Schedule), default="constant", help="learning rate after the warm-up")
-    add("--noise-draws", type=int, default=1, help="a timestep is the largest of so many uniform ones")
-    add("--warmup", type=int, default=0)
-    add("--frame-encoder-steps", type=int, default=0, help="first teach the frame encoder alone for so many steps")
-    add("--ema-decay", type=float, default=0.999)
-    add("--mixed-precision", choices=("no", "fp16", "bf16"), default="no")
-    add("--seed", type=int, default=0)
-    add("--save-every", type=int, default=500)
-    add("--device", default="cpu")
-    add("--weights-dir", default="")
-    add("--keep-encoded", action="store_true", help="keep encoded clips in memory")
+    data.add_argument("--data", default="", help="module:function that returns a training_samples.ClipDataset")
+    data.add_argument(
+        "--samples",
+        default="",
+        help="module:function that takes a NetworkConfig and returns a training_samples.SampleSource",
+    )
+    add("--out", type=Path, required=True, help="folder for checkpoints and logs; an existing run is resumed")
+    add("--export", type=Path, help="also save the trained network here, in float16 without the base model's tensors")
+    add("--short-term", choices=get_args(ShortTerm), help="override the short-term memory of --config (ablation)")
+    add("--no-long-term", action="store_true", help="omit the long-term memory, APM (ablation)")
+    add("--cam-positions", action="store_true", help="add positional encodings to CAM's attention (ablation)")
+    add("--trained", choices=get_args(TrainedParts), default="released", help="the set of parameters to train")
+    add("--steps", type=int, required=True, help="number of optimizer steps")
+    add("--batch", type=int, default=1, help="samples per forward pass and process")
+    add("--accumulate", type=int, default=8, help="forward passes per optimizer step")
+    add("--learning-rate", type=float, default=5e-5, help="peak learning rate")
+    add("--schedule", choices=get_args(Schedule), default="constant", help="learning rate schedule after the warm-up")
+    add("--noise-draws", type=int, default=1, help="sample each timestep as the maximum of this many uniform samples")
+    add("--warmup", type=int, default=0, help="number of learning rate warm-up steps")
+    add("--frame-encoder-steps", type=int, default=0, help="pretrain the frame encoder alone for this many steps")
+    add("--ema-decay", type=float, default=0.999, help="decay of the moving average of the weights")
+    add("--mixed-precision", choices=("no", "fp16", "bf16"), default="no", help="mixed-precision mode")
+    add("--seed", type=int, default=0, help="random seed")
+    add("--save-every", type=int, default=500, help="optimizer steps between checkpoints")
+    add("--device", default="cpu", help="device to train on, such as cpu or cuda")
+    add("--weights-dir", default="", help="folder with downloaded weights (default: the Hugging Face cache)")
+    add("--keep-encoded", action="store_true", help="cache encoded clips in memory")
     return parser
 
 
 def load_function(name: str, option: str) -> Callable[..., Any]:
-    """The function at `module:function`."""
+    """Import the function given as `module:function`. `option` is the option's name, for the error message."""
     module, _, function = name.partition(":")
     try:
-        found: Callable[..., Any] = getattr(importlib.import_module(module), function)
+        loaded: Callable[..., Any] = getattr(importlib.import_module(module), function)
     except (ImportError, AttributeError, ValueError) as error:
-        raise ValueError(f"{option} {name}: give module:function ({error})") from error
-    return found
+        raise ValueError(f"cannot load {option} {name}: expected module:function ({error})") from error
+    return loaded
 
 
-def apply_config_options(sizes: NetworkConfig, options: argparse.Namespace) -> NetworkConfig:
-    """The configuration with what the command line changes of it; what it leaves out stays."""
+def apply_config_options(config: NetworkConfig, options: argparse.Namespace) -> NetworkConfig:
+    """Return the network configuration with the command-line overrides applied."""
     return replace(
-        sizes,
-        short_term=options.short_term or sizes.short_term,
-        long_term=sizes.long_term and not options.no_long_term,
-        cam_positions=sizes.cam_positions or options.cam_positions,
+        config,
+        short_term=options.short_term or config.short_term,
+        long_term=config.long_term and not options.no_long_term,
+        cam_positions=config.cam_positions or options.cam_positions,
     )
 
 
-def load_samples(options: argparse.Namespace, sizes: NetworkConfig, folders: Sequence[Path]) -> SampleSource:
-    """The samples that `--samples` names, or those cut from the clips that `--data` names."""
+def load_samples(options: argparse.Namespace, config: NetworkConfig, folders: Sequence[Path]) -> SampleSource:
+    """Return the training samples: those from `--samples`, or samples cut from the clips of `--data`."""
     if options.samples:
-        source: SampleSource = load_function(options.samples, "--samples")(sizes)
+        source: SampleSource = load_function(options.samples, "--samples")(config)
         return source
     settings = PipelineSettings(device=options.device, weights_dir=options.weights_dir)
     return EncodedClips(
         load_function(options.data, "--data")(),
         load_codec(folders, settings, batch=16),
         load_text_encoder(folders, settings),
-        load_image_encoder(folders, settings) if sizes.long_term else None,
-        sizes,
+        load_image_encoder(folders, settings) if config.long_term else None,
+        config,
         keep=options.keep_encoded,
     )
 
 
 def main(arguments: list[str]) -> None:
-    """Trains as the command line says, printing the table of trained parameters and the loss."""
+    """Run the training command. It prints the parameter counts, and the loss after every step."""
     options = build_parser().parse_args(arguments)
     process = PartialState(cpu=options.device == "cpu")
     if options.device == "cuda":
-        options.device = str(process.device)  # of several processes, each has a GPU of its own
+        options.device = str(process.device)  # in distributed training, each process has its own GPU
     torch.set_default_device(options.device)
-    torch.set_float32_matmul_precision("high")  # TF32 on GPUs that have it
+    torch.set_float32_matmul_precision("high")  # use TF32 on GPUs that support it
     settings = PipelineSettings(device=options.device, weights_dir=options.weights_dir)
     folders = [
         resolve_weights(location, options.weights_dir) for location in (options.base, options.images) if location
     ]
-    sizes = apply_config_options(loading.read_config(options.config) if options.config else NetworkConfig(), options)
+    config = apply_config_options(loading.read_config(options.config) if options.config else NetworkConfig(), options)
     base = loading.load_base(folders, settings)
     torch.manual_seed(options.seed)
-    network = loading.new_network(sizes, base).to(options.device)
+    network = loading.new_network(config, base).to(options.device)
     recipe = Recipe(
         options.steps, options.batch, options.learning_rate, options.accumulate, options.warmup,
         ema_decay=options.ema_decay, schedule=options.schedule, mixed_precision=options.mixed_precision,
@@ -131,7 +135,7 @@ def main(arguments: list[str]) -> None:
     set_trainable(network, options.trained)
     for row in parameter_table(network):
         print(f"{row.part:32} {row.parameters:>14,} parameters, {row.trained:>14,} trained")
-    samples = load_samples(options, sizes, folders)
+    samples = load_samples(options, config, folders)
     if latest_checkpoint(options.out) is None:
         for error in warm_up_frame_encoder(network, samples, options.frame_encoder_steps, recipe.batch, recipe.seed):
             print(f"frame encoder: error {error:.4f}", flush=True)

@@ -1,4 +1,4 @@
-"""Training samples of the streaming network, cut from captioned clips."""
+"""Training samples for the streaming network, cut from captioned clips."""
 
 from __future__ import annotations
 
@@ -16,24 +16,24 @@ from generators.streaming_t2v.network import NetworkConfig
 
 
 class ClipDataset(Protocol):
-    """Captioned clips; any object with these two functions can be trained on."""
+    """A dataset of captioned clips. Any object with these two methods can be used for training."""
 
     def __len__(self) -> int: ...
 
     def __getitem__(self, index: int) -> tuple[Frames, str]:
-        """A clip [T, H, W, 3] of at least one frame more than a window, and its caption."""
+        """Return a clip [T, H, W, 3] and its caption. The clip must be at least one frame longer than a window."""
 
 
 @dataclass(frozen=True)
 class Sample:
-    """One training sample, all tensors without batch dimension.
+    """One training sample. The tensors have no batch dimension.
 
     Attributes:
-        latents: window [C, F, h, w].
-        frames: conditioning frames [K, 3, H, W] in -1..1: the window's first frames, as streaming will see them.
-        known: their latents [C, K, h, w].
-        text: text tokens [N, D], of the empty prompt where the caption is dropped.
-        anchor: CLIP embedding [W] of the anchor frame, of mid grey where it is dropped.
+        latents: the target window [C, F, h, w].
+        frames: the conditioning frames [K, 3, H, W] in -1..1. They are the window's first frames, as at inference.
+        known: the latents [C, K, h, w] of the conditioning frames.
+        text: text embeddings [N, D] of the caption, or of the empty prompt if the caption is dropped.
+        anchor: CLIP embedding [W] of the anchor frame, or of a mid-gray image if the anchor is dropped.
     """
 
     latents: Tensor
@@ -44,19 +44,19 @@ class Sample:
 
 
 class SampleSource(Protocol):
-    """Source of training samples: `EncodedClips`, or precomputed ones."""
+    """A source of training samples, such as `EncodedClips` or a precomputed dataset."""
 
     def sample(self, rng: np.random.Generator) -> Sample:
-        """A sample that depends on the generator's state only."""
+        """Return a random sample that depends only on the state of `rng`."""
 
 
 @dataclass
 class EncodedClips:
-    """Training samples from clips, through the frozen networks.
+    """Training samples that are computed from clips with the frozen encoders.
 
     Attributes:
-        dropout: share of samples without caption and anchor, which teaches the unconditional branch of guidance.
-        keep: cache the outputs of the frozen networks; for small data sets.
+        dropout: fraction of samples without a caption and an anchor. They train the unconditional guidance branch.
+        keep: cache the encoder outputs in memory; suitable for small datasets.
     """
 
     clips: ClipDataset
@@ -68,46 +68,52 @@ class EncodedClips:
     keep: bool = False
 
     def __post_init__(self) -> None:
-        self._kept: dict[int, tuple[Tensor, Tensor, Tensor, Tensor]] = {}
+        self._cache: dict[int, tuple[Tensor, Tensor, Tensor, Tensor]] = {}
         self._empty = self.encode_text([""])[0].cpu()
 
     def sample(self, rng: np.random.Generator) -> Sample:
-        """A sample that depends on the generator's state only.
+        """Return a random sample that depends only on the state of `rng`.
 
         Raises:
             ValueError: a clip is not longer than a window.
         """
         index = int(rng.integers(len(self.clips)))
         latents, frames, text, anchors = self._clip(index)
-        before = len(frames) - self.config.window
-        start = int(rng.integers(1, before + 1))
+        max_start = len(frames) - self.config.window
+        start = int(rng.integers(1, max_start + 1))
         anchor = int(rng.integers(start))
         window = latents[start : start + self.config.window].transpose(0, 1)
         count = self.config.conditioning_frames
-        shown, known = frames[start : start + count], window[:, :count]
+        conditioning_frames = frames[start : start + count]
+        conditioning_latents = window[:, :count]
         if rng.random() < self.dropout:
-            return Sample(window, shown, known, self._empty, anchors[-1])
-        return Sample(window, shown, known, text, anchors[anchor])
+            return Sample(window, conditioning_frames, conditioning_latents, self._empty, anchors[-1])
+        return Sample(window, conditioning_frames, conditioning_latents, text, anchors[anchor])
 
     def _clip(self, index: int) -> tuple[Tensor, Tensor, Tensor, Tensor]:
-        """Latents [T, C, h, w], frames [T, 3, H, W], text [N, D] and embeddings [T - window + 1, W], grey last."""
-        if index in self._kept:
-            return self._kept[index]
+        """Encode a clip to latents [T, C, h, w], frames [T, 3, H, W], text [N, D] and anchors [T - window + 1, W].
+
+        The last anchor embedding is that of a mid-gray image.
+        """
+        if index in self._cache:
+            return self._cache[index]
         pixels, caption = self.clips[index]
-        possible = len(pixels) - self.config.window
-        if possible < 1:
+        num_anchors = len(pixels) - self.config.window
+        if num_anchors < 1:
             raise ValueError(
                 f"clip {index} has {len(pixels)} frames; training needs at least {self.config.window + 1}: a window "
                 "and one frame before it"
             )
         frames = to_tensor(pixels)
-        with torch.autocast(torch.get_default_device().type, enabled=False):  # that is for the trained network
+        with torch.autocast(torch.get_default_device().type, enabled=False):  # autocast is only for the trained network
             latents = self.codec.encode(frames).float().cpu()
             text = self.encode_text([caption])[0].cpu()
-            anchors = torch.zeros(possible + 1, 0)
+            anchors = torch.zeros(num_anchors + 1, 0)
             if self.encode_image is not None:
-                anchors = self.encode_image(torch.cat([frames[:possible], torch.zeros_like(frames[:1])])).float().cpu()
+                anchors = (
+                    self.encode_image(torch.cat([frames[:num_anchors], torch.zeros_like(frames[:1])])).float().cpu()
+                )
         encoded = (latents, frames, text, anchors)
         if self.keep:
-            self._kept[index] = encoded
+            self._cache[index] = encoded
         return encoded

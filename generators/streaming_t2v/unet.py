@@ -1,6 +1,6 @@
-"""The video UNet in two halves, between which CAM changes the features.
+"""Run a video U-Net in two halves, so that CAM can modify the features in between.
 
-diffusers' `UNet3DConditionModel` computes both in one call. `encode` and `decode` run its blocks one half at a time.
+diffusers' `UNet3DConditionModel` runs both halves in one call. `encode` and `decode` run its blocks one half at a time.
 `EncoderHalf` holds the modules of the first half, of which CAM has a copy.
 
 Example:
@@ -38,10 +38,10 @@ __all__ = [
 
 @dataclass(frozen=True)
 class VideoUNetConfig:
-    """Sizes of the base video model; the defaults are the released ones.
+    """Architecture of the base video model. The defaults are those of the pretrained ModelScope model.
 
     Attributes:
-        attention_levels: for each level whether it has transformers; empty means all but the last.
+        attention_levels: for each level, True if it has transformer blocks. Empty means all levels except the last.
         attention_head_dim: size of one attention head.
 
     Source: ali-vilab/text-to-video-ms-1.7b, unet/config.json.
@@ -58,7 +58,7 @@ class VideoUNetConfig:
 
     @property
     def skip_channels(self) -> tuple[int, ...]:
-        """Width of every skip feature, outermost first."""
+        """The number of channels of every skip connection, outermost first."""
         widths = [self.block_out_channels[0]]
         last = len(self.block_out_channels) - 1
         for level, width in enumerate(self.block_out_channels):
@@ -68,10 +68,10 @@ class VideoUNetConfig:
 
 @dataclass(frozen=True)
 class EncoderOutput:
-    """What the encoder half hands to the decoder half.
+    """The output of the encoder half, which is the input of the decoder half.
 
     Attributes:
-        skips: features [(B F), C, h, w] of every depth, outermost first.
+        skips: features [(B F), C, h, w] of every skip connection, outermost first.
         middle: the mid-block output [(B F), C, h, w].
         time: time embedding of every frame [(B F), E].
     """
@@ -83,7 +83,7 @@ class EncoderOutput:
 
 
 class EncoderHalf(nn.Module):
-    """Input, time embedding, down blocks and mid block of a video UNet."""
+    """The input layers, time embedding, down blocks and mid block of a video U-Net."""
 
     def __init__(self, unet: UNet3DConditionModel) -> None:
         super().__init__()
@@ -102,19 +102,20 @@ def encode(
     context: Tensor,
     added: Tensor | None = None,
 ) -> EncoderOutput:
-    """Features of noisy latents [B, C, F, h, w].
+    """Run the encoder half on noisy latents [B, C, F, h, w].
 
-    Two texts can share a clip, as under classifier-free guidance: layers before the first text attention then run once.
+    A clip can have k prompts, as in classifier-free guidance. The layers before the first text attention then run only
+    once.
 
     Args:
-        timestep: one for all clips [] or one each [B].
-        context: text tokens [k B, N, D], all clips with the first text, then all with the second, ...
+        timestep: one timestep for all clips [], or one per clip [B].
+        context: text tokens [k B, N, D]: all clips with their first prompt, then all with their second, and so on.
         added: features [(B F), C, h, w] to add after the first temporal transformer.
     """
     batch, _, frames = sample.shape[:3]
     branches = context.shape[0] // batch
-    moments = half.time_proj(timestep.to(sample.device, non_blocking=True).expand(batch))
-    time = half.time_embedding(moments.to(sample.dtype)).repeat(branches, 1).repeat_interleave(frames, dim=0)
+    time_features = half.time_proj(timestep.to(sample.device, non_blocking=True).expand(batch))
+    time = half.time_embedding(time_features.to(sample.dtype)).repeat(branches, 1).repeat_interleave(frames, dim=0)
 
     hidden = half.conv_in(sample.transpose(1, 2).flatten(0, 1))
     hidden = half.transformer_in(hidden, num_frames=frames, return_dict=False)[0]
@@ -132,11 +133,13 @@ def encode(
 
 
 def decode(unet: UNet3DConditionModel, encoded: EncoderOutput, context: Tensor) -> Tensor:
-    """Prediction [k B, C, F, h, w] from the features and text tokens [k B, N, D]."""
-    hidden, skips = encoded.middle, encoded.skips
+    """Run the decoder half with text tokens [k B, N, D], and return the prediction [k B, C, F, h, w]."""
+    hidden = encoded.middle
+    skips = encoded.skips
     for block in unet.up_blocks:
         layers = len(block.resnets)
-        states, skips = skips[-layers:], skips[:-layers]
+        states = skips[-layers:]
+        skips = skips[:-layers]
         text = {"encoder_hidden_states": context} if isinstance(block, CrossAttnUpBlock3D) else {}
         hidden = block(
             hidden_states=hidden,
@@ -151,9 +154,10 @@ def decode(unet: UNet3DConditionModel, encoded: EncoderOutput, context: Tensor) 
 
 
 def attend(attn: Attention, hidden: Tensor, tokens: Tensor) -> Tensor:
-    """Multi-head attention [(B F), L, C] of hidden states to tokens [B, N, D], by the layer's own projections.
+    """Apply the layer `attn` as cross-attention from hidden states [(B F), L, C] to tokens [B, N, D].
 
-    Tokens are projected once per clip and not once per frame: its frames are laid out as one long query.
+    The frames of a clip are concatenated into one long query, so the tokens are projected once per clip instead of once
+    per frame.
     """
     query, key, value = attn.to_q(hidden), attn.to_k(tokens), attn.to_v(tokens)
     heads = (part.reshape(len(tokens), -1, attn.heads, part.shape[-1] // attn.heads) for part in (query, key, value))
@@ -163,7 +167,7 @@ def attend(attn: Attention, hidden: Tensor, tokens: Tensor) -> Tensor:
 
 
 class TextCrossAttention:
-    """Attention processor whose frames share the tokens of their clip."""
+    """Attention processor in which all frames of a clip share the same text tokens."""
 
     def __call__(
         self,
@@ -176,7 +180,7 @@ class TextCrossAttention:
 
 
 def text_attentions(half: UNet3DConditionModel | EncoderHalf) -> list[tuple[str, Attention]]:
-    """Every text cross attention of a network with its name, in the order of its modules."""
+    """Return (name, module) for every text cross-attention layer, in module order."""
     return [
         (name, module)
         for name, module in half.named_modules()
@@ -185,20 +189,24 @@ def text_attentions(half: UNet3DConditionModel | EncoderHalf) -> list[tuple[str,
 
 
 def share_text_between_frames(half: UNet3DConditionModel | EncoderHalf) -> None:
-    """Lets every text cross attention take [B, N, D] tokens for [(B F), ...] frames."""
+    """Make every text cross-attention layer accept tokens [B, N, D] for hidden states [(B F), ...]."""
     for _, attention in text_attentions(half):
         attention.set_processor(TextCrossAttention())
 
 
 def video_unet(config: VideoUNetConfig) -> UNet3DConditionModel:
-    """A freshly initialised base network of these sizes whose text attention takes one text per clip."""
+    """Build a randomly initialized U-Net whose text cross-attention takes one prompt per clip."""
     levels = len(config.block_out_channels)
     attention = config.attention_levels or (True,) * (levels - 1) + (False,)
     unet = UNet3DConditionModel(
         in_channels=config.in_channels,
         out_channels=config.out_channels,
-        down_block_types=tuple("CrossAttnDownBlock3D" if has else "DownBlock3D" for has in attention),
-        up_block_types=tuple("CrossAttnUpBlock3D" if has else "UpBlock3D" for has in reversed(attention)),
+        down_block_types=tuple(
+            "CrossAttnDownBlock3D" if has_attention else "DownBlock3D" for has_attention in attention
+        ),
+        up_block_types=tuple(
+            "CrossAttnUpBlock3D" if has_attention else "UpBlock3D" for has_attention in reversed(attention)
+        ),
         block_out_channels=config.block_out_channels,
         layers_per_block=config.layers_per_block,
         norm_num_groups=config.norm_num_groups,

@@ -1,9 +1,14 @@
-"""Released and miniature weights: which ones a method or metric needs, under which licence, and where they are.
+"""Pretrained and toy weights: the ones each method or metric needs, their licenses, and their local paths.
 
-Methods name weights by location: "mini:NAME" is a folder inside this package, "hub:OWNER/NAME[@REVISION][/PATH]" a
-repository of the Hugging Face hub (or a part of it) that was downloaded before, "unreleased:WHAT" stands for weights
-that were never published, anything else is a path. `resolve_weights` turns a location into a folder and never uses the
-network; only `generators.weights.download` downloads.
+Methods refer to weights by a location string:
+
+- "mini:NAME" is a folder of toy weights inside this package.
+- "hub:OWNER/NAME[@REVISION][/PATH]" is a downloaded Hugging Face Hub repository, or a path inside it.
+- "unreleased:WHAT" stands for weights that were never published.
+- Anything else is a local path.
+
+`resolve_weights` converts a location to a local path and never uses the network. Only `generators.weights.download`
+downloads files.
 
 Example:
     >>> [entry.repository for entry in needed("svd")]

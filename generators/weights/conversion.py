@@ -1,8 +1,8 @@
-"""Converts released checkpoint files once into folders that `from_pretrained` opens.
+"""Convert pretrained checkpoint files, once, into folders that `from_pretrained` can load.
 
-Several systems were released as single pickled files with parameter names of their own. The first process that needs
-one converts it, under a lock; later ones read the copy. It is stored in `weights_dir`/longvideo-bench if that folder is
-given and writable, else in HF_HOME/longvideo-bench.
+Several models were published as single pickle files with their own parameter names. The first process that needs such a
+model converts it while holding a lock, and later processes read the converted copy. The copy is stored in
+`weights_dir`/longvideo-bench if that folder is set and writable, and in HF_HOME/longvideo-bench otherwise.
 
 Example:
     >>> import tempfile
@@ -29,35 +29,35 @@ from generators.weights.locations import MissingWeightsError
 
 
 def convert_once(checkpoint: Path, weights_dir: str, write: Callable[[Path, Path], object]) -> Path:
-    """Returns the folder with the converted networks of a checkpoint, converting them if needed.
+    """Return the folder with the converted copy of a checkpoint, converting it first if necessary.
 
     Args:
-        checkpoint: a released file. The folder is named after its path, size and modification time.
-        weights_dir: folder of released weights; empty for the hub's cache.
-        write: writes the networks of a checkpoint (first argument) into an empty folder (second).
+        checkpoint: the original file. The folder name is derived from its path, size and modification time.
+        weights_dir: folder of pretrained weights; empty to use the Hub cache.
+        write: function (checkpoint, empty output folder) that performs the conversion.
 
     Raises:
-        MissingWeightsError: the place cannot be written, or is too small.
+        MissingWeightsError: the output folder is not writable, or the disk is full.
     """
     status = checkpoint.resolve().stat()
     identity = f"{checkpoint.resolve()}\n{status.st_size}\n{status.st_mtime_ns}"
     name = f"{checkpoint.stem}-{hashlib.sha256(identity.encode()).hexdigest()[:16]}"
-    homes = dict.fromkeys(Path(home) for home in (weights_dir, constants.HF_HOME) if home)
-    places = [home / "longvideo-bench" for home in homes]
-    whole = next((place / name for place in places if (place / name).is_dir()), None)
-    if whole is not None:
-        return whole
-    place = next((place for place in places if _is_writable(place)), places[-1])
-    target = place / name
+    roots = dict.fromkeys(Path(root) for root in (weights_dir, constants.HF_HOME) if root)
+    cache_dirs = [root / "longvideo-bench" for root in roots]
+    existing = next((cache_dir / name for cache_dir in cache_dirs if (cache_dir / name).is_dir()), None)
+    if existing is not None:
+        return existing
+    cache_dir = next((cache_dir for cache_dir in cache_dirs if _is_writable(cache_dir)), cache_dirs[-1])
+    target = cache_dir / name
     try:
-        (place / ".locks").mkdir(parents=True, exist_ok=True)
-        with WeakFileLock(place / ".locks" / target.name):
-            if not target.is_dir():  # else another process wrote it meanwhile
+        (cache_dir / ".locks").mkdir(parents=True, exist_ok=True)
+        with WeakFileLock(cache_dir / ".locks" / target.name):
+            if not target.is_dir():  # another process may have finished while we waited for the lock
                 _convert_atomically(checkpoint, target, write)
     except (OSError, SafetensorError) as cause:
         raise MissingWeightsError(
-            f"{checkpoint} cannot be converted into {place} ({cause}): make that folder writable and "
-            f"leave about {status.st_size / 1e9:.1f} GB free there, or give another --weights-dir or HF_HOME"
+            f"{checkpoint} cannot be converted into {cache_dir} ({cause}): make that folder writable and "
+            f"leave about {status.st_size / 1e9:.1f} GB free there, or choose another --weights-dir or HF_HOME"
         ) from cause
     return target
 
@@ -65,31 +65,31 @@ def convert_once(checkpoint: Path, weights_dir: str, write: Callable[[Path, Path
 def find_or_convert(
     location: Path, part: str, files: Sequence[str], write: Callable[[Path, Path], object], weights_dir: str
 ) -> Path:
-    """Returns the folder with the network `part`: a location that has it, or the converted copy of a released file.
+    """Return a folder that contains the component `part`: `location` itself, or a converted copy of its checkpoint.
 
     Args:
-        location: that folder, one with a released file, or that file.
-        files: names or patterns of the released file.
-        write: as for `convert_once`.
+        location: a converted folder, a folder with the original checkpoint, or the checkpoint file.
+        files: names or glob patterns of the original checkpoint.
+        write: see `convert_once`.
     """
     if (location / part / "config.json").is_file():
         return location
-    found = [location] if location.is_file() else [file for name in files for file in sorted(location.glob(name))]
-    if not found:
+    checkpoints = [location] if location.is_file() else [file for name in files for file in sorted(location.glob(name))]
+    if not checkpoints:
         raise MissingWeightsError(
-            f"{location} holds neither {part}/config.json nor {' or '.join(files)}: fetch the weights again"
+            f"{location} contains neither {part}/config.json nor {' or '.join(files)}. Download the weights again"
         )
-    return convert_once(found[0], weights_dir, write)
+    return convert_once(checkpoints[0], weights_dir, write)
 
 
-def _is_writable(place: Path) -> bool:
-    """Returns whether a folder can be written, or made."""
-    there = next(folder for folder in (place, *place.parents) if folder.exists())
-    return os.access(there, os.W_OK | os.X_OK)
+def _is_writable(path: Path) -> bool:
+    """Return True if a folder is writable or can be created."""
+    nearest_existing = next(folder for folder in (path, *path.parents) if folder.exists())
+    return os.access(nearest_existing, os.W_OK | os.X_OK)
 
 
 def _convert_atomically(checkpoint: Path, target: Path, write: Callable[[Path, Path], object]) -> None:
-    """Converts into a temporary folder and renames it, so that an existing folder is always complete."""
+    """Convert into a temporary folder and then rename it, so that an existing target is always complete."""
     unfinished = target.with_name(f"{target.name}.unfinished")
     shutil.rmtree(unfinished, ignore_errors=True)
     unfinished.mkdir()

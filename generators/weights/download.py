@@ -1,7 +1,7 @@
-"""Downloads released weights; no other module of the benchmark downloads anything.
+"""Download pretrained weights. No other module of the benchmark downloads anything.
 
-The hub says first what each file takes, so that missing files and a full disk are reported before the download starts,
-and a folder counts as complete only when every file has its size.
+The file list and the file sizes are requested from the Hub first, so that missing files or a full disk are reported
+before the download starts. A folder is complete only when every file has the expected size.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ from generators.weights.table import Weights
 if TYPE_CHECKING:
     from huggingface_hub.hf_api import ModelInfo
 
-RETRY_HINT = "wait a while and run the same command again, files that are complete are kept"
+RETRY_HINT = "wait a while and run the same command again (complete files are kept)"
 
 UNEXPECTED_RESPONSE = (
     "the response did not come from the Hugging Face Hub. A proxy or a login page may have answered instead. "
@@ -41,34 +41,33 @@ UNEXPECTED_RESPONSE = (
 )
 
 TIMEOUT_SECONDS = 30.0
-"""Longest wait for a silent server, for requests that the download libraries send without a timeout."""
+"""Timeout for the requests that the download libraries would otherwise send without one."""
 
 
 def fetch_weights(entry: Weights, weights_dir: str = "") -> Path:
-    """Downloads an entry, with a progress bar, and returns where it is; files that an earlier try finished are kept.
+    """Download an entry's weights with a progress bar and return their path. Complete files are not downloaded again.
 
     Args:
-        weights_dir: download to the folder owner/name below this one; empty for the hub's cache, where weights that a
-            package reads by itself always go.
+        weights_dir: download to `weights_dir`/owner/name; empty to use the Hub cache. Weights that a third-party
+            package loads by itself always go to the cache.
 
     Raises:
-        MissingWeightsError: the hub refuses or cannot be reached, the disk is too small, or a file is not what the
-            table says.
+        MissingWeightsError: the Hub denies access or is unreachable, the disk is full, or a checksum does not match.
     """
     if entry.read_by:
         weights_dir = ""
-    kept = find_weights(entry, weights_dir) if entry.renamed_from else None
+    existing = find_weights(entry, weights_dir) if entry.renamed_from else None
     fetch = _fetch_hub if entry.source == "hub" else _fetch_torchvision
-    path = kept or fetch(entry, weights_dir)
+    path = existing or fetch(entry, weights_dir)
     verify_checksums(path, entry)
     return path
 
 
 def repository_info(entry: Weights, weights_dir: str = "") -> ModelInfo:
-    """Returns what the hub says of an entry's repository: the commit, and the name and size of every file.
+    """Return the Hub's metadata for an entry's repository: the commit, and the name and size of every file.
 
     Raises:
-        MissingWeightsError: the hub refuses or cannot be reached.
+        MissingWeightsError: the Hub denies access or is unreachable.
     """
     from huggingface_hub import HfApi
 
@@ -87,16 +86,17 @@ def _download_folder(entry: Weights, weights_dir: str) -> Path:
 
 
 def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
-    """Returns the folder of a repository with every file that the entry names."""
+    """Download the entry's files from the Hub and return the repository's local folder."""
     from huggingface_hub import HfApi, snapshot_download
 
-    info, place = repository_info(entry, weights_dir), _download_folder(entry, weights_dir)
+    info = repository_info(entry, weights_dir)
+    destination = _download_folder(entry, weights_dir)
     sizes = {file.rfilename: file.size for file in info.siblings or ()}
     _check_files_exist(entry, list(sizes))
-    inside = (name for name in sizes if not name.startswith("/") and ".." not in name.split("/"))
-    wanted = [name for name in inside if any(fnmatch(name, pattern) for pattern in entry.files)]
-    folder = place if weights_dir else hub_snapshot(entry.repository, str(info.sha))
-    mark = incomplete_marker(folder)
+    safe_names = (name for name in sizes if not name.startswith("/") and ".." not in name.split("/"))
+    wanted = [name for name in safe_names if any(fnmatch(name, pattern) for pattern in entry.files)]
+    folder = destination if weights_dir else hub_snapshot(entry.repository, str(info.sha))
+    marker = incomplete_marker(folder)
 
     def missing() -> list[str]:
         return [name for name in wanted if not _is_complete(folder / name, sizes[name])]
@@ -108,13 +108,14 @@ def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
             "was changed. Remove the link to download the original file, or choose another folder with --weights-dir",
             entry,
         )
-    _check_disk_space(sum(sizes[name] or 0 for name in missing()), place, entry)
-    with _translate_errors(entry, place, weights_dir), _hub_timeout():
-        if parts := missing():
-            mark.parent.mkdir(parents=True, exist_ok=True)
-            mark.touch()
-        for name in parts:  # the client would keep a part of a file
-            (folder / name).resolve().unlink(missing_ok=True)  # in the hub's cache, files are links
+    _check_disk_space(sum(sizes[name] or 0 for name in missing()), destination, entry)
+    with _translate_errors(entry, destination, weights_dir), _hub_timeout():
+        to_download = missing()
+        if to_download:
+            marker.parent.mkdir(parents=True, exist_ok=True)
+            marker.touch()
+        for name in to_download:  # the client would keep a truncated file
+            (folder / name).resolve().unlink(missing_ok=True)  # files in the Hub cache are symbolic links
             (folder / name).unlink(missing_ok=True)
         snapshot_download(
             entry.repository,
@@ -123,15 +124,17 @@ def _fetch_hub(entry: Weights, weights_dir: str) -> Path:
             ignore_patterns=[glob.escape(name) for name in user_files],
             local_dir=folder if weights_dir else None,
         )
-        if torn := missing():  # the client returns what is there if the hub does not list the files: the list says why
+        incomplete = missing()
+        if incomplete:
+            # The client silently returns the local files if it cannot list the repository. List it to raise the cause.
             list(HfApi().list_repo_tree(entry.repository, recursive=True, revision=info.sha))
-            raise OSError(f"{', '.join(torn)} did not arrive whole")
-    mark.unlink(missing_ok=True)
+            raise OSError(f"{', '.join(incomplete)} could not be downloaded completely")
+    marker.unlink(missing_ok=True)
     return folder
 
 
 def _fetch_torchvision(entry: Weights, weights_dir: str) -> Path:
-    """Returns the file of a torchvision release; it takes its name only when its hash is right."""
+    """Download torchvision weights and return the file. It gets its final name only after its hash is verified."""
     import torch
     from torchvision.models import get_weight
 
@@ -139,7 +142,8 @@ def _fetch_torchvision(entry: Weights, weights_dir: str) -> Path:
     folder = Path(weights_dir) / "torchvision" if weights_dir else torch_checkpoints()
     if not (folder / name).is_file():
         _check_disk_space(int(entry.size_gb * 1e9), folder, entry)
-        url, digest = get_weight(entry.repository).url, entry.sha256[name]
+        url = get_weight(entry.repository).url
+        digest = entry.sha256[name]
         with _translate_errors(entry, folder), _socket_timeout():
             folder.mkdir(parents=True, exist_ok=True)
             torch.hub.download_url_to_file(url, str(folder / name), hash_prefix=digest, progress=True)
@@ -200,43 +204,43 @@ def _socket_timeout() -> Iterator[None]:
 
 
 def _check_files_exist(entry: Weights, names: list[str]) -> None:
-    """Raises MissingWeightsError if a repository lacks a file that the entry names."""
-    if gap := [pattern for pattern in entry.files if not any(fnmatch(name, pattern) for name in names)]:
+    """Raise MissingWeightsError if one of the entry's file patterns matches none of the repository's files."""
+    if unmatched := [pattern for pattern in entry.files if not any(fnmatch(name, pattern) for name in names)]:
         raise MissingWeightsError(
-            f"{entry.repository} (revision {entry.revision}) has no file for {', '.join(gap)}; it holds "
-            f"{', '.join(sorted(names)) or 'nothing'}. Its layout has changed: point the setting that names "
-            "these weights at a folder of your own",
+            f"{entry.repository} (revision {entry.revision}) has no file for {', '.join(unmatched)}. It contains "
+            f"{', '.join(sorted(names)) or 'nothing'}. The repository's layout has changed: set the location of these "
+            f"weights to a local folder instead",
             entry,
         )
 
 
-def _check_disk_space(needed: int, place: Path, entry: Weights) -> None:
-    """Raises MissingWeightsError if so many bytes do not fit on the disk of a folder."""
-    existing = next(folder for folder in (place.absolute(), *place.absolute().parents) if folder.exists())
+def _check_disk_space(needed: int, destination: Path, entry: Weights) -> None:
+    """Raise MissingWeightsError if the destination's disk has less than `needed` bytes free."""
+    existing = next(folder for folder in (destination.absolute(), *destination.absolute().parents) if folder.exists())
     free = shutil.disk_usage(existing).free
     if needed > free:
         raise MissingWeightsError(
-            f"{entry.repository}: there are {free / 1e9:.1f} GB free in {place}, and {needed / 1e9:.1f} GB are to be "
-            "fetched: free some space, or name a folder on a larger disk with --weights-dir",
+            f"not enough disk space for {entry.repository}: {free / 1e9:.1f} GB free in {destination}, but "
+            f"{needed / 1e9:.1f} GB needed. Free some space, or choose a folder on a larger disk with --weights-dir",
             entry,
         )
 
 
 @contextmanager
-def _translate_errors(entry: Weights, place: Path, weights_dir: str = "") -> Iterator[None]:
-    """Turns what goes wrong with a download to a place into a MissingWeightsError."""
-    from huggingface_hub.errors import HTTPError  # the root of the client's errors: httpx's in version 1, httpx2's in 2
+def _translate_errors(entry: Weights, destination: Path, weights_dir: str = "") -> Iterator[None]:
+    """Convert download errors inside the block to MissingWeightsError."""
+    from huggingface_hub.errors import HTTPError  # from httpx in version 1 of the client, from httpx2 in version 2
 
     try:
         yield
     except (json.JSONDecodeError, UnicodeDecodeError) as error:
         raise MissingWeightsError(f"could not fetch {entry.repository}: {UNEXPECTED_RESPONSE}", entry) from error
-    except (HTTPError, OSError, RuntimeError) as error:  # the last is of hf_xet, the client of the hub's block storage
-        raise _download_error(error, entry, place, weights_dir) from error
+    except (HTTPError, OSError, RuntimeError) as error:  # hf_xet, the Hub's storage client, raises RuntimeError
+        raise _download_error(error, entry, destination, weights_dir) from error
 
 
-def _download_error(error: Exception, entry: Weights, place: Path, weights_dir: str) -> MissingWeightsError:
-    """Returns what went wrong with a download to a place, and what to do."""
+def _download_error(error: Exception, entry: Weights, destination: Path, weights_dir: str) -> MissingWeightsError:
+    """Build an error that explains a failed download and suggests a remedy."""
     from huggingface_hub.errors import GatedRepoError, HfHubHTTPError
 
     cause: BaseException = error
@@ -244,24 +248,24 @@ def _download_error(error: Exception, entry: Weights, place: Path, weights_dir: 
         cause = cause.__cause__
     if isinstance(cause, GatedRepoError):
         steps = download_instructions(entry, weights_dir, gated=True)
-        return MissingWeightsError(f"the hub refuses {entry.repository}: {steps}", entry)
+        return MissingWeightsError(f"the Hub denied access to {entry.repository}: {steps}", entry)
     if isinstance(cause, HfHubHTTPError):
-        problem = _describe_http_status(cause.response.status_code, cause.response.reason_phrase, place)
+        problem = _describe_http_status(cause.response.status_code, cause.response.reason_phrase, destination)
     elif isinstance(cause, urllib.error.HTTPError):
-        problem = _describe_http_status(cause.code, cause.reason, place)
+        problem = _describe_http_status(cause.code, cause.reason, destination)
     elif isinstance(error, RuntimeError):
-        problem = f"{error}; HF_HUB_DISABLE_XET=1 goes without the hub's block storage, or {RETRY_HINT}"
+        problem = f"{error}; set HF_HUB_DISABLE_XET=1 to download without the Hub's Xet storage, or {RETRY_HINT}"
     else:
         problem = f"{next(iter(str(error).splitlines()), type(error).__name__)}; check the connection, or {RETRY_HINT}"
     return MissingWeightsError(f"could not fetch {entry.repository}: {problem}", entry)
 
 
-def _describe_http_status(status: int, reason: str, place: Path) -> str:
-    """Returns what a server answered in place of a file, and what to do."""
-    answer = f'the server answers "{status} {reason}"'
+def _describe_http_status(status: int, reason: str, destination: Path) -> str:
+    """Describe an HTTP error status and suggest a remedy."""
+    response = f'the server responded with "{status} {reason}"'
     if status == HTTPStatus.TOO_MANY_REQUESTS or status >= HTTPStatus.INTERNAL_SERVER_ERROR:
-        return f"{answer}: it is busy, {RETRY_HINT}"
+        return f"{response}: it is busy, so {RETRY_HINT}"
     return (
-        f"{answer}: what is asked for is gone, wants a login (`hf auth login`), or is missing where this network gets "
-        f"its files from; in that case run the same command on a machine elsewhere, and copy its {place} here"
+        f"{response}. The file was removed, requires a login (`hf auth login`), or is missing from this network's "
+        f"mirror. If the mirror lacks it, run the same command on another machine and copy its {destination} here"
     )

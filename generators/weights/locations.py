@@ -1,4 +1,4 @@
-"""Turns the location of weights into a folder on this machine, or says how to get them; never uses the network."""
+"""Resolve a weights location to a local path, or explain how to download the weights. Never uses the network."""
 
 from __future__ import annotations
 
@@ -16,10 +16,10 @@ from generators.weights.table import Weights, weights_table
 
 
 class MissingWeightsError(Exception):
-    """Weights are not on this machine; the text says which and how to get them.
+    """Raised when weights are not available locally. The message names them and explains how to get them.
 
     Attributes:
-        entry: the entry of the table that `python -m bench fetch` would bring; None for weights that are not in it.
+        entry: the table entry that `python -m bench fetch` would download; None if the weights are not in the table.
     """
 
     def __init__(self, text: str, entry: Weights | None = None) -> None:
@@ -28,34 +28,34 @@ class MissingWeightsError(Exception):
 
 
 def required_weights(method: str) -> tuple[Weights, ...]:
-    """Returns the entries a method or metric reads, or an empty tuple if it reads none of the released weights."""
+    """Return the table entries that a method or metric needs; empty if it needs no pretrained weights."""
     return tuple(entry for entry in weights_table() if method in entry.methods)
 
 
 def companion_weights(location: str) -> tuple[Weights, ...]:
-    """Returns what a package reads by itself whenever the weights at a "hub:" location are used: a safety checker's."""
-    read = find_entry(location)
-    users = frozenset(read.methods if read else ())
-    return tuple(entry for entry in weights_table() if entry.read_by and users & set(entry.methods))
+    """Return the entries, such as a safety checker, that third-party packages load along with a "hub:" location."""
+    main_entry = find_entry(location)
+    methods = frozenset(main_entry.methods if main_entry else ())
+    return tuple(entry for entry in weights_table() if entry.read_by and methods & set(entry.methods))
 
 
 def find_entry(location: str) -> Weights | None:
-    """Returns the entry of the table that a "hub:" location is in, or None."""
+    """Return the table entry of the repository in a "hub:" location, or None."""
     repository = "/".join(location.removeprefix("hub:").split("@")[0].split("/")[:2])
     return next((entry for entry in weights_table() if repository in entry.names), None)
 
 
 def resolve_weights(location: str, weights_dir: str = "", revision: str = "") -> Path:
-    """Returns the folder or file at a location, without touching the network.
+    """Return the local folder or file for a weights location, without using the network.
 
     Args:
         location: "mini:NAME", "hub:OWNER/NAME[@REVISION][/PATH]", "unreleased:WHAT" or a path.
-        weights_dir: where "hub:" repositories lie as folders owner/name; looked at before the hub cache.
-        revision: branch, tag or commit of a "hub:" location, for those with a slash in their name; empty for that of
-            the location or of the table.
+        weights_dir: folder that contains "hub:" repositories as owner/name. It is searched before the Hub cache.
+        revision: branch, tag or commit of a "hub:" location, needed if its name contains a slash. If empty, the
+            revision in the location or in the table is used.
 
     Raises:
-        MissingWeightsError: nothing complete is there; says what is missing and how to get it.
+        MissingWeightsError: the weights are missing or incomplete. The message explains how to get them.
     """
     kind, _, name = location.partition(":")
     if kind == "mini":
@@ -71,86 +71,88 @@ def resolve_weights(location: str, weights_dir: str = "", revision: str = "") ->
 
 
 def find_weights(entry: Weights, weights_dir: str = "") -> Path | None:
-    """Returns the path of an entry's weights on this machine; None if they are missing or incomplete."""
-    found = find_in_weights_dir(entry, weights_dir) if weights_dir and not entry.read_by else None
+    """Return the local path of an entry's weights, or None if they are missing or incomplete."""
+    local = find_in_weights_dir(entry, weights_dir) if weights_dir and not entry.read_by else None
     if entry.source == "torchvision":
-        return found or _first_complete(entry, [torch_checkpoints()])
-    return found or _first_complete(entry, [hub_snapshot(name, entry.revision) for name in entry.names])
+        return local or _first_complete(entry, [torch_checkpoints()])
+    return local or _first_complete(entry, [hub_snapshot(name, entry.revision) for name in entry.names])
 
 
 def find_in_weights_dir(entry: Weights, weights_dir: str) -> Path | None:
-    """Returns the path of an entry's weights below `weights_dir`; None if they are missing or incomplete."""
+    """Return the path of an entry's weights in `weights_dir`, or None if they are missing or incomplete."""
     names = ("torchvision",) if entry.source == "torchvision" else entry.names
     return _first_complete(entry, [Path(weights_dir) / name for name in names])
 
 
 def _first_complete(entry: Weights, folders: Sequence[Path]) -> Path | None:
-    """Returns the first folder that holds all files of an entry, or its file if that is of torchvision."""
+    """Return the first folder that has all of an entry's files. For torchvision weights, return the file itself."""
     folder = next((folder for folder in folders if not missing_patterns(folder, entry.files)), None)
     return folder / entry.files[0] if folder and entry.source == "torchvision" else folder
 
 
 def missing_patterns(folder: Path, patterns: tuple[str, ...]) -> tuple[str, ...]:
-    """Returns the patterns that match no file below the folder; the hub's metadata in `.cache` is ignored.
+    """Return the patterns that match no file in `folder`, ignoring the Hub's metadata in `.cache`.
 
-    One file is enough for a pattern with a wildcard, so these are reported as missing while a download is unfinished.
+    A single file satisfies a wildcard pattern. Such patterns therefore count as missing while a download is unfinished.
     """
     files = [file.relative_to(folder).as_posix() for file in folder.rglob("*") if file.is_file()]
     weights = [file for file in files if not file.startswith(".cache/")]
-    certain = not incomplete_marker(folder).exists()
-    met = {pattern for pattern in patterns if any(fnmatch(file, pattern) for file in weights)}
-    return tuple(pattern for pattern in patterns if pattern not in met or ("*" in pattern and not certain))
+    finished = not incomplete_marker(folder).exists()
+    matched = {pattern for pattern in patterns if any(fnmatch(file, pattern) for file in weights)}
+    return tuple(pattern for pattern in patterns if pattern not in matched or ("*" in pattern and not finished))
 
 
 def incomplete_marker(folder: Path) -> Path:
-    """Returns the marker file that exists while a folder's download is incomplete."""
+    """Return the path of the marker file that exists while a folder's download is incomplete."""
     if folder.parent.name == "snapshots":
         return folder.parents[1] / f"{folder.name}.unfinished"
     return folder / ".cache" / "unfinished"
 
 
 def verify_checksums(path: Path, entry: Weights) -> None:
-    """Raises MissingWeightsError unless every file with a known SHA-256 below `path` (or `path` itself) has it."""
+    """Raise MissingWeightsError if a file in `path`, or `path` itself, does not have its expected SHA-256."""
     for name, expected in entry.sha256.items():
-        file = (path if path.is_file() else path / name).resolve()  # files in the hub cache are links
+        file = (path if path.is_file() else path / name).resolve()  # files in the Hub cache are symbolic links
         with file.open("rb") as stream:
             digest = hashlib.file_digest(stream, "sha256").hexdigest()
         if not digest.startswith(expected):
             raise MissingWeightsError(
-                f"{file} has SHA-256 {digest}, not {expected}: it is damaged or another file: delete it, fetch again",
+                f"{file} has SHA-256 {digest}, not {expected}. It is corrupt or a different file: delete it and "
+                f"download it again",
                 entry,
             )
 
 
 def download_instructions(entry: Weights, weights_dir: str = "", *, gated: bool = False) -> str:
-    """Returns instructions for downloading an entry; the licence of a gated one must be accepted first."""
+    """Return instructions for downloading an entry, including how to accept the license of a gated repository."""
     command = f"`{fetch_command(entry.methods[:1], weights_dir)}` ({entry.size_gb:g} GB; {entry.licence})"
     if not (gated or entry.gated):
         return f"run {command}"
     return (
-        f'open the model page "{entry.repository}" on the Hugging Face hub, accept its licence, log in with '
+        f'open the model page "{entry.repository}" on the Hugging Face Hub, accept its license, log in with '
         f"`hf auth login`, then run {command}"
     )
 
 
 def hub_snapshot(repository: str, revision: str) -> Path:
-    """Returns the folder of a repository's revision in the hub's cache, whether it exists or not.
+    """Return the folder of a repository's revision in the Hub cache, whether or not it exists.
 
-    The hub's client cannot be asked, since it rejects a snapshot that lacks any file of the repository, needed or not.
+    The Hub client cannot be used for this, because it rejects a snapshot that lacks any file of the repository, even
+    one that is not needed.
 
     Source: huggingface_hub, guide "Understand caching": `models--OWNER--NAME/refs/REVISION` holds the commit, and
     `snapshots/COMMIT` the files.
     """
     from huggingface_hub import constants
 
-    place = Path(constants.HF_HUB_CACHE) / f"models--{repository.replace('/', '--')}"
-    reference = place / "refs" / revision
+    repository_cache = Path(constants.HF_HUB_CACHE) / f"models--{repository.replace('/', '--')}"
+    reference = repository_cache / "refs" / revision
     commit = reference.read_text(encoding="utf-8").strip() if reference.is_file() else revision
-    return place / "snapshots" / commit
+    return repository_cache / "snapshots" / commit
 
 
 def torch_checkpoints() -> Path:
-    """Returns the directory in which torch stores downloaded checkpoints, without importing torch."""
+    """Return the directory in which torch stores downloaded checkpoints, without importing torch."""
     if "torch" in sys.modules:  # the program may have called `torch.hub.set_dir`
         return Path(sys.modules["torch"].hub.get_dir()) / "checkpoints"
     home = os.environ.get("TORCH_HOME", Path(os.environ.get("XDG_CACHE_HOME", "~/.cache")) / "torch")
@@ -158,9 +160,9 @@ def torch_checkpoints() -> Path:
 
 
 def fetch_command(names: Sequence[str], weights_dir: str = "") -> str:
-    """Returns the command that fetches what methods or metrics read."""
-    into = ["--weights-dir", weights_dir] if weights_dir else []
-    return shlex.join(["python", "-m", "bench", "fetch", *names, *into])
+    """Return the shell command that downloads the weights of the given methods or metrics."""
+    dir_option = ["--weights-dir", weights_dir] if weights_dir else []
+    return shlex.join(["python", "-m", "bench", "fetch", *names, *dir_option])
 
 
 def check_repository_name(repository: str) -> None:
@@ -178,41 +180,45 @@ def check_repository_name(repository: str) -> None:
 
 
 def _resolve_toy(name: str) -> Path:
+    """Return the folder of the toy weights "mini:NAME"."""
     folder = Path(str(importlib.resources.files("generators.mini"))) / "weights" / name
     if not name or ".." in PurePosixPath(name).parts or not folder.exists():
         raise MissingWeightsError(
-            f'no miniature weights "mini:{name}": reinstall the package, or train them as docs/mini.md says'
+            f'no toy weights "mini:{name}": reinstall the package, or train them as described in docs/mini.md'
         )
     return folder
 
 
-def _resolve_hub(name: str, weights_dir: str, told: str) -> Path:
+def _resolve_hub(name: str, weights_dir: str, explicit_revision: str) -> Path:
+    """Return the local path of a "hub:" location; `name` is OWNER/NAME[@REVISION][/PATH]."""
     if "://" in name:
         check_repository_name(name)
     owner, _, rest = name.partition("/")
-    project, _, inside = rest.partition("/")
+    project, _, subpath = rest.partition("/")
     project, _, revision = project.partition("@")
     repository = f"{owner}/{project}"
     entry = find_entry(repository)
-    wanted = (inside,) if inside else entry.files if entry else ()
-    revision = told or revision or (entry.revision if entry else "main")
-    gap: tuple[str, ...] = ()
+    patterns = entry.files if entry else ()
+    if subpath:
+        patterns = (subpath,)
+    revision = explicit_revision or revision or (entry.revision if entry else "main")
+    missing: tuple[str, ...] = ()
     for folder in _existing_folders(entry.names if entry else (repository,), revision, weights_dir):
-        gap = () if inside and (folder / inside).exists() else missing_patterns(folder, wanted)
-        if not gap:
-            return folder / inside
-    what = f"{repository} without {', '.join(gap)}" if gap else f"no {repository}"
-    into = f" --local-dir {shlex.quote(f'{weights_dir}/{repository}')}" if weights_dir else ""
+        missing = () if subpath and (folder / subpath).exists() else missing_patterns(folder, patterns)
+        if not missing:
+            return folder / subpath
+    problem = f"{repository} without {', '.join(missing)}" if missing else f"no {repository}"
+    dir_option = f" --local-dir {shlex.quote(f'{weights_dir}/{repository}')}" if weights_dir else ""
     remedy = (
         download_instructions(entry, weights_dir)
         if entry
-        else f"run `hf download {repository} --revision {revision}{into}`"
+        else f"run `hf download {repository} --revision {revision}{dir_option}`"
     )
-    raise MissingWeightsError(f"{what} (revision {revision}) on this machine: {remedy}", entry)
+    raise MissingWeightsError(f"{problem} (revision {revision}) on this machine: {remedy}", entry)
 
 
 def _existing_folders(repositories: Sequence[str], revision: str, weights_dir: str) -> list[Path]:
-    """Returns the folders of repositories that exist, below `weights_dir` first, then in the hub's cache."""
+    """Return the existing folders of the repositories, first those in `weights_dir` and then those in the Hub cache."""
     below = [Path(weights_dir) / name for name in repositories] if weights_dir else []
     cached = [hub_snapshot(name, revision) for name in repositories]
     return [folder for folder in (*below, *cached) if folder.is_dir()]

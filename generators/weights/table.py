@@ -1,4 +1,4 @@
-"""The table of released weights: reads `paper.toml` and `modern.toml` and checks their types."""
+"""The table of pretrained weights, read from `paper.toml` and `modern.toml` with type checking."""
 
 from __future__ import annotations
 
@@ -10,28 +10,29 @@ from typing import Literal
 import msgspec
 
 PIPELINE_FILES = ("model_index.json", "tokenizer*/*", "*/*.json", "*/*.safetensors")
-"""Files of a diffusers pipeline: configurations, networks, and tokenizers, whose vocabulary may be a text file."""
+"""File patterns of a diffusers pipeline: configurations, weights and tokenizers, whose vocabulary may be plain text."""
 
 
 class Weights(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """One repository of weights.
+    """One repository of pretrained weights.
 
     Attributes:
-        repository: hub repository "owner/name", or the library's own name of the weights for `source` "torchvision".
-        system: name of the system, or of its part, as in the paper.
-        methods: methods and metrics that read it.
-        files: file names or patterns, relative to the repository; all of them are needed. A pattern is complete when
-            one file matches, so the files that a folder cannot lack are also named beside it.
-        commercial: whether the licence allows commercial use.
-        gpu_gb: peak GPU memory in GB that the method's authors state; 0 where unknown or part of another figure.
-        parameters: 1e9 parameters of each network, by its name in the pipeline; empty where nobody has counted them.
+        repository: Hub repository "owner/name", or torchvision's name of the weights if `source` is "torchvision".
+        system: name of the model or component, as in its paper.
+        methods: the methods and metrics that need these weights.
+        files: required file names or patterns, relative to the repository. A single file satisfies a pattern, so
+            essential files are also listed by name.
+        commercial: whether the license allows commercial use.
+        gpu_gb: peak GPU memory in GB according to the model's authors; 0 if unknown or included in another entry.
+        parameters: billions of parameters by pipeline component; empty if they have not been counted.
         revision: branch, tag or commit.
-        sha256: SHA-256, or its first digits, by file, where known.
-        source: where it is downloaded from.
-        gated: the licence must be accepted on the model page first.
-        renamed_from: name of the repository before its owner renamed it; folders that were fetched keep it.
-        read_by: Python package that opens it by itself, beside a method's own weights, and from the hub's cache alone.
-        known_as: name by which the settings of metrics choose these weights, see `bench.config.pretrained_weights`.
+        sha256: SHA-256, or a prefix of it, by file name, where known.
+        source: where the weights are downloaded from.
+        gated: True if the license must be accepted on the model page first.
+        renamed_from: the repository's former name. Folders that were downloaded earlier still have it.
+        read_by: third-party Python package that loads these weights by itself, in addition to a method's own weights.
+            It reads only the Hub cache.
+        known_as: the name that selects these weights in metric settings.
     """
 
     repository: str
@@ -53,17 +54,17 @@ class Weights(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
 
     @property
     def names(self) -> tuple[str, ...]:
-        """Names of its folders: that of today and the earlier one."""
+        """The current repository name and, if there is one, the former name."""
         return tuple(filter(None, (self.repository, self.renamed_from)))
 
 
 def read_table(name: str) -> tuple[Weights, ...]:
-    """Returns the entries of one TOML file of this folder."""
+    """Return the entries of one TOML file in this package."""
     text = package_files(__package__).joinpath(name).read_bytes()
     return msgspec.toml.decode(text, type=dict[str, tuple[Weights, ...]])["weights"]
 
 
 @cache
 def weights_table() -> tuple[Weights, ...]:
-    """Returns every released repository: systems of Table 1 and metrics first, then today's systems."""
+    """Return all entries: first those of `paper.toml`, then those of `modern.toml`."""
     return (*read_table("paper.toml"), *read_table("modern.toml"))

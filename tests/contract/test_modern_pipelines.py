@@ -367,7 +367,7 @@ def test_a_network_without_some_of_its_tensors_is_refused(folder: Folder, tmp_pa
     lost = next(name for name in tensors if name.endswith("norm.weight") or ".norm_q." in name)
     save_file({name: tensor for name, tensor in tensors.items() if name != lost}, file, {"format": "pt"})
     made = DiffusersVideo(pipeline="WanImageToVideoPipeline", weights=str(own), num_frames=17)
-    with pytest.raises(MissingWeightsError, match=rf"lacks tensors of its networks \({re.escape(lost)}\)"):
+    with pytest.raises(MissingWeightsError, match=rf"is missing tensors \({re.escape(lost)}\)"):
         run(made, ask())
 
 

@@ -113,7 +113,7 @@ def test_doctor_names_packages_and_weights(capsys: pytest.CaptureFixture[str]) -
     assert "torch" in text
     assert "stabilityai/stable-video-diffusion-img2vid-xt" in text
     assert "licence" in text
-    assert re.search(r'^svd +svd\.weights: no miniature weights "mini:nowhere"', text, re.MULTILINE)
+    assert re.search(r'^svd +svd\.weights: no toy weights "mini:nowhere"', text, re.MULTILINE)
     assert "mini:raft" not in text
     assert max(map(len, text.partition("\nmethod ")[0].splitlines())) <= 100
     assert all(re.search(rf"^{name} +\S", text, re.MULTILINE) for name in find_plugins().methods)

@@ -114,7 +114,7 @@ FILES = {"config.json": b"{}", "networks/one.bin": b"12345678", "other.bin": b"8
 def test_a_name_that_a_repository_lacks_is_said_before_the_first_byte(small: Weights, tmp_path: Path) -> None:
     with hub_of(Hub({"owner/name": FILES}), tmp_path) as hub:
         with pytest.raises(
-            MissingWeightsError, match=r"owner/name \(revision main\) has no file for \*/\*\.txt; it holds conf"
+            MissingWeightsError, match=r"owner/name \(revision main\) has no file for \*/\*\.txt\. It contains conf"
         ):
             fetch_weights(replace(small, files=("config.json", "*/*.txt")))
         assert hub.sent == []
@@ -138,7 +138,7 @@ def test_what_a_package_reads_by_itself_goes_where_it_looks(small: Weights, tmp_
 def test_a_gated_repository_answers_with_the_steps(small: Weights, tmp_path: Path) -> None:
     with (
         hub_of(Hub({"owner/name": FILES}, gated=frozenset({"owner/name"})), tmp_path),
-        pytest.raises(MissingWeightsError, match=r"refuses owner/name: .*accept its licence.*hf auth login.*fetch svd"),
+        pytest.raises(MissingWeightsError, match=r"denied .*owner/name: .*accept its license.*auth login.*fetch svd"),
     ):
         fetch_weights(small)
 
@@ -154,7 +154,7 @@ def test_an_unknown_repository_and_a_hub_that_is_not_there_are_sentences(small: 
 
 @pytest.mark.parametrize(
     ("status", "way_on"),
-    [(404, "login.* missing where this network gets its files .* copy its .*hub here"), (503, "wait a while")],
+    [(404, "login.* missing from this network's mirror.* copy its .*hub here"), (503, "wait a while")],
 )
 def test_a_hub_that_answers_and_sends_nothing_is_no_lost_connection(
     small: Weights, tmp_path: Path, status: int, way_on: str, monkeypatch: pytest.MonkeyPatch
@@ -162,7 +162,7 @@ def test_a_hub_that_answers_and_sends_nothing_is_no_lost_connection(
     monkeypatch.setattr("time.sleep", lambda seconds: None)  # the client tries again, ever later
     with (
         hub_of(Hub({"owner/name": FILES}, refuses=status), tmp_path),
-        pytest.raises(MissingWeightsError, match=rf'fetch owner/name: the server answers "{status} .*{way_on}'),
+        pytest.raises(MissingWeightsError, match=rf'fetch owner/name: the server responded with "{status} .*{way_on}'),
     ):
         fetch_weights(small)
 
@@ -180,7 +180,7 @@ def test_a_part_of_the_files_is_not_taken_for_all_where_the_hub_is_too_busy_to_l
         (begun / "networks").mkdir(parents=True)
         (begun / "config.json").write_bytes(b"{}")
         (begun / "networks/one.bin").write_bytes(b"1234")
-        with pytest.raises(MissingWeightsError, match=rf'answers "{status} .*": it is busy, wait a while'):
+        with pytest.raises(MissingWeightsError, match=rf'with "{status} .*": it is busy, so wait a while'):
             fetch_weights(small, folder)
         hub.refuses = 0
         assert (fetch_weights(small, folder) / "networks/one.bin").read_bytes() == b"12345678"
@@ -194,7 +194,7 @@ def test_a_repository_cannot_name_files_outside_of_its_folder(
     own.write_text("mine")
     with hub_of(Hub({"owner/name": {**FILES, "../own.json": b"{}"}}), tmp_path / "home"):
         monkeypatch.setattr(huggingface_hub, "snapshot_download", lambda *names, **options: None)
-        with pytest.raises(MissingWeightsError, match="did not arrive whole"):
+        with pytest.raises(MissingWeightsError, match="could not be downloaded completely"):
             fetch_weights(replace(small, files=("*.json",)), str(tmp_path / "w"))
     assert own.read_text() == "mine"
 
@@ -281,7 +281,7 @@ def test_storage_that_refuses_what_the_hub_lists_is_a_sentence(small: Weights, t
 def test_a_full_disk_is_known_before_the_first_byte(small: Weights, place: str, tmp_path: Path) -> None:
     folder = str(tmp_path / place) if place else ""
     with hub_of(Hub({"owner/name": FILES}, sizes={"networks/one.bin": 10**18}), tmp_path / "home") as hub:
-        with pytest.raises(MissingWeightsError, match=r"GB free in .*1000000000\.0 GB are to be fetched"):
+        with pytest.raises(MissingWeightsError, match=r"GB free in .*1000000000\.0 GB needed"):
             fetch_weights(small, folder)
         assert hub.sent == []
 
@@ -345,7 +345,7 @@ def test_flow_weights_that_are_refused_are_no_lost_connection(tmp_path: Path, mo
         raise urllib.error.HTTPError(url, 403, "Forbidden", Message(), None)
 
     monkeypatch.setattr(torch.hub, "download_url_to_file", download)
-    with pytest.raises(MissingWeightsError, match=r'answers "403 Forbidden": .* copy its .*torchvision here'):
+    with pytest.raises(MissingWeightsError, match=r'with "403 Forbidden"\. .* copy its .*torchvision here'):
         fetch_weights(FLOW, str(tmp_path))
 
 

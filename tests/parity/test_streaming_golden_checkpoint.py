@@ -76,7 +76,7 @@ def test_trained_parameters_are_the_released_ones(listed: list[dict[str, Any]], 
 
 
 def test_a_wrong_checkpoint_is_named(released: dict[str, Tensor], modules: dict[str, torch.nn.Module]) -> None:
-    with pytest.raises(CheckpointError, match=r"1 tensors belong to no part of StreamingT2V: optimizer\.state"):
+    with pytest.raises(CheckpointError, match=r"1 tensors do not belong to StreamingT2V: optimizer\.state"):
         map_checkpoint(released | {"optimizer.state": torch.zeros(1)})
     damaged = dict(released)
     del damaged["base_model.cross_attention_merger_mid_block.temporal_transformer.norm.bias"]

@@ -1,1 +1,1 @@
-"""Training tasks of the miniature networks, one file per network, run by `generators.mini.train`."""
+"""Training tasks of the toy models, one module per model. `generators.mini.train` runs them."""

@@ -1,8 +1,8 @@
-"""The autoencoders of the miniature world: diffusers' `AutoencoderKL`, 64x64 frames to 8x8 latents of 4 channels.
+"""The toy autoencoders: diffusers' `AutoencoderKL`, from 64x64 frames to 8x8 latents with 4 channels.
 
-There are two latent spaces. All U-Nets at 64 pixels and OpenSora's temporal autoencoder share the first one; a wide
-autoencoder defines it, and a narrow one distilled from it replaces it at inference. The refiner has an autoencoder with
-latents of its own, trained longest for the best reconstruction.
+There are two latent spaces. All 64-pixel U-Nets and OpenSora's temporal autoencoder share the first. A wide autoencoder
+defines it, and a narrow one distilled from it is used at inference. The refiner has its own autoencoder and latent
+space, which is trained longest for the best reconstruction.
 """
 
 from __future__ import annotations
@@ -33,12 +33,12 @@ CONFIG: dict[str, Any] = {
     "norm_num_groups": 32,
 }
 
-# The two finest levels are narrow: there a channel costs most, and decoding is a third of what a video costs.
+# The two highest-resolution levels are narrow. Channels cost most there, and decoding is a third of a video's cost.
 LIGHT_CONFIG = CONFIG | {"block_out_channels": (32, 32, 64, 64), "norm_num_groups": 8}
 
 
 class AutoencoderTask(TrainingTask):
-    """Reconstruction of single frames: L1 + 2 MSE + 1e-6 KL."""
+    """Training of the wide autoencoder to reconstruct single frames, with the loss L1 + 2 MSE + 1e-6 KL."""
 
     name = "autoencoder"
     recipe = Recipe(steps=1900, batch=16, learning_rate=2e-3, ema_decay=0.995, mixed_precision="bf16")
@@ -53,7 +53,7 @@ class AutoencoderTask(TrainingTask):
         return network
 
     def loss(self, network: Any, random: StepRandom) -> tuple[Tensor, dict[str, Tensor]]:
-        """Returns the reconstruction loss of one batch and its PSNR in dB."""
+        """Return the reconstruction loss of one batch, and log its PSNR in dB and its KL divergence."""
         rows = torch.as_tensor(random.scenes.integers(len(self.stills), size=self.recipe.batch))
         frames = to_tensor(self.stills[rows]).contiguous(memory_format=torch.channels_last)
         posterior = network.encode(frames).latent_dist
@@ -61,11 +61,11 @@ class AutoencoderTask(TrainingTask):
         error = network.decode(latents).sample.float() - frames
         mse = error.square().mean()
         divergence = posterior.kl().mean() / latents[0].numel()
-        figures = {"psnr": 10 * torch.log10(4 / mse.detach()), "kl": divergence.detach()}
-        return error.abs().mean() + 2 * mse + 1e-6 * divergence, figures
+        logged_values = {"psnr": 10 * torch.log10(4 / mse.detach()), "kl": divergence.detach()}
+        return error.abs().mean() + 2 * mse + 1e-6 * divergence, logged_values
 
     def export(self, network: Any, weights: Path) -> None:
-        """Writes the network's folder, with the scaling factor that gives latents unit variance."""
+        """Save the model with a scaling factor that gives its latents unit variance."""
         with torch.no_grad():
             parts = [network.encode(to_tensor(part)).latent_dist.mean for part in torch.split(self.stills[:2048], 64)]
         latents = torch.cat(parts)
@@ -74,7 +74,7 @@ class AutoencoderTask(TrainingTask):
 
 
 class LightAutoencoderTask(AutoencoderTask):
-    """Reconstruction of single frames with the light autoencoder."""
+    """Training of the refiner's autoencoder, which uses the light architecture, to reconstruct single frames."""
 
     name = "light_autoencoder"
     recipe = Recipe(steps=2700, batch=96, learning_rate=2e-3, ema_decay=0.998, mixed_precision="bf16")
@@ -83,49 +83,49 @@ class LightAutoencoderTask(AutoencoderTask):
 
 
 class NarrowAutoencoderTask(TrainingTask):
-    """Distils the wide autoencoder into the light architecture, at a third of its cost and with the same latents.
+    """Distillation of the wide autoencoder into the light architecture, with the same latents at a third of the cost.
 
-    Besides the reconstruction of frames (L1 + 2 MSE), the loss is the squared error of its latents. What it decodes are
-    the wide one's latents with a little noise, and in every fourth frame its own.
+    The loss is the reconstruction error (L1 + 2 MSE) plus the squared error of the latents. The decoder gets the wide
+    model's latents with a little noise or, for a quarter of the frames, the student's own latents.
     """
 
     name = "narrow_autoencoder"
     recipe = Recipe(steps=1500, batch=16, learning_rate=1.5e-3, weight_decay=0.0, ema_decay=0.995)
-    own_share = 0.25
-    most_noise = 0.05
-    """Standard deviation, in latents of unit variance, up to which noise is added."""
+    predicted_fraction = 0.25
+    max_noise = 0.05
+    """Maximum standard deviation of the noise that is added to the unit-variance latents."""
 
     def __init__(self) -> None:
         self.library = load_latent_dataset(CACHE_DIR, WEIGHTS_DIR)
         self.frames = load_rendered_dataset(CACHE_DIR).clips
 
     def build(self) -> nn.Module:
-        """Returns the light autoencoder as the refiner has it."""
+        """Return a light autoencoder that is initialized with the weights of the refiner's autoencoder."""
         network = AutoencoderKL(**LIGHT_CONFIG)
         light = AutoencoderKL.from_pretrained(WEIGHTS_DIR / REFINER_VAE, torch_dtype=torch.float32)
         network.load_state_dict(light.state_dict())
-        started: nn.Module = network.to(memory_format=torch.channels_last)
-        return started
+        initialized: nn.Module = network.to(memory_format=torch.channels_last)
+        return initialized
 
     def loss(self, network: Any, random: StepRandom) -> tuple[Tensor, dict[str, Tensor]]:
-        """Returns the loss of one batch of frames, the PSNR in dB and the squared error of latents."""
+        """Return the loss of one batch, and log its PSNR in dB and the squared error of the latents."""
         clips, times = np.divmod(
             random.scenes.integers(self.library.clips[:, :, 0, 0, 0].numel(), size=self.recipe.batch),
             self.library.clips.shape[1],
         )
         rows = (torch.as_tensor(clips), torch.as_tensor(times))
         frames = to_tensor(self.frames[rows]).contiguous(memory_format=torch.channels_last)
-        wanted = self.library.clips[rows].float()
+        teacher_latents = self.library.clips[rows].float()
         latents = network.encode(frames).latent_dist.mean * self.library.scaling_factor
-        amount, draw = (torch.rand(len(frames), 1, 1, 1, generator=random.noise) for _ in range(2))
-        noisy = wanted + self.most_noise * amount * torch.randn(wanted.shape, generator=random.noise)
-        shown = torch.where(draw < self.own_share, latents.detach(), noisy)
-        error = network.decode(shown / self.library.scaling_factor).sample - frames
-        apart = (latents - wanted).square().mean()
-        figures = {"psnr": 10 * torch.log10(4 / error.detach().square().mean()), "apart": apart.detach()}
-        return error.abs().mean() + 2 * error.square().mean() + apart, figures
+        amount, selector = (torch.rand(len(frames), 1, 1, 1, generator=random.noise) for _ in range(2))
+        noisy = teacher_latents + self.max_noise * amount * torch.randn(teacher_latents.shape, generator=random.noise)
+        decoder_input = torch.where(selector < self.predicted_fraction, latents.detach(), noisy)
+        error = network.decode(decoder_input / self.library.scaling_factor).sample - frames
+        latent_error = (latents - teacher_latents).square().mean()
+        logged_values = {"psnr": 10 * torch.log10(4 / error.detach().square().mean()), "apart": latent_error.detach()}
+        return error.abs().mean() + 2 * error.square().mean() + latent_error, logged_values
 
     def export(self, network: Any, weights: Path) -> None:
-        """Writes the network in the place of the wide one, with its scaling factor."""
+        """Save the model in place of the wide autoencoder, with the same scaling factor."""
         network.register_to_config(scaling_factor=self.library.scaling_factor)
         save_half_precision(network, weights / SHARED_VAE)

@@ -1,7 +1,7 @@
-"""The two CLIP models of the miniature world: one computes the CLIP score, the other conditions the methods.
+"""The two toy CLIP models: one computes the CLIP score, and the other provides image conditioning to the methods.
 
-The scorer is `open_clip`'s CLIP, the image encoder that of transformers. They are trained separately, so that no method
-is conditioned on the network that scores it.
+The scoring model uses `open_clip` and the image encoder uses transformers. They are trained separately, so that no
+method is conditioned on the model that scores it.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ from generators.mini.tokenizer import build_tokenizer
 from generators.training import Recipe, StepRandom, TrainingTask, save_half_precision
 
 CLIP_TOKENS = 77
-"""Tokens of a caption, as in every CLIP."""
+"""Context length of the text encoder, as in every CLIP model."""
 
 SCORER_CONFIG = {
     "embed_dim": 96,
@@ -71,11 +71,11 @@ IMAGE_ENCODER_VISION = {
 }
 
 FAMILY_SIZE = 4
-"""Captions of a batch come in families that differ in one word: the easy way to learn every word."""
+"""A batch consists of families of this many captions that differ in one word, which helps to learn every word."""
 
 
 class _ContrastiveTask(TrainingTask):
-    """Matches frames to captions within a batch.
+    """Contrastive training that matches frames to captions within a batch.
 
     Source: Radford et al., CLIP (arXiv:2103.00020), figure 3.
     """
@@ -84,7 +84,7 @@ class _ContrastiveTask(TrainingTask):
         self.tokenizer = build_tokenizer(CLIP_TOKENS)
 
     def batch(self, random: StepRandom) -> tuple[Tensor, Tensor]:
-        """Returns frames [N, 3, 64, 64] in -1..1 with the defects of generated video, and token numbers [N, 77]."""
+        """Sample augmented frames [N, 3, 64, 64] in -1..1 and the token ids [N, 77] of their captions."""
         scenes = [s for _ in range(self.recipe.batch // FAMILY_SIZE) for s in sample_scene_family(random.scenes)]
         clips = [Clip(scene, int(random.scenes.integers(2**31))) for scene in scenes]
         frames = to_tensor(np.concatenate([clip.render_at(random.scenes.uniform(0, 100, 1)) for clip in clips]))
@@ -93,20 +93,20 @@ class _ContrastiveTask(TrainingTask):
         return augment_frames(frames.to(device), random.noise), tokens.input_ids.to(device)
 
     def match(self, logits: Tensor) -> tuple[Tensor, dict[str, float]]:
-        """Returns the symmetric cross entropy of an N x N table of similarities, and how often the best is right."""
-        truth = torch.arange(len(logits), device=logits.device)
-        loss = (cross_entropy(logits, truth) + cross_entropy(logits.T, truth)) / 2
-        return loss, {"right": (logits.argmax(1) == truth).float().mean().item()}
+        """Return the symmetric cross-entropy of an N x N similarity matrix, and the top-1 accuracy for the log."""
+        targets = torch.arange(len(logits), device=logits.device)
+        loss = (cross_entropy(logits, targets) + cross_entropy(logits.T, targets)) / 2
+        return loss, {"right": (logits.argmax(1) == targets).float().mean().item()}
 
 
 class ScorerTask(_ContrastiveTask):
-    """The CLIP that gives the CLIP score."""
+    """Training of the CLIP model that computes the CLIP score."""
 
     name = "scorer"
     recipe = Recipe(steps=3400, batch=64, learning_rate=1.5e-3, weight_decay=0.05)
 
     def build(self) -> nn.Module:
-        import open_clip  # which no other network needs
+        import open_clip  # imported here because no other task needs it
 
         config = json.loads(json.dumps(SCORER_CONFIG))
         network: nn.Module = open_clip.CLIP(**config)
@@ -118,19 +118,19 @@ class ScorerTask(_ContrastiveTask):
         return self.match(scale.clamp(max=100).float() * image.float() @ text.float().T)
 
     def export(self, network: Any, weights: Path) -> None:
-        """Writes `clip_score` as open_clip's `local-dir:` reads it."""
+        """Save the model to `clip_score`, in the format of open_clip's `local-dir:` prefix."""
         folder = weights / "clip_score"
         folder.mkdir(parents=True, exist_ok=True)
         preprocess = {"mean": CLIP_MEAN, "std": CLIP_STD, "interpolation": "bicubic", "resize_mode": "shortest"}
         config = {"model_cfg": SCORER_CONFIG, "preprocess_cfg": preprocess}
         (folder / "open_clip_config.json").write_text(json.dumps(config, indent=1), encoding="utf-8")
-        halved = {name: tensor.half().contiguous() for name, tensor in network.state_dict().items()}
-        save_file(halved, folder / "open_clip_model.safetensors")
+        half_state = {name: tensor.half().contiguous() for name, tensor in network.state_dict().items()}
+        save_file(half_state, folder / "open_clip_model.safetensors")
         self.tokenizer.save_pretrained(folder)
 
 
 class ImageEncoderTask(_ContrastiveTask):
-    """The CLIP whose image embeddings condition the methods."""
+    """Training of the CLIP model whose image embeddings condition the methods."""
 
     name = "image_encoder"
     recipe = Recipe(steps=1500, batch=64, learning_rate=1.5e-3, weight_decay=0.05)
@@ -149,7 +149,7 @@ class ImageEncoderTask(_ContrastiveTask):
         return self.match(output.logits_per_image.float())
 
     def export(self, network: Any, weights: Path) -> None:
-        """Writes `svd/{image_encoder,feature_extractor}`."""
+        """Save the vision model to `svd/image_encoder` and its preprocessor to `svd/feature_extractor`."""
         vision = CLIPVisionModelWithProjection(network.config.vision_config)
         vision.vision_model.load_state_dict(network.vision_model.state_dict())
         vision.visual_projection.load_state_dict(network.visual_projection.state_dict())
@@ -164,7 +164,7 @@ class ImageEncoderTask(_ContrastiveTask):
 
 
 def sample_scene_family(rng: np.random.Generator) -> list[Scene]:
-    """Returns SIBLINGS scenes: a random one, and copies of it with one attribute changed each."""
+    """Sample `FAMILY_SIZE` scenes: a random one, and variants of it that each differ in one attribute."""
     first = random_scene(rng)
     scenes = [first]
     while len(scenes) < FAMILY_SIZE:
@@ -175,8 +175,8 @@ def sample_scene_family(rng: np.random.Generator) -> list[Scene]:
 
 
 def vary_scene(scene: Scene, rng: np.random.Generator) -> Scene:
-    """Returns the scene with one attribute, of one of its things or of the whole, drawn anew."""
-    # Shape is by far the slowest to learn; motion and camera cannot be seen in one frame and are left to chance.
+    """Return the scene with its background, or one attribute of one object, resampled."""
+    # Shape is by far the slowest attribute to learn. Motion and camera are invisible in one frame, so they never vary.
     attribute = rng.choice(["shape", "shape", "shape", "shape", "colour", "texture", "background"])
     options = {
         "colour": grammar.COLORS,
@@ -193,12 +193,12 @@ def vary_scene(scene: Scene, rng: np.random.Generator) -> Scene:
 
 
 def augment_frames(frames: Tensor, noise: torch.Generator) -> Tensor:
-    """Returns frames in -1..1, some blurred, noisy or off in brightness as generated frames are."""
+    """Apply random blur, noise and color shifts, as seen in generated video, to frames in -1..1."""
     count = len(frames)
     blurred = interpolate(avg_pool2d(frames, 3, 1, 1), scale_factor=0.5, mode="bilinear", align_corners=False)
     blurred = interpolate(blurred, scale_factor=2, mode="bilinear", align_corners=False)
     amount = torch.rand(count, 1, 1, 1, generator=noise)
     amount = amount * (torch.rand(count, 1, 1, 1, generator=noise) < 0.5)
     grain = 0.08 * torch.rand(count, 1, 1, 1, generator=noise) * torch.randn(frames.shape, generator=noise)
-    light = 0.08 * torch.randn(count, 3, 1, 1, generator=noise)
-    return (frames + amount * (blurred - frames) + grain + light).clamp(-1, 1)
+    color_shift = 0.08 * torch.randn(count, 3, 1, 1, generator=noise)
+    return (frames + amount * (blurred - frames) + grain + color_shift).clamp(-1, 1)

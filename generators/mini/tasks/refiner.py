@@ -1,7 +1,7 @@
-"""The refiner of the miniature world: MS-Vid2Vid-XL's class on 16x16 latents of 24 frames, which are 128x128 pixels.
+"""The toy refiner: MS-Vid2Vid-XL's architecture on 24 frames of 16x16 latents (128x128 pixels).
 
-It has an autoencoder and a text encoder of its own, as the released one has, and learns to recover a clean clip from a
-noised, enlarged and degraded one.
+Like the pretrained refiner, it has its own autoencoder and text encoder. It learns to recover a clean clip from a
+degraded, upscaled and noised one.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ CONFIG = {
     "sample_size": 16,
     "in_channels": 4,
     "out_channels": 4,
-    "down_block_types": ("DownBlock3D", "CrossAttnDownBlock3D"),  # attention where frames are small, for its price
+    "down_block_types": ("DownBlock3D", "CrossAttnDownBlock3D"),  # attention only at low resolution, to save time
     "up_block_types": ("CrossAttnUpBlock3D", "UpBlock3D"),
     "block_out_channels": (32, 56),
     "layers_per_block": 1,
@@ -33,16 +33,17 @@ CONFIG = {
 }
 
 MIN_START_TIMESTEP, MAX_START_TIMESTEP = 100, 599
-"""Levels a refinement may start from: the highest is the released one."""
+"""Range of timesteps at which a refinement can start. The maximum is the official setting."""
 
 
 class RefinerTask(TrainingTask):
-    """Denoising with v-prediction what a solver would show the network; one caption in ten is left out.
+    """Denoising with v-prediction on the inputs that the solver produces. One caption in ten is dropped.
 
-    A solver that starts from level s has still (sigma_t / sigma_s)^2 of the difference between the spoilt and the clean
-    clip in its latents at level t, with sigma in units of the signal, if the network has seen the clean clip so far.
+    Suppose that the solver starts at noise level s and the model has predicted the clean clip so far. At level t, the
+    latents then still contain the fraction (sigma_t / sigma_s)^2 of the difference between the degraded and the clean
+    clip, with sigma measured relative to the signal.
 
-    Source: the share follows from DPM-Solver++'s SDE step (`generators.streaming_t2v.sdedit.SDEdit.advance`).
+    Source: the fraction follows from DPM-Solver++'s SDE step (`generators.streaming_t2v.sdedit.SDEdit.advance`).
     """
 
     name = "refiner"
@@ -50,25 +51,31 @@ class RefinerTask(TrainingTask):
 
     def __init__(self, clips: int = 2000) -> None:
         self.pairs = load_pairs(clips, CACHE_DIR, WEIGHTS_DIR)
-        self.text, self.sigmas = FrozenTextEncoder(), refiner_sigmas().to(torch.get_default_device())
+        self.text = FrozenTextEncoder()
+        self.sigmas = refiner_sigmas().to(torch.get_default_device())
 
     def build(self) -> nn.Module:
         network: nn.Module = pad_rows_when_downsampling(UNet3DConditionModel(**CONFIG))
         return network
 
     def loss(self, network: Any, random: StepRandom) -> tuple[Tensor, dict[str, float | Tensor]]:
-        """Returns the mean squared error of v on one batch."""
-        pairs, count = self.pairs, self.recipe.batch
+        """Return the mean squared error of the v-prediction on one batch."""
+        pairs = self.pairs
+        count = self.recipe.batch
         rows = random.scenes.integers(len(pairs.clean), size=count)
-        told = random.scenes.random(count) >= 0.1
+        keep_caption = random.scenes.random(count) >= 0.1
         starts = random.scenes.integers(MIN_START_TIMESTEP, MAX_START_TIMESTEP + 1, size=count)
-        row, start = torch.as_tensor(rows), torch.as_tensor(starts)
+        row = torch.as_tensor(rows)
+        start = torch.as_tensor(starts)
         time = torch.as_tensor((random.scenes.random(count) * starts).astype(int))
-        clean, spoilt = (clips[row].float().transpose(1, 2) for clips in (pairs.clean, pairs.spoilt))
+        clean, degraded = (clips[row].float().transpose(1, 2) for clips in (pairs.clean, pairs.spoilt))
         noise = torch.randn(clean.shape, generator=random.noise)
-        noisy, velocity = solver_input_and_target(clean, spoilt, noise, self.sigmas[start], self.sigmas[time])
-        texts = [pairs.captions[i] + Refiner.prompt_suffix if tell else "" for i, tell in zip(rows, told, strict=True)]
-        v = network(noisy, time, self.text.encode(texts)).sample
+        noisy, velocity = solver_input_and_target(clean, degraded, noise, self.sigmas[start], self.sigmas[time])
+        prompts = [
+            pairs.captions[i] + Refiner.prompt_suffix if keep else ""
+            for i, keep in zip(rows, keep_caption, strict=True)
+        ]
+        v = network(noisy, time, self.text.encode(prompts)).sample
         return (v - velocity).square().mean(), {}
 
     def export(self, network: Any, weights: Path) -> None:
@@ -76,19 +83,21 @@ class RefinerTask(TrainingTask):
 
 
 def solver_input_and_target(
-    clean: Tensor, spoilt: Tensor, noise: Tensor, start: Tensor, sigma: Tensor
+    clean: Tensor, degraded: Tensor, noise: Tensor, start: Tensor, sigma: Tensor
 ) -> tuple[Tensor, Tensor]:
-    """Returns the network's input and the v that leads to the clean clip, both shaped like it.
+    """Return the model's input and the target v that leads to the clean latents, both in the shape of `clean`.
 
     Args:
-        spoilt: latents the refinement starts from, likewise.
-        start: noise level the refinement starts from [B]; signal and noise have a variance of 1 together.
-        sigma: noise level of the call [B], no higher.
+        degraded: the latents that the refinement starts from, in the same shape.
+        start: noise level [B] at which the refinement starts. The variances of the signal and the noise sum to 1.
+        sigma: current noise level [B], at most `start`.
     """
     start, sigma = (level.view(-1, *[1] * (clean.ndim - 1)) for level in (start, sigma))
-    signal, ratio = (1 - sigma.square()).sqrt(), start / (1 - start.square()).sqrt()
-    left = sigma / ratio.square()  # share of the fault times signal² / sigma; finite at sigma = 0, where both vanish
-    fault = spoilt - clean
-    share = (sigma / signal / ratio).square()
-    noisy = signal * (clean + share * fault) + sigma * noise
-    return noisy, signal * noise - sigma * clean + left * fault
+    signal = (1 - sigma.square()).sqrt()
+    ratio = start / (1 - start.square()).sqrt()
+    # This is fraction * signal² / sigma, in a form that stays finite at sigma = 0.
+    target_weight = sigma / ratio.square()
+    degradation = degraded - clean
+    fraction = (sigma / signal / ratio).square()
+    noisy = signal * (clean + fraction * degradation) + sigma * noise
+    return noisy, signal * noise - sigma * clean + target_weight * degradation

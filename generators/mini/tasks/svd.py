@@ -1,4 +1,4 @@
-"""Stable Video Diffusion in miniature: the image-to-video network of 25 frames; it shares the image autoencoder."""
+"""A toy Stable Video Diffusion: an image-to-video model for 25 frames that uses the shared image VAE."""
 
 from __future__ import annotations
 
@@ -41,14 +41,14 @@ SVD_SCHEDULE = {
     "timestep_type": "continuous",
     "use_karras_sigmas": True,
 }
-"""The released scheduler's configuration."""
+"""The scheduler configuration of the pretrained model."""
 
 FPS_ID, MOTION_BUCKET, NOISE_AUG = 6.0, 127.0, 0.02
-"""Micro-conditioning of the released model at its default call (the pipeline passes fps - 1)."""
+"""The pretrained model's default micro-conditioning. The pipeline passes fps - 1."""
 
 
 class SvdTask(DenoisingTask):
-    """Denoises 25 frames given the first: EDM's preconditioning with v-prediction and log-normal noise levels.
+    """Denoising of 25 frames given the first, with EDM preconditioning, v-prediction and log-normal noise levels.
 
     Source: Blattmann et al., Stable Video Diffusion (arXiv:2311.15127), appendix D; Karras et al., EDM
         (arXiv:2206.00364), table 1.
@@ -63,19 +63,21 @@ class SvdTask(DenoisingTask):
         return network
 
     def loss(self, network: Any, random: StepRandom) -> tuple[Tensor, dict[str, float]]:
-        """Returns the weighted squared error of the denoised clip, weight (1 + sigma^2) / sigma^2."""
+        """Return the squared error of the denoised clip, weighted by (1 + sigma^2) / sigma^2."""
         count = self.recipe.batch
         clean, _, rows, columns = sample_clips_with_embeddings(self.library, random, count, CONFIG["num_frames"])
-        told = torch.as_tensor(random.scenes.random(count) > 0.1).float()
-        look = self.library.looks[rows, columns].float().unsqueeze(1) * told.view(-1, 1, 1)
-        first = clean[:, :1] / self.library.scaling_factor * told.view(-1, 1, 1, 1, 1)
+        conditioned = torch.as_tensor(random.scenes.random(count) > 0.1).float()
+        embedding = self.library.looks[rows, columns].float().unsqueeze(1) * conditioned.view(-1, 1, 1)
+        first_frame = clean[:, :1] / self.library.scaling_factor * conditioned.view(-1, 1, 1, 1, 1)
         sigma = torch.exp(0.7 + 1.6 * torch.randn(count, generator=random.noise)).view(-1, 1, 1, 1, 1)
         noisy = clean + sigma * torch.randn(clean.shape, generator=random.noise)
         scaled = noisy / (sigma.square() + 1).sqrt()
         ids = torch.tensor([[FPS_ID, MOTION_BUCKET, NOISE_AUG]]).repeat(count, 1)
         times = 0.25 * sigma.log().flatten()
-        v = network(torch.cat([scaled, first.expand(-1, clean.shape[1], -1, -1, -1)], 2), times, look, ids).sample
-        # In v the weight is 1: v - target = (denoised - clean) * sqrt(1 + sigma^2) / sigma, up to sign.
+        v = network(
+            torch.cat([scaled, first_frame.expand(-1, clean.shape[1], -1, -1, -1)], 2), times, embedding, ids
+        ).sample
+        # Expressed in v, the loss weight is 1: v - target = (denoised - clean) * sqrt(1 + sigma^2) / sigma, up to sign.
         target = (noisy / (sigma.square() + 1) - clean) * (sigma.square() + 1).sqrt() / sigma
         return (v.float() - target).square().mean(), {}
 

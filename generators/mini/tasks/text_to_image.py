@@ -1,7 +1,7 @@
-"""The text-to-image model of the miniature world, from which all its U-Nets are initialised.
+"""The toy text-to-image model, from which all toy U-Nets are initialized.
 
-Appearance is learned here because a frame costs an eighth of what it costs in a video network. The text encoder is
-trained jointly and frozen afterwards: one trained contrastively on single frames would ignore words about motion.
+Appearance is learned here, because a frame costs an eighth of what it costs in a video model. The text encoder is
+trained jointly and then frozen. An encoder trained contrastively on single frames would ignore words about motion.
 """
 
 from __future__ import annotations
@@ -31,15 +31,15 @@ CONFIG = {
     "layers_per_block": 1,
     "norm_num_groups": 8,
     "cross_attention_dim": 96,
-    "attention_head_dim": (2, 4),  # heads, whatever the name says: 16 channels in each
-    "use_linear_projection": True,  # as in Stable Diffusion 2, whose family the video networks' blocks belong to
+    "attention_head_dim": (2, 4),  # despite its name, the number of heads; each has 16 channels
+    "use_linear_projection": True,  # as in Stable Diffusion 2, on which the video models' blocks are based
 }
 
 TEXT_ENCODER_CONFIG = IMAGE_ENCODER_TEXT | {"max_position_embeddings": PROMPT_LENGTH}
 
 
 class TextToImageTask(DenoisingTask):
-    """Denoising single frames, the text encoder being trained, too."""
+    """Joint training of a single-frame denoiser and its text encoder."""
 
     name = "text_to_image"
     recipe = Recipe(steps=5000, batch=96, learning_rate=2e-3, ema_decay=0.998)
@@ -49,7 +49,7 @@ class TextToImageTask(DenoisingTask):
         self.tokenizer = build_tokenizer()
 
     def build(self) -> nn.Module:
-        """Returns the denoiser and its text encoder at initialisation."""
+        """Return the randomly initialized denoiser and text encoder."""
         return nn.ModuleDict(
             {"unet": UNet2DConditionModel(**CONFIG), "text": CLIPTextModel(CLIPTextConfig(**TEXT_ENCODER_CONFIG))}
         )
@@ -66,7 +66,7 @@ class TextToImageTask(DenoisingTask):
         return super().predict(network["unet"], noisy, times, context, clip)
 
     def export(self, network: Any, weights: Path) -> None:
-        """Writes `text_to_image/unet` and, for every method to share, `text_to_video/{text_encoder,tokenizer}`."""
+        """Save `text_to_image/unet`, and `text_to_video/{text_encoder,tokenizer}`, which all toy methods share."""
         save_half_precision(network["unet"], weights / "text_to_image" / "unet")
         save_half_precision(network["text"], weights / "text_to_video" / "text_encoder")
         self.tokenizer.save_pretrained(weights / "text_to_video" / "tokenizer")

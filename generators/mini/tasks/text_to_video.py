@@ -1,7 +1,7 @@
-"""The text-to-video model of the miniature world: diffusers' `UNet3DConditionModel` on 8x8 latents of 16 frames.
+"""The toy text-to-video model: diffusers' `UNet3DConditionModel` on 16 frames of 8x8 latents.
 
-It generates the shared first chunk and is the base model of StreamingT2V. Its spatial layers are initialised from the
-text-to-image model; it is trained on clips, with batches of single frames in between to keep frames sharp.
+It generates the shared first chunk and is the base model of StreamingT2V. Its spatial layers are initialized from the
+text-to-image model. It is trained on clips, interleaved with batches of single frames to keep the frames sharp.
 """
 
 from __future__ import annotations
@@ -45,25 +45,24 @@ CONFIG = {
 
 
 class TextToVideoTask(DenoisingTask):
-    """Denoising clips, and single frames in between.
+    """Denoising of clips, interleaved with batches of single frames.
 
-    Motion is weighted up: clips are sampled by `clip_sampling_weights`, and noise levels as the square root of a
-    uniform draw, since
-    motion and camera are determined at high noise.
+    Training emphasizes motion in two ways. Clips are sampled with `clip_sampling_weights`. Timesteps are the square
+    root of a uniform sample, because object and camera motion are decided at high noise levels.
     """
 
     name = "text_to_video"
     folder = "text_to_video/unet"
     recipe = Recipe(steps=4018, batch=32, learning_rate=1.5e-3)
     still_every = 4
-    """Every how many steps single frames are drawn in place of clips: as many samples as a clip batch has frames."""
+    """Every n-th step trains on single frames instead of clips, with as many frames as a batch of clips has."""
 
     def __init__(self) -> None:
         super().__init__()
         self.odds = clip_sampling_weights(self.library.clip_captions)
 
     def build(self) -> nn.Module:
-        """Returns the denoiser; before training it draws sixteen frames that do not know of each other."""
+        """Return the denoiser. Before training, it generates 16 independent frames."""
         network: nn.Module = UNet3DConditionModel(**CONFIG)
         init_from_image_model(network)
         zero_temporal_layers(network)
@@ -77,8 +76,8 @@ class TextToVideoTask(DenoisingTask):
         return Batch(clips.transpose(1, 2), drop_captions(captions, random))
 
     def times(self, clean: Tensor, random: StepRandom) -> Tensor:
-        drawn = torch.rand(len(clean), generator=random.noise)
-        return (1000 * (drawn if clean.shape[2] == 1 else drawn.sqrt())).long()
+        uniform = torch.rand(len(clean), generator=random.noise)
+        return (1000 * (uniform if clean.shape[2] == 1 else uniform.sqrt())).long()
 
     def export(self, network: Any, weights: Path) -> None:
         super().export(network, weights)
@@ -98,16 +97,16 @@ class TextToVideoTask(DenoisingTask):
 
 
 def clip_sampling_weights(captions: Sequence[str]) -> NDArray[np.float64]:
-    """Returns the sampling weight of each clip: threefold if the camera moves, twofold if there are two objects.
+    """Return the sampling weight of each clip: tripled if the camera moves, and doubled if it has two objects.
 
-    Of the library's 8,000 clips, 3,381 have a camera that stays and 6,409 one thing.
+    Of the 8,000 clips in the dataset, 3,381 have a static camera and 6,409 have a single object.
     """
     scenes = [parse(text) for text in captions]
     return np.array([(1.0 if s.camera == "stays" else 3.0) * len(s.things) for s in scenes])
 
 
 def zero_temporal_layers(network: nn.Module) -> None:
-    """Sets the last layer of every temporal transformer to zero, so that it passes on what it reads."""
+    """Zero the output projection of every temporal transformer, which makes the transformer an identity."""
     for module in network.modules():
         if isinstance(module, TransformerTemporalModel):
             nn.init.zeros_(module.proj_out.weight)

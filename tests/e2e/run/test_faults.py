@@ -175,4 +175,4 @@ def test_without_weights_for_the_first_chunk_every_cell_says_so(here: Path, caps
     options = ["--set", "first_chunk.weights=mini:none_such"]
     assert call(*arguments(*options)) == 1
     assert "out: 0 videos ok, 2 skipped" in capsys.readouterr().out
-    assert all("first chunk: no miniature weights" in record.reason for record in Store("out").records())
+    assert all("first chunk: no toy weights" in record.reason for record in Store("out").records())

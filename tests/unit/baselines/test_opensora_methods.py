@@ -253,7 +253,7 @@ def test_settings_are_checked(build: Any, match: str) -> None:
 def test_missing_weights_are_named(tmp_path: Path, text_folder: Path) -> None:
     with pytest.raises(MissingWeightsError, match="nowhere"):
         run(OpenSora(weights=str(tmp_path / "nowhere")), request_(), start())
-    with pytest.raises(MissingWeightsError, match="93x480p_i2v must hold safetensors"):
+    with pytest.raises(MissingWeightsError, match="93x480p_i2v must contain safetensors"):
         run(plan(tmp_path, text_folder), request_(), start())
     (tmp_path / "93x480p_i2v").mkdir()
     save_file({}, tmp_path / "93x480p_i2v" / "model.safetensors")

@@ -101,7 +101,7 @@ def test_repeats_of_rotary_frequencies_are_the_only_tensors_left_out(tmp_path: P
     assert load(state | {"temporal_blocks.0.rope.freqs": state["rope.freqs"]}).state_dict().keys() == state.keys()
     with pytest.raises(ValueError, match=r"temporal_blocks\.0\.rope\.freqs"):
         load(state | {"temporal_blocks.0.rope.freqs": state["rope.freqs"] + 1})
-    with pytest.raises(CheckpointError, match=f"{tmp_path} does not fit the network: 1 extra: mystery"):
+    with pytest.raises(CheckpointError, match=f"{tmp_path} does not match the model: 1 extra: mystery"):
         load(state | {"mystery": torch.ones(1)})
     with pytest.raises(CheckpointError, match=r"1 missing: final_layer\.linear\.bias"):
         load({name: value for name, value in state.items() if name != "final_layer.linear.bias"})
@@ -334,7 +334,7 @@ def test_checkpoints_are_data(tmp_path: Path) -> None:
         read_tensors(tmp_path)
     torch.save({"path": os.mkdir}, tmp_path / "a.ckpt")
     (tmp_path / "b.ckpt").unlink()
-    with pytest.raises(ValueError, match="more than tensors"):
+    with pytest.raises(ValueError, match="other than tensors"):
         read_tensors(tmp_path)
     save_file({"a": torch.ones(1)}, tmp_path / "model-00001-of-00002.safetensors")
     save_file({"b": torch.ones(1)}, tmp_path / "model-00002-of-00002.safetensors")

@@ -184,10 +184,10 @@ def test_only_what_differs_is_stored(tmp_path: Path) -> None:
     stored = torch.tensor((tmp_path / "diffusion_pytorch_model.safetensors").stat().st_size)
     own = sum(p.numel() for name, p in network.named_parameters() if name.split(".")[0] not in ("base", "cam"))
     assert stored < 4 * own + 40_000  # names and the one changed tensor
-    with pytest.raises(CheckpointError, match="give the base model"):
+    with pytest.raises(CheckpointError, match="pass the base model"):
         StreamingSTDiT3.load(tmp_path, torch.float32, "cpu")
     other = {name: value + 1 for name, value in state.items()}
-    with pytest.raises(CheckpointError, match="was trained over a base model with fingerprint"):
+    with pytest.raises(CheckpointError, match="was trained from a base model with fingerprint"):
         StreamingSTDiT3.load(tmp_path, torch.float32, "cpu", other)
 
 

@@ -91,7 +91,7 @@ def test_truth_is_the_scene_of_the_prompt_and_makes_its_own_start() -> None:
 @pytest.mark.parametrize(
     ("prompt", "width", "words"),
     [
-        ("An otter dreams", 64, "not a caption of the miniature world"),
+        ("An otter dreams", 64, "not a caption of the toy dataset"),
         ("a red circle spinning on sand", 96, "square frames only, not 96 × 64"),
     ],
 )

@@ -138,7 +138,7 @@ def test_missing_weights_say_what_to_do() -> None:
         assert part in str(missing.value), part
     with pytest.raises(MissingWeightsError, match=r"hf download someone/else --revision v2"):
         resolve_weights("hub:someone/else@v2/unet")
-    for part in ("accept its licence", "hf auth login", "fetch svd"):
+    for part in ("accept its license", "hf auth login", "fetch svd"):
         assert part in download_instructions(replace(required_weights("svd")[0], gated=True)), part
 
 

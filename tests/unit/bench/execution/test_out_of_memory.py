@@ -178,7 +178,7 @@ def test_a_method_is_unloaded_before_the_next_one_unless_all_fit(file: str, tmp_
 
 def test_streaming_t2v_refuses_to_offload() -> None:
     settings = next_offload({"offload": StreamingT2V(device="cuda").offload}, "streaming_t2v")
-    with pytest.raises(ValueError, match="StreamingT2V keeps its networks on the device"):
+    with pytest.raises(ValueError, match="not supported by StreamingT2V"):
         StreamingT2V(device="cuda", **settings)
 
 

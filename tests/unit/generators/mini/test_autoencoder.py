@@ -78,4 +78,4 @@ def test_frames_and_latents_of_a_batch_belong_together(clips: LatentDataset) -> 
     assert float(figures["apart"]) < 1e-6
     known = clips.clips.flatten(0, 1).float()
     nearest = torch.cdist(network.shown[0].flatten(1), known.flatten(1)).min(dim=1).values
-    assert 0 < nearest.max() <= 4 * task.most_noise * known[0].numel() ** 0.5
+    assert 0 < nearest.max() <= 4 * task.max_noise * known[0].numel() ** 0.5

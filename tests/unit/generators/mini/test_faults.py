@@ -159,8 +159,8 @@ def test_spliced_clips_follow_each_other():
 @pytest.mark.parametrize(
     ("arguments", "complaint"),
     [
-        (("melt", 1.0), "no fault is called"),
-        (("cut", 1.5), "share"),
+        (("melt", 1.0), "unknown fault"),
+        (("cut", 1.5), "fraction"),
         (("loop", 1.0), "below 1"),
         (("blur", -1.0), "strength"),
         (("blur", 1.0, 0), "at >= 1"),

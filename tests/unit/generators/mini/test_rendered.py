@@ -15,7 +15,7 @@ from generators.training import StepRandom
 
 
 def test_frames_are_those_of_their_seeds_and_made_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    for name, count in (("CLIPS", 3), ("CLIP_FRAMES", 4), ("STILLS", 2)):
+    for name, count in (("NUM_CLIPS", 3), ("CLIP_FRAMES", 4), ("NUM_STILLS", 2)):
         monkeypatch.setattr(rendered, name, count)
     frames = rendered.load_rendered_dataset(tmp_path)
     assert (frames.clips.shape, frames.stills.shape) == ((3, 4, 64, 64, 3), (2, 64, 64, 3))

@@ -69,7 +69,7 @@ def test_a_checkpoint_of_release_0_2_0_goes_on_with_its_weights_and_their_averag
 
 def test_such_a_checkpoint_of_another_network_is_refused(tmp_path):
     single_file(tmp_path / "line.ckpt", nn.Linear(2, 1, bias=False), averaged=0.0)
-    with pytest.raises(ValueError, match=r"line\.ckpt is not of this network"):
+    with pytest.raises(ValueError, match=r"line\.ckpt does not match this model"):
         next(train(Line(), tmp_path / "line", tmp_path))
 
 

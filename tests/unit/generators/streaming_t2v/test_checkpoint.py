@@ -54,14 +54,14 @@ def test_refused_files(tmp_path: Path) -> None:
         read_pickle(good, "00ff")
     corrupt = tmp_path / "torn.ckpt"
     corrupt.write_bytes(good.read_bytes()[:-200])
-    with pytest.raises(CheckpointError, match="damaged"):
+    with pytest.raises(CheckpointError, match="corrupt"):
         read_pickle(corrupt)
     (tmp_path / "text.ckpt").write_text("not a checkpoint")
-    with pytest.raises(CheckpointError, match="damaged"):
+    with pytest.raises(CheckpointError, match="corrupt"):
         read_pickle(tmp_path / "text.ckpt")
     torch.save({"weights": {}}, tmp_path / "other.ckpt")
     with pytest.raises(
-        CheckpointError, match=r"other\.ckpt.*no tensors by name, neither bare nor in an entry state_dict"
+        CheckpointError, match=r"other\.ckpt.*no named tensors, either at the top level or under state_dict"
     ):
         read_pickle(tmp_path / "other.ckpt")
 
@@ -74,7 +74,7 @@ class Mischief:
 def test_a_pickle_cannot_run_code(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     file = write(tmp_path / "bad.ckpt", {"a": torch.zeros(1), "b": Mischief()})
-    with pytest.raises(CheckpointError, match=r"holds more than tensors \(posix\.mkdir\).*safetensors"):
+    with pytest.raises(CheckpointError, match=r"contains objects other than tensors \(posix\.mkdir\).*safetensors"):
         read_pickle(file)
     assert not (tmp_path / "mischief").exists()
 
@@ -94,7 +94,7 @@ def test_first_names_become_diffusers_names() -> None:
     converted = convert_lvdm_keys(first)
     assert converted.keys() == own.keys()
     assert all(torch.equal(converted[key], own[key]) for key in own)
-    with pytest.raises(ValueError, match=r"2 tensors belong to no part .*: ema\.decay, input_blocks\.1\.7\.x"):
+    with pytest.raises(ValueError, match=r"2 tensors do not belong to .*: ema\.decay, input_blocks\.1\.7\.x"):
         convert_lvdm_keys(first | {"ema.decay": torch.zeros(1), "input_blocks.1.7.x": torch.zeros(1)})
 
 

@@ -181,10 +181,10 @@ def test_what_the_base_model_has_need_not_be_stored_twice(tmp_path: Path, short_
 def test_a_network_without_its_base_model_or_over_another(tmp_path: Path) -> None:
     base = base_model().state_dict()
     new_network(SIZES, base).save_pretrained(tmp_path, base=base)
-    with pytest.raises(CheckpointError, match="give the base model, too"):
+    with pytest.raises(CheckpointError, match="pass the base model as well"):
         read_network(tmp_path)
     other = base | {"conv_out.bias": base["conv_out.bias"] + 1}
-    with pytest.raises(CheckpointError, match="was trained over a base model with fingerprint"):
+    with pytest.raises(CheckpointError, match="was trained from a base model with fingerprint"):
         read_network(tmp_path, base=other)
     state = load_file(tmp_path / WEIGHTS_FILE)
     del state["injector.middle.proj_in.bias"]
@@ -202,17 +202,17 @@ def test_only_the_first_ten_names_are_listed(tmp_path: Path) -> None:
 
 
 def test_loading_from_an_empty_folder_and_a_torn_config(tmp_path: Path) -> None:
-    with pytest.raises(MissingWeightsError, match=r"holds no config\.json"):
+    with pytest.raises(MissingWeightsError, match=r"must contain config\.json"):
         read_network(tmp_path)
     StreamingNetwork(SIZES).save_pretrained(tmp_path)
     (tmp_path / CONFIG_FILE).write_text("{")
-    with pytest.raises(CheckpointError, match="not the configuration"):
+    with pytest.raises(CheckpointError, match="not a valid configuration"):
         read_network(tmp_path)
 
 
 @pytest.mark.parametrize(
     ("changes", "message"),
-    [({"short_term": "none of these"}, "short_term"), ({"conditioning_frames": 16}, "leave new frames")],
+    [({"short_term": "none of these"}, "short_term"), ({"conditioning_frames": 16}, "less than the window length")],
 )
 def test_impossible_configurations(changes: dict[str, object], message: str) -> None:
     with pytest.raises(ValueError, match=message):

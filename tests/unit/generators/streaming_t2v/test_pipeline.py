@@ -330,7 +330,7 @@ def test_placement_round_trip() -> None:
 
 def test_sizes_the_refiner_cannot_take(weights: Path) -> None:
     check_latent_size(90, 160, 4)
-    with pytest.raises(ValueError, match="even at each"):
+    with pytest.raises(ValueError, match="even at every level"):
         check_latent_size(92, 160, 4)  # 92 -> 47
     with pytest.raises(ValueError, match="do not fit"):
         list(build(weights, canvas_height=32).generate(request(29, size=64), start(64)))
@@ -346,7 +346,7 @@ def test_sizes_the_refiner_cannot_take(weights: Path) -> None:
             InitialChunk(start().frames, start().base[:, :16]),
             "is 32x16 pixels but this model continues 32x32",
         ),
-        (request(), InitialChunk(start().frames, start().base[:15]), "15 frames at base size but 16"),
+        (request(), InitialChunk(start().frames, start().base[:15]), "15 frames at the base resolution but 16"),
     ],
 )
 def test_bad_first_chunks(weights: Path, wanted: Request, first: InitialChunk, message: str) -> None:
@@ -372,7 +372,7 @@ def test_wrong_or_missing_weights(weights: Path) -> None:
 
 
 def test_settings_it_cannot_follow() -> None:
-    with pytest.raises(ValueError, match="keeps its networks on the device"):
+    with pytest.raises(ValueError, match="not supported by StreamingT2V"):
         StreamingT2V(device="cuda", offload="model")
 
 

@@ -274,7 +274,7 @@ def test_a_kill_while_saving_loses_nothing(tmp_path: Path, killed: str, monkeypa
 
 def test_a_run_is_not_continued_as_another(tmp_path: Path) -> None:
     run(tmp_path, stop_after=1)
-    with pytest.raises(ValueError, match="holds a run with other learning_rate, seed"):
+    with pytest.raises(ValueError, match="different settings \\(learning_rate, seed"):
         run(tmp_path, seed=1, learning_rate=1e-3)
     run(tmp_path, steps=5, stop_after=2)  # a run may become longer
 
@@ -293,7 +293,7 @@ def test_a_run_of_release_0_2_0_goes_on(tmp_path: Path, stop_after: int | None) 
     assert_same_network(tmp_path / "whole", old)
     settings["sizes"]["unet"]["attention_head_dim"] += 1
     (old / "run.json").write_text(json.dumps(settings))
-    with pytest.raises(ValueError, match="holds a run with other attention_head_dim"):
+    with pytest.raises(ValueError, match="different settings \\(attention_head_dim"):
         run(old)
 
 
@@ -316,7 +316,7 @@ def test_mixed_precision(tmp_path: Path) -> None:
 def test_the_name_of_a_data_set() -> None:
     assert load_function("json:loads", "--data") is json.loads
     for name in ("no.such.module:clips", "json:no_such_function", "json"):
-        with pytest.raises(ValueError, match=r"--samples .*give module:function"):
+        with pytest.raises(ValueError, match=r"--samples .*expected module:function"):
             load_function(name, "--samples")
 
 
