@@ -5,7 +5,7 @@ process grows by during that work.
 
 Example:
     >>> import numpy as np
-    >>> meter = Meter()
+    >>> meter = CostMeter()
     >>> with meter.step():
     ...     chunk = np.zeros((8, 32, 32, 3), np.uint8)
     >>> meter.add(chunk)

@@ -8,7 +8,7 @@ and convolutions alone, and they run as they do without a counter.
 
 Example:
     >>> import torch
-    >>> with operations() as counter:
+    >>> with count_flops() as counter:
     ...     _ = torch.ones(2, 3) @ torch.ones(3, 5)
     >>> counter.total
     60

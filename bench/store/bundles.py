@@ -23,7 +23,10 @@ MAX_UNPACKED_BYTES = 4 * 2**30
 """Bytes that a bundle may unpack to; a page with hundreds of previews has a tenth of it."""
 
 ALWAYS_ALLOWED_BYTES = 128 * 2**20
-"""Bytes that any bundle may unpack to; a larger one to `MAX_COMPRESSION_RATIO` times its size, where reports need five."""
+"""The unpacked size that is allowed for a bundle of any size.
+
+Beyond it, a bundle may unpack to `MAX_COMPRESSION_RATIO` times its size. Real reports compress by about five.
+"""
 
 MAX_COMPRESSION_RATIO = 25
 

@@ -173,10 +173,10 @@ def test_none_is_left_behind_by_a_worker_that_ends(tmp_path: Path, number: int) 
     code = f"""
 from baselines.adapters.program.command import Command
 from generators.api import Request
-from bench.execution.check import sample_start
+from bench.execution.check import sample_first_chunk
 from bench.config.profile import VideoSettings
 method = Command(argv=[{sys.executable!r}, "-S", {str(tmp_path / "toy.py")!r}, "0"], serve=True, logs={str(tmp_path)!r})
-list(method.generate(Request("hang", 0, 9, 16, 24, 8.0), sample_start(VideoSettings(9, 16, 24, 8.0))))
+list(method.generate(Request("hang", 0, 9, 16, 24, 8.0), sample_first_chunk(VideoSettings(9, 16, 24, 8.0))))
 """
     worker = subprocess.Popen([sys.executable, "-c", code], stderr=subprocess.DEVNULL)
     children: list[psutil.Process] = []

@@ -16,7 +16,7 @@ import json, sys, time
 from pathlib import Path
 from bench.config.catalog import find_plugins
 from bench.planning.grid import plan, run_info
-from bench.planning.task import todo
+from bench.planning.task import find_pending_work
 from bench.config.profile import load_profile
 from bench.store.records import Record, StoredScore
 from bench.config.settings import score_settings
@@ -42,7 +42,7 @@ if phase == "fill":
         store.save(record)
         path = store.record_path(record)
         path.with_suffix(".mkv").write_bytes(b"mkv.")
-left = todo(spec, catalog, store).tasks if phase != "plan" else None
+left = find_pending_work(spec, catalog, store).tasks if phase != "plan" else None
 print(json.dumps({
     "seconds": time.process_time(),  # of this process alone: what else runs on the machine does not count
     "wall": time.perf_counter() - began,

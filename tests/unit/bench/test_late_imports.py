@@ -16,10 +16,10 @@ HEAVY = ("torch", "open_clip", "transformers", "diffusers", "matplotlib")
 
 LATE = """
 import json, sys
-from bench.execution.isolation import contained, plugin_step
+from bench.execution.isolation import isolated_state, plugin_step
 found = []
 for cell in range(2):
-    with contained(seed=3, threads=1, warned=[]):
+    with isolated_state(seed=3, threads=1, warned=[]):
         assert cell or "torch" not in sys.modules
         with plugin_step() as changed:
             import torch

@@ -171,9 +171,9 @@ def test_memory_is_what_the_method_takes_in_its_own_steps() -> None:
     """In a process of its own: from one that holds a gigabyte of earlier tests, the system takes idle pages away."""
     program = """
 import numpy as np
-from bench.execution.cost import Meter
+from bench.execution.cost import CostMeter
 
-meter, held = Meter(), []
+meter, held = CostMeter(), []
 with meter.step():
     held.append(np.ones(12_000_000))  # 96 MB
 held.append(np.ones(50_000_000))  # of a metric
