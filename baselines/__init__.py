@@ -1,4 +1,4 @@
-"""Methods: the systems of Table 1, simple baselines, any diffusers pipeline and any program."""
+"""Baseline methods: the models in StreamingT2V's Table 1, trivial baselines and adapters for other models."""
 
 from generators._compat import install as _install_deprecated_names
 

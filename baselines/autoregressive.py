@@ -1,12 +1,12 @@
-"""Autoregressive generation: continues a video chunk by chunk with a model for short clips.
+"""Autoregressive generation: continue a video chunk by chunk with a model for short clips.
 
-A `ChunkModel` defines how many frames it generates per call, on how many frames it is conditioned, and its native size.
-The loop pads the frames, sets the seed, drops re-rendered frames and removes the padding. Systems with a varying number
-of conditioning frames use `continue_video` directly. Between chunks frames stay uint8 arrays, without compression.
+A `ChunkModel` defines the number of frames per call, the number of conditioning frames and its native resolution. The
+loop pads the frames, sets the seed, drops re-rendered frames and removes the padding. Models with a varying number of
+conditioning frames use `continue_video` directly. Between chunks, frames stay uncompressed uint8 arrays.
 
 Example:
     >>> import numpy as np
-    >>> from generators.api import Request, InitialChunk
+    >>> from generators.api import InitialChunk, Request
     >>> @dataclass
     ... class Fade(ChunkModel):
     ...     num_frames: int = 5
@@ -15,7 +15,8 @@ Example:
     ...         return lambda conditioning, seed: np.repeat(conditioning // 2, 5, axis=0)
     >>> frames = np.full((16, 8, 8, 3), 200, np.uint8)
     >>> request = Request("a fade", seed=0, num_frames=26, height=8, width=8, fps=8.0)
-    >>> [(len(chunk), int(chunk[0, 0, 0, 0])) for chunk in Fade().generate(request, InitialChunk(frames, frames))]
+    >>> start = InitialChunk(frames, frames)
+    >>> [(len(chunk), int(chunk[0, 0, 0, 0])) for chunk in Fade().generate(request, start)]
     [(4, 100), (4, 50), (2, 25)]
 """
 
@@ -40,21 +41,22 @@ ChunkExtender = Callable[[Frames, int], Frames]
 """(conditioning [C, h, w, 3], seed) -> [F, h, w, 3], whose first C frames re-render the conditioning frames."""
 
 ChunkGenerator = Callable[[str, Frames, int, int], Frames | Iterable[Frames]]
-"""(text, the latest frames [n, h, w, 3], seed, frames wanted) -> new frames, at least one, or parts of them."""
+"""(prompt, latest frames [n, h, w, 3], seed, number of missing frames) -> new frames, as one array or several."""
 
 
 @dataclass(kw_only=True)
 class ChunkModel(ABC):
     """A model that generates F frames per call, the first C of which re-render the conditioning frames.
 
-    A subclass is a method: it states its own defaults, `conditioning_frames` (C, a setting or a property) and `begin`.
+    To write a method, subclass this class, set the defaults, define `conditioning_frames` (C) as a setting or a
+    property, and implement `begin`.
 
     Attributes:
-        num_frames: F, frames made per network call, given ones included; each call adds F - C new ones.
-        height: native height in pixels; 0 for that of the request.
-        width: likewise.
-        pad: one of `baselines.padding.PAD_MODES`.
-        unpad: crop the padding off new frames before scaling them back; False squashes the padded frame.
+        num_frames: Frames per model call (F), including the conditioning frames. Each call adds F - C new frames.
+        height: Native height in pixels; 0 uses the requested height.
+        width: Native width in pixels; 0 uses the requested width.
+        pad: When to set the padding to black: "once" or "every_chunk".
+        unpad: Crop the padding off new frames before resizing them. If false, the padded frame is resized.
     """
 
     size_multiple: ClassVar[int] = 1
@@ -69,37 +71,40 @@ class ChunkModel(ABC):
     @property
     @abstractmethod
     def conditioning_frames(self) -> int:
-        """C, given frames that a call starts from."""
+        """Number of conditioning frames per call (C)."""
 
     @abstractmethod
     def begin(self, prompt: str) -> ChunkExtender:
-        """Returns the function that generates chunks for a prompt; the prompt is encoded here, once."""
+        """Encode the prompt once and return the function that generates its chunks."""
 
     def generate(self, request: Request, start: InitialChunk) -> Iterator[Frames]:
-        """Yields the new frames, `num_frames` - `conditioning_frames` per network call."""
-        given, size = self.conditioning_frames, (self.height or request.height, self.width or request.width)
-        if not 1 <= given <= len(start.frames):
+        """Yield the new frames, `num_frames` - `conditioning_frames` per model call."""
+        num_conditioning = self.conditioning_frames
+        size = (self.height or request.height, self.width or request.width)
+        if not 1 <= num_conditioning <= len(start.frames):
             raise ValueError(
-                f"{given} conditioning frames are asked for and the first chunk has {len(start.frames)}: set "
-                f"conditioning_frames to 1 .. {len(start.frames)}"
+                f"conditioning_frames = {num_conditioning} does not fit the first chunk of {len(start.frames)} frames: "
+                f"set conditioning_frames to a value from 1 to {len(start.frames)}"
             )
         check_sides(size, getattr(self, "size_multiple", 1))
-        if self.num_frames <= given:
-            raise ValueError(f"num_frames = {self.num_frames} must exceed the {given} conditioning frames")
+        if self.num_frames <= num_conditioning:
+            raise ValueError(f"num_frames = {self.num_frames} must exceed the {num_conditioning} conditioning frames")
         begin = lru_cache(maxsize=1)(self.begin)
 
-        def make(text: str, history: Frames, seed: int, wanted: int) -> Frames:
-            frames = begin(text)(history[-given:], seed)
+        def generate_chunk(prompt: str, history: Frames, seed: int, num_missing: int) -> Frames:
+            frames = begin(prompt)(history[-num_conditioning:], seed)
             expected = (self.num_frames, *size, 3)
             if frames.shape != expected:
-                raise ValueError(f"{type(self).__name__} made a chunk of shape {frames.shape}, not {expected}")
-            return frames[given:]
+                raise ValueError(f"{type(self).__name__} returned a chunk of shape {frames.shape}, expected {expected}")
+            return frames[num_conditioning:]
 
-        yield from continue_video(make, request, start.frames, size, keep=given, pad=self.pad, unpad=self.unpad)
+        yield from continue_video(
+            generate_chunk, request, start.frames, size, keep=num_conditioning, pad=self.pad, unpad=self.unpad
+        )
 
 
 def autoregress(model: ChunkModel, request: Request, start: InitialChunk) -> Iterator[Frames]:
-    """Yields what `ChunkModel.generate` does, for any class with its attributes; `size_multiple` may be missing."""
+    """Run `ChunkModel.generate` on any object that has the attributes of `ChunkModel`; `size_multiple` is optional."""
     return ChunkModel.generate(model, request, start)
 
 
@@ -113,32 +118,40 @@ def continue_video(
     pad: str,
     unpad: bool,
 ) -> Iterator[Frames]:
-    """Yields the frames that follow the given ones, exactly as many as are missing.
+    """Continue a video until it has exactly the requested length, and yield the new frames.
 
-    There is an item for every call of `make`, or for every part that it answers with.
+    One item is yielded per call of `make`, or per array if a call returns several.
 
     Args:
-        make: draws what comes next; frames that are not wanted are cut.
-        given: its first frames, at the size of the request; none if nothing is continued.
-        size: native height and width, at which `make` works.
-        keep: how many of the latest frames `make` is shown at most.
+        make: Function that generates the next frames. Surplus frames are discarded.
+        request: The video to generate.
+        given: Initial frames at the requested resolution; empty to generate from the prompt alone.
+        size: Native height and width, at which `make` works.
+        keep: Maximum number of recent frames that are passed to `make`.
+        pad: One of `baselines.padding.PAD_MODES`.
+        unpad: Crop the padding off new frames before resizing them.
     """
     check_option("pad", pad, PAD_MODES)
-    position, chunk, height, width = len(given), 0, request.height, request.width
+    height, width = request.height, request.width
+    position = len(given)
+    chunk_index = 0
     history = letterbox(given[-keep:], *size) if keep else np.empty((0, *size, 3), dtype=np.uint8)
-    for stretch in request.prompt_segments(position):
-        while position < stretch.stop:
-            chunk += 1
-            before, seed = position, chunk_seed(request.seed, request.prompt, chunk)
-            made = make(stretch.text, history, seed, stretch.stop - position)
-            for part in [made] if isinstance(made, np.ndarray) else made:
-                new = part[: stretch.stop - position]
-                if not len(new):
+    for segment in request.prompt_segments(position):
+        while position < segment.stop:
+            chunk_index += 1
+            chunk_start = position
+            seed = chunk_seed(request.seed, request.prompt, chunk_index)
+            output = make(segment.text, history, seed, segment.stop - position)
+            parts = [output] if isinstance(output, np.ndarray) else output
+            for part in parts:
+                new_frames = part[: segment.stop - position]
+                if not len(new_frames):
                     continue
-                position += len(new)
-                history = np.concatenate([history, new])[-keep:] if keep else history
+                position += len(new_frames)
+                if keep:
+                    history = np.concatenate([history, new_frames])[-keep:]
                 if pad == "every_chunk":
                     history = zero_padding(history, height, width)
-                yield unletterbox(new, height, width, crop=unpad)
-            if position == before:
-                raise ValueError(f"call {chunk} of the network made no new frame: ask it for more frames")
+                yield unletterbox(new_frames, height, width, crop=unpad)
+            if position == chunk_start:
+                raise ValueError(f"call {chunk_index} of the model generated no new frame: increase num_frames")

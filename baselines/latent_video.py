@@ -1,6 +1,7 @@
-"""The base of latent video systems without a pipeline in diffusers: text, guidance, decoding, offloading.
+"""Base classes for latent video diffusion models that have no diffusers pipeline.
 
-A system says which networks it has (`load`) and what its denoiser is shown. Released checkpoints are converted once.
+They provide prompt encoding, guidance, decoding and CPU offloading. A subclass loads its components (`load`) and builds
+the denoiser's inputs. Official checkpoints are converted on first use.
 """
 
 from __future__ import annotations
@@ -27,13 +28,13 @@ if TYPE_CHECKING:
 
 @dataclass(kw_only=True)
 class LatentVideoModel(PipelineSettings, ABC):
-    """A denoiser of latent clips beside a CLIP text encoder and Stable Diffusion's autoencoder.
+    """A latent video denoiser with a CLIP text encoder and Stable Diffusion's autoencoder.
 
     Attributes:
-        weights: location of the released checkpoint (or its folder), or of a folder with `unet/`.
-        guidance_scale: weight of classifier-free guidance; 1 or less turns it off.
-        negative_prompt: what the unconditional branch reads.
-        decode_chunk_size: frames decoded at once.
+        weights: Location of the official checkpoint (or its folder), or of a folder with `unet/`.
+        guidance_scale: Classifier-free guidance scale; 1 or less disables guidance.
+        negative_prompt: Prompt of the unconditional guidance branch.
+        decode_chunk_size: Number of frames decoded at once.
     """
 
     size_multiple: ClassVar[int] = 8
@@ -45,16 +46,16 @@ class LatentVideoModel(PipelineSettings, ABC):
 
     @abstractmethod
     def load(self) -> dict[str, Any]:
-        """Returns the networks by their names in `baselines.networks.parts.VideoParts`."""
+        """Load the components, and return them by their names in `baselines.networks.parts.VideoParts`."""
 
     @abstractmethod
     def encode(self, texts: Sequence[str]) -> Tensor:
-        """Returns the tokens [B, L, D] of texts; the encoder is freed afterwards."""
+        """Return the token embeddings [B, L, D] of `texts`. The text encoder is unloaded afterwards."""
 
     @cached_property
     @loading_weights()
     def parts(self) -> Any:
-        """The networks, placed on the device as those of any pipeline."""
+        """The components, loaded on first access and moved to the device or offloaded like a diffusers pipeline."""
         from baselines.networks.parts import VideoParts
 
         parts = VideoParts(**self.load())
@@ -62,11 +63,11 @@ class LatentVideoModel(PipelineSettings, ABC):
         return parts
 
     def load_component(self, network_class: Any, folder: Path, variant: str = "") -> Any:
-        """Returns a network of a folder; `variant` is a file variant, such as "fp16"."""
+        """Load a model from a folder, in evaluation mode. `variant` selects a weights file variant, such as "fp16"."""
         return load_network(network_class, folder, replace(self, variant=variant)).eval()
 
     def convert_checkpoint(self, checkpoint: str, write: Callable[[Path, Path], None]) -> Path:
-        """Returns the folder with `unet/`, written from the released file of this name if that is what there is."""
+        """Return the folder with `unet/`. If `weights` is the official file `checkpoint`, run `write` first."""
         from generators.weights.conversion import find_or_convert
 
         return find_or_convert(
@@ -74,7 +75,7 @@ class LatentVideoModel(PipelineSettings, ABC):
         )
 
     def encode_prompt(self, prompt: str) -> Tensor:
-        """Returns the tokens [2, L, D] of prompt and negative prompt; another seed or a retry encodes nothing again."""
+        """Return the embeddings [2, L, D] of the prompt and the negative prompt. The result is cached."""
         if prompt not in self._prompt_cache:
             self._prompt_cache[prompt] = self.encode([prompt, self.negative_prompt])
         return self._prompt_cache[prompt]
@@ -86,13 +87,14 @@ class LatentVideoModel(PipelineSettings, ABC):
     def predict_guided(
         self, clip: Tensor, timestep: int, text: Tensor, *conditions: Tensor, rescale: float = 0.0
     ) -> Tensor:
-        """Returns the guided prediction [1, 4, F, h, w], both branches from one network call.
+        """Return the prediction [1, 4, F, h, w] with classifier-free guidance. Both branches run in one batch.
 
         Args:
-            clip: what the denoiser sees, [1, C, F, h, w].
-            text: tokens of both branches.
-            conditions: its further arguments, for both branches.
-            rescale: how far guidance is moved back to the contrast of the conditional prediction, 0..1.
+            clip: Denoiser input [1, C, F, h, w].
+            timestep: Diffusion timestep, 0..999.
+            text: Text embeddings of both branches.
+            conditions: Additional denoiser arguments, each for both branches.
+            rescale: Guidance rescale factor in 0..1; see `baselines.networks.ddim.guide`.
         """
         import torch
 
@@ -102,24 +104,26 @@ class LatentVideoModel(PipelineSettings, ABC):
         clips = clip.to(text.dtype).expand(branches, -1, -1, -1, -1)
         steps = torch.full((branches,), timestep, device=clip.device)
         with torch.no_grad():
-            predicted: Tensor = self.parts.unet(clips, steps, *(shown[:branches] for shown in (text, *conditions)))
-        conditional, *unconditional = predicted.float().chunk(branches)
-        return guide(conditional, unconditional[0], self.guidance_scale, rescale) if unconditional else conditional
+            predicted: Tensor = self.parts.unet(clips, steps, *(inputs[:branches] for inputs in (text, *conditions)))
+        if branches == 1:
+            return predicted.float()
+        conditional, unconditional = predicted.float().chunk(2)
+        return guide(conditional, unconditional, self.guidance_scale, rescale)
 
     @property
     def codec(self) -> LatentCodec:
-        """The autoencoder."""
+        """The autoencoder, wrapped to encode and decode frames in batches."""
         from generators.components.encoders import LatentCodec
 
         return LatentCodec(self.parts.vae, self.decode_chunk_size, self.device)
 
     def encode_frames(self, pixels: Tensor, generator: torch.Generator) -> Tensor:
-        """Returns latents [1, 4, T, h, w], drawn from the posterior of each frame [T, 3, H, W], float32."""
-        drawn = self.codec.encode(pixels, self.codec.noise(pixels, generator))
-        return drawn.transpose(0, 1)[None]
+        """Encode frames [T, 3, H, W] and sample float32 latents [1, 4, T, h, w] from their posteriors."""
+        latents = self.codec.encode(pixels, self.codec.noise(pixels, generator))
+        return latents.transpose(0, 1)[None]
 
     def decode(self, latents: Tensor) -> Frames:
-        """Returns the frames of latents [1, 4, F, h, w]; offloaded networks leave the GPU."""
+        """Decode latents [1, 4, F, h, w] to frames, then move offloaded components off the GPU."""
         frames = to_frames((self.codec.decode(latents[0].transpose(0, 1)) + 1) / 2)
         self.parts.maybe_free_model_hooks()
         return frames
@@ -127,13 +131,13 @@ class LatentVideoModel(PipelineSettings, ABC):
 
 @dataclass(kw_only=True)
 class VideoCrafterModel(LatentVideoModel):
-    """A system on VideoCrafter's network, which reads the text through OpenCLIP ViT-H.
+    """A model based on VideoCrafter's UNet, with OpenCLIP ViT-H as its text encoder.
 
     Attributes:
-        encoders: location of a folder with OpenCLIP ViT-H's towers: `tokenizer/`, `text_encoder/`, `image_encoder/`.
-            I2VGen-XL's repository holds the same frozen towers in transformers' layout. `variant` is theirs.
-        text_fill: one of `generators.pipelines.TEXT_FILLS`: what stands behind a short text; OpenCLIP's was token 0.
-        vae: location of an autoencoder's folder; empty for `vae/` among the weights.
+        encoders: Location of a folder with OpenCLIP ViT-H's `tokenizer/`, `text_encoder/` and `image_encoder/`.
+            I2VGen-XL's repository holds the same frozen encoders in transformers' format. `variant` applies to them.
+        text_fill: Padding token for short prompts, one of `generators.pipelines.TEXT_FILLS`. OpenCLIP pads with 0.
+        vae: Location of an autoencoder folder; empty for `vae/` in the weights folder.
     """
 
     variant: str = "fp16"
@@ -153,9 +157,8 @@ class VideoCrafterModel(LatentVideoModel):
         return encoder(texts, self.text_fill, penultimate=True)
 
     def load_vae(self, weights: Path) -> Any:
-        """Returns the autoencoder; `weights` is the folder of the other networks."""
+        """Load the autoencoder from the `vae` setting, or from `vae/` in the folder `weights`."""
         from diffusers import AutoencoderKL
 
-        return self.load_component(
-            AutoencoderKL, resolve_weights(self.vae, self.weights_dir) if self.vae else weights / "vae"
-        )
+        folder = resolve_weights(self.vae, self.weights_dir) if self.vae else weights / "vae"
+        return self.load_component(AutoencoderKL, folder)

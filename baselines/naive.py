@@ -1,7 +1,6 @@
-"""Baseline without memory: independent clips of the first-chunk model, concatenated.
+"""Trivial baseline without memory: independent clips from the first-chunk model, concatenated.
 
-Every chunk is generated from the text alone. The difference between this baseline and a method shows the effect of the
-method's memory.
+Every chunk is generated from the prompt alone. Comparing a method with this baseline shows the effect of its memory.
 """
 
 from __future__ import annotations
@@ -27,23 +26,24 @@ __all__ = ["Naive"]
 )
 @dataclass
 class Naive(FirstChunk):
-    """Concatenates independent clips of the first-chunk model.
+    """A concatenation of independent clips from the first-chunk model.
 
     Attributes:
-        batch: clips per network call. Clips do not depend on each other, so drawing several at once saves time and
-            costs memory.
+        batch: Clips per model call. Larger batches are faster and need more memory.
     """
 
     batch: int = 1
 
     def generate(self, request: Request, start: InitialChunk) -> Iterator[Frames]:
-        """Yields clips of `num_frames` frames, the last one cut; each is a chunk of its own."""
-        drawn = 0
-        for stretch in request.prompt_segments(len(start.frames)):
-            missing, spoken = stretch.stop - stretch.first, replace(request, prompt=stretch.text)
-            chunks = range(drawn + 1, drawn + 1 + -(-missing // self.num_frames))
-            clips = chain.from_iterable(self.clips(spoken, chunks, self.batch))
+        """Yield one chunk of `num_frames` frames per clip. The last clip of each prompt segment is truncated."""
+        num_clips = 0
+        for segment in request.prompt_segments(len(start.frames)):
+            missing = segment.stop - segment.first
+            segment_request = replace(request, prompt=segment.text)
+            clips_needed = -(-missing // self.num_frames)
+            chunks = range(num_clips + 1, num_clips + 1 + clips_needed)
+            clips = chain.from_iterable(self.clips(segment_request, chunks, self.batch))
             for chunk, base in zip(chunks, clips, strict=True):
-                yield self.refined(base, spoken, chunk)[:missing]
+                yield self.refined(base, segment_request, chunk)[:missing]
                 missing -= self.num_frames
-            drawn += len(chunks)
+            num_clips += len(chunks)

@@ -1,4 +1,4 @@
-"""Baseline without motion: the last frame of the first chunk, repeated.
+"""Trivial baseline without motion: the last frame of the first chunk, repeated.
 
 Its warp error is nearly zero by construction, which shows that warp error alone cannot rank long videos.
 """
@@ -18,10 +18,10 @@ __all__ = ["Still"]
 @method(name="still", title="Still", paper="", licence="none", continues_start=True, group="floor")
 @dataclass
 class Still:
-    """Repeats the last frame of the first chunk.
+    """A frozen video that repeats the last frame of the first chunk.
 
     Attributes:
-        chunk: frames per yielded chunk.
+        chunk: Frames per chunk.
     """
 
     chunk: int = 16

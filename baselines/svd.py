@@ -1,7 +1,8 @@
 """Stable Video Diffusion, used autoregressively: every chunk continues the last frame of the previous one.
 
-SVD reads no text; the prompt reaches it only through the first chunk. Which of the two released models the paper used
-is not said; the defaults here are SVD-XT's, the one in StreamingT2V's code (t2v_enhanced/model_init.py).
+SVD has no text input, so the prompt affects the video only through the first chunk. The StreamingT2V paper does not say
+which of the two pretrained models it used. The defaults are those of SVD-XT, which StreamingT2V's code loads
+(t2v_enhanced/model_init.py).
 
 Source: Stability-AI/generative-models, scripts/sampling/simple_video_sample.py (steps, fps, motion bucket, noise) and
 configs/svd_xt.yaml (guidance 1.5 to 3 over the frames); diffusers' `StableVideoDiffusionPipeline`.
@@ -38,12 +39,12 @@ def _default_arguments() -> dict[str, Any]:
 )
 @dataclass(kw_only=True)
 class Svd(DiffusersVideo):
-    """SVD continued chunk by chunk; settings as in `DiffusersVideo`, with SVD-XT's defaults.
+    """SVD, run chunk by chunk. The settings are those of `DiffusersVideo`, with the defaults of SVD-XT.
 
     Attributes:
-        num_frames: frames per network call, the re-rendered first one included (25 for XT, 14 for SVD).
-        fps: frames per second told to the network, as diffusers counts them (it subtracts 1: the network reads 6).
-        arguments: solver steps, guidance, motion and noise.
+        num_frames: Frames per model call, including the re-rendered first frame (25 for SVD-XT, 14 for SVD).
+        fps: Frame rate passed to the pipeline. diffusers subtracts 1, so the model receives 6 by default.
+        arguments: Pipeline arguments for the denoising steps, guidance, motion and noise augmentation.
     """
 
     pipeline: str = "StableVideoDiffusionPipeline"

@@ -1,4 +1,4 @@
-"""`python -m baselines.train NAME`: trains the miniature network of one baseline and exports its weights."""
+"""Train the toy model of one baseline and export its weights: `python -m baselines.train NAME`."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import baselines
 from generators.mini.train import find_tasks, train_from_command_line
 
 TASKS = find_tasks(baselines, "training")
-"""By name on the command line; some read the exports of others (docs/mini.md)."""
+"""Training tasks by command-line name. Some tasks need the exported weights of others; see docs/mini.md."""
 
 if __name__ == "__main__":
     train_from_command_line(TASKS, "python -m baselines.train", __doc__ or "")

@@ -1,6 +1,6 @@
-"""Upper bound for the miniature world: the scene of the prompt, rendered instead of generated.
+"""Upper bound for the toy dataset: the scene that the prompt describes, rendered instead of generated.
 
-Only prompts of the miniature world and square frames can be rendered.
+Only toy prompts and square frames are supported.
 """
 
 from __future__ import annotations
@@ -27,28 +27,32 @@ __all__ = ["Truth"]
 )
 @dataclass
 class Truth:
-    """The prompt's own scene; what the prompt leaves open is drawn from the seed, alike for every text of a prompt.
+    """The ground-truth rendering of a toy prompt.
+
+    Scene properties that the prompt does not specify are sampled from the seed, and stay the same when the prompt
+    changes.
 
     Attributes:
-        chunk: frames per chunk; as for the streaming methods, so that seams are compared at the same frames.
+        chunk: Frames per chunk. The default matches the streaming methods, so that seams fall on the same frames.
     """
 
     chunk: int = 8
 
     def generate(self, request: Request, start: InitialChunk | None) -> Iterator[Frames]:
-        """Yields the whole video; the shared first chunk is not read."""
+        """Yield the whole video. The shared first chunk is ignored."""
         if request.height != request.width:
             raise UnsupportedRequestError(
-                f"truth renders square frames only, not {request.width} × {request.height} pixels; leave it out"
+                f"truth renders square frames only, got {request.width} × {request.height} pixels: "
+                "remove it from the methods, or use a square resolution"
             )
-        pieces = [(piece, Clip(_parse_scene(piece.text), request.seed)) for piece in request.prompt_segments(0)]
-        for piece, clip in pieces:
-            for first in range(piece.first, piece.stop, self.chunk):
-                yield clip.render(first, min(first + self.chunk, piece.stop), request.height)
+        clips = [(segment, Clip(_parse_scene(segment.text), request.seed)) for segment in request.prompt_segments(0)]
+        for segment, clip in clips:
+            for first in range(segment.first, segment.stop, self.chunk):
+                yield clip.render(first, min(first + self.chunk, segment.stop), request.height)
 
 
 def _parse_scene(text: str) -> Scene:
     try:
         return parse(text)
     except ValueError as cause:
-        raise UnsupportedRequestError(f"truth can render the miniature world only: {cause}") from cause
+        raise UnsupportedRequestError(f"truth can only render prompts of the toy dataset: {cause}") from cause

@@ -1,4 +1,4 @@
-"""The base of video transformers that read text through a large T5."""
+"""Base class for video diffusion transformers with a large T5 text encoder."""
 
 from __future__ import annotations
 
@@ -18,16 +18,16 @@ if TYPE_CHECKING:
 
 @dataclass(kw_only=True)
 class VideoTransformer(ChunkModel):
-    """A transformer of latent clips with an autoencoder of its own.
+    """A latent video diffusion transformer with its own autoencoder.
 
     Attributes:
-        text_encoder: location of the T5's folder, tokenizer included.
-        num_inference_steps: solver steps.
-        guidance_scale: weight of classifier-free guidance.
+        text_encoder: Location of the folder with the T5 encoder and its tokenizer.
+        num_inference_steps: Number of denoising steps.
+        guidance_scale: Classifier-free guidance scale.
         device: "cpu", "cuda" or "cuda:N".
-        dtype: precision of transformer and autoencoder; released with "bfloat16".
-        text_dtype: precision of the text encoder, which is freed after use.
-        weights_dir: folder that holds "hub:" weights on machines without a hub cache; empty for the cache.
+        dtype: Precision of the transformer and the autoencoder. The official code uses "bfloat16".
+        text_dtype: Precision of the text encoder, which is unloaded after use.
+        weights_dir: Folder that holds the "hub:" weights; empty for the Hugging Face cache.
     """
 
     text_encoder: str
@@ -46,25 +46,25 @@ class VideoTransformer(ChunkModel):
     @property
     @abstractmethod
     def text_tokens(self) -> int:
-        """Length to which texts are padded or cut."""
+        """Number of tokens to which prompts are padded or truncated."""
 
     @abstractmethod
     def load(self) -> tuple[Any, Any]:
-        """Returns transformer and autoencoder, on the device."""
+        """Load the transformer and the autoencoder onto the device."""
 
     @cached_property
     @loading_weights()
     def networks(self) -> tuple[Any, Any]:
-        """Transformer and autoencoder."""
+        """The transformer and the autoencoder, loaded on first access."""
         with quiet_libraries():
             return self.load()
 
     def embed(self, *texts: str) -> list[TextEmbedding]:
-        """Returns the embedding of each text; the encoder is loaded only if one is not known."""
+        """Return the embedding of each text. The encoder is loaded only if an embedding is not cached."""
         from baselines.networks.text_embeddings import encode_texts
 
         if missing := [text for text in dict.fromkeys(texts) if text not in self._embedding_cache]:
-            length = self.text_tokens  # known from the system's own weights, which are missed first
+            length = self.text_tokens  # Read first, so that missing transformer weights are reported before the T5's.
             folder = resolve_weights(self.text_encoder, self.weights_dir)
             encoded = encode_texts(folder, missing, length, self.text_dtype, self.device)
             self._embedding_cache.update(zip(missing, encoded, strict=True))

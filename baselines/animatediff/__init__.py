@@ -1,1 +1,1 @@
-"""AnimateDiff, which SparseCtrl and one FreeNoise stand on: pipeline, miniature training of its motion modules."""
+"""AnimateDiff, the base model of SparseCtrl and of one FreeNoise variant: pipeline loading and toy training."""

@@ -1,8 +1,8 @@
-"""AnimateDiff: an image model with motion modules, the base of SparseCtrl and of FreeNoise's AnimateDiff variant.
+"""AnimateDiff: an image model with motion modules, used by SparseCtrl and by FreeNoise's AnimateDiff variant.
 
-Three repositories make one pipeline: a Stable Diffusion 1.5 folder, a motion adapter, and (released weights only) a
-LoRA that compensates for the watermarks in the video data. The image network may be replaced by any one fine-tuned from
-the same base.
+The pipeline is assembled from three repositories: Stable Diffusion 1.5, a motion adapter and, for the pretrained
+weights only, a LoRA that compensates for the watermarks in the training videos. The image UNet can be replaced by any
+model that was fine-tuned from the same base.
 
 Source: guoyww/AnimateDiff, configs/inference/inference-v3.yaml (linear betas 0.00085 to 0.012, offset 1, no clipping).
 """
@@ -22,13 +22,15 @@ if TYPE_CHECKING:
     import torch
 
 LINEAR_BETAS = {"beta_schedule": "linear", "beta_start": 0.00085, "beta_end": 0.012}
-"""The schedule AnimateDiff was trained with; Stable Diffusion 1.5's folder says "scaled_linear"."""
+"""The noise schedule that AnimateDiff was trained with. Stable Diffusion 1.5's configuration has "scaled_linear"."""
 
 DDIM_SETTINGS = {"steps_offset": 1, "clip_sample": False, "set_alpha_to_one": True}
-"""Settings of DDIM that AnimateDiff adds; other solvers have some of them, or none.
+"""AnimateDiff's DDIM settings. Other schedulers support only some of them, or none.
 
-The last step leaves no noise: AnimateDiff builds DDIM's schedule anew, and does not take over Stable Diffusion's choice
-for PNDM. Source: AnimateDiff, configs/inference/inference-v3.yaml, and DDIMScheduler's defaults.
+The last step removes all noise, because AnimateDiff builds its own DDIM scheduler and does not inherit Stable
+Diffusion's PNDM settings.
+
+Source: AnimateDiff, configs/inference/inference-v3.yaml, and DDIMScheduler's defaults.
 """
 
 _LORA_KEY = re.compile(r"(?:module\.|unet\.)?(.+)\.processor\.(to_q|to_k|to_v|to_out)_lora\.(down|up)\.weight")
@@ -36,15 +38,14 @@ _LORA_KEY = re.compile(r"(?:module\.|unet\.)?(.+)\.processor\.(to_q|to_k|to_v|to
 
 @dataclass(kw_only=True)
 class AnimateDiffSettings(ImageVaeSettings):
-    """Where the parts of an AnimateDiff pipeline lie, and its noise schedule.
+    """The component locations and the noise schedule of an AnimateDiff pipeline.
 
     Attributes:
-        weights: location of a Stable Diffusion 1.5 folder.
-        unet: location of the image network's folder (a `UNet2DConditionModel`), such as a personalised one; empty for
-            the one in `weights`.
-        motion_adapter: location of a `MotionAdapter` folder.
-        scheduler: a solver's class name in diffusers; empty for the folder's own.
-        linear_betas: force AnimateDiff's linear noise schedule on the folder's.
+        weights: Location of a Stable Diffusion 1.5 folder.
+        unet: Location of a `UNet2DConditionModel` folder, such as a personalized model; empty for the one in `weights`.
+        motion_adapter: Location of a `MotionAdapter` folder.
+        scheduler: Class name of a diffusers scheduler; empty for the one in `weights`.
+        linear_betas: Override the noise schedule in `weights` with AnimateDiff's linear schedule.
     """
 
     weights: str = "hub:stable-diffusion-v1-5/stable-diffusion-v1-5"
@@ -55,7 +56,7 @@ class AnimateDiffSettings(ImageVaeSettings):
 
 
 def load_animatediff(pipeline_class: Any, settings: AnimateDiffSettings, extra: Mapping[str, object]) -> Any:
-    """Returns an AnimateDiff pipeline, not yet placed on its device."""
+    """Load an AnimateDiff pipeline with the `extra` components. The caller moves it to the device."""
     from diffusers import MotionAdapter, UNet2DConditionModel
 
     def load(network_class: Any, location: str) -> Any:
@@ -63,7 +64,7 @@ def load_animatediff(pipeline_class: Any, settings: AnimateDiffSettings, extra: 
 
     networks: dict[str, object] = {
         "motion_adapter": load(MotionAdapter, settings.motion_adapter),
-        # A Stable Diffusion folder lists an image processor and encoder that text and frames make superfluous.
+        # A Stable Diffusion folder lists an image processor and an image encoder, which AnimateDiff does not use.
         "feature_extractor": None,
         "image_encoder": None,
         **extra,
@@ -82,32 +83,32 @@ def load_animatediff(pipeline_class: Any, settings: AnimateDiffSettings, extra: 
 
 
 def fuse_lora(unet: Any, tensors: Mapping[str, torch.Tensor], scale: float) -> None:
-    """Adds a LoRA to the attention weights of a UNet in place: W += scale * up @ down.
+    """Add a LoRA to the attention weights of a UNet in place: W += scale * up @ down.
 
     Args:
-        tensors: `...processor.to_{q,k,v,out}_lora.{down,up}.weight`, names of AnimateDiff's released file.
+        tensors: The LoRA, with the official keys `...processor.to_{q,k,v,out}_lora.{down,up}.weight`.
 
-    Source: guoyww/AnimateDiff, animatediff/utils/convert_lora_safetensor_to_diffusers.py (names and product).
+    Source: guoyww/AnimateDiff, animatediff/utils/convert_lora_safetensor_to_diffusers.py (keys and product).
     """
-    halves: dict[tuple[str, str], dict[str, torch.Tensor]] = {}
+    factors: dict[tuple[str, str], dict[str, torch.Tensor]] = {}
     for key, tensor in tensors.items():
         match = _LORA_KEY.fullmatch(key)
         if match is None:
-            raise ValueError(f'"{key}" is not a LoRA of attention layers as AnimateDiff releases it')
-        block, layer, half = match.groups()
-        halves.setdefault((block, layer), {})[half] = tensor
-    for (block, layer), pair in halves.items():
+            raise ValueError(f'"{key}" is not a key of an attention LoRA in the format of AnimateDiff')
+        block, layer, direction = match.groups()
+        factors.setdefault((block, layer), {})[direction] = tensor
+    for (block, layer), pair in factors.items():
         if set(pair) != {"down", "up"}:
-            raise ValueError(f'the LoRA of "{block}" lacks one of the halves down and up of {layer}')
+            raise ValueError(f'the LoRA of "{block}" needs both the down and the up matrix for {layer}')
         target = unet.get_submodule(f"{block}.{'to_out.0' if layer == 'to_out' else layer}").weight
-        change = scale * (pair["up"].float() @ pair["down"].float())
-        target.data += change.to(target)
+        delta = scale * (pair["up"].float() @ pair["down"].float())
+        target.data += delta.to(target)
 
 
 def read_lora(file: Path) -> dict[str, torch.Tensor]:
-    """Returns the tensors of a LoRA file, safetensors or a torch checkpoint opened as data only."""
+    """Read the tensors of a LoRA file: safetensors, or a PyTorch checkpoint that is loaded as weights only."""
     from generators.checkpoints import read_tensors
 
     if not file.is_file():
-        raise MissingWeightsError(f"{file} is not a file: name the LoRA file itself, as in hub:OWNER/NAME/FILE")
+        raise MissingWeightsError(f"{file} is not a file: specify the LoRA file itself, as in hub:OWNER/NAME/FILE")
     return read_tensors(file, "state_dict")

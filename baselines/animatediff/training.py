@@ -1,6 +1,6 @@
-"""Training of the miniature AnimateDiff: motion modules for the frozen text-to-image network.
+"""Training of the toy AnimateDiff: motion modules for the frozen text-to-image model.
 
-SparseCtrl and FreeNoise's AnimateDiff variant both run on the exported adapter.
+SparseCtrl and FreeNoise's AnimateDiff variant both use the exported adapter.
 """
 
 from __future__ import annotations
@@ -25,17 +25,17 @@ CONFIG = {
 
 
 class AnimateDiffTask(DenoisingTask):
-    """Denoising clips, the motion modules alone being trained.
+    """Denoising task in which only the motion modules are trained.
 
-    Source: Guo et al., AnimateDiff (arXiv:2307.04725), section 4.2 (frozen image layers, zero-initialised output
-        projections).
+    Source: Guo et al., AnimateDiff (arXiv:2307.04725), section 4.2 (frozen image layers, zero-initialized output
+    projections).
     """
 
     name = "animatediff"
     folder = "motion_adapter"
 
     def build(self) -> nn.Module:
-        """Returns the image network with motion modules that do nothing yet; only these are trainable."""
+        """Build the frozen image UNet with trainable motion modules, which start as the identity."""
         adapter = MotionAdapter(**CONFIG)
         for name, tensor in adapter.named_parameters():
             if ".proj_out." in name:
@@ -47,7 +47,7 @@ class AnimateDiffTask(DenoisingTask):
         return super().predict(network, noisy, times, context.repeat_interleave(self.num_frames, dim=0), clip)
 
     def export(self, network: Any, weights: Path) -> None:
-        """Writes the motion modules; the image network stays where it is."""
+        """Export the motion modules only."""
         adapter = MotionAdapter(**CONFIG)
         motion = {name: tensor for name, tensor in network.state_dict().items() if name in adapter.state_dict()}
         adapter.load_state_dict(motion)
@@ -55,7 +55,7 @@ class AnimateDiffTask(DenoisingTask):
 
 
 def build_motion_unet(adapter: MotionAdapter) -> UNetMotionModel:
-    """Returns the frozen text-to-image network with the adapter's motion modules, which are trainable."""
+    """Combine the frozen text-to-image UNet with the adapter's trainable motion modules."""
     image = UNet2DConditionModel.from_pretrained(WEIGHTS_DIR / "text_to_image" / "unet", torch_dtype=torch.float32)
     network = UNetMotionModel.from_unet2d(image, adapter)
     network.freeze_unet2d_params()

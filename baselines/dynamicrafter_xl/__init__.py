@@ -1,4 +1,4 @@
-"""DynamiCrafter-XL: method, network, resampler, miniature training."""
+"""DynamiCrafter-XL: the method, its UNet and image projection, and toy training."""
 
 from baselines.dynamicrafter_xl.method import DynamiCrafterXl
 

@@ -1,10 +1,10 @@
 """DynamiCrafter at 576x1024 ("XL"), used autoregressively: every chunk animates the last frame of the previous one.
 
-A square frame is fitted to the height with black bars, which is also what the authors' own loader does to square
-images. Image tokens and text both reach the cross attention; the frame's latents are concatenated to every frame.
+A square frame is scaled to the native height and padded with black bars, as the official loader does. Cross-attention
+receives both the image tokens and the prompt, and the image's latents are concatenated to those of every frame.
 
-Source: Doubiiu/DynamiCrafter, scripts/run.sh (1024: 50 DDIM steps, eta 1, guidance 7.5 rescaled by 0.7, fps 10,
-uniform trailing steps), scripts/evaluation/inference.py, configs/inference_1024_v1.0.yaml (dynamic rescale to 0.3).
+Source: Doubiiu/DynamiCrafter, scripts/run.sh (1024: 50 DDIM steps, eta 1, guidance 7.5 rescaled by 0.7, fps 10, uniform
+trailing steps), scripts/evaluation/inference.py, configs/inference_1024_v1.0.yaml (dynamic rescale to 0.3).
 """
 
 from __future__ import annotations
@@ -36,21 +36,20 @@ __all__ = ["DynamiCrafterXl"]
 )
 @dataclass
 class DynamiCrafterXl(VideoCrafterModel, ChunkModel):
-    """DynamiCrafter continued chunk by chunk.
+    """DynamiCrafter, run chunk by chunk.
 
     Attributes:
-        weights: location of `model.ckpt` (or its folder), or of a folder with `unet/`, `image_projection/`, `vae/`.
-        image_tower: location of a folder with `image_encoder/`; empty for the one among the encoders.
-        num_frames: frames per network call, the re-rendered first one included; the image projection makes tokens
-            for as many.
-        num_inference_steps: DDIM steps.
-        eta: share of fresh noise per step, 0..1.
-        guidance_rescale: how far guidance is moved back to the contrast of the conditional prediction, 0..1.
-        fps: frames per second told to the network, 5..15; less means more motion.
-        terminal_scale: scale of the clean latents at high noise the network was trained with (dynamic rescale).
+        weights: Location of `model.ckpt` (or its folder), or of a folder with `unet/`, `image_projection/` and `vae/`.
+        image_tower: Location of a folder with `image_encoder/`; empty for the one in `encoders`.
+        num_frames: Frames per model call, including the re-rendered first frame. Must match the image projection.
+        num_inference_steps: Number of DDIM steps.
+        eta: DDIM's eta in 0..1, which scales the noise added in each step.
+        guidance_rescale: Guidance rescale factor in 0..1; see `baselines.networks.ddim.guide`.
+        fps: Frame rate that the model is conditioned on, 5..15. Lower values give more motion.
+        terminal_scale: Scale of the clean latents at high noise levels, as used in training (dynamic rescale).
     """
 
-    conditioning_frames = 1  # no setting: it animates a single image
+    conditioning_frames = 1  # Not a setting: the model animates a single image.
 
     weights: str = "hub:Doubiiu/DynamiCrafter_1024"
     image_tower: str = ""
@@ -73,20 +72,20 @@ class DynamiCrafterXl(VideoCrafterModel, ChunkModel):
 
         generator = cpu_generator(seed)
         pixels = to_tensor(conditioning).to(self.device)
-        still = self.encode_frames(pixels, generator).expand(-1, -1, self.num_frames, -1, -1)
-        image = self._image_tokens(pixels)
-        fps = torch.full((2,), self.fps, device=still.device)
-        noise = torch.randn(still.shape, generator=generator).to(self.device)
+        image_latents = self.encode_frames(pixels, generator).expand(-1, -1, self.num_frames, -1, -1)
+        image_tokens = self._image_tokens(pixels)
+        fps = torch.full((2,), self.fps, device=image_latents.device)
+        noise = torch.randn(image_latents.shape, generator=generator).to(self.device)
 
         def predict(latents: torch.Tensor, timestep: int) -> torch.Tensor:
-            clip = torch.cat([latents, still], dim=1)
-            return self.predict_guided(clip, timestep, text, image, fps, rescale=self.guidance_rescale)
+            clip = torch.cat([latents, image_latents], dim=1)
+            return self.predict_guided(clip, timestep, text, image_tokens, fps, rescale=self.guidance_rescale)
 
         schedule = trailing_schedule(self.num_inference_steps, self.terminal_scale)
         return self.decode(ddim_sample(predict, noise, schedule, "v_prediction", self.eta, generator))
 
     def _image_tokens(self, pixels: torch.Tensor) -> torch.Tensor:
-        """Returns tokens [2, F * 16, D]: of the frame, and of mid-grey for the unconditional branch."""
+        """Return the image tokens [2, F * 16, D] of the frame, and of a gray image for the unconditional branch."""
         import torch
 
         from baselines.dynamicrafter_xl.resampler import encode_image

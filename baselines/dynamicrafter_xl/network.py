@@ -1,8 +1,7 @@
-"""DynamiCrafter's network: VideoCrafter's UNet, conditioned on an image by concatenation and by cross attention.
+"""DynamiCrafter's UNet: VideoCrafter's UNet, conditioned on an image by concatenation and by cross-attention.
 
-The image's latents are concatenated to the noisy latents of every frame, and its tokens (from `resampler.Resampler`)
-stand beside the text: each text attention adds a second attention, with keys and values of its own, to 16 image tokens
-that belong to the frame at hand.
+The image's latents are concatenated to the noisy latents of every frame. In addition, each text cross-attention layer
+gets a second attention, with separate keys and values, over the current frame's 16 image tokens (see `resampler.py`).
 """
 
 from __future__ import annotations
@@ -17,12 +16,12 @@ from generators.streaming_t2v.unet import text_attentions
 
 
 class DynamiCrafterUNet(VideoCrafterUNet):
-    """Predicts the velocity of a clip from an image, its text and the frame rate.
+    """UNet that predicts the velocity (v) of a clip from an image, a prompt and the frame rate.
 
-    The defaults are the released network at 576x1024 (1438.9M parameters).
+    The defaults match the pretrained 576x1024 model (1438.9M parameters).
 
     Args:
-        frame_tokens: number of image tokens that one frame sees.
+        frame_tokens: Number of image tokens per frame.
 
     Source: DynamiCrafter lvdm/modules/networks/openaimodel3d.py, lvdm/modules/attention.py (c453369).
     """
@@ -45,21 +44,24 @@ class DynamiCrafterUNet(VideoCrafterUNet):
         super().__init__(
             block_out_channels, attention_levels, layers_per_block, cross_attention_dim, head_channels, norm_num_groups
         )
-        self.text_tokens, self.frame_tokens, self.default_fps = text_tokens, frame_tokens, default_fps
+        self.text_tokens = text_tokens
+        self.frame_tokens = frame_tokens
+        self.default_fps = default_fps
         for _, attention in text_attentions(self.unet):
             width = attention.inner_dim
             attention.set_processor(ImageCrossAttention(cross_attention_dim, width, text_tokens, frame_tokens))
 
-    def forward(  # type: ignore[override] # it sees an image, too
+    def forward(  # type: ignore[override] # It also takes an image.
         self, sample: Tensor, timestep: Tensor, text: Tensor, image: Tensor, fps: Tensor | None = None
     ) -> Tensor:
-        """Returns the predicted velocity [B, 4, F, h, w].
+        """Predict the velocity [B, 4, F, h, w].
 
         Args:
-            sample: [B, 8, F, h, w] noisy latents (4) and the image's latents (4).
-            timestep: [B] integers in 0..999.
-            text: [B, text_tokens, D] penultimate hidden states of OpenCLIP-H's text encoder.
-            image: [B, F * frame_tokens, D] image tokens, those of frame 0 first, or [B, frame_tokens, D] for all.
+            sample: Noisy latents and image latents, concatenated: [B, 8, F, h, w].
+            timestep: Integers [B] in 0..999.
+            text: Penultimate hidden states of OpenCLIP-H's text encoder, [B, text_tokens, D].
+            image: Image tokens in frame order, [B, F * frame_tokens, D], or shared by all frames, [B, frame_tokens, D].
+            fps: Frame rates [B]; None uses `default_fps`.
         """
         batch, frames = sample.shape[0], sample.shape[2]
         if image.shape[1] == self.frame_tokens:
@@ -67,7 +69,7 @@ class DynamiCrafterUNet(VideoCrafterUNet):
         if text.shape[1] != self.text_tokens or image.shape[1] != frames * self.frame_tokens:
             raise ValueError(
                 f"{frames} frames need {self.text_tokens} text tokens and {frames} x {self.frame_tokens} image tokens, "
-                f"but there are {text.shape[1]} and {image.shape[1]}"
+                f"got {text.shape[1]} and {image.shape[1]}"
             )
         if fps is None:
             fps = torch.full((batch,), self.default_fps, device=sample.device)
@@ -75,7 +77,7 @@ class DynamiCrafterUNet(VideoCrafterUNet):
 
 
 class ImageCrossAttention(nn.Module):
-    """Attention processor: text attention plus attention to the image tokens of the frame, with equal weight.
+    """Attention processor that sums text cross-attention and cross-attention to the frame's image tokens.
 
     Source: DynamiCrafter lvdm/modules/attention.py lines 51-150 (`image_cross_attention_scale` 1.0, not learned).
     """
@@ -84,7 +86,8 @@ class ImageCrossAttention(nn.Module):
         super().__init__()
         self.to_k_ip = nn.Linear(context_width, width, bias=False)
         self.to_v_ip = nn.Linear(context_width, width, bias=False)
-        self.text_tokens, self.frame_tokens = text_tokens, frame_tokens
+        self.text_tokens = text_tokens
+        self.frame_tokens = frame_tokens
 
     def forward(
         self,
@@ -93,25 +96,27 @@ class ImageCrossAttention(nn.Module):
         encoder_hidden_states: Tensor,
         attention_mask: None = None,
     ) -> Tensor:
-        """Returns the attended states [B*F, h*w, C].
+        """Return the attention output [B*F, h*w, C].
 
         Args:
-            hidden_states: [B*F, h*w, C], frames of one clip in a row.
-            encoder_hidden_states: [B*F, text_tokens + F * frame_tokens, D], the same for all frames of a clip.
+            hidden_states: [B*F, h*w, C], with the frames of each clip adjacent.
+            encoder_hidden_states: [B*F, text_tokens + F * frame_tokens, D], identical for all frames of a clip.
         """
         text, image = encoder_hidden_states.tensor_split([self.text_tokens], dim=1)
         image = self._select_frame_tokens(image)
         query = _split_heads(attn.to_q(hidden_states), attn.heads)
-        attended = nn.functional.scaled_dot_product_attention(
+        text_output = nn.functional.scaled_dot_product_attention(
             query, _split_heads(attn.to_k(text), attn.heads), _split_heads(attn.to_v(text), attn.heads)
-        ) + nn.functional.scaled_dot_product_attention(
+        )
+        image_output = nn.functional.scaled_dot_product_attention(
             query, _split_heads(self.to_k_ip(image), attn.heads), _split_heads(self.to_v_ip(image), attn.heads)
         )
+        attended = text_output + image_output
         merged: Tensor = attn.to_out[0](attended.transpose(1, 2).flatten(2))
         return merged
 
     def _select_frame_tokens(self, image: Tensor) -> Tensor:
-        """Row b * F + t keeps the tokens of frame t: [B*F, F * frame_tokens, D] -> [B*F, frame_tokens, D]."""
+        """Keep only the tokens of frame t in row b * F + t: [B*F, F * frame_tokens, D] -> [B*F, frame_tokens, D]."""
         per_frame = torch.unflatten(image, 1, (-1, self.frame_tokens))
         rows = torch.arange(len(image), device=image.device)
         return per_frame[rows, rows % per_frame.shape[1]]

@@ -1,7 +1,7 @@
-"""DynamiCrafter's image projection: CLIP's tokens of one image become 16 tokens for every frame of a clip.
+"""DynamiCrafter's image projection, which maps the CLIP tokens of one image to 16 tokens for each frame of a clip.
 
-Learned queries, 16 per frame, read the image through a few rounds of attention (a perceiver). diffusers has the same
-network for IP-Adapter; here it gains DynamiCrafter's sizes and the names of its checkpoint.
+It is a Perceiver resampler: learned queries attend to the image tokens over several layers. diffusers implements the
+same architecture for IP-Adapter. This module adds DynamiCrafter's configuration and checkpoint keys.
 """
 
 from __future__ import annotations
@@ -30,33 +30,33 @@ KEY_MAPPING: dict[str, str | tuple[str, ...]] = {
     r"(layers\.\d+)\.1\.3": r"projection.\1.ff.1.net.2",
     r"(latents|proj_in|proj_out|norm_out)": r"projection.\1",
 }
-"""Beginnings of the released names, and those of `Resampler`."""
+"""Mapping from key prefixes in the official checkpoint to those of `Resampler`."""
 
 
 @torch.no_grad()
 def encode_image(tower: CLIPVisionModel, images: Tensor) -> Tensor:
-    """Returns all token vectors [B, N, D] after the last layer, without the final norm.
+    """Return the last hidden states [B, N, D] of a CLIP image encoder, without the final layer norm.
 
     Args:
-        images: [B, 3, H, W], -1..1; squashed to the tower's square.
+        images: [B, 3, H, W] in -1..1. They are resized to the encoder's square input, ignoring the aspect ratio.
 
-    Source: DynamiCrafter lvdm/modules/encoders/condition.py lines 322-331 (resize, then normalise).
+    Source: DynamiCrafter lvdm/modules/encoders/condition.py lines 322-331 (resize, then normalize).
     """
     side = tower.config.image_size
-    squares = _resize_with_antialiasing(images.float(), (side, side))
-    vectors: Tensor = tower(clip_pixels(squares, side).to(tower.dtype)).last_hidden_state
-    return vectors
+    resized = _resize_with_antialiasing(images.float(), (side, side))
+    hidden_states: Tensor = tower(clip_pixels(resized, side).to(tower.dtype)).last_hidden_state
+    return hidden_states
 
 
 class Resampler(ModelMixin, ConfigMixin):  # type: ignore[misc]
-    """Image tokens for every frame of a clip.
+    """Perceiver resampler that produces image tokens for every frame of a clip.
 
-    The defaults are the released network (48.8M parameters).
+    The defaults match the pretrained model (48.8M parameters).
 
     Args:
-        frame_tokens: tokens (queries) per frame.
-        image_width: channels of the image encoder's tokens.
-        context_width: channels of the tokens made.
+        frame_tokens: Number of tokens (queries) per frame.
+        image_width: Channels of the input tokens.
+        context_width: Channels of the output tokens.
 
     Source: DynamiCrafter lvdm/modules/encoders/resampler.py; Jaegle et al., "Perceiver", arXiv:2103.03206.
     """
@@ -85,11 +85,11 @@ class Resampler(ModelMixin, ConfigMixin):  # type: ignore[misc]
         )
 
     def forward(self, image: Tensor) -> Tensor:
-        """Returns the tokens [B, num_frames * frame_tokens, context_width], those of frame 0 first."""
+        """Return the tokens [B, num_frames * frame_tokens, context_width], in frame order."""
         tokens: Tensor = self.projection(image)
         return tokens
 
 
 def convert_resampler_keys(state_dict: Mapping[str, Tensor]) -> dict[str, Tensor]:
-    """The tensors of a released image projection under the names of `Resampler`; none is left out."""
+    """Rename all tensors of the official image projection to the keys of `Resampler`."""
     return rename_tensors(state_dict, KEY_MAPPING, "DynamiCrafter's image projection")

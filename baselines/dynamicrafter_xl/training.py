@@ -1,7 +1,7 @@
-"""Training of the miniature DynamiCrafter: network and resampler, trained jointly.
+"""Training of the toy DynamiCrafter. The UNet and the resampler are trained jointly.
 
-The frame's latents stand beside the noise of every frame, and its tokens, four for each frame of the clip, reach the
-cross attention through keys and values of their own.
+The first frame's latents are concatenated to the noisy latents of every frame. Its image tokens, four per frame of the
+clip, enter cross-attention through separate keys and values.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from generators.pipelines import load_network
 from generators.training import StepRandom, save_half_precision
 
 FRAME_TOKENS = 4
-"""Image tokens that each frame sees: a quarter of the released 16, for fewer patches."""
+"""Image tokens per frame: a quarter of the pretrained model's 16, because the toy images have fewer patches."""
 
 RESAMPLER_CONFIG = {
     "width": 48,
@@ -38,13 +38,14 @@ RESAMPLER_CONFIG = {
 }
 
 CONDITION_DROPOUT = 0.05
-"""Share of clips without text, without image and without both. Source: DynamiCrafter's configs (`uncond_prob`)."""
+"""Probability of each dropout case: no caption, no image, or neither. Source: DynamiCrafter's `uncond_prob`."""
 
 
 class DynamiCrafterXlTask(DenoisingTask):
-    """Denoising sixteen frames given the first and the text, down to zero signal.
+    """Denoising of 16 frames, conditioned on the first frame and the caption, with zero terminal SNR.
 
-    Without image means the tokens of a grey one, as at inference; the latents beside the noise always stay.
+    A dropped image is replaced by the tokens of a gray image, as at inference. The concatenated latents are never
+    dropped.
     """
 
     name = "dynamicrafter_xl"
@@ -53,16 +54,15 @@ class DynamiCrafterXlTask(DenoisingTask):
 
     def __init__(self) -> None:
         super().__init__()
-        self.codec = load_codec([(WEIGHTS_DIR / SHARED_VAE).parent], frozen_settings(), batch=64)
-        self.tower = load_network(CLIPVisionModel, WEIGHTS_DIR / "svd" / "image_encoder", frozen_settings()).to(
-            frozen_settings().device
-        )
+        settings = frozen_settings()
+        self.codec = load_codec([(WEIGHTS_DIR / SHARED_VAE).parent], settings, batch=64)
+        self.tower = load_network(CLIPVisionModel, WEIGHTS_DIR / "svd" / "image_encoder", settings).to(settings.device)
 
     def schedule(self) -> Tensor:
         return trailing_alphas()
 
     def build(self) -> nn.Module:
-        """Returns the network and its resampler; before training it draws what the image model draws."""
+        """Build the UNet and the resampler. Before training, the UNet behaves like the image model."""
         unet = DynamiCrafterUNet(**CONFIG, text_tokens=TEXT_TOKENS, frame_tokens=FRAME_TOKENS, default_fps=TRAINING_FPS)
         init_video_unet(unet)
         for module in unet.modules():
@@ -73,15 +73,15 @@ class DynamiCrafterXlTask(DenoisingTask):
     def draw(self, random: StepRandom) -> Batch:
         clips, captions, _, _ = sample_clips_with_embeddings(self.library, random, self.recipe.batch, self.num_frames)
         chance = random.scenes.random(len(clips))
-        told = [text if c >= 2 * CONDITION_DROPOUT else "" for text, c in zip(captions, chance, strict=True)]
-        grey = torch.as_tensor((chance >= CONDITION_DROPOUT) & (chance < 3 * CONDITION_DROPOUT))
-        first = self.codec.decode(clips[:, 0]).masked_fill(grey[:, None, None, None], 0.0)
-        return Batch(clips.transpose(1, 2), told, encode_image(self.tower, first))
+        prompts = [text if c >= 2 * CONDITION_DROPOUT else "" for text, c in zip(captions, chance, strict=True)]
+        drop_image = torch.as_tensor((chance >= CONDITION_DROPOUT) & (chance < 3 * CONDITION_DROPOUT))
+        first_frames = self.codec.decode(clips[:, 0]).masked_fill(drop_image[:, None, None, None], 0.0)
+        return Batch(clips.transpose(1, 2), prompts, encode_image(self.tower, first_frames))
 
     def predict(self, network: Any, noisy: Tensor, times: Tensor, context: Tensor, clip: Batch) -> Tensor:
-        beside_first = torch.cat([noisy, clip.clean[:, :, :1].expand_as(clip.clean)], dim=1)
+        inputs = torch.cat([noisy, clip.clean[:, :, :1].expand_as(clip.clean)], dim=1)
         image = network["image_projection"](clip.shown)
-        v: Tensor = network["unet"](beside_first, times, context, image, torch.full((len(noisy),), TRAINING_FPS))
+        v: Tensor = network["unet"](inputs, times, context, image, torch.full((len(noisy),), TRAINING_FPS))
         return v
 
     def export(self, network: Any, weights: Path) -> None:

@@ -1,4 +1,4 @@
-"""FreeNoise, on VideoCrafter2 and on AnimateDiff: methods, what it adds to a network, miniature training."""
+"""FreeNoise on VideoCrafter2 and on AnimateDiff: the methods, windowed attention and toy training."""
 
 from baselines.freenoise.method import FreeNoise
 

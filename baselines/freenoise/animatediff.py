@@ -1,7 +1,8 @@
 """FreeNoise on AnimateDiff: the whole video in one call, through diffusers' `enable_free_noise`.
 
-The authors' sibling of their VideoCrafter2 system, and the one diffusers ships: windows are laid over whole motion
-blocks, not over each temporal attention. Which weights and steps go with it is ours; its paper evaluates VideoCrafter.
+This is the authors' second variant, and the one that diffusers implements. Its windows apply to whole motion blocks
+instead of individual temporal attention layers. The paper evaluates only VideoCrafter, so the default weights and steps
+are our choice.
 
 Source: arXiv:2310.15169 (windows of 16 at stride 4, noise rescheduling); diffusers' `AnimateDiffPipeline`.
 """
@@ -37,10 +38,10 @@ __all__ = ["FreeNoiseAnimateDiff"]
 )
 @dataclass
 class FreeNoiseAnimateDiff(FreeNoiseSettings, AnimateDiffSettings):
-    """One long text-to-video call with shared noise and windows in time.
+    """AnimateDiff with rescheduled noise and temporal windows, run as one long text-to-video call.
 
     Attributes:
-        height: native height in pixels; 0 for that of the request.
+        height: Native height in pixels; 0 uses the requested height.
     """
 
     height: int = 512
@@ -56,17 +57,16 @@ class FreeNoiseAnimateDiff(FreeNoiseSettings, AnimateDiffSettings):
 
         height, width = self.height or request.height, self.width or request.width
         generator = cpu_generator(chunk_seed(request.seed, request.prompt, 1))
-        total = round_up_to_windows(request.num_frames, self.context_length, self.context_stride)
+        padded_length = round_up_to_windows(request.num_frames, self.context_length, self.context_stride)
         with quiet_libraries():
-            noise = extend_noise(
-                self._first_window_noise(start, height, width, generator), total, self.context_stride, generator
-            )
+            first_window = self._first_window_noise(start, height, width, generator)
+            noise = extend_noise(first_window, padded_length, self.context_stride, generator)
             videos = self._pipeline(
                 request.prompt,
                 negative_prompt=self.negative_prompt,
                 height=height,
                 width=width,
-                num_frames=total,
+                num_frames=padded_length,
                 num_inference_steps=self.num_inference_steps,
                 guidance_scale=self.guidance_scale,
                 latents=noise,
@@ -79,13 +79,14 @@ class FreeNoiseAnimateDiff(FreeNoiseSettings, AnimateDiffSettings):
     def _first_window_noise(
         self, start: InitialChunk, height: int, width: int, generator: torch.Generator
     ) -> torch.Tensor:
-        """Returns the noise [1, 4, context_length, h, w] that is repeated, at unit variance."""
+        """Return the unit-variance noise [1, 4, context_length, h, w] of the first window."""
         import torch
 
         from baselines.freenoise.windows import encode_first_chunk
 
         pipeline = self._pipeline
-        factor, channels = pipeline.vae_scale_factor, pipeline.unet.config.in_channels
+        factor = pipeline.vae_scale_factor
+        channels = pipeline.unet.config.in_channels
         shape = (1, channels, self.context_length, height // factor, width // factor)
         noise = torch.randn(shape, generator=generator).to(self.device, pipeline.unet.dtype)
         if self.shared_start == "none":

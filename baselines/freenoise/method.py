@@ -1,7 +1,8 @@
-"""FreeNoise on VideoCrafter2: the whole video in one text-to-video call, with shared noise and windows in time.
+"""FreeNoise on VideoCrafter2: the whole video in one call, with rescheduled noise and temporal windows.
 
-It cannot take frames, so as published it ignores the shared first chunk and makes all frames itself; `shared_start =
-"noised"` instead takes its base noise from the noised latents of that chunk. Which was used is in every record.
+FreeNoise has no frame input. As published, it ignores the shared first chunk and generates all frames itself. With
+`shared_start = "noised"`, its initial noise is derived from the noised latents of that chunk. Every record stores which
+mode was used.
 
 Source: arXiv:2310.15169; AILab-CVC/FreeNoise, scripts/run_text2video_freenoise_512.sh (320 x 512, 50 DDIM steps, eta 0,
 guidance 12, fps 16, window 16, stride 4).
@@ -29,22 +30,22 @@ if TYPE_CHECKING:
 __all__ = ["FreeNoise"]
 
 SCHEDULES = ("uniform", "trailing")
-"""VideoCrafter2's steps (the network predicts noise), or steps from zero signal on (it predicts velocity)."""
+"""DDIM schedules: VideoCrafter2's (noise prediction), or one with zero terminal SNR (v-prediction)."""
 
 
 SHARED_STARTS = ("none", "noised")
-"""Source of the first window of noise: random numbers (text only, as published), or the noised first chunk."""
+"""Sources of the first window's noise: pure noise (as published), or the noised first chunk."""
 
 
 @dataclass(kw_only=True)
 class FreeNoiseSettings(PipelineSettings):
-    """What FreeNoise adds to a network.
+    """The settings that FreeNoise adds to a base model.
 
     Attributes:
-        context_length: frames of a window, and of the noise that is repeated.
-        context_stride: frames from one window to the next.
-        shared_start: one of `SHARED_STARTS`.
-        unpad: cut the native frame to the shape of the request; False squashes it.
+        context_length: Window length in frames. The noise of the first window is reused for all later frames.
+        context_stride: Offset between consecutive windows, in frames.
+        shared_start: One of `SHARED_STARTS`.
+        unpad: Crop native frames to the requested aspect ratio. If false, they are resized without cropping.
     """
 
     context_length: int = 16
@@ -62,7 +63,7 @@ class FreeNoiseSettings(PipelineSettings):
 
 
 def round_up_to_windows(num_frames: int, window: int, stride: int) -> int:
-    """Returns the fewest frames, num_frames or more, that windows of this length and stride cover exactly."""
+    """Round `num_frames` up to a length that sliding windows cover exactly."""
     return window + -(-max(num_frames - window, 0) // stride) * stride
 
 
@@ -75,19 +76,19 @@ def round_up_to_windows(num_frames: int, window: int, stride: int) -> int:
 )
 @dataclass
 class FreeNoise(FreeNoiseSettings, VideoCrafterModel):
-    """One long text-to-video call with shared noise and windows in time.
+    """VideoCrafter2 with rescheduled noise and temporal windows, run as one long text-to-video call.
 
     Attributes:
-        weights: location of VideoCrafter2's `model.ckpt` (or its folder), or of a folder with `unet/`.
-        height: native height in pixels; 0 for that of the request.
-        num_inference_steps: DDIM steps; a divisor of 1000.
-        fps: frames per second told to the network.
-        schedule: one of `SCHEDULES`, as the network was trained.
-        terminal_scale: scale of clean latents at the noisy end of the schedule (0.7 as trained; 1 for none).
+        weights: Location of VideoCrafter2's `model.ckpt` (or its folder), or of a folder with `unet/`.
+        height: Native height in pixels; 0 uses the requested height.
+        num_inference_steps: Number of DDIM steps. The uniform schedule needs a divisor of 1000.
+        fps: Frame rate that the model is conditioned on.
+        schedule: One of `SCHEDULES`. Must match the schedule that the model was trained with.
+        terminal_scale: Scale of the clean latents at high noise levels: 0.7 as in training, or 1 for no rescaling.
     """
 
     weights: str = "hub:VideoCrafter/VideoCrafter2"
-    variant: str = "fp16"  # of the encoders; `FreeNoiseSettings` has the default of all pipelines
+    variant: str = "fp16"  # For the encoders. Repeated because `FreeNoiseSettings` would reset it to the default.
     height: int = 320
     width: int = 512
     num_inference_steps: int = 50
@@ -102,10 +103,10 @@ class FreeNoise(FreeNoiseSettings, VideoCrafterModel):
         check_option("schedule", self.schedule, SCHEDULES)
         check_steps("num_inference_steps", self.num_inference_steps)
         if self.schedule == "uniform" and (1000 % self.num_inference_steps or self.num_inference_steps == 1000):
-            raise ValueError(f"num_inference_steps = {self.num_inference_steps} must divide 1000, and be less")
+            raise ValueError(f"num_inference_steps = {self.num_inference_steps} must divide 1000 and be less than 1000")
         if self.shared_start == "noised" and self.schedule == "trailing":
             raise ValueError(
-                'schedule = "trailing" begins without signal, so nothing of the first chunk would be left: '
+                'schedule = "trailing" starts from pure noise, which would erase the first chunk: '
                 'set shared_start = "none"'
             )
 
@@ -116,44 +117,48 @@ class FreeNoise(FreeNoiseSettings, VideoCrafterModel):
         height, width = self.height or request.height, self.width or request.width
         check_sides((height, width), self.size_multiple)
         generator = cpu_generator(chunk_seed(request.seed, request.prompt, 1))
-        total = round_up_to_windows(request.num_frames, self.context_length, self.context_stride)
+        padded_length = round_up_to_windows(request.num_frames, self.context_length, self.context_stride)
         text = self.encode_prompt(request.prompt)
-        first = self._first_window_noise(start, height, width, generator)
-        latents = self._denoise(extend_noise(first, total, self.context_stride, generator), text, generator)
-        yield unletterbox(
-            self.decode(latents[:, :, : request.num_frames]), request.height, request.width, crop=self.unpad
+        first_window = self._first_window_noise(start, height, width, generator)
+        latents = self._denoise(
+            extend_noise(first_window, padded_length, self.context_stride, generator), text, generator
         )
+        frames = self.decode(latents[:, :, : request.num_frames])
+        yield unletterbox(frames, request.height, request.width, crop=self.unpad)
 
     def _first_window_noise(
         self, start: InitialChunk, height: int, width: int, generator: torch.Generator
     ) -> torch.Tensor:
-        """Returns the noise [1, 4, context_length, h, w] that is repeated."""
+        """Return the noise [1, 4, context_length, h, w] of the first window."""
         import torch
 
         from baselines.freenoise.windows import encode_first_chunk
 
-        vae, factor = self.parts.vae, self.codec.factor
+        vae = self.parts.vae
+        factor = self.codec.factor
         shape = (1, vae.config.latent_channels, self.context_length, height // factor, width // factor)
         noise = torch.randn(shape, generator=generator).to(self.device)
         if self.shared_start == "none":
             return noise
         latents = encode_first_chunk(vae, start, self.context_length, height, width, self.device).to(noise)
-        signal = self._ddim_setup[0].signal[0]
+        schedule, _ = self._ddim_setup
+        signal = schedule.signal[0]
         noised: torch.Tensor = signal**0.5 * self.terminal_scale * latents + (1 - signal) ** 0.5 * noise
         return noised
 
     def _denoise(self, noise: torch.Tensor, text: torch.Tensor, generator: torch.Generator) -> torch.Tensor:
-        """Returns clean latents [1, 4, F, h, w]; `text` holds the tokens of the prompt and of the negative prompt."""
+        """Denoise latents [1, 4, F, h, w]. `text` holds the embeddings of the prompt and the negative prompt."""
         import torch
 
         from baselines.networks.ddim import ddim_sample, guide
 
-        rates = torch.full((2,), self.fps, device=noise.device)
+        fps = torch.full((2,), self.fps, device=noise.device)
 
+        # Unlike `predict_guided`, this applies guidance even at scales of 1 and below.
         @torch.no_grad()
-        def predict(latents: torch.Tensor, timestep: int) -> torch.Tensor:  # guided at a scale of 1 and below, too
-            both = latents.to(text.dtype).expand(2, -1, -1, -1, -1)
-            positive, negative = self.parts.unet(both, torch.full_like(rates, timestep), text, rates).float().chunk(2)
+        def predict(latents: torch.Tensor, timestep: int) -> torch.Tensor:
+            batch = latents.to(text.dtype).expand(2, -1, -1, -1, -1)
+            positive, negative = self.parts.unet(batch, torch.full_like(fps, timestep), text, fps).float().chunk(2)
             return guide(positive, negative, self.guidance_scale)
 
         schedule, prediction = self._ddim_setup

@@ -1,6 +1,6 @@
-"""Training of the miniature VideoCrafter2, the text-to-video network that FreeNoise runs on.
+"""Training of the toy VideoCrafter2, the text-to-video model that FreeNoise runs on.
 
-FreeNoise itself needs no training: it changes noise and attention of a network that knows windows of sixteen frames.
+FreeNoise itself needs no training. It only changes the noise and the attention of a model trained on 16-frame clips.
 """
 
 from __future__ import annotations
@@ -20,22 +20,23 @@ CONFIG = {
     "attention_levels": (True, False),
     "layers_per_block": 1,
     "cross_attention_dim": 96,
-    "head_channels": 8,  # half the image model's, which costs it 2 % and makes the first temporal block affordable
+    "head_channels": 8,  # Half the image model's: 2 % worse, but it makes the first temporal block affordable.
     "norm_num_groups": 8,
 }
 
 TRAINING_FPS = 10
-"""The one frame rate of the world; the methods have to be told the same."""
+"""Frame rate of the toy dataset. The methods must be given the same value at inference."""
 
 TERMINAL_SCALE = 1.0
-"""No dynamic rescaling: it was made for large frames, and a few solver steps would not undo it."""
+"""Disables dynamic rescaling, which is meant for high resolutions and needs more than a few sampling steps."""
 
 
 class FreeNoiseTask(DenoisingTask):
-    """Denoising sixteen frames given the text and the frame rate, down to zero signal.
+    """Denoising of 16 frames, conditioned on the caption and the frame rate, with zero terminal SNR.
 
-    The released network predicts noise on a schedule that never reaches pure noise. On latents this small the colour of
-    the ground would leak through it, so the miniature has DynamiCrafter's schedule (the adapter's "trailing").
+    The pretrained model predicts noise on a schedule that never reaches pure noise. With latents this small, the
+    background color would leak through the noise, so the toy model uses DynamiCrafter's schedule (`schedule =
+    "trailing"`).
     """
 
     name = "freenoise"
@@ -46,7 +47,7 @@ class FreeNoiseTask(DenoisingTask):
         return trailing_alphas()
 
     def build(self) -> nn.Module:
-        """Returns the network; before training it draws sixteen frames that do not know of each other."""
+        """Build the UNet. Before training, it generates 16 independent images."""
         network: nn.Module = VideoCrafterUNet(**CONFIG)
         init_video_unet(network)
         return network
@@ -57,12 +58,12 @@ class FreeNoiseTask(DenoisingTask):
 
 
 def trailing_alphas() -> Tensor:
-    """Returns the cumulative alphas [1000] of the schedule with zero terminal signal that DynamiCrafter samples on."""
+    """Return the cumulative alphas [1000] of DynamiCrafter's schedule, which has zero terminal SNR."""
     return torch.tensor(trailing_schedule(TRAIN_STEPS, TERMINAL_SCALE).signal[::-1])
 
 
 def init_video_unet(network: nn.Module) -> None:
-    """Starts VideoCrafter2's or DynamiCrafter's network from the image model; temporal and fps parts start silent."""
+    """Initialize a VideoCrafter2 or DynamiCrafter UNet from the image model; zero the temporal and fps outputs."""
     init_from_image_model(
         network, rename=lambda name: f"unet.{name}".replace("time_embedding.", "time_embedding.time.")
     )

@@ -1,4 +1,4 @@
-"""I2VGen-XL: method, released names, miniature training."""
+"""I2VGen-XL: the method, a correction of diffusers' UNet, and toy training."""
 
 from baselines.i2vgen_xl.method import I2vgenXl
 

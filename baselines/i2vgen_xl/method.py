@@ -1,7 +1,8 @@
-"""I2VGen-XL, used autoregressively: every chunk continues the last frame of the previous one, with the same text.
+"""I2VGen-XL, used autoregressively: every chunk continues the last frame of the previous one.
 
-Two things differ from diffusers' pipeline as shipped. Text is encoded here, because the pipeline's own way breaks with
-today's transformers. And the image branch counts twice, as in the code the released weights were trained with.
+This method differs from diffusers' pipeline in two ways. It encodes the prompt itself, because the pipeline's encoding
+fails with current versions of transformers. It also doubles the encoded image latents, as the official training code
+does.
 
 Source: ali-vilab/VGen, configs/i2vgen_xl_infer.yaml (50 DDIM steps, guidance 9, 704 x 1280, fps 16) and
 tools/modules/config.py (negative prompt); diffusers' `I2VGenXLPipeline`.
@@ -49,21 +50,21 @@ __all__ = ["I2vgenXl"]
 )
 @dataclass
 class I2vgenXl(ChunkModel, ImageVaeSettings):
-    """I2VGen-XL continued chunk by chunk.
+    """I2VGen-XL, run chunk by chunk.
 
     Attributes:
-        weights: location of an `I2VGenXLPipeline` folder.
-        text_tower: location of a folder with `tokenizer/`, `text_encoder/`; empty for those among the weights.
-        text_fill: one of `generators.pipelines.TEXT_FILLS`: what stands behind a short text; OpenCLIP's was token 0.
-        image_tower: location of a folder with `feature_extractor/`, `image_encoder/`; empty as well.
-        vae: location of an autoencoder's folder; empty as well.
-        scheduler: a solver's class name in diffusers; empty for the checkpoint's own (DDIM).
-        negative_prompt: what the unconditional branch reads.
-        target_fps: frames per second told to the network.
-        double_image_latents: count the encoded image latents twice, as the released weights expect.
+        weights: Location of an `I2VGenXLPipeline` folder.
+        text_tower: Location of a folder with `tokenizer/` and `text_encoder/`; empty for those in `weights`.
+        text_fill: Padding token for short prompts, one of `generators.pipelines.TEXT_FILLS`. OpenCLIP pads with 0.
+        image_tower: Location of a folder with `feature_extractor/` and `image_encoder/`; empty for those in `weights`.
+        vae: Location of an autoencoder folder; empty for the one in `weights`.
+        scheduler: Class name of a diffusers scheduler; empty for the one in `weights` (DDIM).
+        negative_prompt: Prompt of the unconditional guidance branch.
+        target_fps: Frame rate that the model is conditioned on.
+        double_image_latents: Double the encoded image latents, as the pretrained weights expect.
     """
 
-    conditioning_frames = 1  # no setting: the network is conditioned on a single image
+    conditioning_frames = 1  # Not a setting: the model is conditioned on a single image.
 
     weights: str = "hub:ali-vilab/i2vgen-xl"
     text_tower: str = ""
@@ -98,7 +99,7 @@ class I2vgenXl(ChunkModel, ImageVaeSettings):
         from PIL import Image
 
         height, width = conditioning.shape[1:3]
-        # The pipeline samples the posterior of the conditioning frame without taking a generator for it.
+        # The pipeline samples the conditioning frame's posterior from the global random state, not from `generator`.
         with quiet_libraries(), forked_rng(seed, self.device):
             videos = self._pipeline(
                 image=Image.fromarray(conditioning[-1]),
@@ -135,12 +136,14 @@ class I2vgenXl(ChunkModel, ImageVaeSettings):
         return pipeline
 
     def _load_external_components(self) -> dict[str, object]:
-        """Returns the parts of the pipeline that do not lie among its weights, by their names in it."""
+        """Load the components that are stored outside the weights folder, by their names in the pipeline."""
         from diffusers import I2VGenXLPipeline
 
-        towers = dict.fromkeys(("tokenizer", "text_encoder"), self.text_tower)
-        towers |= dict.fromkeys(("feature_extractor", "image_encoder"), self.image_tower)
-        places = {name: resolve_weights(place, self.weights_dir) / name for name, place in towers.items() if place}
+        locations = dict.fromkeys(("tokenizer", "text_encoder"), self.text_tower)
+        locations |= dict.fromkeys(("feature_extractor", "image_encoder"), self.image_tower)
+        folders = {
+            name: resolve_weights(location, self.weights_dir) / name for name, location in locations.items() if location
+        }
         if self.vae:
-            places["vae"] = resolve_weights(self.vae, self.weights_dir)
-        return {name: load_part(I2VGenXLPipeline, name, folder, self) for name, folder in places.items()}
+            folders["vae"] = resolve_weights(self.vae, self.weights_dir)
+        return {name: load_part(I2VGenXLPipeline, name, folder, self) for name, folder in folders.items()}

@@ -1,7 +1,7 @@
-"""Makes diffusers' I2VGen-XL network compute what the released weights were trained for.
+"""A correction that makes diffusers' I2VGen-XL UNet match the official implementation.
 
-diffusers ships the network (`I2VGenXLUNet`), but adds the encoded image latents to the input once where VGen adds them
-twice; the released weights were trained with twice.
+diffusers' `I2VGenXLUNet` adds the encoded image latents to its input once. VGen adds them twice, and the pretrained
+weights were trained that way.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from torch.utils.hooks import RemovableHandle
 
 
 def double_image_latents(unet: I2VGenXLUNet) -> RemovableHandle:
-    """Makes the encoded image latents count twice; returns a handle whose `remove()` undoes it.
+    """Double the encoded image latents with a forward hook. Call `remove()` on the returned handle to undo it.
 
     Source: VGen tools/modules/unet/unet_i2vgen.py lines 294-295 (the sum is taken twice).
     """

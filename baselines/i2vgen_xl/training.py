@@ -1,8 +1,9 @@
-"""Training of the miniature I2VGen-XL, with the conditioning frame on all four paths of the network.
+"""Training of the toy I2VGen-XL, with all conditioning paths of the original UNet.
 
-The frame reaches it as latents beside the noise (with the position of every later frame), as tokens made of those
-latents, as tokens made of its image embedding, and with the text, which the image tokens join; the frame rate is heard
-with the timestep. The branch of image latents counts twice, as in the released network.
+The conditioning frame enters as latents concatenated to the noise, together with the position of every later frame. It
+also enters cross-attention next to the text, as tokens computed from those latents and as tokens computed from its
+image embedding. The frame rate is added to the timestep embedding. The encoded image latents are doubled, as in the
+pretrained model.
 """
 
 from __future__ import annotations
@@ -29,17 +30,18 @@ from generators.mini.tasks.text_to_video import zero_temporal_layers
 from generators.training import StepRandom
 
 CONFIG = TEXT_TO_VIDEO | {
-    "attention_head_dim": 8,  # half the image model's, which costs it 2 % and makes the first temporal block affordable
+    "attention_head_dim": 8,  # Half the image model's: 2 % worse, but it makes the first temporal block affordable.
 }
 
 TRAINING_FPS = 10
-"""The one frame rate of the world; the pipeline has to be told the same."""
+"""Frame rate of the toy dataset. The pipeline must be given the same value at inference."""
 
 
 class I2vgenXlTask(DenoisingTask):
-    """Denoising sixteen frames given the first and the text.
+    """Denoising of 16 frames, conditioned on the first frame and the caption.
 
-    What guidance leaves out goes together, the text and the image embedding of one clip in ten; the latents stay.
+    For classifier-free guidance, the caption and the image embedding are dropped together for 10 % of the clips. The
+    image latents are never dropped.
 
     Source: Zhang et al., I2VGen-XL (arXiv:2311.04145), section 3.2; VGen tools/modules/unet/unet_i2vgen.py 263-323.
     """
@@ -49,7 +51,7 @@ class I2vgenXlTask(DenoisingTask):
     penultimate = True
 
     def build(self) -> nn.Module:
-        """Returns the network; before training it draws frames that know neither of each other nor of the first."""
+        """Build the UNet. Before training, it generates independent images and ignores the conditioning frame."""
         network: nn.Module = I2VGenXLUNet(**CONFIG)
         init_from_image_model(network)
         zero_temporal_layers(network)
@@ -62,9 +64,11 @@ class I2vgenXlTask(DenoisingTask):
         clips, captions, rows, columns = sample_clips_with_embeddings(
             self.library, random, self.recipe.batch, self.num_frames
         )
-        told = drop_captions(captions, random)
-        known = torch.tensor([bool(text) for text in told]).float().view(-1, 1, 1)
-        return Batch(clips.transpose(1, 2), told, self.library.looks[rows, columns].float().unsqueeze(1) * known)
+        prompts = drop_captions(captions, random)
+        has_prompt = torch.tensor([bool(text) for text in prompts]).float().view(-1, 1, 1)
+        return Batch(
+            clips.transpose(1, 2), prompts, self.library.looks[rows, columns].float().unsqueeze(1) * has_prompt
+        )
 
     def predict(self, network: Any, noisy: Tensor, times: Tensor, context: Tensor, clip: Batch) -> Tensor:
         v: Tensor = network(
@@ -85,7 +89,7 @@ class I2vgenXlTask(DenoisingTask):
 
 
 def append_frame_positions(first: Tensor, num_frames: int) -> Tensor:
-    """Returns image latents [B, 4, num_frames, h, w]: the first frame's [B, 4, 1, h, w], then planes k / (frames - 1).
+    """Extend the first frame's latents [B, 4, 1, h, w] to `num_frames` with constant planes k / (num_frames - 1).
 
     Source: diffusers' `I2VGenXLPipeline.prepare_image_latents`.
     """

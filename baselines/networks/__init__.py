@@ -1,1 +1,1 @@
-"""Networks, samplers and text encoders that several baselines share."""
+"""Models, samplers, checkpoint readers and text encoders that several baselines share."""

@@ -1,7 +1,7 @@
-"""Converts released checkpoints of SEINE, DynamiCrafter and VideoCrafter2 for `from_pretrained`.
+"""Conversion of the official SEINE, DynamiCrafter and VideoCrafter2 checkpoints for `from_pretrained`.
 
-They are single pickled files with parameter names of their own. The first use writes their networks as safetensors
-(`generators.weights.conversion`); later uses open those, as they open miniature weights.
+Each checkpoint is a single pickle file with its own parameter names. On first use, its models are written as
+safetensors (see `generators.weights.conversion`). Later runs load those files in the same way as toy weights.
 """
 
 from __future__ import annotations
@@ -31,14 +31,14 @@ LVDM_COMPONENTS: dict[str, str | tuple[str, ...]] = {
     r"model\.diffusion_model": "unet",
     "first_stage_model": "vae",
     "image_proj_model": "image_projection",
-    "cond_stage_model|embedder": (),  # OpenCLIP's ViT-H, frozen in training: opened through transformers
-    r"[^.]+$": (),  # tables of the noise schedule
+    "cond_stage_model|embedder": (),  # OpenCLIP ViT-H was frozen in training, and is loaded through transformers.
+    r"[^.]+$": (),  # Buffers of the noise schedule.
 }
-"""The networks of an lvdm checkpoint by what their names begin with."""
+"""Mapping from the key prefixes of an lvdm checkpoint to component names. An empty tuple drops the tensors."""
 
 
 def write_videocrafter(checkpoint: Path, folder: Path) -> None:
-    """Writes `unet/` and `vae/` from VideoCrafter2's `model.ckpt`."""
+    """Convert VideoCrafter2's `model.ckpt` to `unet/` and `vae/` in `folder`."""
     tensors = read_lvdm(checkpoint)
     with torch.device("meta"):
         networks = {"unet": VideoCrafterUNet(), "vae": AutoencoderKL(**AUTOENCODER_CONFIG)}
@@ -46,7 +46,7 @@ def write_videocrafter(checkpoint: Path, folder: Path) -> None:
 
 
 def write_dynamicrafter(checkpoint: Path, folder: Path) -> None:
-    """Writes `unet/`, `image_projection/` and `vae/` from DynamiCrafter's `model.ckpt`."""
+    """Convert DynamiCrafter's `model.ckpt` to `unet/`, `image_projection/` and `vae/` in `folder`."""
     tensors = read_lvdm(checkpoint)
     with torch.device("meta"):
         networks = {
@@ -58,7 +58,7 @@ def write_dynamicrafter(checkpoint: Path, folder: Path) -> None:
 
 
 def write_seine(checkpoint: Path, folder: Path) -> None:
-    """Writes `unet/` from `seine.pt`. Source: SEINE sample_scripts/with_mask_sample.py (entry `ema`)."""
+    """Convert `seine.pt` to `unet/` in `folder`. Source: SEINE sample_scripts/with_mask_sample.py (entry `ema`)."""
     tensors = convert_seine_keys(_read_official_checkpoint(checkpoint, "ema"))
     with torch.device("meta"):
         unet = SeineUNet()
@@ -66,12 +66,9 @@ def write_seine(checkpoint: Path, folder: Path) -> None:
 
 
 def read_lvdm(checkpoint: Path) -> dict[str, Tensors]:
-    """The tensors of each network of an lvdm checkpoint, Lightning's or DeepSpeed's, under our names."""
-    parts = group_by_network(
-        rename_tensors(
-            _read_official_checkpoint(checkpoint, "state_dict", "module"), LVDM_COMPONENTS, "an lvdm checkpoint"
-        )
-    )
+    """Read an lvdm checkpoint in Lightning or DeepSpeed format, and return each component's tensors with our keys."""
+    tensors = _read_official_checkpoint(checkpoint, "state_dict", "module")
+    parts = group_by_network(rename_tensors(tensors, LVDM_COMPONENTS, "an lvdm checkpoint"))
     return {
         "unet": convert_videocrafter_keys(parts["unet"]),
         "image_projection": convert_resampler_keys(parts["image_projection"]),
@@ -83,4 +80,4 @@ def _read_official_checkpoint(checkpoint: Path, *entries: str) -> Tensors:
     try:
         return read_tensors(checkpoint, *entries)
     except CheckpointError as error:
-        raise MissingWeightsError(f"not the released file: {error}") from error
+        raise MissingWeightsError(f"not the official checkpoint: {error}") from error

@@ -1,7 +1,7 @@
-"""DDIM with arbitrary timesteps and dynamic rescaling, as SEINE, DynamiCrafter and VideoCrafter2 use it; SEINE's DDPM.
+"""DDIM and DDPM samplers for SEINE, DynamiCrafter and VideoCrafter2.
 
-diffusers' DDIM has neither the dynamic rescale of DynamiCrafter and VideoCrafter2 nor SEINE's uneven steps. Here a
-schedule is a value (which timesteps, how much signal at each), and one step is one function. Its DDPM takes any steps.
+diffusers' DDIM supports neither the dynamic rescale of DynamiCrafter and VideoCrafter2 nor SEINE's uneven timesteps, so
+DDIM is implemented here. diffusers' DDPM accepts arbitrary timesteps and is used as it is.
 """
 
 from __future__ import annotations
@@ -24,13 +24,13 @@ TRAIN_STEPS = 1000
 
 @dataclass(frozen=True)
 class DdimSchedule:
-    """The steps of one sampling run, first step (most noise) first.
+    """The steps of one sampling run, ordered from most to least noise.
 
     Attributes:
-        timesteps: what the network is told, 0..999.
-        signal: cumulative alpha at each timestep.
-        next_signal: cumulative alpha that the step leads to.
-        rescale: factor on the predicted clean latents in each step.
+        timesteps: Timesteps passed to the model, 0..999.
+        signal: Cumulative alpha at each timestep.
+        next_signal: Cumulative alpha after each step.
+        rescale: Factor applied to the predicted clean latents in each step.
     """
 
     timesteps: tuple[int, ...]
@@ -40,12 +40,12 @@ class DdimSchedule:
 
 
 def trailing_schedule(num_inference_steps: int, terminal_scale: float) -> DdimSchedule:
-    """DynamiCrafter's steps: uniform trailing (19, 39, ..., 999 for 50), zero terminal SNR, dynamic rescale.
+    """Return DynamiCrafter's schedule: trailing steps (999, ..., 39, 19 for 50), zero terminal SNR, dynamic rescale.
 
-    The step from the smallest timestep leads to the signal of timestep 0 but keeps its own scale.
+    The last step ends at the cumulative alpha of timestep 0, and does not change the scale.
 
     Args:
-        terminal_scale: latents are scaled by 1 at timestep 0, falling linearly to this by timestep 399.
+        terminal_scale: The latents' scale falls linearly from 1 at timestep 0 to this value at timestep 399.
 
     Source: DynamiCrafter lvdm/models/samplers/ddim.py (make_schedule), lvdm/models/ddpm3d.py; Lin et al.,
     arXiv:2305.08891 (zero terminal SNR).
@@ -58,13 +58,13 @@ def trailing_schedule(num_inference_steps: int, terminal_scale: float) -> DdimSc
 
 
 def uniform_schedule(num_inference_steps: int, terminal_scale: float) -> DdimSchedule:
-    """VideoCrafter2's steps (FreeNoise): uniform leading (1, 21, ..., 981 for 50), dynamic rescale.
+    """Return VideoCrafter2's schedule: leading steps (981, ..., 21, 1 for 50) with dynamic rescale.
 
-    The step from the smallest timestep leads to signal and scale of timestep 0.
+    The last step ends at the cumulative alpha and the scale of timestep 0.
 
     Args:
-        num_inference_steps: number of steps; divides 1000.
-        terminal_scale: latents are scaled by 1 at timestep 0, falling linearly to this by timestep 399.
+        num_inference_steps: Number of steps; must divide 1000.
+        terminal_scale: The latents' scale falls linearly from 1 at timestep 0 to this value at timestep 399.
 
     Source: FreeNoise lvdm/models/samplers/ddim.py lines 280-289, lvdm/models/ddpm3d.py lines 362-376.
     """
@@ -75,7 +75,7 @@ def uniform_schedule(num_inference_steps: int, terminal_scale: float) -> DdimSch
 
 
 def respaced_schedule(num_inference_steps: int) -> DdimSchedule:
-    """SEINE's steps for DDIM: the same timesteps as its DDPM sampler, no rescale; the last step ends in no noise.
+    """Return SEINE's DDIM schedule: the timesteps of its DDPM sampler, no rescale, and no noise after the last step.
 
     Source: SEINE diffusion/gaussian_diffusion.py (ddim_sample), linear betas.
     """
@@ -85,7 +85,7 @@ def respaced_schedule(num_inference_steps: int) -> DdimSchedule:
 
 
 def respaced_timesteps(num_inference_steps: int) -> list[int]:
-    """Timesteps from 999 down to 0, evenly spread and rounded.
+    """Return evenly spaced, rounded timesteps from 999 down to 0.
 
     Source: guided-diffusion respace.py (space_timesteps with one section), as in SEINE diffusion/respace.py.
     """
@@ -94,12 +94,15 @@ def respaced_timesteps(num_inference_steps: int) -> list[int]:
 
 
 def linear_betas() -> Tensor:
-    """Betas [1000] of guided diffusion's "linear" schedule. Source: SEINE diffusion/gaussian_diffusion.py 106-118."""
+    """Return the betas [1000] of guided diffusion's "linear" schedule.
+
+    Source: SEINE diffusion/gaussian_diffusion.py 106-118.
+    """
     return torch.linspace(1e-4, 0.02, TRAIN_STEPS, dtype=torch.float64)
 
 
 def latent_scales(terminal_scale: float) -> Tensor:
-    """Scale of the clean latents at each timestep [1000]: 1 to `terminal_scale` over 0..399, constant from there on.
+    """Return the scale [1000] of the clean latents: linear from 1 to `terminal_scale` over 0..399, then constant.
 
     Source: DynamiCrafter lvdm/models/ddpm3d.py (`use_dynamic_rescale`, turning step 400).
     """
@@ -115,12 +118,12 @@ def ddim_sample(
     eta: float,
     generator: torch.Generator,
 ) -> Tensor:
-    """The clean latents after all steps of the schedule; shape, device and dtype as `latents`.
+    """Run all DDIM steps and return the clean latents, with the shape, device and dtype of `latents`.
 
     Args:
-        latents: unit normal noise.
-        eta: share of the variance that is drawn anew in each step; 0 is deterministic.
-        generator: CPU generator of that noise; not touched if `eta` is 0.
+        latents: Standard normal noise.
+        eta: Scale of the noise that is added in each step; 0 is deterministic.
+        generator: CPU generator for that noise; unused if `eta` is 0.
     """
     for index, timestep in enumerate(schedule.timesteps):
         noise = torch.randn(latents.shape, generator=generator) if eta else torch.zeros(())
@@ -138,25 +141,25 @@ def ddim_step(
     eta: float,
     noise: Tensor,
 ) -> Tensor:
-    """The latents after step `index`.
+    """Apply DDIM step `index` to `latents`, given the model's `output`.
 
     Source: Song et al., "DDIM", arXiv:2010.02502, equations 12 and 16; Salimans & Ho, arXiv:2202.00512 (velocity).
     """
-    signal, following = schedule.signal[index], schedule.next_signal[index]
+    signal, next_signal = schedule.signal[index], schedule.next_signal[index]
     if prediction == "epsilon":
         epsilon = output
         clean = (latents - (1 - signal) ** 0.5 * output) / signal**0.5
     else:
         epsilon = signal**0.5 * output + (1 - signal) ** 0.5 * latents
         clean = signal**0.5 * latents - (1 - signal) ** 0.5 * output
-    sigma = eta * ((1 - following) / (1 - signal) * (1 - signal / following)) ** 0.5
-    direction = max(1 - following - sigma**2, 0.0) ** 0.5  # can fall below zero by rounding only
-    arrived: Tensor = following**0.5 * schedule.rescale[index] * clean + direction * epsilon + sigma * noise
-    return arrived
+    sigma = eta * ((1 - next_signal) / (1 - signal) * (1 - signal / next_signal)) ** 0.5
+    direction = max(1 - next_signal - sigma**2, 0.0) ** 0.5  # The variance is negative only through rounding.
+    next_latents: Tensor = next_signal**0.5 * schedule.rescale[index] * clean + direction * epsilon + sigma * noise
+    return next_latents
 
 
 def ddpm_scheduler(num_inference_steps: int, prediction: Prediction = "epsilon") -> DDPMScheduler:
-    """A scheduler over SEINE's timesteps: linear betas, predicted noise or v, variance beta, latents not clipped.
+    """Return SEINE's DDPM scheduler: respaced timesteps, linear betas, variance beta and no clipping.
 
     Source: SEINE diffusion/__init__.py, diffusion/gaussian_diffusion.py (FIXED_LARGE, learn_sigma False).
     """
@@ -177,7 +180,7 @@ def ddpm_sample(
     generator: torch.Generator,
     prediction: Prediction = "epsilon",
 ) -> Tensor:
-    """The clean latents after all steps; shape, device and dtype as `latents`."""
+    """Run all DDPM steps and return the clean latents, with the shape, device and dtype of `latents`."""
     scheduler = ddpm_scheduler(num_inference_steps, prediction)
     for timestep in scheduler.timesteps.tolist():
         output = predict(latents, timestep)
@@ -186,7 +189,11 @@ def ddpm_sample(
 
 
 def guide(conditional: Tensor, unconditional: Tensor, guidance_scale: float, guidance_rescale: float = 0.0) -> Tensor:
-    """Classifier-free guidance, its contrast moved towards that of the conditional prediction by `guidance_rescale`.
+    """Apply classifier-free guidance.
+
+    Args:
+        guidance_rescale: Interpolates between plain guidance (0) and a result that is rescaled to the standard
+            deviation of the conditional prediction (1).
 
     Source: Ho & Salimans, arXiv:2207.12598; Lin et al., arXiv:2305.08891, equations 15 and 16.
     """
@@ -200,19 +207,19 @@ def guide(conditional: Tensor, unconditional: Tensor, guidance_scale: float, gui
 
 
 def _scaled_linear_betas() -> Tensor:
-    """Betas [1000] of latent diffusion, 0.00085 to 0.012, linear in their square roots."""
+    """Return the betas [1000] of latent diffusion: 0.00085 to 0.012, linear in their square roots."""
     return torch.linspace(0.00085**0.5, 0.012**0.5, TRAIN_STEPS, dtype=torch.float64) ** 2
 
 
 def _build_schedule(
     timesteps: Sequence[int], signal: Tensor, last_signal: Tensor, scales: Tensor, last_scale: Tensor
 ) -> DdimSchedule:
-    at = torch.tensor(timesteps)
-    following = torch.cat([signal[at[1:]], last_signal[None]])
-    next_scales = torch.cat([scales[at[1:]], last_scale[None]])
+    indices = torch.tensor(timesteps)
+    next_signal = torch.cat([signal[indices[1:]], last_signal[None]])
+    next_scales = torch.cat([scales[indices[1:]], last_scale[None]])
     return DdimSchedule(
         tuple(timesteps),
-        tuple(signal[at].tolist()),
-        tuple(following.tolist()),
-        tuple((next_scales / scales[at]).tolist()),
+        tuple(signal[indices].tolist()),
+        tuple(next_signal.tolist()),
+        tuple((next_scales / scales[indices]).tolist()),
     )

@@ -1,4 +1,4 @@
-"""Networks that diffusers has no pipeline for, as one: placed on a device and offloaded like those of any other."""
+"""A container that gives models without a diffusers pipeline the same device placement and CPU offloading."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from torch import nn
 
 
 class VideoParts(DiffusionPipeline):  # type: ignore[misc]
-    """The networks of a latent video system; each is an attribute."""
+    """The components of a latent video model, each available as an attribute."""
 
     model_cpu_offload_seq = "image_encoder->image_projection->unet->vae"
     _optional_components = ("image_encoder", "image_projection")

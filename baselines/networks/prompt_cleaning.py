@@ -1,7 +1,7 @@
-"""Prompt cleaning of the released T5-based systems: links, file names, advertising and special characters go.
+"""Prompt cleaning for the pretrained T5-based models: removes links, file names, advertising and special characters.
 
-Source: what Open-Sora v1.2 does in opensora/models/text_encoder/t5.py and Open-Sora-Plan 842435c in
-opensora/sample/pipeline_inpaint_sp.py; both took it from DeepFloyd IF by way of PixArt-alpha, as diffusers did.
+Source: Open-Sora v1.2, opensora/models/text_encoder/t5.py, and Open-Sora-Plan 842435c,
+opensora/sample/pipeline_inpaint_sp.py. Like diffusers, both took it from DeepFloyd IF through PixArt-alpha.
 """
 
 from __future__ import annotations
@@ -14,22 +14,21 @@ from diffusers import PixArtAlphaPipeline
 
 CHINESE_CHARACTER = re.compile(r"[\u4e00-\u9fff]")
 PLACEHOLDER_CODE_POINTS = range(0x17000, 0x18800)
-"""Letters that the cleaning leaves alone, and no prompt has."""
+"""Tangut characters, which survive the cleaning and do not occur in prompts. They stand in for Chinese characters."""
 
 
 def clean_prompt(prompt: str, *, keep_chinese: bool = False) -> str:
-    """Returns the prompt as the released samplers' text encoder reads it: cleaned twice, in lower case.
+    """Clean a prompt twice and convert it to lowercase, as the official sampling scripts do.
 
-    Open-Sora-Plan keeps Chinese, which its text encoder knows; Open-Sora removes it, as diffusers does.
+    Args:
+        keep_chinese: Keep Chinese characters, as Open-Sora-Plan does. Open-Sora and diffusers remove them.
     """
-    kept = (
-        dict(zip(dict.fromkeys(CHINESE_CHARACTER.findall(prompt)), map(chr, PLACEHOLDER_CODE_POINTS), strict=False))
-        if keep_chinese
-        else {}
-    )
-    text = prompt.translate(str.maketrans(kept))
+    chinese = dict.fromkeys(CHINESE_CHARACTER.findall(prompt) if keep_chinese else [])
+    placeholders = dict(zip(chinese, map(chr, PLACEHOLDER_CODE_POINTS), strict=False))
+    text = prompt.translate(str.maketrans(placeholders))
     with warnings.catch_warnings():
-        warnings.simplefilter("ignore", MarkupResemblesLocatorWarning)  # a prompt may look like a file's name
-        for _ in range(2):  # one pass can uncover what the next one removes
+        warnings.simplefilter("ignore", MarkupResemblesLocatorWarning)  # A prompt may look like a file name.
+        for _ in range(2):  # The first pass can expose patterns that the second pass removes.
             text = PixArtAlphaPipeline._clean_caption(PixArtAlphaPipeline, text)
-    return text.translate(str.maketrans({letter: word for word, letter in kept.items()}))
+    originals = {placeholder: character for character, placeholder in placeholders.items()}
+    return text.translate(str.maketrans(originals))

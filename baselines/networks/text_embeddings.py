@@ -1,6 +1,6 @@
-"""Encodes prompts with a large text encoder, which is freed after use.
+"""Prompt encoding with a large text encoder that is unloaded after use.
 
-T5-XXL and mT5-XXL are larger than the video networks and run once per prompt.
+T5-XXL and mT5-XXL are larger than the video models, and run only once per prompt.
 """
 
 from __future__ import annotations
@@ -18,11 +18,11 @@ from generators.pipelines import quiet_libraries, torch_dtype
 
 
 class TextEmbedding(NamedTuple):
-    """One encoded text, on the CPU.
+    """The embedding of one text, on the CPU.
 
     Attributes:
-        tokens: [1, L, C], the encoder's last hidden states.
-        mask: [1, L], 1 for a token, 0 for padding.
+        tokens: The encoder's last hidden states, [1, L, C].
+        mask: Attention mask [1, L]: 1 for a token, 0 for padding.
     """
 
     tokens: Tensor
@@ -30,10 +30,10 @@ class TextEmbedding(NamedTuple):
 
 
 def encode_texts(folder: Path, texts: Sequence[str], max_tokens: int, dtype: str, device: str) -> list[TextEmbedding]:
-    """Returns the embedding of each text, padded or cut; the encoder lives no longer than this call.
+    """Load a text encoder, embed each text padded or truncated to `max_tokens`, and unload the encoder.
 
     Args:
-        folder: an encoder of transformers (T5, mT5, ...) with its tokenizer; pickled weights are opened as data only.
+        folder: Folder with a transformers encoder (T5, mT5, ...) and its tokenizer. Pickles are loaded as weights only.
     """
     from transformers import AutoModelForTextEncoding, AutoTokenizer
 
@@ -44,11 +44,11 @@ def encode_texts(folder: Path, texts: Sequence[str], max_tokens: int, dtype: str
         encoder.to(device).eval()
         embeddings = []
         for text in texts:
-            read = tokenizer(
+            inputs = tokenizer(
                 text, max_length=max_tokens, padding="max_length", truncation=True, return_tensors="pt"
             ).to(device)
-            states = encoder(input_ids=read.input_ids, attention_mask=read.attention_mask).last_hidden_state
-            embeddings.append(TextEmbedding(states.cpu(), read.attention_mask.cpu()))
+            states = encoder(input_ids=inputs.input_ids, attention_mask=inputs.attention_mask).last_hidden_state
+            embeddings.append(TextEmbedding(states.cpu(), inputs.attention_mask.cpu()))
     del encoder
     gc.collect()
     torch.cuda.empty_cache()

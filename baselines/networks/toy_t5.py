@@ -1,6 +1,6 @@
-"""Training of the miniature transformers, each together with its T5 text encoder.
+"""The toy T5 text encoder, and the base task that trains it jointly with a toy video transformer.
 
-Every word of the grammar is one token; other text is split into letters.
+Every word of the toy grammar is one token. Other text is split into characters.
 """
 
 from __future__ import annotations
@@ -20,45 +20,46 @@ from generators.mini.grammar import PHRASES
 from generators.training import StepRandom, TrainingTask, save_half_precision
 
 T5_TOKENS = 28
-"""Tokens of a prompt, the end token among them; of the grammar's longest sentence (28 words) the last word is cut."""
+"""Tokens per prompt, including the end token. The grammar's longest sentence (28 words) loses its last word."""
 
 T5_WIDTH = 64
-"""Channels of a text token."""
+"""Embedding size of a text token."""
 
 _LETTERS = "abcdefghijklmnopqrstuvwxyz0123456789.:;!?'()-"
 
 
 def build_t5_tokenizer() -> T5Tokenizer:
-    """Returns the tokenizer; always the same one. A piece scores the better the fewer are needed."""
+    """Build the tokenizer deterministically. All pieces have the same score, so the shortest segmentation wins."""
     words = sorted({f"▁{word}" for phrase in PHRASES for word in phrase.split()})
     pieces = ["<pad>", "</s>", "<unk>", *words, ",", "▁", *_LETTERS]
     return T5Tokenizer(vocab=[(piece, -1.0) for piece in pieces], extra_ids=0, model_max_length=T5_TOKENS)
 
 
 def build_t5_encoder() -> T5EncoderModel:
-    """Returns the encoder at initialisation."""
-    size = 128  # room for the pieces above, rounded up
+    """Build a randomly initialized encoder."""
+    size = 128  # The tokenizer's vocabulary size, rounded up.
     config = T5Config(vocab_size=size, d_model=T5_WIDTH, d_kv=16, d_ff=128, num_layers=2, num_heads=4, dropout_rate=0.0)
     return T5EncoderModel(config)
 
 
 def encode_captions(encoder: Any, tokenizer: T5Tokenizer, captions: Sequence[str]) -> tuple[Tensor, Tensor]:
-    """Returns text tokens [B, T5_TOKENS, WIDTH] and their mask [B, T5_TOKENS], 1 for a token and 0 for padding."""
-    read = tokenizer(list(captions), max_length=T5_TOKENS, padding="max_length", truncation=True, return_tensors="pt")
-    tokens, keep = read.input_ids.to(encoder.device), read.attention_mask.to(encoder.device)
-    return encoder(tokens, attention_mask=keep).last_hidden_state, keep
+    """Return the embeddings [B, T5_TOKENS, T5_WIDTH] and the attention mask [B, T5_TOKENS] of captions."""
+    inputs = tokenizer(list(captions), max_length=T5_TOKENS, padding="max_length", truncation=True, return_tensors="pt")
+    tokens = inputs.input_ids.to(encoder.device)
+    mask = inputs.attention_mask.to(encoder.device)
+    return encoder(tokens, attention_mask=mask).last_hidden_state, mask
 
 
 class TransformerTask(TrainingTask):
-    """A video transformer and its T5, trained together: on single frames first, then on chunks of video.
+    """Joint training of a video transformer and its T5 encoder: first on still images, then on video chunks.
 
     Attributes:
-        folder: where both go, below the folder of all weights.
-        config: sizes of the transformer.
-        still_steps: steps on single frames.
-        stills_each: single frames for each chunk of the batch, so that either kind of step holds about as many tokens.
-        latents: `stills` and `chunks`, [N, C, T, h, w].
-        captions: likewise.
+        folder: Export folder of both models, relative to the weights folder.
+        config: Configuration of the transformer.
+        still_steps: Number of initial steps on still images.
+        stills_per_chunk: Batch size factor for still images, so that all steps have a similar number of tokens.
+        latents: Training latents [N, C, T, h, w] under the keys `stills` and `chunks`.
+        captions: Training captions under the same keys.
     """
 
     folder: str
@@ -70,20 +71,23 @@ class TransformerTask(TrainingTask):
 
     @cached_property
     def tokenizer(self) -> T5Tokenizer:
-        """Of the T5."""
+        """The tokenizer of the toy T5."""
         return build_t5_tokenizer()
 
     def with_text_encoder(self, transformer: nn.Module, last: nn.Linear) -> nn.Module:
-        """Returns a transformer, whose last layer is to say nothing at first, with a fresh T5."""
+        """Zero-initialize the transformer's output layer `last`, and pair the transformer with a new T5 encoder."""
         nn.init.zeros_(last.weight)
         nn.init.zeros_(last.bias)
         return nn.ModuleDict({"transformer": transformer, "text": build_t5_encoder()})
 
     def draw(self, random: StepRandom) -> tuple[IndexArray, Tensor, list[str]]:
-        """Returns rows, latents and captions of one batch: of `stills`, whose latents have one frame, or `chunks`."""
-        kind, count = "chunks", self.recipe.batch
+        """Sample a batch of stills or chunks, and return its dataset indices, latents and captions."""
         if random.step < self.still_steps:
-            kind, count = "stills", count * self.stills_per_chunk
+            kind = "stills"
+            count = self.recipe.batch * self.stills_per_chunk
+        else:
+            kind = "chunks"
+            count = self.recipe.batch
         rows = random.scenes.integers(len(self.latents[kind]), size=count)
         return rows, self.latents[kind][torch.as_tensor(rows)].float(), [self.captions[kind][i] for i in rows]
 

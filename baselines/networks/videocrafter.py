@@ -1,7 +1,7 @@
-"""VideoCrafter2's network: ModelScope's video UNet with an additional frame rate embedding.
+"""VideoCrafter2's UNet, the base model of FreeNoise: ModelScope's video UNet with a frame rate embedding.
 
-FreeNoise runs on it. The network is diffusers' `UNet3DConditionModel`; what is added is one small network that turns
-the frame rate into a vector, which joins the embedding of the timestep.
+The model is diffusers' `UNet3DConditionModel` plus a small MLP that embeds the frame rate. That embedding is added to
+the timestep embedding.
 """
 
 from __future__ import annotations
@@ -26,20 +26,20 @@ class TimeAndFpsEmbedding(nn.Module):
         self.fps = TimestepEmbedding(features, width)
 
     def forward(self, time: Tensor, fps: Tensor) -> Tensor:
-        """Returns [B, width]; `time` and `fps` are sinusoidal features [B, features]."""
+        """Embed the sinusoidal features `time` and `fps`, both [B, features], to [B, width]."""
         embedding: Tensor = self.time(time) + self.fps(fps)
         return embedding
 
 
 class VideoCrafterUNet(ModelMixin, ConfigMixin):  # type: ignore[misc]
-    """Predicts the noise of a clip from its text and frame rate.
+    """UNet that predicts the noise in a clip from its prompt and frame rate.
 
-    The defaults are the released network (1413.3M parameters).
+    The defaults match the pretrained model (1413.3M parameters).
 
     Args:
-        block_out_channels: channels per resolution, finest first.
-        attention_levels: which resolutions have transformer blocks, finest first.
-        layers_per_block: residual blocks per resolution on the way down (one more on the way up).
+        block_out_channels: Channels per resolution level, starting at the highest resolution.
+        attention_levels: For each level, whether it has transformer blocks.
+        layers_per_block: Residual blocks per level in the down path. The up path has one more.
 
     Source: VideoCrafter2's lvdm/modules/networks/openaimodel3d.py as shipped with AILab-CVC/FreeNoise 404b68b.
     """
@@ -71,19 +71,19 @@ class VideoCrafterUNet(ModelMixin, ConfigMixin):  # type: ignore[misc]
         self.unet.time_embedding = TimeAndFpsEmbedding(block_out_channels[0], 4 * block_out_channels[0])
 
     def forward(self, sample: Tensor, timestep: Tensor, text: Tensor, fps: Tensor) -> Tensor:
-        """Returns the predicted noise [B, 4, F, h, w].
+        """Predict the noise [B, 4, F, h, w].
 
         Args:
-            text: [B, 77, cross_attention_dim] penultimate hidden states of OpenCLIP-H's text encoder.
-            fps: [B] frames per second.
+            text: Penultimate hidden states of OpenCLIP-H's text encoder, [B, 77, cross_attention_dim].
+            fps: Frame rates [B].
         """
-        rates = self.unet.time_proj(fps).to(self.unet.dtype)  # as those of the timestep
-        noise: Tensor = self.unet(sample, timestep, text, timestep_cond=rates, return_dict=False)[0]
+        fps_features = self.unet.time_proj(fps).to(self.unet.dtype)  # The same sinusoidal features as for the timestep.
+        noise: Tensor = self.unet(sample, timestep, text, timestep_cond=fps_features, return_dict=False)[0]
         return noise
 
 
 def convert_videocrafter_keys(state_dict: Mapping[str, Tensor]) -> dict[str, Tensor]:
-    """All tensors of a released network under the names of `VideoCrafterUNet` or `DynamiCrafterUNet`."""
+    """Rename all tensors of an official UNet to the keys of `VideoCrafterUNet` or `DynamiCrafterUNet`."""
     return {_rename_key(key): tensor for key, tensor in convert_lvdm_keys(state_dict).items()}
 
 

@@ -1,4 +1,4 @@
-"""OpenSora 1.2: method, transformer, autoencoder, rectified flow, miniature training."""
+"""OpenSora 1.2: the method, its transformer, autoencoder and rectified flow sampler, and toy training."""
 
 from baselines.opensora.method import OpenSora
 

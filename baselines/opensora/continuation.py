@@ -1,7 +1,7 @@
-"""Generates one chunk with Open-Sora 1.2: encodes the conditioning frames, samples the new latents, decodes them.
+"""Generation of one chunk with Open-Sora 1.2: encode the conditioning frames, sample new latents and decode them.
 
-Source: Open-Sora branch opensora/v1.2, scripts/inference.py and opensora/utils/inference_utils.py (references written
-into the first latents, mask 0 there).
+Source: Open-Sora branch opensora/v1.2, scripts/inference.py and opensora/utils/inference_utils.py (reference frames are
+written into the first latents, with mask 0).
 """
 
 from __future__ import annotations
@@ -27,18 +27,17 @@ if TYPE_CHECKING:
 
 
 def load_stdit3(folder: Path, device: str, dtype: torch.dtype) -> STDiT3:
-    """Returns the transformer stored in a folder (config.json and safetensors), ready to run."""
+    """Load the transformer from a folder with `config.json` and safetensors, frozen and in evaluation mode."""
     tensors = drop_duplicate_freqs(read_tensors(folder))
-    return load_pretrained(lambda sizes: STDiT3(STDiT3Config.from_json(sizes)), folder, tensors, device, dtype)
+    return load_pretrained(lambda config: STDiT3(STDiT3Config.from_json(config)), folder, tensors, device, dtype)
 
 
 def load_opensora_vae(folder: Path, device: str, dtype: torch.dtype, frame_vae: Path | None = None) -> OpenSoraVAE:
-    """Returns the autoencoder stored in a folder (config.json and safetensors), ready to run.
+    """Load the autoencoder from a folder with `config.json` and safetensors, frozen and in evaluation mode.
 
     Args:
-        folder: holds both halves, as released, or the temporal half only.
-        frame_vae: folder of the image autoencoder, its sizes and weights as diffusers stores them, if `folder` lacks
-            that half.
+        folder: Folder with both the image and the temporal autoencoder (the official format), or only the temporal one.
+        frame_vae: Folder with the image autoencoder in diffusers' format, if `folder` does not contain it.
     """
     config = read_config(folder)
     state = read_tensors(folder)
@@ -60,77 +59,81 @@ def continue_frames(
     fps: float,
     generator: torch.Generator,
 ) -> Frames:
-    """Returns a chunk, [num_frames, H, W, 3], whose first frames are the conditioning frames.
+    """Generate a chunk [num_frames, H, W, 3] that starts with the conditioning frames.
 
-    Stretches of 17 given frames come back as they are; a single one is drawn again with the stretch it begins.
+    Complete 17-frame segments of conditioning frames are returned unchanged. A single conditioning frame is re-rendered
+    as part of the first segment.
 
     Args:
-        text: the prompt; guidance sets the empty text beside it, under the prompt's own mask (no golden data covers
-            this).
-        conditioning: [C, H, W, 3]; H and W multiples of 8; C is 1 or a multiple of 17 and less than num_frames.
-        generator: all noise of the chunk, on the CPU: posteriors, start, then every step.
+        text: The prompt's embedding. Guidance uses the null prompt with this prompt's mask, which no golden test
+            covers.
+        conditioning: Frames [C, H, W, 3]. H and W are multiples of 8; C is 1 or a multiple of 17 below num_frames.
+        generator: CPU generator for all noise, in this order: posteriors, initial noise, sampling steps.
     """
     weight = network.x_embedder.proj.weight
-    given = vae.encode(to_video_tensor(conditioning).to(weight), generator).float()
+    conditioning_latents = vae.encode(to_video_tensor(conditioning).to(weight), generator).float()
     height, width = conditioning.shape[1:3]
-    y, keep = with_null_prompt(network, text)
-    rates = torch.full((2,), fps, device=weight.device)
+    y, text_mask = with_null_prompt(network, text)
+    fps_batch = torch.full((2,), fps, device=weight.device)
 
-    def predict(latents: Tensor, t: Tensor, live: Tensor | None) -> Tensor:
-        out: Tensor = network(latents, t, y, keep, rates, height, width, x_mask=live)
+    def predict(latents: Tensor, t: Tensor, active: Tensor | None) -> Tensor:
+        out: Tensor = network(latents, t, y, text_mask, fps_batch, height, width, x_mask=active)
         return out
 
-    made = sample_frames(predict, vae, given, settings, (height, width), generator)
-    return np.concatenate([conditioning[: settings.num_frames - len(made)], made])
+    frames = sample_frames(predict, vae, conditioning_latents, settings, (height, width), generator)
+    return np.concatenate([conditioning[: settings.num_frames - len(frames)], frames])
 
 
 def with_null_prompt(network: STDiT3, text: TextEmbedding) -> tuple[Tensor, Tensor]:
-    """Returns the prompt's tokens and those of the empty text, [2, 1, L, C], and the prompt's mask for both, [2, L].
+    """Batch the prompt with the null prompt: return tokens [2, 1, L, C] and the prompt's mask, repeated to [2, L].
 
     Source: stdit3.py, encode_text, which repeats the mask over the batch.
     """
     weight = network.x_embedder.proj.weight
-    empty = network.y_embedder.y_embedding[None, : text.tokens.shape[1]]
-    return torch.cat([text.tokens.to(weight), empty])[:, None], text.mask.to(weight.device).repeat(2, 1)
+    null_tokens = network.y_embedder.y_embedding[None, : text.tokens.shape[1]]
+    return torch.cat([text.tokens.to(weight), null_tokens])[:, None], text.mask.to(weight.device).repeat(2, 1)
 
 
 def sample_frames(
     predict: Velocity,
     vae: OpenSoraVAE,
-    given: Tensor,
+    conditioning_latents: Tensor,
     settings: VideoTransformer,
     size: tuple[int, int],
     generator: torch.Generator,
 ) -> Frames:
-    """Returns the frames of a chunk that begins with given latents, but for whole stretches of these.
+    """Sample a chunk that starts with the conditioning latents, and decode it.
 
-    Stretches decode apart, and whoever gave their frames has them already.
+    Segments that consist only of conditioning latents are not decoded or returned. Segments decode independently, and
+    the caller already has those frames.
 
     Args:
-        predict: the network; it sees every latent twice, with the prompt and with the empty text.
-        given: latents [1, C, K, h, w], float32.
-        generator: start noise, then that of every step, on the CPU.
+        predict: The model. Its batch holds every latent twice: with the prompt and with the null prompt.
+        conditioning_latents: Float32 latents [1, C, K, h, w].
+        size: Height and width in pixels.
+        generator: CPU generator for the initial noise, then for the noise of every step.
     """
-    known, device = given.shape[2], given.device
-    shape = (*given.shape[:2], latent_frames(settings.num_frames), *given.shape[3:])
+    num_conditioning = conditioning_latents.shape[2]
+    device = conditioning_latents.device
+    shape = (*conditioning_latents.shape[:2], latent_frames(settings.num_frames), *conditioning_latents.shape[3:])
 
     def draw_noise(like: Tensor) -> Tensor:
         return torch.randn(like.shape, generator=generator).to(like.device)
 
     z = draw_noise(torch.empty(shape, device=device))
-    z[:, :, :known] = given
+    z[:, :, :num_conditioning] = conditioning_latents
     mask = torch.ones(1, shape[2], device=device)
-    mask[:, :known] = 0.0
+    mask[:, :num_conditioning] = 0.0
     steps = sampling_timesteps(
         settings.num_inference_steps, height=size[0], width=size[1], num_frames=settings.num_frames
     )
     latents = sample(guided_velocity(predict, settings.guidance_scale), z, mask, steps, draw_noise)
-    whole = known // SEGMENT_LATENTS
-    fresh = latents[:, :, whole * SEGMENT_LATENTS :].to(vae.scale.dtype)
-    video = vae.decode(fresh, settings.num_frames - whole * SEGMENT_FRAMES)
+    skipped_segments = num_conditioning // SEGMENT_LATENTS
+    new_latents = latents[:, :, skipped_segments * SEGMENT_LATENTS :].to(vae.scale.dtype)
+    video = vae.decode(new_latents, settings.num_frames - skipped_segments * SEGMENT_FRAMES)
     return to_frames(video[0].transpose(0, 1).float() / 2 + 0.5)
 
 
 def to_video_tensor(frames: Frames) -> Tensor:
-    """Returns frames [T, H, W, 3] as a video [1, 3, T, H, W] in -1..1, float32."""
+    """Convert uint8 frames [T, H, W, 3] to a float32 video [1, 3, T, H, W] in -1..1."""
     return torch.from_numpy(frames.copy()).permute(3, 0, 1, 2)[None].float() / 127.5 - 1.0

@@ -1,11 +1,11 @@
-"""OpenSora 1.2: every chunk continues the last 17 frames of the previous one, kept fixed by masked rectified flow.
+"""OpenSora 1.2: every chunk continues the last 17 frames of the previous one, which masked rectified flow keeps fixed.
 
-The autoencoder works on stretches of 17 frames = 5 latents, and the shared first chunk has 16 frames; 16 frames would
-be encoded with another alignment than the model was trained to continue. So the first frame is repeated once in front,
-all five latents of these 17 frames are the condition, and the frames after them are new.
+The autoencoder encodes segments of 17 frames to 5 latents, but the shared first chunk has 16 frames. Encoding 16 frames
+would give a different temporal alignment than the model was trained on. The first frame is therefore repeated once, and
+all five latents of these 17 frames form the condition.
 
-Source: Open-Sora branch opensora/v1.2, configs/opensora-v1-2/inference/sample.py, scripts/inference.py, and for the
-text encoder's precision opensora/models/text_encoder/t5.py, whose default the script leaves.
+Source: Open-Sora branch opensora/v1.2, configs/opensora-v1-2/inference/sample.py and scripts/inference.py. The text
+encoder's precision is the default in opensora/models/text_encoder/t5.py, which the script does not change.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 __all__ = ["OpenSora"]
 
 SEGMENT_FRAMES = 17
-"""Frames the autoencoder encodes together. Source: opensora/models/vae/vae.py, micro_frame_size."""
+"""Number of frames that the autoencoder encodes together. Source: opensora/models/vae/vae.py, micro_frame_size."""
 
 
 @method(
@@ -43,20 +43,20 @@ SEGMENT_FRAMES = 17
 )
 @dataclass
 class OpenSora(VideoTransformer):
-    """OpenSora 1.2 continued chunk by chunk.
+    """OpenSora 1.2, run chunk by chunk.
 
     Attributes:
-        weights: location of the transformer's folder.
-        vae: location of the autoencoder's folder.
-        frame_vae: location of the image autoencoder's folder where `vae` holds the temporal half only; empty for the
-            released file, which holds both.
-        num_frames: frames per chunk, a multiple of 17 (51, 102 and 204 are the released 2, 4 and 8 seconds); other
-            lengths are known to freeze.
-        conditioning_frames: 17, as the released loop does (5 latents), or 1, its image-to-video; the paper says only
-            "video-to-video", so the loop's own number is the default.
-        height: native height in pixels; 0 for that of the request, since the model takes any size.
-        fps: frames per second told to the network.
-        prompt_suffix: appended to every prompt; the released default asks for an aesthetic score.
+        weights: Location of the transformer's folder.
+        vae: Location of the autoencoder's folder.
+        frame_vae: Location of the image autoencoder's folder, if `vae` holds only the temporal autoencoder. Empty for
+            the official checkpoint, which holds both.
+        num_frames: Frames per chunk, a multiple of 17. The official 2, 4 and 8 seconds are 51, 102 and 204 frames;
+            other lengths are known to give frozen videos.
+        conditioning_frames: 17 (5 latents) as in the official continuation loop, or 1 for image-to-video. The
+            StreamingT2V paper says only "video-to-video", so the default is 17.
+        height: Native height in pixels; 0 uses the requested height, since the model supports any resolution.
+        fps: Frame rate that the model is conditioned on.
+        prompt_suffix: Text appended to every prompt. The official default requests an aesthetic score.
     """
 
     size_multiple: ClassVar[int] = 8
@@ -71,7 +71,7 @@ class OpenSora(VideoTransformer):
     guidance_scale: float = 7.0
     fps: float = 24.0
     prompt_suffix: str = " aesthetic score: 6.5."
-    text_dtype: str = "float32"  # as released; 19 GB
+    text_dtype: str = "float32"  # The official precision; needs 19 GB.
 
     def __post_init__(self) -> None:
         super().__post_init__()
@@ -83,15 +83,15 @@ class OpenSora(VideoTransformer):
             )
 
     def generate(self, request: Request, start: InitialChunk) -> Iterator[Frames]:
-        longer, given = self._pad_to_full_segment(request, start)
-        return super().generate(longer, InitialChunk(given, start.base))
+        padded_request, padded_frames = self._pad_to_full_segment(request, start)
+        return super().generate(padded_request, InitialChunk(padded_frames, start.base))
 
     def _pad_to_full_segment(self, request: Request, start: InitialChunk) -> tuple[Request, Frames]:
-        """Returns request and first chunk with the first frame repeated until there are enough to continue."""
+        """Repeat the first frame until there are enough conditioning frames, and lengthen the request to match."""
         repeats = max(0, self.conditioning_frames - len(start.frames))
         frames = np.concatenate([start.frames[:1]] * repeats + [start.frames])
-        later = tuple(replace(change, at=change.at + repeats) for change in request.changes)
-        return replace(request, num_frames=request.num_frames + repeats, changes=later), frames
+        shifted_changes = tuple(replace(change, at=change.at + repeats) for change in request.changes)
+        return replace(request, num_frames=request.num_frames + repeats, changes=shifted_changes), frames
 
     def _encode_prompt(self, prompt: str) -> TextEmbedding:
         with timed_imports():
@@ -110,7 +110,7 @@ class OpenSora(VideoTransformer):
 
     @property
     def text_tokens(self) -> int:
-        """As many as the empty text of the transformer has."""
+        """Number of text tokens, which equals the length of the transformer's null prompt."""
         from baselines.networks.checkpoint_files import read_config
         from baselines.opensora.stdit3 import STDiT3Config
 
@@ -120,12 +120,13 @@ class OpenSora(VideoTransformer):
     def load(self) -> tuple[Any, Any]:
         from baselines.opensora.continuation import load_opensora_vae
 
-        transformer, folder = self.load_transformer(), resolve_weights(self.vae, self.weights_dir)
+        transformer = self.load_transformer()
+        folder = resolve_weights(self.vae, self.weights_dir)
         frame_vae = resolve_weights(self.frame_vae, self.weights_dir) if self.frame_vae else None
         return transformer, load_opensora_vae(folder, self.device, torch_dtype(self.dtype), frame_vae)
 
     def load_transformer(self) -> Any:
-        """Returns the transformer, on the device."""
+        """Load the transformer onto the device."""
         from baselines.opensora.continuation import load_stdit3
 
         return load_stdit3(resolve_weights(self.weights, self.weights_dir), self.device, torch_dtype(self.dtype))

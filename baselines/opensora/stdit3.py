@@ -1,10 +1,10 @@
-"""STDiT3, the transformer of Open-Sora 1.2: spatial and temporal blocks in turn, one time step per frame.
+"""STDiT3, the transformer of Open-Sora 1.2: alternating spatial and temporal blocks, with a timestep per frame.
 
-To continue a video, given frames enter as clean latents and are modulated with time step 0 while the others are
-denoised (`x_mask`). Parameter names are the released ones.
+To continue a video, the conditioning frames enter as clean latents and are modulated with timestep 0, while the other
+frames are denoised (`x_mask`). Parameter names match the official checkpoint.
 
-Source of every formula: Open-Sora branch opensora/v1.2, opensora/models/stdit/stdit3.py and layers/blocks.py; the
-numbers are proven by the golden data `opensora12_stdit3`.
+Source of every formula: Open-Sora branch opensora/v1.2, opensora/models/stdit/stdit3.py and layers/blocks.py. The
+outputs are tested against the golden data `opensora12_stdit3`.
 """
 
 from __future__ import annotations
@@ -24,10 +24,12 @@ from baselines.networks.checkpoint_files import JsonConfig
 def grid_positions(
     rows: int, columns: int, channels: int, scale: float, base_size: int, device: torch.device
 ) -> Tensor:
-    """Returns sines and cosines of the token grid, [rows * columns, channels], float32; column half first.
+    """Return float32 2D sinusoidal position embeddings [rows * columns, channels], with the column channels first.
 
-    Coordinates are shrunk by `scale` (pixel size over the training size) and stretched so that a side of `base_size`
-    tokens spans the same range whatever the aspect. Source: blocks.py, PositionEmbedding2D.
+    Coordinates are divided by `scale` (the resolution relative to the training resolution). They are also normalized to
+    `base_size` tokens per side, so that their range does not depend on the aspect ratio.
+
+    Source: blocks.py, PositionEmbedding2D.
     """
     half = channels // 2
     frequencies = 1.0 / 10000.0 ** (torch.arange(0, half, 2, dtype=torch.float32, device=device) / half)
@@ -37,13 +39,13 @@ def grid_positions(
         angles = coordinates[:, None] * frequencies
         return torch.cat([angles.sin(), angles.cos()], dim=-1)
 
-    across = encode(columns)[None].expand(rows, -1, -1)
-    down = encode(rows)[:, None].expand(-1, columns, -1)
-    return torch.cat([across, down], dim=-1).reshape(rows * columns, channels)
+    column_embedding = encode(columns)[None].expand(rows, -1, -1)
+    row_embedding = encode(rows)[:, None].expand(-1, columns, -1)
+    return torch.cat([column_embedding, row_embedding], dim=-1).reshape(rows * columns, channels)
 
 
 class FrameRotary(nn.Module):
-    """Rotates channel pairs (0, 1), (2, 3), ... of queries and keys by their frame number times a frequency."""
+    """Rotary position embedding over time, which rotates the channel pairs (0, 1), (2, 3), ... by the frame index."""
 
     def __init__(self, head_dim: int) -> None:
         super().__init__()
@@ -51,7 +53,7 @@ class FrameRotary(nn.Module):
         self.freqs = nn.Parameter(1.0 / 10000.0**exponents, requires_grad=False)
 
     def forward(self, x: Tensor, first: int = 0) -> Tensor:
-        """Returns x rotated, its frames counted from `first`; [..., T, head_dim].
+        """Rotate x [..., T, head_dim]. Frame indices start at `first`.
 
         Source: rotary_embedding_torch 0.5.3, defaults.
         """
@@ -64,7 +66,7 @@ class FrameRotary(nn.Module):
 
 
 class SelfAttention(nn.Module):
-    """Multi-head attention with RMS-normalised queries and keys; rotary afterwards where one is given."""
+    """Multi-head self-attention with RMS-normalized queries and keys, and an optional rotary embedding."""
 
     def __init__(self, channels: int, num_heads: int) -> None:
         super().__init__()
@@ -75,7 +77,7 @@ class SelfAttention(nn.Module):
         self.proj = nn.Linear(channels, channels)
 
     def forward(self, x: Tensor, rotary: FrameRotary | None) -> Tensor:
-        """Returns attention over the second axis, [N, L, C] -> [N, L, C]."""
+        """Attend along the second axis: [N, L, C] -> [N, L, C]."""
         heads = torch.unflatten(self.qkv(x), -1, (3, self.num_heads, -1))
         query, key, value = heads.permute(2, 0, 3, 1, 4)
         query, key = self.q_norm(query), self.k_norm(key)
@@ -87,7 +89,7 @@ class SelfAttention(nn.Module):
 
 
 class TextAttention(nn.Module):
-    """Attention of un-normalised tokens to the text; padding tokens take no part."""
+    """Cross-attention from unnormalized video tokens to the text. Padding tokens are masked."""
 
     def __init__(self, channels: int, num_heads: int) -> None:
         super().__init__()
@@ -96,11 +98,11 @@ class TextAttention(nn.Module):
         self.kv_linear = nn.Linear(channels, 2 * channels)
         self.proj = nn.Linear(channels, channels)
 
-    def forward(self, x: Tensor, text: Tensor, keep: Tensor) -> Tensor:
-        """Returns [B, N, C] from tokens x [B, N, C], text [B, L, C] and keep, bool [B, L]."""
+    def forward(self, x: Tensor, text: Tensor, text_mask: Tensor) -> Tensor:
+        """Attend from x [B, N, C] to text [B, L, C]. `text_mask` is bool [B, L] and false for padding."""
         query = torch.unflatten(self.q_linear(x), -1, (self.num_heads, -1)).transpose(1, 2)
         key, value = torch.unflatten(self.kv_linear(text), -1, (2, self.num_heads, -1)).permute(2, 0, 3, 1, 4)
-        attended = F.scaled_dot_product_attention(query, key, value, attn_mask=keep[:, None, None])
+        attended = F.scaled_dot_product_attention(query, key, value, attn_mask=text_mask[:, None, None])
         out: Tensor = self.proj(attended.transpose(1, 2).flatten(2))
         return out
 
@@ -119,19 +121,19 @@ class FeedForward(nn.Module):
 
 
 _FREQUENCY_WIDTH = 256
-"""Width of the sinusoidal features of time step and frame rate. Source: blocks.py, TimestepEmbedder."""
+"""Size of the sinusoidal features of the timestep and the frame rate. Source: blocks.py, TimestepEmbedder."""
 
 
 @dataclass(frozen=True)
 class STDiT3Config(JsonConfig):
-    """Sizes of the network; the defaults are the released STDiT3-XL/2.
+    """Configuration of the transformer. The defaults match the pretrained STDiT3-XL/2.
 
     Attributes:
-        num_heads: attention heads; `hidden_size / num_heads` is even.
-        in_channels: latent channels; the network gives twice as many, of which the first half is the velocity.
-        model_max_length: tokens of the empty text.
-        patch_size: latent frames, rows and columns per token.
-        input_sq_size: pixels at which positions have scale 1.
+        num_heads: Number of attention heads. `hidden_size / num_heads` must be even.
+        in_channels: Latent channels. The output has twice as many, and its first half is the velocity.
+        model_max_length: Number of text tokens, and the length of the null prompt.
+        patch_size: Latent frames, rows and columns per token.
+        input_sq_size: Resolution in pixels at which position embeddings have scale 1.
     """
 
     depth: int = 28
@@ -146,7 +148,7 @@ class STDiT3Config(JsonConfig):
 
 
 class STDiTBlock(nn.Module):
-    """Self-attention, text attention and MLP; the first and last are shifted, scaled and gated by the time step."""
+    """Self-attention, text cross-attention and an MLP. The timestep shifts, scales and gates the first and the last."""
 
     def __init__(self, config: STDiT3Config) -> None:
         super().__init__()
@@ -160,39 +162,40 @@ class STDiTBlock(nn.Module):
         self,
         x: Tensor,
         text: Tensor,
-        keep: Tensor,
+        text_mask: Tensor,
         modulation: Tensor,
         grid: tuple[int, int],
         rotary: FrameRotary | None,
     ) -> Tensor:
-        """Returns the tokens after the block, [B, T * S, C] -> [B, T * S, C].
+        """Apply the block: [B, T * S, C] -> [B, T * S, C].
 
         Args:
-            x: tokens of T frames with S tokens each.
-            text: [B, L, C].
-            keep: bool [B, L], false for padding.
-            modulation: [B, T or 1, 6, C] from the time step of each frame.
-            rotary: given in a temporal block, which attends along T; None in a spatial one, which attends along S.
+            x: Tokens of T frames with S tokens each.
+            text: Text tokens [B, L, C].
+            text_mask: Bool [B, L], false for padding.
+            modulation: [B, T or 1, 6, C], computed from the timestep of each frame.
+            grid: (T, S).
+            rotary: Rotary embedding for a temporal block, which attends along T. None for a spatial block (along S).
         """
-        frames, places = grid
+        frames, spatial_tokens = grid
         table = (self.scale_shift_table + modulation)[:, :, :, None]
         shift_attn, scale_attn, gate_attn, shift_mlp, scale_mlp, gate_mlp = table.unbind(2)
-        x = torch.unflatten(x, 1, (frames, places))
+        x = torch.unflatten(x, 1, (frames, spatial_tokens))
         modulated = F.layer_norm(x, x.shape[-1:], eps=1e-6) * (1 + scale_attn) + shift_attn
         if rotary is None:
             attended = self.attn(modulated.flatten(0, 1), None).view_as(x)
         else:
             columns = modulated.transpose(1, 2).flatten(0, 1)
-            attended = torch.unflatten(self.attn(columns, rotary), 0, (-1, places)).transpose(1, 2)
+            attended = torch.unflatten(self.attn(columns, rotary), 0, (-1, spatial_tokens)).transpose(1, 2)
         x = x + gate_attn * attended
-        x = x + self.cross_attn(x.flatten(1, 2), text, keep).view_as(x)
+        x = x + self.cross_attn(x.flatten(1, 2), text, text_mask).view_as(x)
         modulated = F.layer_norm(x, x.shape[-1:], eps=1e-6) * (1 + scale_mlp) + shift_mlp
         out: Tensor = x + gate_mlp * self.mlp(modulated)
         return out.flatten(1, 2)
 
 
 class FinalLayer(nn.Module):
-    """Modulates once more, with the bare time embedding, and projects every token to its patch."""
+    """Output layer that modulates tokens with the timestep embedding and projects each token to its patch."""
 
     def __init__(self, channels: int, patch_channels: int) -> None:
         super().__init__()
@@ -200,10 +203,10 @@ class FinalLayer(nn.Module):
         self.scale_shift_table = nn.Parameter(torch.randn(2, channels) / channels**0.5)
 
     def forward(self, x: Tensor, time: Tensor, grid: tuple[int, int]) -> Tensor:
-        """Returns patches [B, T * S, P] from tokens [B, T * S, C] and time [B, T or 1, C].
+        """Map tokens [B, T * S, C] to patches [B, T * S, P], given the timestep embedding [B, T or 1, C].
 
-        On given frames the original normalises an already modulated tensor; the sampler discards those outputs, so
-        here they are computed like the others.
+        For conditioning frames, the official code normalizes an already modulated tensor. The sampler discards those
+        outputs, so this implementation treats all frames alike.
         """
         shift, scale = (self.scale_shift_table + time[:, :, None])[:, :, :, None].unbind(2)
         normed = torch.unflatten(F.layer_norm(x, x.shape[-1:], eps=1e-6), 1, grid)
@@ -212,14 +215,14 @@ class FinalLayer(nn.Module):
 
 
 class FeatureEmbedder(nn.Module):
-    """Embeds one number per sample (time step or frame rate)."""
+    """Embedding of one scalar per sample: the timestep or the frame rate."""
 
     def __init__(self, channels: int) -> None:
         super().__init__()
         self.mlp = nn.Sequential(nn.Linear(_FREQUENCY_WIDTH, channels), nn.SiLU(), nn.Linear(channels, channels))
 
     def forward(self, values: Tensor) -> Tensor:
-        """Returns [B, C] from [B]; the features are computed in float32, whatever the weights are."""
+        """Embed [B] to [B, C]. The sinusoidal features are always computed in float32."""
         weight: Tensor = self.mlp[0].weight  # type: ignore[assignment]
         features = get_timestep_embedding(values, _FREQUENCY_WIDTH, flip_sin_to_cos=True, downscale_freq_shift=0)
         out: Tensor = self.mlp(features.to(weight.dtype))
@@ -227,24 +230,24 @@ class FeatureEmbedder(nn.Module):
 
 
 class TextEmbedder(nn.Module):
-    """Projects text tokens; `y_embedding` [L, caption channels] is the empty text of guidance, not trained."""
+    """Projection of the text tokens. The buffer `y_embedding` [L, caption_channels] is the null prompt for guidance."""
 
     y_embedding: Tensor
 
     def __init__(self, config: STDiT3Config) -> None:
         super().__init__()
-        empty = torch.randn(config.model_max_length, config.caption_channels) / config.caption_channels**0.5
-        self.register_buffer("y_embedding", empty)
+        null_prompt = torch.randn(config.model_max_length, config.caption_channels) / config.caption_channels**0.5
+        self.register_buffer("y_embedding", null_prompt)
         self.y_proj = FeedForward(config.caption_channels, config.hidden_size, config.hidden_size)
 
     def forward(self, text: Tensor) -> Tensor:
-        """Returns [B, L, C] from [B, 1, L, caption channels]."""
+        """Project [B, 1, L, caption_channels] to [B, L, C]."""
         out: Tensor = self.y_proj(text.squeeze(1))
         return out
 
 
 class PatchEmbedder(nn.Module):
-    """Turns latents, padded at the end to whole patches, into tokens."""
+    """Patch embedding that zero-pads the latents at the end to a whole number of patches."""
 
     def __init__(self, config: STDiT3Config) -> None:
         super().__init__()
@@ -252,14 +255,14 @@ class PatchEmbedder(nn.Module):
         self.proj = nn.Conv3d(config.in_channels, config.hidden_size, config.patch_size, stride=config.patch_size)
 
     def forward(self, x: Tensor) -> Tensor:
-        """Returns [B, C, T', rows, columns] from [B, channels, T, h, w]."""
+        """Embed latents [B, channels, T, h, w] to patches [B, C, T', rows, columns]."""
         missing = [-size % patch for size, patch in zip(x.shape[2:], self.patch_size, strict=True)]
         out: Tensor = self.proj(F.pad(x, (0, missing[2], 0, missing[1], 0, missing[0])))
         return out
 
 
 class STDiT3(nn.Module):
-    """The denoising network of Open-Sora 1.2."""
+    """The denoising transformer of Open-Sora 1.2."""
 
     def __init__(self, config: STDiT3Config) -> None:
         super().__init__()
@@ -286,79 +289,82 @@ class STDiT3(nn.Module):
         width: float,
         x_mask: Tensor | None = None,
     ) -> Tensor:
-        """Returns the velocity (first half of the channels) and an unused variance, [B, 2 * in_channels, T, h, w].
+        """Predict the velocity and an unused variance, concatenated: [B, 2 * in_channels, T, h, w].
 
         Args:
-            x: latents [B, in_channels, T, h, w]; odd h or w is padded with zeros and cropped again.
-            timestep: [B] in 0..1000, fractions allowed.
-            y: text [B, 1, L, caption channels].
-            mask: [B, ..., L], 1 for a token, 0 for padding; at least one token per sample.
-            x_mask: bool [B, T], false for given frames, which use time step 0; their outputs mean nothing.
+            x: Latents [B, in_channels, T, h, w]. An odd h or w is zero-padded and cropped again.
+            timestep: [B] in 0..1000; may be fractional.
+            y: Text embeddings [B, 1, L, caption_channels].
+            mask: Text mask [B, ..., L]: 1 for a token, 0 for padding. Every sample needs at least one token.
+            fps: Frame rates [B].
+            height: Video height in pixels.
+            width: Video width in pixels.
+            x_mask: Bool [B, T], false for conditioning frames. These use timestep 0, and their outputs are meaningless.
         """
         tokens, grid = self.embed(x, height, width)
-        frames, places = grid[0], grid[1] * grid[2]
+        frames, spatial_tokens = grid[0], grid[1] * grid[2]
         time = self.frame_times(timestep, fps, x_mask)
         modulation = self.modulation(time)
         text = self.y_embedder(y.to(tokens.dtype))
-        keep = to_boolean_mask(mask)
+        text_mask = to_boolean_mask(mask)
         for spatial, temporal in zip(self.spatial_blocks, self.temporal_blocks, strict=True):
-            tokens = spatial(tokens, text, keep, modulation, (frames, places), None)
-            tokens = temporal(tokens, text, keep, modulation, (frames, places), self.rope)
+            tokens = spatial(tokens, text, text_mask, modulation, (frames, spatial_tokens), None)
+            tokens = temporal(tokens, text, text_mask, modulation, (frames, spatial_tokens), self.rope)
         return self.finish(tokens, time, grid, x.shape)
 
     def embed(
         self, x: Tensor, height: float, width: float, embedder: PatchEmbedder | None = None
     ) -> tuple[Tensor, tuple[int, int, int]]:
-        """Returns the tokens of latents with their positions, [B, T * S, C], and their grid: T, rows, columns.
+        """Return the tokens [B, T * S, C] of latents, with position embeddings, and their grid (T, rows, columns).
 
         Args:
-            embedder: makes the tokens; the network's own if left out.
+            embedder: Patch embedding to use instead of the model's own.
         """
         embedder = embedder or self.x_embedder
         patches = embedder(x.to(embedder.proj.weight.dtype))
         frames, rows, columns = patches.shape[2:]
-        places = rows * columns
+        spatial_tokens = rows * columns
         scale = math.sqrt(height * width) / self.config.input_sq_size
         positions = grid_positions(
-            rows, columns, self.config.hidden_size, scale, round(math.sqrt(places)), patches.device
+            rows, columns, self.config.hidden_size, scale, round(math.sqrt(spatial_tokens)), patches.device
         ).to(patches.dtype)
         tokens = (patches.flatten(3).permute(0, 2, 3, 1) + positions).flatten(1, 2)
         return tokens, (frames, rows, columns)
 
     def modulation(self, time: Tensor) -> Tensor:
-        """Returns what shifts, scales and gates the blocks, [B, T or 1, 6, C], from `frame_times`."""
+        """Compute the blocks' shifts, scales and gates [B, T or 1, 6, C] from the output of `frame_times`."""
         return torch.unflatten(self.t_block(time), -1, (6, -1))
 
     def finish(self, tokens: Tensor, time: Tensor, grid: tuple[int, int, int], shape: torch.Size) -> Tensor:
-        """Returns velocity and variance of latents of a shape, float32; arguments as `embed` and `frame_times` gave."""
+        """Apply the output layer and unpatchify to float32 velocity and variance, cropped to the latent `shape`."""
         out = self.final_layer(tokens, time, (grid[0], grid[1] * grid[2]))
-        cells = self._unpatchify(out, grid)
-        return cells[:, :, : shape[2], : shape[3], : shape[4]].float()
+        latents = self._unpatchify(out, grid)
+        return latents[:, :, : shape[2], : shape[3], : shape[4]].float()
 
     def frame_times(self, timestep: Tensor, fps: Tensor, x_mask: Tensor | None) -> Tensor:
-        """Returns time plus frame-rate embeddings, [B, 1, C], or [B, T, C] where given frames have time step 0."""
-        rate = self.fps_embedder(fps)
-        time: Tensor = (self.t_embedder(timestep) + rate)[:, None]
+        """Return the sum of the timestep and frame rate embeddings: [B, 1, C], or [B, T, C] with an `x_mask`."""
+        fps_embedding = self.fps_embedder(fps)
+        time: Tensor = (self.t_embedder(timestep) + fps_embedding)[:, None]
         if x_mask is None:
             return time
-        clean = (self.t_embedder(torch.zeros_like(timestep)) + rate)[:, None]
+        clean = (self.t_embedder(torch.zeros_like(timestep)) + fps_embedding)[:, None]
         return torch.where(x_mask[:, :, None], time, clean)
 
     def _unpatchify(self, patches: Tensor, grid: tuple[int, int, int]) -> Tensor:
-        """Returns latents [B, C, T, h, w] from [B, T' * rows * columns, pt * ph * pw * C]."""
-        cells = torch.unflatten(torch.unflatten(patches, -1, (*self.config.patch_size, -1)), 1, grid)
-        return cells.permute(0, 7, 1, 4, 2, 5, 3, 6).flatten(6, 7).flatten(4, 5).flatten(2, 3)
+        """Rearrange patches [B, T' * rows * columns, pt * ph * pw * C] to latents [B, C, T, h, w]."""
+        latents = torch.unflatten(torch.unflatten(patches, -1, (*self.config.patch_size, -1)), 1, grid)
+        return latents.permute(0, 7, 1, 4, 2, 5, 3, 6).flatten(6, 7).flatten(4, 5).flatten(2, 3)
 
 
 def to_boolean_mask(mask: Tensor) -> Tensor:
-    """Returns which text tokens are no padding, bool [B, L], from a mask [B, ..., L] of ones and zeros."""
+    """Convert a text mask [B, ..., L] of ones and zeros to bool [B, L]."""
     return mask.reshape(mask.shape[0], -1) != 0
 
 
 def drop_duplicate_freqs(state: Mapping[str, Tensor]) -> dict[str, Tensor]:
-    """Returns released tensors without the copies of `rope.freqs` that some writers put under each temporal block."""
-    repeats = {name for name in state if name.startswith("temporal_blocks.") and name.endswith(".freqs")}
-    for name in sorted(repeats):
+    """Remove the copies of `rope.freqs` that some checkpoints store under each temporal block."""
+    duplicates = {name for name in state if name.startswith("temporal_blocks.") and name.endswith(".freqs")}
+    for name in sorted(duplicates):
         if not torch.equal(state[name], state["rope.freqs"]):
             raise ValueError(f"{name} differs from rope.freqs; this is not an Open-Sora 1.2 checkpoint")
-    return {name: value for name, value in state.items() if name not in repeats}
+    return {name: value for name, value in state.items() if name not in duplicates}

@@ -1,9 +1,9 @@
-"""OpenSora in miniature: a temporal autoencoder, and the masked rectified flow of STDiT3 over its latents.
+"""Training of the toy OpenSora: a temporal autoencoder, and STDiT3 with masked rectified flow on its latents.
 
-The image autoencoder under it is the miniature world's own, frozen, as the released one stands on Stable Diffusion
-XL's; so only the temporal half is trained and stored, and it never sees a pixel. The transformer learns looks from
-single frames first, then motion from chunks of 51 frames whose first latents are mostly given, as the adapter gives
-them. The text encoder is trained with it.
+The temporal autoencoder works on the latents of the shared, frozen toy image autoencoder, just as the pretrained one
+works on Stable Diffusion XL's. Only the temporal autoencoder is trained and stored. The transformer first learns
+appearance from still images. It then learns motion from 51-frame chunks, most of which start with conditioning latents,
+as at inference. The text encoder is trained jointly with it.
 """
 
 from __future__ import annotations
@@ -40,30 +40,35 @@ CONFIG = {
     "num_heads": 4,
     "caption_channels": T5_WIDTH,
     "model_max_length": T5_TOKENS,
-    "input_sq_size": 64,  # positions have scale 1 at the size of the miniature world
+    "input_sq_size": 64,  # Position embeddings have scale 1 at the toy resolution.
 }
 
-NUM_FRAMES, SIZE, FPS = 51, 64, 10.0
-"""A chunk: frames (as the released two seconds), rows and columns, frames per second."""
+NUM_FRAMES = 51
+"""Frames per training chunk, as in the pretrained model's two-second setting."""
+
+SIZE = 64
+"""Height and width of the toy videos in pixels."""
+
+FPS = 10.0
 
 CONDITIONING_PROBABILITIES = ((SEGMENT_LATENTS, 0.7), (1, 0.1), (0, 0.2))
-"""Latents given at the start of a chunk, and how often: the adapter's 17 frames, one image, nothing.
+"""Pairs of (number of conditioning latents, probability): a 17-frame segment, one image, or no conditioning.
 
-Open-Sora draws among more masks (first, last, random frames ...); those no benchmark asks for are left out.
+Open-Sora trains with more mask types (last frames, random frames, ...). The benchmark does not use them.
 """
 
 
 KL_WEIGHT = 1e-4
-"""Weight of the divergence from the unit normal, which keeps latents smooth."""
+"""Weight of the KL divergence from the standard normal distribution, which keeps the latent space smooth."""
 
 
 class OpenSoraVaeTask(TrainingTask):
-    """Reconstruction of stretches of image latents: L1 + 2 MSE, and a little divergence."""
+    """Reconstruction of segments of image latents, with the loss L1 + 2 MSE + a small KL term."""
 
     name = "opensora_vae"
     recipe = Recipe(steps=1150, batch=32, learning_rate=2e-3, ema_decay=0.995, mixed_precision="bf16")
     still_interval = 8
-    """Every eighth step sees single frames, which the transformer learns looks from."""
+    """Every eighth step trains on still images, because the transformer needs their latents to learn appearance."""
 
     def __init__(self) -> None:
         self.library = load_latent_dataset(CACHE_DIR, WEIGHTS_DIR)
@@ -78,14 +83,14 @@ class OpenSoraVaeTask(TrainingTask):
 
     @torch.no_grad()
     def export(self, network: Any, weights: Path) -> None:
-        """Writes `opensora/vae`: the temporal half, and what makes latents unit normal in each channel."""
+        """Export the temporal autoencoder to `opensora/vae`, with the per-channel statistics that normalize latents."""
         video = self.library.clips[:256, :SEGMENT_FRAMES].float().transpose(1, 2)
         mean = torch.cat([network.encode(part)[0] for part in torch.split(video, 16)])
-        spread, centre = torch.std_mean(mean, dim=(0, 2, 3, 4))
+        channel_std, channel_mean = torch.std_mean(mean, dim=(0, 2, 3, 4))
         config = {
             "vae_temporal": VAE_CONFIG,
-            "shift": [round(value, 4) for value in centre.tolist()],
-            "scale": [round(value, 4) for value in spread.tolist()],
+            "shift": [round(value, 4) for value in channel_mean.tolist()],
+            "scale": [round(value, 4) for value in channel_std.tolist()],
         }
         state = {f"temporal_vae.{name}": value for name, value in network.state_dict().items()}
         write_checkpoint(weights / "opensora" / "vae", config, state)
@@ -94,21 +99,21 @@ class OpenSoraVaeTask(TrainingTask):
 def reconstruction_loss(
     network: Any, video: Tensor, random: StepRandom, *length: int
 ) -> tuple[Tensor, dict[str, float | Tensor]]:
-    """Returns the loss of an autoencoder on a batch, L1 + 2 MSE and a little divergence, and figures for the log.
+    """Return an autoencoder's loss on a batch (L1 + 2 MSE + a small KL term), and statistics for the log.
 
     Args:
-        length: what its decoder wants to know beside the latents.
+        length: Extra arguments for the decoder, such as the number of frames.
     """
     mean, log_variance = (moment.float() for moment in network.encode(video))
     error = network.decode(sample_posterior(mean, log_variance, random.noise), *length).float() - video
     divergence = 0.5 * (mean.square() + log_variance.exp() - 1 - log_variance).mean()
     mse = error.square().mean()
-    figures = {"frames": video.shape[2], "mse": mse.detach(), "divergence": divergence.detach()}
-    return error.abs().mean() + 2 * mse + KL_WEIGHT * divergence, figures
+    stats = {"frames": video.shape[2], "mse": mse.detach(), "divergence": divergence.detach()}
+    return error.abs().mean() + 2 * mse + KL_WEIGHT * divergence, stats
 
 
 class OpenSoraTask(TransformerTask):
-    """The velocity from noise to data of the latents that are not given; one caption in ten is the empty text."""
+    """Velocity prediction for the non-conditioning latents. The null prompt replaces 10 % of the captions."""
 
     name = folder = "opensora"
     config = CONFIG
@@ -116,7 +121,8 @@ class OpenSoraTask(TransformerTask):
     still_steps = 2000
 
     def __init__(self) -> None:
-        library, vae = load_latent_dataset(CACHE_DIR, WEIGHTS_DIR), load_toy_vae(WEIGHTS_DIR)
+        library = load_latent_dataset(CACHE_DIR, WEIGHTS_DIR)
+        vae = load_toy_vae(WEIGHTS_DIR)
         images = {"stills": library.stills[:, :, None], "chunks": library.clips[:, :NUM_FRAMES].transpose(1, 2)}
         self.latents = {
             kind: torch.cat([vae.compress(part.float()) for part in torch.split(frames, 500)])
@@ -129,48 +135,51 @@ class OpenSoraTask(TransformerTask):
         return self.with_text_encoder(network, network.final_layer.linear)
 
     def loss(self, network: Any, random: StepRandom) -> tuple[Tensor, dict[str, float | Tensor]]:
-        """Returns the mean squared error of the velocity."""
+        """Return the mean squared error of the velocity."""
         _, clean, captions = self.draw(random)
         count, frames = len(clean), clean.shape[2]
-        live = torch.ones(count, frames, dtype=torch.bool)
+        active = torch.ones(count, frames, dtype=torch.bool)
         if frames > 1:
-            kinds, odds = zip(*CONDITIONING_PROBABILITIES, strict=True)
-            given = torch.as_tensor(random.scenes.choice(kinds, size=count, p=odds))
-            live = torch.arange(frames) >= given[:, None]
-        tokens, keep = encode_captions(network["text"], self.tokenizer, captions)
+            counts, probabilities = zip(*CONDITIONING_PROBABILITIES, strict=True)
+            num_conditioning = torch.as_tensor(random.scenes.choice(counts, size=count, p=probabilities))
+            active = torch.arange(frames) >= num_conditioning[:, None]
+        tokens, text_mask = encode_captions(network["text"], self.tokenizer, captions)
         dropped = torch.as_tensor(random.scenes.random(count) < 0.1)[:, None, None]
-        empty = network["transformer"].y_embedder.y_embedding  # stands under the mask of the prompt, as when sampling
-        y, fps = torch.where(dropped, empty, tokens)[:, None], torch.full((count,), FPS)
+        null_prompt = network["transformer"].y_embedder.y_embedding  # Used with the caption's mask, as at inference.
+        y = torch.where(dropped, null_prompt, tokens)[:, None]
+        fps = torch.full((count,), FPS)
 
         def predict(noisy: Tensor, times: Tensor) -> Any:
-            return network["transformer"](noisy, times, y, keep, fps, SIZE, SIZE, x_mask=live)
+            return network["transformer"](noisy, times, y, text_mask, fps, SIZE, SIZE, x_mask=active)
 
-        return flow_loss(predict, clean, live, random.noise), {"latent_frames": frames}
+        return flow_loss(predict, clean, active, random.noise), {"latent_frames": frames}
 
 
 def flow_loss(
-    predict: Callable[[Tensor, Tensor], Tensor], clean: Tensor, live: Tensor, random: torch.Generator
+    predict: Callable[[Tensor, Tensor], Tensor], clean: Tensor, active: Tensor, random: torch.Generator
 ) -> Tensor:
-    """Returns the mean squared error of the velocity from noise to data, at a random time for each sample.
+    """Return the rectified flow loss: the mean squared error of the velocity, at a random timestep per sample.
 
     Args:
-        predict: the network, given noisy latents and times.
-        clean: latents [B, C, T, h, w].
-        live: [B, T], which of them get noise and count; the others are given.
+        predict: The model, as a function of noisy latents and timesteps.
+        clean: Latents [B, C, T, h, w].
+        active: Bool [B, T], true for the frames that are noised and enter the loss. The others are conditioning frames.
 
     Source: Open-Sora branch opensora/v1.2, opensora/schedulers/rf/rectified_flow.py (training_losses).
     """
     times = 1000 * torch.rand(len(clean), generator=random)
-    if clean.shape[2] > 1:  # 64 x 64 stills would be moved to where hardly any noise is left
+    if clean.shape[2] > 1:  # For 64 x 64 still images, the transform would leave almost no noise.
         times = transform_timesteps(times, SIZE, SIZE, NUM_FRAMES)
-    share, moving = times.view(-1, 1, 1, 1, 1) / 1000, live[:, None, :, None, None]
+    fraction = times.view(-1, 1, 1, 1, 1) / 1000
+    mask = active[:, None, :, None, None]
     noise = torch.randn(clean.shape, generator=random)
-    velocity = predict(torch.where(moving, (1 - share) * clean + share * noise, clean), times)[:, : clean.shape[1]]
-    error = (velocity.float() - (clean - noise)).square() * moving
-    return error.sum() / (moving.sum() * clean[0, :, 0].numel())
+    noisy = torch.where(mask, (1 - fraction) * clean + fraction * noise, clean)
+    velocity = predict(noisy, times)[:, : clean.shape[1]]
+    error = (velocity.float() - (clean - noise)).square() * mask
+    return error.sum() / (mask.sum() * clean[0, :, 0].numel())
 
 
 def load_toy_vae(weights: Path) -> OpenSoraVAE:
-    """Returns both halves of the miniature's autoencoder, frozen, on the default device."""
+    """Load the frozen toy autoencoder (image and temporal) onto the default device."""
     device = str(torch.get_default_device())
     return load_opensora_vae(weights / "opensora" / "vae", device, torch.float32, frame_vae=weights / SHARED_VAE)

@@ -1,7 +1,7 @@
-"""The autoencoder of Open-Sora 1.2: an image autoencoder per frame, then a causal temporal one over its latents.
+"""The autoencoder of Open-Sora 1.2: an image autoencoder per frame, then a causal temporal autoencoder on its latents.
 
-The temporal autoencoder works on stretches of 17 frames = 5 latents and pads in *front* to a multiple of 4 frames, so
-the latents of 16 and of 17 frames of the same clip have nothing in common.
+The temporal autoencoder encodes segments of 17 frames to 5 latents. It pads at the *front* to a multiple of 4 frames,
+so the latents of 16 and of 17 frames of the same clip are aligned differently and do not match.
 
 Source: Open-Sora branch opensora/v1.2, opensora/models/vae/vae_temporal.py and vae.py; golden data
 `opensora12_vae_temporal`.
@@ -22,25 +22,25 @@ from torch import Tensor, nn
 from baselines.networks.checkpoint_files import JsonConfig
 
 SEGMENT_FRAMES = 17
-"""Frames encoded together. Source: vae.py, micro_frame_size."""
+"""Frames per segment. Segments are encoded independently. Source: vae.py, micro_frame_size."""
 SEGMENT_LATENTS = 5
-"""Latent frames of one stretch. Source: vae.py, micro_z_frame_size."""
+"""Latent frames per segment. Source: vae.py, micro_z_frame_size."""
 _TIME_FACTOR = 4
 _FRAME_BATCH_SIZE = 4
-"""Frames the image autoencoder sees together. Source: configs/opensora-v1-2/inference/sample.py, micro_batch_size."""
+"""Batch size of the image autoencoder. Source: configs/opensora-v1-2/inference/sample.py, micro_batch_size."""
 _LATENT_SHIFT = (-0.10, 0.34, 0.27, 0.98)
 _LATENT_SCALE = (3.85, 2.32, 2.33, 3.06)
-"""Mean and deviation of the latents, per channel. Source: vae.py:268-269."""
+"""Per-channel mean and standard deviation of the latents. Source: vae.py:268-269."""
 
 
 @dataclass(frozen=True)
 class TemporalVAEConfig(JsonConfig):
-    """Sizes of the temporal autoencoder; the defaults are the released ones.
+    """Configuration of the temporal autoencoder. The defaults match the pretrained model.
 
     Attributes:
-        filters: channels of the first level.
-        channel_multipliers: channels of each level over `filters`.
-        temporal_downsample: whether frames are halved after each level but the last.
+        filters: Channels of the first level.
+        channel_multipliers: Channels of each level, as multiples of `filters`.
+        temporal_downsample: For each level except the last, whether it halves the number of frames.
     """
 
     in_out_channels: int = 4
@@ -53,7 +53,7 @@ class TemporalVAEConfig(JsonConfig):
 
 
 class CausalTimeConv(nn.Module):
-    """A 3D convolution that sees no later frame; zeros stand before the first one and around each frame."""
+    """Causal 3D convolution, with zero padding before the first frame and around each frame."""
 
     def __init__(
         self, in_channels: int, out_channels: int, kernel: int, time_stride: int = 1, bias: bool = True
@@ -69,7 +69,7 @@ class CausalTimeConv(nn.Module):
 
 
 class ResBlock(nn.Module):
-    """Two normalised convolutions without bias beside a shortcut."""
+    """Residual block with two group-normalized, bias-free convolutions."""
 
     def __init__(self, in_channels: int, out_channels: int, num_groups: int) -> None:
         super().__init__()
@@ -88,13 +88,13 @@ class ResBlock(nn.Module):
 
 
 def _res_blocks(in_channels: int, out_channels: int, config: TemporalVAEConfig) -> nn.Sequential:
-    """Returns `num_res_blocks` blocks, the first of which changes the width."""
+    """Build `num_res_blocks` residual blocks. The first one changes the number of channels."""
     widths = [in_channels] + [out_channels] * config.num_res_blocks
     return nn.Sequential(*(ResBlock(a, b, config.num_groups) for a, b in pairwise(widths)))
 
 
 class TemporalEncoder(nn.Module):
-    """Image latents to the mean and log variance before the last 1x1 convolution."""
+    """Encoder from image latents to the posterior's moments, excluding the final 1x1 convolution."""
 
     def __init__(self, config: TemporalVAEConfig) -> None:
         super().__init__()
@@ -111,7 +111,7 @@ class TemporalEncoder(nn.Module):
         self.conv2 = CausalTimeConv(widths[-1], 2 * config.embed_dim, 1)
 
     def forward(self, x: Tensor) -> Tensor:
-        """Returns [B, 2 * embed_dim, T / 4, h, w] from [B, C, T, h, w] with T a multiple of 4."""
+        """Encode [B, C, T, h, w] to [B, 2 * embed_dim, T / 4, h, w]. T must be a multiple of 4."""
         x = self.conv_in(x)
         for level, blocks in enumerate(self.block_res_blocks):
             x = blocks(x)
@@ -122,21 +122,21 @@ class TemporalEncoder(nn.Module):
 
 
 class TemporalUpsample(nn.Module):
-    """A convolution to twice the channels, every pair of which becomes two frames."""
+    """Temporal 2x upsampling: a convolution doubles the channels, and each channel pair becomes two frames."""
 
     def __init__(self, channels: int) -> None:
         super().__init__()
         self.conv = nn.Conv3d(channels, 2 * channels, 3)
 
     def forward(self, x: Tensor) -> Tensor:
-        """Returns [B, C, 2 T, h, w] from [B, C, T, h, w]."""
+        """Upsample [B, C, T, h, w] to [B, C, 2 T, h, w]."""
         pairs = torch.unflatten(self.conv(F.pad(x, (1, 1, 1, 1, 2, 0))), 1, (-1, 2))
         out: Tensor = pairs.transpose(2, 3).flatten(2, 3)
         return out
 
 
 class TemporalDecoder(nn.Module):
-    """Latents back to image latents; levels are numbered as in the encoder and run from the last to the first."""
+    """Decoder from latents to image latents. Its levels are numbered as in the encoder and run in reverse order."""
 
     def __init__(self, config: TemporalVAEConfig) -> None:
         super().__init__()
@@ -153,7 +153,7 @@ class TemporalDecoder(nn.Module):
         self.conv_out = CausalTimeConv(widths[0], config.in_out_channels, 3)
 
     def forward(self, z: Tensor) -> Tensor:
-        """Returns [B, C, 4 T, h, w] from [B, embed_dim, T, h, w]."""
+        """Decode [B, embed_dim, T, h, w] to [B, C, 4 T, h, w]."""
         x = self.res_blocks(self.conv1(z))
         for level in reversed(range(len(self.block_res_blocks))):
             x = self.block_res_blocks[level](x)
@@ -164,7 +164,7 @@ class TemporalDecoder(nn.Module):
 
 
 class TemporalVAE(nn.Module):
-    """The temporal autoencoder on one stretch of at most 17 frames."""
+    """The temporal autoencoder, for one segment of at most 17 frames."""
 
     def __init__(self, config: TemporalVAEConfig) -> None:
         super().__init__()
@@ -175,13 +175,13 @@ class TemporalVAE(nn.Module):
         self.decoder = TemporalDecoder(config)
 
     def encode(self, x: Tensor) -> tuple[Tensor, Tensor]:
-        """Returns mean and log variance of the latents, both [B, embed_dim, ceil(T / 4), h, w], of [B, C, T, h, w]."""
+        """Encode [B, C, T, h, w] to the posterior's mean and log variance, both [B, embed_dim, ceil(T / 4), h, w]."""
         padded = F.pad(x, (0, 0, 0, 0, -x.shape[2] % _TIME_FACTOR, 0))
         mean, log_variance = self.quant_conv(self.encoder(padded)).chunk(2, dim=1)
         return mean, log_variance.clamp(-30.0, 20.0)
 
     def decode(self, z: Tensor, num_frames: int) -> Tensor:
-        """Returns [B, C, num_frames, h, w] from [B, embed_dim, ceil(num_frames / 4), h, w]; drops the front padding."""
+        """Decode [B, embed_dim, ceil(num_frames / 4), h, w] to [B, C, num_frames, h, w], without the front padding."""
         decoded: Tensor = self.decoder(self.post_quant_conv(z))
         return decoded[:, :, -num_frames % _TIME_FACTOR :]
 
@@ -193,26 +193,28 @@ IMAGE_VAE_DEFAULTS: Mapping[str, Any] = {
     "latent_channels": 4,
     "scaling_factor": 0.18215,
 }
-"""Stable Diffusion XL's autoencoder, as `AutoencoderKL` has it, where a `config.json` does not say otherwise.
+"""Default `AutoencoderKL` arguments, those of Stable Diffusion XL. A `config.json` can override them.
 
-The scaling factor lies between the image latents and what the temporal half sees. Source: vae.py, VideoAutoencoderKL
-(not SDXL's own 0.13025); to be confirmed by reconstructing a clip with the released file.
+The image latents are multiplied by the scaling factor before they enter the temporal autoencoder. The factor differs
+from SDXL's own 0.13025, and has not been confirmed by reconstructing a clip with the official checkpoint.
+
+Source: vae.py, VideoAutoencoderKL.
 """
 
 
 class FrameVAE(nn.Module):
-    """An image autoencoder, diffusers' `AutoencoderKL`, applied to every frame by itself."""
+    """An image autoencoder (diffusers' `AutoencoderKL`) that is applied to each frame independently."""
 
     def __init__(self, sizes: Mapping[str, Any]) -> None:
         super().__init__()
-        known = {name: sizes.get(name, value) for name, value in IMAGE_VAE_DEFAULTS.items()}
-        levels = len(known["block_out_channels"])
+        config = {name: sizes.get(name, value) for name, value in IMAGE_VAE_DEFAULTS.items()}
+        levels = len(config["block_out_channels"])
         self.module: Any = AutoencoderKL(
-            down_block_types=("DownEncoderBlock2D",) * levels, up_block_types=("UpDecoderBlock2D",) * levels, **known
+            down_block_types=("DownEncoderBlock2D",) * levels, up_block_types=("UpDecoderBlock2D",) * levels, **config
         )
 
     def encode(self, video: Tensor, generator: torch.Generator | None) -> Tensor:
-        """Returns image latents [B, 4, T, H / 8, W / 8] of a video [B, 3, T, H, W] in -1..1; drawn, or the mean."""
+        """Encode a video [B, 3, T, H, W] in -1..1 to image latents [B, 4, T, H / 8, W / 8]; see `sample_posterior`."""
         parts = []
         for part in torch.split(video.transpose(1, 2).flatten(0, 1), _FRAME_BATCH_SIZE):
             posterior = self.module.encode(part).latent_dist
@@ -221,14 +223,14 @@ class FrameVAE(nn.Module):
         return torch.unflatten(latents, 0, (video.shape[0], -1)).transpose(1, 2)
 
     def decode(self, latents: Tensor) -> Tensor:
-        """Returns the video [B, 3, T, H, W] in about -1..1 of image latents [B, 4, T, h, w]."""
+        """Decode image latents [B, 4, T, h, w] to a video [B, 3, T, H, W] in approximately -1..1."""
         frames = latents.transpose(1, 2).flatten(0, 1) / self.module.config.scaling_factor
         parts = [self.module.decode(part).sample for part in torch.split(frames, _FRAME_BATCH_SIZE)]
         return torch.unflatten(torch.cat(parts), 0, (latents.shape[0], -1)).transpose(1, 2)
 
 
 def sample_posterior(mean: Tensor, log_variance: Tensor, generator: torch.Generator | None) -> Tensor:
-    """Returns a draw from N(mean, exp(log_variance)) with noise from the generator, or the mean without one."""
+    """Sample from N(mean, exp(log_variance)), or return the mean if `generator` is None."""
     if generator is None:
         return mean
     noise = torch.randn(mean.shape, generator=generator, device=generator.device, dtype=torch.float32)
@@ -236,7 +238,7 @@ def sample_posterior(mean: Tensor, log_variance: Tensor, generator: torch.Genera
 
 
 class OpenSoraVAE(nn.Module):
-    """Frames to normalised latents and back, stretch by stretch; parameter names are those of the released file."""
+    """The complete autoencoder between frames and normalized latents. Parameter names match the official checkpoint."""
 
     shift: Tensor
     scale: Tensor
@@ -248,7 +250,14 @@ class OpenSoraVAE(nn.Module):
         shift: Sequence[float] = _LATENT_SHIFT,
         scale: Sequence[float] = _LATENT_SCALE,
     ) -> None:
-        """Build both halves. `frame` is like `IMAGE_VAE_DEFAULTS`; `shift` and `scale` are the channel mean and std."""
+        """Build the image and the temporal autoencoder.
+
+        Args:
+            frame: Overrides for `IMAGE_VAE_DEFAULTS`.
+            temporal: Configuration of the temporal autoencoder.
+            shift: Per-channel mean of the latents.
+            scale: Per-channel standard deviation of the latents.
+        """
         super().__init__()
         self.spatial_vae = FrameVAE(frame)
         self.temporal_vae = TemporalVAE(temporal)
@@ -257,7 +266,7 @@ class OpenSoraVAE(nn.Module):
 
     @classmethod
     def from_json(cls, values: Mapping[str, Any]) -> OpenSoraVAE:
-        """Returns the autoencoder a `config.json` describes: entries vae_2d, vae_temporal, shift, scale, if present."""
+        """Build the autoencoder from a `config.json` with the optional keys vae_2d, vae_temporal, shift and scale."""
         return cls(
             values.get("vae_2d", {}),
             TemporalVAEConfig.from_json(values.get("vae_temporal", {})),
@@ -266,42 +275,42 @@ class OpenSoraVAE(nn.Module):
         )
 
     def load_released(self, state: Mapping[str, Tensor]) -> None:
-        """Loads a released state dict by name, every tensor of it.
+        """Load an official state dict strictly.
 
-        `shift` and `scale` may be absent (they stand in the code and the configuration as well).
+        Only `shift` and `scale` may be missing, because the configuration also provides them.
         """
         self.load_state_dict({"shift": self.shift, "scale": self.scale, **state}, assign=True)
 
     def encode(self, video: Tensor, generator: torch.Generator | None = None) -> Tensor:
-        """Returns normalised latents [B, 4, T', H / 8, W / 8], T' as `latent_frames` says.
+        """Encode a video to normalized latents [B, 4, latent_frames(T), H / 8, W / 8].
 
         Args:
-            video: [B, 3, T, H, W] in -1..1, H and W multiples of 8.
-            generator: draws from both posteriors, as the original does; None takes their means.
+            video: [B, 3, T, H, W] in -1..1. H and W are multiples of 8.
+            generator: Generator for sampling both posteriors, as the official code does. None uses their means.
         """
         return self.compress(self.spatial_vae.encode(video, generator), generator)
 
     def compress(self, images: Tensor, generator: torch.Generator | None = None) -> Tensor:
-        """Returns normalised latents of image latents [B, 4, T, h, w]: the temporal half of `encode`."""
-        stretches = torch.split(images, SEGMENT_FRAMES, dim=2)
-        parts = [sample_posterior(*self.temporal_vae.encode(stretch), generator) for stretch in stretches]
+        """Encode image latents [B, 4, T, h, w] to normalized latents. This is the temporal stage of `encode`."""
+        segments = torch.split(images, SEGMENT_FRAMES, dim=2)
+        parts = [sample_posterior(*self.temporal_vae.encode(segment), generator) for segment in segments]
         return (torch.cat(parts, dim=2) - self.shift) / self.scale
 
     def decode(self, latents: Tensor, num_frames: int) -> Tensor:
-        """Returns the video [B, 3, num_frames, H, W] in about -1..1; `num_frames` as it was encoded."""
+        """Decode latents to a video [B, 3, num_frames, H, W] in about -1..1. `num_frames` is the original length."""
         parts = []
-        for index, stretch in enumerate(torch.split(latents * self.scale + self.shift, SEGMENT_LATENTS, dim=2)):
-            missing = num_frames - index * SEGMENT_FRAMES
-            parts.append(self.temporal_vae.decode(stretch, min(SEGMENT_FRAMES, missing)))
+        for index, segment in enumerate(torch.split(latents * self.scale + self.shift, SEGMENT_LATENTS, dim=2)):
+            remaining = num_frames - index * SEGMENT_FRAMES
+            parts.append(self.temporal_vae.decode(segment, min(SEGMENT_FRAMES, remaining)))
         return self.spatial_vae.decode(torch.cat(parts, dim=2))
 
 
 def latent_frames(num_frames: int) -> int:
-    """Returns how many latent frames stand for a video: 5 for every 17 frames and a quarter of the rest, rounded up.
+    """Return the number of latent frames: 5 for every 17 frames, plus a quarter of the remainder, rounded up.
 
     Example:
         >>> latent_frames(51), latent_frames(17), latent_frames(16), latent_frames(1)
         (15, 5, 4, 1)
     """
-    stretches, rest = divmod(num_frames, SEGMENT_FRAMES)
-    return stretches * SEGMENT_LATENTS + -(-rest // _TIME_FACTOR)
+    segments, rest = divmod(num_frames, SEGMENT_FRAMES)
+    return segments * SEGMENT_LATENTS + -(-rest // _TIME_FACTOR)

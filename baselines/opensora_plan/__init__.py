@@ -1,4 +1,4 @@
-"""OpenSoraPlan 1.2: method, transformer, causal autoencoder, miniature training."""
+"""OpenSoraPlan 1.2: the method, its transformer and causal autoencoder, and toy training."""
 
 from baselines.opensora_plan.method import OpenSoraPlan
 

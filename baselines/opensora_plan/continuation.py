@@ -1,4 +1,4 @@
-"""Generates one chunk with OpenSoraPlan 1.2 image-to-video from a conditioning frame.
+"""Generation of one chunk from a conditioning frame with OpenSoraPlan 1.2 image-to-video.
 
 Source: Open-Sora-Plan eb1311b, opensora/sample/sample_inpaint.py and pipeline_inpaint.py.
 """
@@ -28,14 +28,14 @@ if TYPE_CHECKING:
 
 
 def load_inpaint_transformer(folder: Path, device: str, dtype: torch.dtype) -> InpaintTransformer:
-    """Returns the transformer stored in a folder (config.json and safetensors), ready to run."""
+    """Load the transformer from a folder with `config.json` and safetensors, frozen and in evaluation mode."""
     return load_pretrained(InpaintTransformer.from_json, folder, read_tensors(folder), device, dtype)
 
 
 def load_causal_vae(folder: Path, device: str, dtype: torch.dtype) -> CausalVAE:
-    """Returns the autoencoder stored in a folder (config.json and a checkpoint), ready to run."""
+    """Load the autoencoder from a folder with `config.json` and a checkpoint, frozen and in evaluation mode."""
     tensors = read_tensors(folder, "ema_state_dict", "state_dict", "gen_model")  # modeling_causalvae.py, init_from_ckpt
-    return load_pretrained(lambda sizes: CausalVAE(CausalVAEConfig.from_json(sizes)), folder, tensors, device, dtype)
+    return load_pretrained(lambda config: CausalVAE(CausalVAEConfig.from_json(config)), folder, tensors, device, dtype)
 
 
 @torch.no_grad()
@@ -48,12 +48,12 @@ def continue_frame(
     tiling: Tiling | None,
     generator: torch.Generator,
 ) -> Frames:
-    """Returns a chunk, [num_frames, H, W, 3], whose first frame re-renders the given one.
+    """Generate a chunk [num_frames, H, W, 3] whose first frame re-renders the conditioning frame.
 
     Args:
-        texts: negative prompt and prompt.
-        first: the given frame, [1, H, W, 3]; H and W multiples of 16.
-        generator: all noise of the chunk, on the CPU: posterior, then start.
+        texts: Embeddings of the negative prompt and the prompt, in this order.
+        first: The conditioning frame [1, H, W, 3]. H and W are multiples of 16.
+        generator: CPU generator for all noise: first the posterior, then the initial noise.
     """
     weight = network.proj_out.weight
     video = to_video_tensor(first)
@@ -62,29 +62,30 @@ def continue_frame(
     posterior = vae.encode(masked.to(weight), tiling)
     masked_latents = sample_posterior(*posterior, generator).float() * vae.config.scaling_factor
     mask = fold_mask(inpainting_mask(settings.num_frames, (0,), *masked_latents.shape[3:])).to(masked_latents)
-    start = torch.randn(masked_latents.shape, generator=generator).to(masked_latents)
+    initial_noise = torch.randn(masked_latents.shape, generator=generator).to(masked_latents)
     tokens = torch.cat([text.tokens for text in texts]).to(weight)
-    keep = torch.cat([text.mask for text in texts]).to(weight.device)
+    text_mask = torch.cat([text.mask for text in texts]).to(weight.device)
 
     def predict(latents: Tensor, timestep: Tensor) -> Tensor:
-        both = torch.cat([latents, masked_latents, mask], dim=1).repeat(2, 1, 1, 1, 1)
-        negative, positive = network(both, timestep.expand(2), tokens, keep).float().chunk(2)
+        batch = torch.cat([latents, masked_latents, mask], dim=1).repeat(2, 1, 1, 1, 1)
+        negative, positive = network(batch, timestep.expand(2), tokens, text_mask).float().chunk(2)
         noise: Tensor = negative + settings.guidance_scale * (positive - negative)
         return noise
 
-    latents = denoise(predict, start, settings.num_inference_steps)
+    latents = denoise(predict, initial_noise, settings.num_inference_steps)
     decoded = vae.decode((latents / vae.config.scaling_factor).to(weight.dtype), tiling)
     return to_frames(decoded[0].transpose(0, 1).float() / 2 + 0.5)
 
 
 def denoise(predict: Callable[[Tensor, Tensor], Tensor], latents: Tensor, num_inference_steps: int) -> Tensor:
-    """Returns denoised latents; `predict(latents, timestep)` gives the noise in them.
+    """Denoise latents with PNDM. `predict(latents, timestep)` returns the predicted noise.
 
-    PNDM with diffusers' defaults: linear betas 1e-4..0.02, Runge-Kutta warm-up. Source: sample_inpaint.py (its shell
-    script misspells the sampler's name; README:355 asks for PNDM).
+    The scheduler has diffusers' defaults: linear betas from 1e-4 to 0.02, and a Runge-Kutta warm-up.
+
+    Source: sample_inpaint.py. Its shell script misspells the sampler's name; README:355 specifies PNDM.
     """
     scheduler = PNDMScheduler()
-    scheduler.set_timesteps(num_inference_steps)  # on the CPU, which looks them up in its tables
+    scheduler.set_timesteps(num_inference_steps)  # Timesteps stay on the CPU, where they index the scheduler's tables.
     latents = latents * scheduler.init_noise_sigma
     for timestep in scheduler.timesteps:
         noise = predict(latents, timestep.to(latents.device, non_blocking=True))

@@ -1,7 +1,7 @@
 """OpenSoraPlan 1.2 image-to-video: every chunk inpaints 92 frames after the last frame of the previous one.
 
-The only released image-to-video checkpoint draws 93 frames at 480x640; other lengths give noise. Frames are fitted
-into that size and padded (see `baselines.padding`).
+The only pretrained image-to-video checkpoint generates 93 frames at 480x640; other lengths give noise. Frames are
+scaled and padded to that resolution (see `baselines.padding`).
 
 Source: Open-Sora-Plan eb1311b, opensora/sample/sample_inpaint.py (settings, prompts), pipeline_inpaint.py.
 """
@@ -28,8 +28,9 @@ NEGATIVE_PROMPT = (
     "nsfw, lowres, bad anatomy, bad hands, text, error, missing fingers, extra digit, fewer digits, cropped, "
     "worst quality, low quality, normal quality, jpeg artifacts, signature, watermark, username, blurry."
 )
-"""What guidance steers away from, before it is cleaned. Source: Open-Sora-Plan@eb1311b,
-opensora/sample/sample_inpaint.py, word by word."""
+"""The official negative prompt, before cleaning. Source: Open-Sora-Plan@eb1311b, opensora/sample/sample_inpaint.py,
+verbatim.
+"""
 
 
 @method(
@@ -42,24 +43,24 @@ opensora/sample/sample_inpaint.py, word by word."""
 )
 @dataclass
 class OpenSoraPlan(VideoTransformer):
-    """OpenSoraPlan 1.2 image-to-video continued chunk by chunk.
+    """OpenSoraPlan 1.2 image-to-video, run chunk by chunk.
 
     Attributes:
-        weights: location of a folder with the folders `transformer` and `vae`.
-        transformer: name of the transformer's folder; the default is the only released image-to-video one.
-        num_frames: frames per chunk, the re-rendered first one included; 4 k + 1, and 93 for the released weights.
-        num_inference_steps: steps of PNDM, at least 4; its warm-up adds nine network calls.
-        prompt_template: what the prompt is set into, at "{}"; both this and `negative_prompt` are cleaned as released
-            (see `baselines.networks.prompt_cleaning`), which makes blanks of the brackets.
-        negative_prompt: what guidance steers away from.
-        max_text_tokens: length to which texts are padded or cut.
-        vae_tiling: run the autoencoder in overlapping tiles where a video exceeds 29 frames or 512 pixels, as the
-            released script does; changes the frames a little and bounds the memory.
+        weights: Location of a folder that contains the transformer's folder and `vae/`.
+        transformer: Name of the transformer's folder. The default is the only pretrained image-to-video model.
+        num_frames: Frames per chunk, including the re-rendered first frame: 4 k + 1, and 93 for the pretrained weights.
+        num_inference_steps: Number of PNDM steps, at least 4. The warm-up adds nine model calls.
+        prompt_template: Template in which the prompt replaces "{}". The result and `negative_prompt` are cleaned as in
+            the official code (see `baselines.networks.prompt_cleaning`), which replaces the parentheses with spaces.
+        negative_prompt: Prompt of the unconditional guidance branch.
+        max_text_tokens: Number of tokens to which prompts are padded or truncated.
+        vae_tiling: Run the autoencoder on overlapping tiles if a video exceeds 29 frames or 512 pixels, as the official
+            script does. This limits memory use and changes the frames slightly.
     """
 
     size_multiple: ClassVar[int] = 16
 
-    conditioning_frames = 1  # no setting: the released recipe gives the first frame
+    conditioning_frames = 1  # Not a setting: the official recipe conditions on the first frame only.
 
     weights: str = "hub:LanguageBind/Open-Sora-Plan-v1.2.0"
     transformer: str = "93x480p_i2v"
@@ -81,15 +82,15 @@ class OpenSoraPlan(VideoTransformer):
         if self.num_inference_steps < 4:
             raise ValueError(f"num_inference_steps = {self.num_inference_steps}: PNDM needs at least 4")
         if "{}" not in self.prompt_template:
-            raise ValueError(f'prompt_template = "{self.prompt_template}" lacks "{{}}", where the prompt goes')
+            raise ValueError(f'prompt_template = "{self.prompt_template}" must contain "{{}}", where the prompt goes')
 
     def begin(self, prompt: str) -> ChunkExtender:
         with timed_imports():
             from baselines.networks.prompt_cleaning import clean_prompt
 
         texts = [self.negative_prompt, self.prompt_template.replace("{}", prompt)]
-        negative, wanted = self.embed(*(clean_prompt(text, keep_chinese=True) for text in texts))
-        return partial(self._extend, (negative, wanted))
+        negative, positive = self.embed(*(clean_prompt(text, keep_chinese=True) for text in texts))
+        return partial(self._extend, (negative, positive))
 
     def _extend(self, texts: tuple[TextEmbedding, TextEmbedding], conditioning: Frames, seed: int) -> Frames:
         from baselines.opensora_plan.continuation import continue_frame
@@ -105,6 +106,7 @@ class OpenSoraPlan(VideoTransformer):
     def load(self) -> tuple[Any, Any]:
         from baselines.opensora_plan.continuation import load_causal_vae, load_inpaint_transformer
 
-        folder, dtype = resolve_weights(self.weights, self.weights_dir), torch_dtype(self.dtype)
+        folder = resolve_weights(self.weights, self.weights_dir)
+        dtype = torch_dtype(self.dtype)
         transformer = load_inpaint_transformer(folder / self.transformer, self.device, dtype)
         return transformer, load_causal_vae(folder / "vae", self.device, dtype)

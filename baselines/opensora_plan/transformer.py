@@ -1,8 +1,8 @@
-"""OpenSoraPlan 1.2's image-to-video transformer: Allegro's with two more patch embeddings for the condition.
+"""OpenSoraPlan 1.2's image-to-video transformer: Allegro's transformer with two extra patch embeddings.
 
-The network is diffusers' `AllegroTransformer3DModel`, tensor for tensor, but for its input: noisy latents, latents of
-the masked video and a folded mask each have a patch embedding, and the three are summed. The fold of the mask is a
-memory view the authors trained with; it is reproduced literally (`fold_mask`).
+The model has the same parameters as diffusers' `AllegroTransformer3DModel`, except at the input. The noisy latents, the
+latents of the masked video and a folded mask each have a patch embedding, and the three embeddings are summed.
+`fold_mask` reproduces the exact memory layout of the mask that the authors trained with.
 
 Source: Open-Sora-Plan eb1311b, opensora/models/diffusion/opensora/modeling_inpaint.py and
 opensora/sample/pipeline_inpaint.py; golden data `opensoraplan12_inpaint`.
@@ -23,18 +23,18 @@ FRAMES_PER_LATENT = 4
 """Frames per latent frame after the first. Source: causal autoencoder D4_4x8x8."""
 
 POSITION_SCALES = ("interpolation_scale_t", "interpolation_scale_h", "interpolation_scale_w")
-"""What divides the positions along each axis, by its name in the configuration."""
+"""Configuration keys of the divisors for the positions along time, height and width."""
 
 RotaryPositions = tuple[tuple[tuple[Tensor, Tensor], ...], tuple[Tensor, Tensor, Tensor]]
 """Cosines and sines per axis, and the integer position of every token per axis."""
 
 
 class InpaintTransformer(AllegroTransformer3DModel):  # type: ignore[misc]
-    """The denoising network of OpenSoraPlan 1.2 image-to-video; parameter names are the released ones.
+    """The denoising transformer of OpenSoraPlan 1.2 image-to-video. Parameter names match the official checkpoint.
 
     Args:
-        sizes: as Allegro's, whose defaults are those of the released 93x480p_i2v but for the scale of positions.
-            Source: train_inpaint.sh:39-41, all three 1 for 480p i2v.
+        sizes: Arguments of `AllegroTransformer3DModel`. Its defaults match the pretrained 93x480p_i2v, except for the
+            position scales, which default to 1 here. Source: train_inpaint.sh:39-41.
     """
 
     def __init__(self, **sizes: Any) -> None:
@@ -46,12 +46,12 @@ class InpaintTransformer(AllegroTransformer3DModel):  # type: ignore[misc]
 
     @classmethod
     def from_json(cls, values: Mapping[str, Any]) -> Self:
-        """Returns a network of the sizes in a released `config.json`; entries of training are not read."""
-        known = inspect.signature(AllegroTransformer3DModel.__init__).parameters
-        return cls(**{name: value for name, value in values.items() if name in known})
+        """Build the model from an official `config.json`. Unknown keys, such as training options, are ignored."""
+        parameters = inspect.signature(AllegroTransformer3DModel.__init__).parameters
+        return cls(**{name: value for name, value in values.items() if name in parameters})
 
     def _build_condition_embedding(self, channels: int, width: int) -> nn.Sequential:
-        """Returns a patch embedding and a projection that starts at zero: at first, nothing is known to be given."""
+        """Build a patch embedding with a zero-initialized projection, so that the condition has no initial effect."""
         patches = PatchEmbed(
             patch_size=self.config.patch_size,
             in_channels=channels,
@@ -63,13 +63,14 @@ class InpaintTransformer(AllegroTransformer3DModel):  # type: ignore[misc]
         return nn.Sequential(patches, projection)
 
     def forward(self, x: Tensor, timestep: Tensor, text: Tensor, text_mask: Tensor) -> Tensor:
-        """Returns the predicted noise, [B, C, T, h, w].
+        """Predict the noise [B, C, T, h, w].
 
         Args:
-            x: noisy latents, masked-video latents and folded mask, concatenated: [B, 2 C + 4, T, h, w], h and w even.
-            timestep: [B], 0..999.
-            text: [B, 1, L, caption_channels] (or without the 1).
-            text_mask: [B, ..., L], 1 for a token, 0 for padding.
+            x: Noisy latents, masked-video latents and folded mask, concatenated: [B, 2 C + 4, T, h, w]; h and w are
+                even.
+            timestep: [B] in 0..999.
+            text: Text embeddings [B, 1, L, caption_channels] or [B, L, caption_channels].
+            text_mask: [B, ..., L]: 1 for a token, 0 for padding.
         """
         batch, _, frames, height, width = x.shape
         channels = [self.config.in_channels, self.config.in_channels, FRAMES_PER_LATENT]
@@ -90,17 +91,19 @@ class InpaintTransformer(AllegroTransformer3DModel):  # type: ignore[misc]
         return self._unpatchify(patches, (frames, rows, columns))
 
     def _unpatchify(self, patches: Tensor, grid: tuple[int, int, int]) -> Tensor:
-        """Returns [B, C, T, h, w] from [B, T * rows * columns, p * p * C]."""
+        """Rearrange patches [B, T * rows * columns, p * p * C] to latents [B, C, T, h, w]."""
         size = self.config.patch_size
-        cells = torch.unflatten(torch.unflatten(patches, -1, (size, size, -1)), 1, grid)
-        return cells.permute(0, 6, 1, 2, 4, 3, 5).flatten(5, 6).flatten(3, 4)
+        latents = torch.unflatten(torch.unflatten(patches, -1, (size, size, -1)), 1, grid)
+        return latents.permute(0, 6, 1, 2, 4, 3, 5).flatten(5, 6).flatten(3, 4)
 
 
 def rotary_positions(config: Any, grid: tuple[int, int, int], device: torch.device) -> RotaryPositions:
-    """Returns the 3D rotary tables of a (frames, rows, columns) grid in the form diffusers' Allegro blocks take.
+    """Return the 3D rotary embedding of a (frames, rows, columns) grid, in the format of diffusers' Allegro blocks.
 
-    A third of each head's channels turns with each axis. Positions are integers from the start: diffusers' own
-    helper truncates a float grid, which may lose a step. Source: modeling_inpaint.py with rope.py.
+    Each axis rotates a third of each head's channels. Positions are created as integers, because diffusers' own helper
+    truncates a float grid and can be off by one.
+
+    Source: modeling_inpaint.py with rope.py.
     """
     tables = tuple(
         get_1d_rotary_pos_embed(
@@ -117,22 +120,24 @@ def rotary_positions(config: Any, grid: tuple[int, int, int], device: torch.devi
 
 
 def fold_mask(mask: Tensor) -> Tensor:
-    """Returns the mask as the network sees it, [B, 4, T', h, w], from [B, 1, 4 (T' - 1) + 1, h, w], a plane per frame.
+    """Fold a per-frame mask [B, 1, 4 (T' - 1) + 1, h, w] into the model's input format [B, 4, T', h, w].
 
-    The first plane is repeated to four, then the memory is *viewed* as (B, 4, T', h, w): channel c of latent frame t
-    holds plane c T' + t, not one of the four frames that latent stands for. The released weights were trained so.
+    The first plane is repeated four times, and the memory is then *viewed* as (B, 4, T', h, w). Channel c of latent
+    frame t therefore holds plane c T' + t, which is not one of the four frames that the latent encodes. The pretrained
+    weights were trained with this layout.
+
     Source: pipeline_inpaint.py:597-607, train_inpaint.py:654-656.
     """
     batch, _, frames, height, width = mask.shape
     if frames % FRAMES_PER_LATENT != 1:
-        raise ValueError(f"the mask has {frames} frames; the autoencoder takes a multiple of 4 plus 1")
+        raise ValueError(f"the mask has {frames} frames, but the autoencoder needs a multiple of 4 plus 1")
     first = mask[:, :, :1].expand(-1, -1, FRAMES_PER_LATENT - 1, -1, -1)
     planes = torch.cat([first, mask], dim=2).contiguous()
     return planes.view(batch, FRAMES_PER_LATENT, -1, height, width)
 
 
 def inpainting_mask(num_frames: int, given: Sequence[int], height: int, width: int) -> Tensor:
-    """Returns the mask of a video whose frames `given` are known, [1, 1, num_frames, height, width]: 1 is to make."""
+    """Return a mask [1, 1, num_frames, height, width] that is 0 at the frame indices `given` and 1 elsewhere."""
     mask = torch.ones(1, 1, num_frames, height, width)
     mask[:, :, list(given)] = 0.0
     return mask

@@ -1,15 +1,15 @@
-"""OpenSoraPlan 1.2's causal video autoencoder: 4k + 1 frames to k + 1 latent frames, each side an eighth.
+"""OpenSoraPlan 1.2's causal video autoencoder: 4k + 1 frames to k + 1 latent frames, at 1/8 of the resolution.
 
-It is Stable Diffusion's autoencoder with causal 3D convolutions (the first frame stands for what came before), so that
-one image is a valid video. Its layers stand under the class names that the checkpoint's `config.json` writes.
+It is Stable Diffusion's autoencoder with causal 3D convolutions. These pad by repeating the first frame, so a single
+image is a valid video. The layer classes have the names that the checkpoint's `config.json` refers to.
 
-93 frames of 480 x 640 do not fit through it at once, and the authors' sampling script always tiles, so the tiles are
-part of the released system. They overlap by one latent frame in time, whose repeat is dropped, and by an eighth of a
+93 frames at 480 x 640 do not fit into memory at once. The official sampling script always uses tiles, so tiling is part
+of the model. Tiles overlap by one latent frame in time, where the duplicate is dropped. They overlap by an eighth of a
 side in space, where they are blended linearly.
 
 Source: Open-Sora-Plan eb1311b, opensora/models/causalvideovae/model (vae/modeling_causalvae.py, modules/conv.py,
-resnet_block.py, attention.py, updownsample.py) and opensora/sample/sample_inpaint.py:47-58 (sizes of tiles); golden
-data `opensoraplan12_causal_vae`.
+resnet_block.py, attention.py, updownsample.py) and opensora/sample/sample_inpaint.py:47-58 (tile sizes); golden data
+`opensoraplan12_causal_vae`.
 """
 
 from __future__ import annotations
@@ -29,12 +29,12 @@ from baselines.networks.checkpoint_files import JsonConfig
 
 @dataclass(frozen=True)
 class Tiling:
-    """Size of a tile in pixels.
+    """The size and overlap of the autoencoder's tiles.
 
     Attributes:
-        frames: frames of a tile, 4 k + 1.
-        side: rows and columns of a tile, a multiple of 8.
-        overlap: share of a side that neighbours have in common.
+        frames: Frames per tile, 4 k + 1.
+        side: Height and width of a tile in pixels, a multiple of 8.
+        overlap: Fraction of a side that neighboring tiles share.
     """
 
     frames: int = 29
@@ -43,72 +43,73 @@ class Tiling:
 
     @property
     def latent(self) -> Tiling:
-        """The same tile, measured in latents."""
+        """The same tiling, measured in latents."""
         return replace(self, frames=(self.frames - 1) // 4 + 1, side=self.side // 8)
 
 
-def apply_tiled(network: Callable[[Tensor], Tensor], x: Tensor, tiling: Tiling | None, stretch: float) -> Tensor:
-    """Returns network(x), put together from tiles where x exceeds one in any direction.
+def apply_tiled(network: Callable[[Tensor], Tensor], x: Tensor, tiling: Tiling | None, scale: float) -> Tensor:
+    """Apply `network` to x, tile by tile if x exceeds the tile size along any axis.
 
     Args:
-        network: turns [B, C, T, h, w] into [B, C', T', stretch h, stretch w], its first frame standing for one frame.
-        tiling: each tile begins with the last frame of the one before; None for a single call.
-        stretch: rows of the output per row of the input.
+        network: Maps [B, C, T, h, w] to [B, C', T', scale * h, scale * w], and its first frame to one output frame.
+        tiling: Tile size, or None for a single call. Each tile starts with the last frame of the previous tile.
+        scale: Ratio of the output resolution to the input resolution.
     """
     if tiling is None or (x.shape[2] <= tiling.frames and max(x.shape[3:]) <= tiling.side):
         return network(x)
     parts = []
     for first in range(0, max(1, x.shape[2] - 1), tiling.frames - 1):
-        part = _apply_spatially_tiled(network, x[:, :, first : first + tiling.frames], tiling, stretch)
+        part = _apply_spatially_tiled(network, x[:, :, first : first + tiling.frames], tiling, scale)
         parts.append(part[:, :, 1:] if first else part)
     return torch.cat(parts, dim=2)
 
 
-def _apply_spatially_tiled(network: Callable[[Tensor], Tensor], x: Tensor, tiling: Tiling, stretch: float) -> Tensor:
-    """Returns network(x) put together from squares that are blended where they overlap."""
-    side, step = tiling.side, int(tiling.side * (1 - tiling.overlap))
-    common = int(side * stretch * tiling.overlap)
-    kept = int(side * stretch) - common
+def _apply_spatially_tiled(network: Callable[[Tensor], Tensor], x: Tensor, tiling: Tiling, scale: float) -> Tensor:
+    """Apply `network` to square tiles of x and blend their overlaps."""
+    side = tiling.side
+    step = int(side * (1 - tiling.overlap))
+    overlap = int(side * scale * tiling.overlap)
+    output_step = int(side * scale) - overlap
     rows: list[list[Tensor]] = []
     for top in range(0, x.shape[3], step):
         row: list[Tensor] = []
         for left in range(0, x.shape[4], step):
             tile = network(x[..., top : top + side, left : left + side])
             if rows:
-                tile = _blend_tiles(rows[-1][len(row)], tile, common, dim=3)
+                tile = _blend_tiles(rows[-1][len(row)], tile, overlap, dim=3)
             if row:
-                tile = _blend_tiles(row[-1], tile, common, dim=4)
+                tile = _blend_tiles(row[-1], tile, overlap, dim=4)
             row.append(tile)
         rows.append(row)
-    bands = [torch.cat([tile[..., :kept, :kept] for tile in row], dim=4) for row in rows]
+    bands = [torch.cat([tile[..., :output_step, :output_step] for tile in row], dim=4) for row in rows]
     return torch.cat(bands, dim=3)
 
 
-def _blend_tiles(before: Tensor, tile: Tensor, common: int, dim: int) -> Tensor:
-    """Returns the tile, its first `common` rows (dim 3) or columns (dim 4) faded in over the end of the one before."""
-    common = min(common, before.shape[dim], tile.shape[dim])
+def _blend_tiles(previous: Tensor, tile: Tensor, overlap: int, dim: int) -> Tensor:
+    """Cross-fade the first `overlap` rows (dim 3) or columns (dim 4) of a tile with the end of the previous tile."""
+    overlap = min(overlap, previous.shape[dim], tile.shape[dim])
     shape = [1] * tile.ndim
-    shape[dim] = common
-    weight = (torch.arange(common, device=tile.device) / common).to(tile.dtype).view(shape)
-    end = before.narrow(dim, before.shape[dim] - common, common)
-    start, rest = torch.split(tile, [common, tile.shape[dim] - common], dim=dim)
+    shape[dim] = overlap
+    weight = (torch.arange(overlap, device=tile.device) / overlap).to(tile.dtype).view(shape)
+    end = previous.narrow(dim, previous.shape[dim] - overlap, overlap)
+    start, rest = torch.split(tile, [overlap, tile.shape[dim] - overlap], dim=dim)
     return torch.cat([end * (1 - weight) + start * weight, rest], dim=dim)
 
 
 def apply_per_frame(layer: Callable[[Tensor], Tensor], x: Tensor) -> Tensor:
-    """Returns a 2D layer applied to every frame of [B, C, T, h, w]."""
+    """Apply a 2D layer to every frame of [B, C, T, h, w]."""
     return torch.unflatten(layer(x.transpose(1, 2).flatten(0, 1)), 0, (x.shape[0], x.shape[2])).transpose(1, 2)
 
 
 class FrameConv2d(nn.Conv2d):
-    """A 2D convolution of every frame."""
+    """2D convolution that is applied to each frame."""
 
     def forward(self, x: Tensor) -> Tensor:
         return apply_per_frame(super().forward, x)
 
 
 class CausalConv3d(nn.Module):
-    """A 3D convolution that sees no later frame; the first frame is repeated in front."""
+    """Causal 3D convolution that pads in time by repeating the first frame."""
 
     def __init__(
         self, in_channels: int, out_channels: int, kernel: tuple[int, int, int], stride: int = 1, pad_sides: bool = True
@@ -126,7 +127,7 @@ class CausalConv3d(nn.Module):
 
 
 class ResnetBlock3D(nn.Module):
-    """Two normalised causal convolutions beside a shortcut."""
+    """Residual block with two group-normalized causal convolutions."""
 
     def __init__(self, in_channels: int, out_channels: int, norm_groups: int) -> None:
         super().__init__()
@@ -138,7 +139,7 @@ class ResnetBlock3D(nn.Module):
         self.nin_shortcut = nn.Identity() if same else self.convolution(in_channels, out_channels, 1)
 
     def convolution(self, in_channels: int, out_channels: int, kernel: int) -> nn.Module:
-        """Returns a convolution that keeps the size."""
+        """Build a convolution that preserves the input size."""
         return CausalConv3d(in_channels, out_channels, (kernel, kernel, kernel))
 
     def forward(self, x: Tensor) -> Tensor:
@@ -149,7 +150,7 @@ class ResnetBlock3D(nn.Module):
 
 
 class ResnetBlock2D(ResnetBlock3D):
-    """The same with 2D convolutions on each frame; its normalisations see one frame at a time."""
+    """Residual block that is applied to each frame independently, including its normalization."""
 
     def convolution(self, in_channels: int, out_channels: int, kernel: int) -> nn.Module:
         return nn.Conv2d(in_channels, out_channels, kernel, padding=kernel // 2)
@@ -159,7 +160,7 @@ class ResnetBlock2D(ResnetBlock3D):
 
 
 class AttnBlock3DFix(nn.Module):
-    """One-head attention among the places of each frame."""
+    """Single-head spatial self-attention within each frame."""
 
     frames_first: ClassVar[bool] = True
 
@@ -169,40 +170,42 @@ class AttnBlock3DFix(nn.Module):
         self.q, self.k, self.v, self.proj_out = (CausalConv3d(channels, channels, (1, 1, 1)) for _ in range(4))
 
     def forward(self, x: Tensor) -> Tensor:
-        """Returns x plus what its places gather from each other, [B, C, T, h, w]."""
+        """Add the attention output to x [B, C, T, h, w]."""
         batch, channels, frames = x.shape[:3]
 
-        def places(features: Tensor) -> Tensor:  # [B * T, h * w, C]
+        def to_tokens(features: Tensor) -> Tensor:  # [B * T, h * w, C]
             features = features.transpose(1, 2) if self.frames_first else features
             return features.reshape(batch * frames, channels, -1).transpose(1, 2)
 
         normed = self.norm(x)
-        query, key, value = (places(project(normed)) for project in (self.q, self.k, self.v))
+        query, key, value = (to_tokens(project(normed)) for project in (self.q, self.k, self.v))
         attended = F.scaled_dot_product_attention(query, key, value)
-        moved = x.transpose(1, 2) if self.frames_first else x
-        seen = attended.transpose(1, 2).reshape(moved.shape)
-        out: Tensor = x + self.proj_out(seen.transpose(1, 2) if self.frames_first else seen)
+        reordered = x.transpose(1, 2) if self.frames_first else x
+        output = attended.transpose(1, 2).reshape(reordered.shape)
+        out: Tensor = x + self.proj_out(output.transpose(1, 2) if self.frames_first else output)
         return out
 
 
 class AttnBlock3D(AttnBlock3DFix):
-    """The older spelling, which mixes frames and channels: memory is read as frames without moving that axis first.
+    """Legacy attention block, which reshapes without a transpose and therefore mixes frames and channels.
 
-    Its parameters have the same names, and checkpoints trained with it need it. Source: attention.py, AttnBlock3D.
+    It has the same parameter names as `AttnBlock3DFix`, and checkpoints that were trained with it need it.
+
+    Source: attention.py, AttnBlock3D.
     """
 
     frames_first = False
 
 
 class Downsample(nn.Module):
-    """Halves rows and columns of every frame; zeros stand after the last row and column."""
+    """Spatial 2x downsampling, with zero padding after the last row and column."""
 
     def __init__(self, channels: int) -> None:
         super().__init__()
         self.conv = self.convolution(channels)
 
     def convolution(self, channels: int) -> nn.Module:
-        """Returns a convolution of stride 2."""
+        """Build the stride-2 convolution."""
         return FrameConv2d(channels, channels, 3, stride=2)
 
     def forward(self, x: Tensor) -> Tensor:
@@ -211,14 +214,14 @@ class Downsample(nn.Module):
 
 
 class Spatial2xTime2x3DDownsample(Downsample):
-    """Halves frames, too, but for the first: 2k + 1 -> k + 1."""
+    """Spatial and temporal 2x downsampling: 2k + 1 frames become k + 1."""
 
     def convolution(self, channels: int) -> nn.Module:
         return CausalConv3d(channels, channels, (3, 3, 3), stride=2, pad_sides=False)
 
 
 class SpatialUpsample2x(nn.Module):
-    """Doubles rows and columns by repetition, then convolves each frame."""
+    """Spatial 2x nearest-neighbor upsampling, followed by a convolution per frame."""
 
     def __init__(self, channels: int) -> None:
         super().__init__()
@@ -230,7 +233,7 @@ class SpatialUpsample2x(nn.Module):
 
 
 class Spatial2xTime2x3DUpsample(nn.Module):
-    """Doubles rows and columns, and frames but for the first, trilinearly; the first frame is kept apart."""
+    """Spatial and temporal 2x trilinear upsampling. The first frame is upsampled only in space."""
 
     def __init__(self, channels: int) -> None:
         super().__init__()
@@ -245,8 +248,8 @@ class Spatial2xTime2x3DUpsample(nn.Module):
 
 
 LAYERS: Mapping[str, Callable[..., nn.Module]] = {
-    layer.__name__: layer
-    for layer in (
+    layer_class.__name__: layer_class
+    for layer_class in (
         AttnBlock3D,
         AttnBlock3DFix,
         Downsample,
@@ -257,29 +260,30 @@ LAYERS: Mapping[str, Callable[..., nn.Module]] = {
         SpatialUpsample2x,
     )
 }
-"""The layers that a `config.json` may name."""
+"""Layer classes by the names that a `config.json` may use."""
 
 
-def layer(name: str) -> Callable[..., nn.Module]:
-    """Returns the class of a layer that a `config.json` names."""
+def layer_class(name: str) -> Callable[..., nn.Module]:
+    """Return the layer class with the given name from a `config.json`."""
     if name not in LAYERS:
-        raise ValueError(f"causal autoencoder config: no layer named {name!r}; known: {', '.join(LAYERS)}")
+        raise ValueError(f"unknown layer {name!r} in the autoencoder's config.json; available: {', '.join(LAYERS)}")
     return LAYERS[name]
 
 
 @dataclass(frozen=True)
 class CausalVAEConfig(JsonConfig):
-    """Layout of the autoencoder, in the names of its `config.json`; the defaults are those of D4_4x8x8 as in v1.2.
+    """Configuration of the autoencoder, with the keys of its `config.json`. The defaults match D4_4x8x8 of v1.2.
 
     Attributes:
-        hidden_size: channels of the first level.
-        z_channels: channels before the last 1x1 convolution.
-        num_res_blocks: residual blocks per level of the encoder; the decoder has one more.
+        hidden_size: Channels of the first level.
+        z_channels: Channels before the last 1x1 convolution.
+        num_res_blocks: Residual blocks per encoder level. The decoder has one more.
         encoder_attention: `AttnBlock3D` or `AttnBlock3DFix`.
-        encoder_resnet_blocks: residual blocks of each level of the encoder.
-        encoder_spatial_downsample: what follows each level, empty for nothing.
-        decoder_spatial_upsample: what follows each level of the decoder, which runs from the last to the first.
-        scaling_factor: what the transformer's latents are multiplied with. Source: sample_inpaint.py, 0.18215.
+        encoder_resnet_blocks: Residual block class of each encoder level.
+        encoder_spatial_downsample: Downsampling layer after each encoder level; empty for none.
+        decoder_spatial_upsample: Upsampling layer after each decoder level. The decoder runs its levels in reverse
+            order.
+        scaling_factor: Factor from the autoencoder's latents to the transformer's. Source: sample_inpaint.py, 0.18215.
     """
 
     hidden_size: int = 128
@@ -312,26 +316,26 @@ class CausalVAEConfig(JsonConfig):
         return [self.hidden_size * multiplier for multiplier in self.hidden_size_mult]
 
     def blocks(self, name: str, in_channels: int, out_channels: int, count: int) -> nn.Sequential:
-        """Returns `count` residual blocks, the first of which changes the width."""
+        """Build `count` residual blocks. The first one changes the number of channels."""
         widths = [in_channels] + [out_channels] * count
-        return nn.Sequential(*(layer(name)(a, b, self.norm_groups) for a, b in pairwise(widths)))
+        return nn.Sequential(*(layer_class(name)(a, b, self.norm_groups) for a, b in pairwise(widths)))
 
     def middle(self, attention: str) -> nn.Sequential:
-        """Returns a residual block, attention and a residual block, at the last level's width."""
+        """Build the middle block: a residual block, attention and another residual block."""
         width = self.widths[-1]
         block_1, block_2 = (ResnetBlock3D(width, width, self.norm_groups) for _ in range(2))
-        attn_1 = layer(attention)(width, self.norm_groups)
+        attn_1 = layer_class(attention)(width, self.norm_groups)
         return nn.Sequential(OrderedDict(block_1=block_1, attn_1=attn_1, block_2=block_2))
 
 
 def build_encoder(config: CausalVAEConfig) -> nn.Sequential:
-    """Returns the network from [B, 3, 4 k + 1, H, W] to [B, 2 z, k + 1, H / 8, W / 8]."""
+    """Build the encoder, which maps [B, 3, 4 k + 1, H, W] to [B, 2 z, k + 1, H / 8, W / 8]."""
     levels = []
-    for level, (before, width) in enumerate(pairwise([config.hidden_size, *config.widths])):
-        blocks = config.blocks(config.encoder_resnet_blocks[level], before, width, config.num_res_blocks)
+    for level, (in_channels, width) in enumerate(pairwise([config.hidden_size, *config.widths])):
+        blocks = config.blocks(config.encoder_resnet_blocks[level], in_channels, width, config.num_res_blocks)
         levels.append(nn.Sequential(OrderedDict(block=blocks)))
-        if after := config.encoder_spatial_downsample[level]:
-            levels[-1].add_module("downsample", layer(after)(width))
+        if resampler := config.encoder_spatial_downsample[level]:
+            levels[-1].add_module("downsample", layer_class(resampler)(width))
     return nn.Sequential(
         OrderedDict(
             conv_in=FrameConv2d(3, config.hidden_size, 3, padding=1),
@@ -345,14 +349,14 @@ def build_encoder(config: CausalVAEConfig) -> nn.Sequential:
 
 
 def build_decoder(config: CausalVAEConfig) -> nn.Sequential:
-    """Returns the network from [B, z, k + 1, H / 8, W / 8] to [B, 3, 4 k + 1, H, W]."""
+    """Build the decoder, which maps [B, z, k + 1, H / 8, W / 8] to [B, 3, 4 k + 1, H, W]."""
     levels = OrderedDict[str, nn.Module]()
     inputs = [*config.widths[1:], config.widths[-1]]
     for level, width in reversed(list(enumerate(config.widths))):  # numbered as in the encoder
         blocks = config.blocks(config.decoder_resnet_blocks[level], inputs[level], width, config.num_res_blocks + 1)
         levels[str(level)] = nn.Sequential(OrderedDict(block=blocks))
-        if after := config.decoder_spatial_upsample[level]:
-            levels[str(level)].add_module("upsample", layer(after)(width))
+        if resampler := config.decoder_spatial_upsample[level]:
+            levels[str(level)].add_module("upsample", layer_class(resampler)(width))
     return nn.Sequential(
         OrderedDict(
             conv_in=CausalConv3d(config.z_channels, config.widths[-1], (3, 3, 3)),
@@ -366,7 +370,7 @@ def build_decoder(config: CausalVAEConfig) -> nn.Sequential:
 
 
 class CausalVAE(nn.Module):
-    """The autoencoder; latents are not scaled here (the transformer sees them times 0.18215)."""
+    """The causal video autoencoder. The caller applies `config.scaling_factor` to its latents."""
 
     def __init__(self, config: CausalVAEConfig) -> None:
         super().__init__()
@@ -377,17 +381,17 @@ class CausalVAE(nn.Module):
         self.decoder = build_decoder(config)
 
     def encode(self, video: Tensor, tiling: Tiling | None = None) -> tuple[Tensor, Tensor]:
-        """Returns mean and log variance of the latents, both [B, C, k + 1, H / 8, W / 8].
+        """Encode a video to the posterior's mean and log variance, both [B, C, k + 1, H / 8, W / 8].
 
         Args:
-            video: [B, 3, 4 k + 1, H, W] in -1..1, H and W multiples of 8.
-            tiling: works tile by tile where the video exceeds one, which changes the result a little; None never does.
+            video: [B, 3, 4 k + 1, H, W] in -1..1. H and W are multiples of 8.
+            tiling: Tile size for large videos, or None to disable tiling. Tiling changes the result slightly.
         """
         moments = apply_tiled(lambda tile: self.quant_conv(self.encoder(tile)), video, tiling, 1 / 8)
         mean, log_variance = moments.chunk(2, dim=1)
         return mean, log_variance.clamp(-30.0, 20.0)
 
     def decode(self, latents: Tensor, tiling: Tiling | None = None) -> Tensor:
-        """Returns the video, [B, 3, 4 k + 1, H, W] in about -1..1, of latents [B, C, k + 1, H / 8, W / 8]."""
-        tile = tiling and tiling.latent
-        return apply_tiled(lambda part: self.decoder(self.post_quant_conv(part)), latents, tile, 8.0)
+        """Decode latents [B, C, k + 1, H / 8, W / 8] to a video [B, 3, 4 k + 1, H, W] in approximately -1..1."""
+        latent_tiling = None if tiling is None else tiling.latent
+        return apply_tiled(lambda tile: self.decoder(self.post_quant_conv(tile)), latents, latent_tiling, 8.0)

@@ -1,4 +1,4 @@
-"""SEINE: method, network, sampler, miniature training."""
+"""SEINE: the method, its UNet and toy training."""
 
 from baselines.seine.method import Seine
 

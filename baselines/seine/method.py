@@ -1,10 +1,10 @@
-"""SEINE, used autoregressively: the first frame of every chunk is given, the others are masked.
+"""SEINE, used autoregressively: the first frame of every chunk is the condition, and the other frames are masked.
 
-The released prediction recipe gives one frame (mask `first1`); the code also accepts more, so their number is a
-setting. The network has no frame-rate input. Missing frames are mid-grey, as in training.
+The official prediction recipe conditions on one frame (mask `first1`). The code also accepts more, so their number is a
+setting. The model has no frame rate input. Masked frames are mid-gray, as in training.
 
 Source: Vchitect/SEINE, sample_scripts/with_mask_sample.py and configs/sample_i2v.yaml (250 DDPM steps, guidance 8, no
-negative prompt, the suffix); the 512x512 size is one of the three the authors list.
+negative prompt, the suffix). 512x512 is one of the three resolutions that the authors list.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 __all__ = ["Seine"]
 
 DEFAULT_STEPS = {"ddpm": 250, "ddim": 50}
-"""Solver steps of each sampler: ddpm as released, ddim the fast setting."""
+"""Default number of denoising steps per sampler. DDPM is the official setting, and DDIM the fast one."""
 
 
 @method(
@@ -41,17 +41,18 @@ DEFAULT_STEPS = {"ddpm": 250, "ddim": 50}
 )
 @dataclass
 class Seine(LatentVideoModel, ChunkModel):
-    """SEINE continued chunk by chunk.
+    """SEINE, run chunk by chunk.
 
     Attributes:
-        weights: location of `seine.pt` (or its folder), or of a folder with `unet/`.
-        base: location of Stable Diffusion 1.4's folder: `tokenizer/`, `text_encoder/`, `vae/`. `variant` is its.
-        num_frames: frames per network call, given ones included; what the network was built for.
-        conditioning_frames: given frames; 1 as released, the paper doesn't say, up to 5 is sensible.
-        height: native height in pixels; 0 for that of the request. 512 for square videos: no padding.
-        sampler: "ddpm" as released, or "ddim": five times faster.
-        num_inference_steps: solver steps; 0 for the sampler's own number (250 or 50).
-        prompt_suffix: appended to the prompt, as the released image-to-video configuration does.
+        weights: Location of `seine.pt` (or its folder), or of a folder with `unet/`.
+        base: Location of Stable Diffusion 1.4, for `tokenizer/`, `text_encoder/` and `vae/`. `variant` applies to it.
+        num_frames: Frames per model call, including the conditioning frames. Must match the UNet's configuration.
+        conditioning_frames: Number of conditioning frames. The official recipe uses 1, and up to 5 is reasonable. The
+            StreamingT2V paper does not specify it.
+        height: Native height in pixels; 0 uses the requested height. At 512x512, square videos need no padding.
+        sampler: "ddpm" as in the official code, or "ddim", which is five times faster.
+        num_inference_steps: Number of denoising steps; 0 uses the sampler's default (250 or 50).
+        prompt_suffix: Text appended to every prompt, as in the official image-to-video configuration.
     """
 
     weights: str = "hub:Vchitect/SEINE"
@@ -71,7 +72,7 @@ class Seine(LatentVideoModel, ChunkModel):
 
     @property
     def steps(self) -> int:
-        """Solver steps."""
+        """Number of denoising steps."""
         return self.num_inference_steps or DEFAULT_STEPS[self.sampler]
 
     def begin(self, prompt: str) -> ChunkExtender:
@@ -83,27 +84,27 @@ class Seine(LatentVideoModel, ChunkModel):
         from baselines.networks.ddim import ddim_sample, ddpm_sample, respaced_schedule
 
         generator = cpu_generator(seed)
-        mask, given = self._build_condition(conditioning, generator)
-        noise = torch.randn(given.shape, generator=generator).to(self.device)
+        mask, masked_latents = self._build_condition(conditioning, generator)
+        noise = torch.randn(masked_latents.shape, generator=generator).to(self.device)
         prediction = self.parts.unet.config.prediction_type
 
         def predict(latents: torch.Tensor, timestep: int) -> torch.Tensor:
-            return self.predict_guided(torch.cat([latents, mask, given], dim=1), timestep, text)
+            return self.predict_guided(torch.cat([latents, mask, masked_latents], dim=1), timestep, text)
 
         if self.sampler == "ddpm":
             return self.decode(ddpm_sample(predict, noise, self.steps, generator, prediction))
         return self.decode(ddim_sample(predict, noise, respaced_schedule(self.steps), prediction, 0.0, generator))
 
     def _build_condition(self, conditioning: Frames, generator: torch.Generator) -> tuple[torch.Tensor, torch.Tensor]:
-        """Returns the mask [1, 1, F, h, w] (0 = given) and the latents [1, 4, F, h, w] of the clip, grey in gaps."""
+        """Return the mask [1, 1, F, h, w] (0 for conditioning frames) and the masked clip's latents [1, 4, F, h, w]."""
         import torch
 
-        known = to_tensor(conditioning).to(self.device)
-        missing = known.new_zeros(self.num_frames - len(known), *known.shape[1:])
-        given = self.encode_frames(torch.cat([known, missing]), generator)
-        mask = torch.ones_like(given[:, :1])
-        mask[:, :, : len(known)] = 0
-        return mask, given
+        visible = to_tensor(conditioning).to(self.device)
+        gray = visible.new_zeros(self.num_frames - len(visible), *visible.shape[1:])
+        masked_latents = self.encode_frames(torch.cat([visible, gray]), generator)
+        mask = torch.ones_like(masked_latents[:, :1])
+        mask[:, :, : len(visible)] = 0
+        return mask, masked_latents
 
     def encode(self, texts: Sequence[str]) -> torch.Tensor:
         with timed_imports():

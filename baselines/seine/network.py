@@ -1,8 +1,9 @@
-"""SEINE's network: Stable Diffusion's image UNet with temporal attention and clip-wide norms.
+"""SEINE's UNet: Stable Diffusion's image UNet with temporal attention and clip-wide normalization.
 
-Every transformer block gains a temporal attention between its text attention and its feed-forward layer (rotary on part
-of each head, plus a learned bias per distance in time), and every norm outside the transformers takes its statistics
-over the whole clip. Everything else is diffusers' `UNet2DConditionModel`, run on all frames as one batch.
+Every transformer block gets a temporal attention layer between its text cross-attention and its feed-forward layer.
+That layer uses a rotary embedding on part of each head, and a learned relative position bias. Every group norm outside
+the transformers computes its statistics over the whole clip. The rest is diffusers' `UNet2DConditionModel`, which
+processes all frames as one batch.
 """
 
 from __future__ import annotations
@@ -18,25 +19,25 @@ from torch import Tensor, nn
 from transformers.models.t5.modeling_t5 import T5Attention
 
 ROTARY_CHANNELS = 32
-"""Channels of each head that rotate with time. Source: SEINE models/attention.py (TemporalAttention)."""
+"""Channels per head with a rotary embedding. Source: SEINE models/attention.py (TemporalAttention)."""
 
 BIAS_BUCKETS = 32
 """Learned biases per head: 16 distances in each direction. Source: SEINE models/attention.py (RelativePositionBias)."""
 
 
 class SeineUNet(ModelMixin, ConfigMixin):  # type: ignore[misc]
-    """Predicts the noise (or v) of a clip of which some frames are given.
+    """UNet that predicts the noise (or v) of a clip from its prompt and its conditioning frames.
 
-    The defaults are the released network (909.1M parameters, 16 frames).
+    The defaults match the pretrained model (909.1M parameters, 16 frames).
 
     Args:
-        block_out_channels: channels per resolution, finest first.
-        attention_levels: which resolutions have transformer blocks, finest first.
-        layers_per_block: residual blocks per resolution on the way down (one more on the way up).
-        num_attention_heads: heads of every attention, the same number at every resolution, or one per resolution.
-        num_frames: frames of a clip; fixed, because clip-wide norms must know where a clip ends.
-        prediction_type: what it was trained to predict, "epsilon" as the released network or "v_prediction"; kept in
-            the configuration for the sampler, the network itself computes the same.
+        block_out_channels: Channels per resolution level, starting at the highest resolution.
+        attention_levels: For each level, whether it has transformer blocks.
+        layers_per_block: Residual blocks per level in the down path. The up path has one more.
+        num_attention_heads: Number of attention heads, for all levels or per level.
+        num_frames: Frames per clip. It is fixed, because the clip-wide norms must know where a clip ends.
+        prediction_type: Training target: "epsilon" as in the pretrained model, or "v_prediction". Only the sampler
+            reads it; the computation is the same.
 
     Source: SEINE models/unet.py, models/resnet.py, models/attention.py (Vchitect/SEINE bd8d519).
     """
@@ -70,16 +71,16 @@ class SeineUNet(ModelMixin, ConfigMixin):  # type: ignore[misc]
         _add_temporal_attention(self.unet, num_frames)
 
     def forward(self, sample: Tensor, timestep: Tensor, text: Tensor) -> Tensor:
-        """Returns the prediction [B, 4, F, h, w].
+        """Return the prediction [B, 4, F, h, w].
 
         Args:
-            sample: [B, 9, F, h, w] noisy latents (4), mask (1; 0 = given, 1 = to make), latents of the given
-                frames (4; missing frames are the latents of mid-grey).
-            text: [B, 77, cross_attention_dim] last hidden states of CLIP's text encoder.
+            sample: [B, 9, F, h, w]: noisy latents (4 channels), the mask (1 channel; 0 for conditioning frames, 1 for
+                frames to generate) and the latents of the masked clip (4 channels; masked frames are mid-gray).
+            text: Last hidden states of CLIP's text encoder, [B, 77, cross_attention_dim].
         """
         batch, _, frames = sample.shape[:3]
         if frames != self.num_frames:
-            raise ValueError(f"this SEINE network makes {self.num_frames} frames at a time, but the clip has {frames}")
+            raise ValueError(f"this SEINE model generates {self.num_frames} frames per call, but the clip has {frames}")
         noise = self.unet(
             sample.transpose(1, 2).flatten(0, 1),
             timestep.repeat_interleave(frames),
@@ -98,13 +99,13 @@ class ClipGroupNorm(nn.GroupNorm):
         self.num_frames = num_frames
 
     def forward(self, frames: Tensor) -> Tensor:
-        """Returns the normalised frames [B*F, C, h, w], same shape as given, frames of one clip in a row."""
+        """Normalize frames [B*F, C, h, w], in which the frames of each clip are adjacent."""
         clips = torch.unflatten(frames, 0, (-1, self.num_frames)).transpose(1, 2)
         return super().forward(clips).transpose(1, 2).flatten(0, 1)
 
 
 class TemporalBlock(BasicTransformerBlock):  # type: ignore[misc]
-    """A transformer block of SEINE: space, text, time, feed-forward, each on a residual path."""
+    """SEINE's transformer block: residual spatial attention, text attention, temporal attention and feed-forward."""
 
     def __init__(
         self, channels: int, heads: int, head_channels: int, cross_attention_dim: int, num_frames: int
@@ -124,23 +125,23 @@ class TemporalBlock(BasicTransformerBlock):  # type: ignore[misc]
         cross_attention_kwargs: dict[str, Any] | None = None,
         class_labels: None = None,
     ) -> Tensor:
-        """Returns the new hidden states [B*F, h*w, C].
+        """Return the updated hidden states [B*F, h*w, C].
 
         Args:
-            hidden_states: [B*F, h*w, C], frames of one clip in a row.
-            encoder_hidden_states: [B*F, 77, D] text tokens, repeated per frame.
+            hidden_states: [B*F, h*w, C], with the frames of each clip adjacent.
+            encoder_hidden_states: Text embeddings [B*F, 77, D], repeated for each frame.
         """
         states = hidden_states + self.attn1(self.norm1(hidden_states))
         states = states + self.attn2(self.norm2(states), encoder_hidden_states=encoder_hidden_states)
         pixels = states.unflatten(0, (-1, self.num_frames)).transpose(1, 2)  # [B, h*w, F, C]
-        over_time = self.attn_temp(self.norm_temp(pixels).flatten(0, 1)).unflatten(0, pixels.shape[:2])
-        states = states + over_time.transpose(1, 2).flatten(0, 1)
+        temporal = self.attn_temp(self.norm_temp(pixels).flatten(0, 1)).unflatten(0, pixels.shape[:2])
+        states = states + temporal.transpose(1, 2).flatten(0, 1)
         result: Tensor = states + self.ff(self.norm3(states))
         return result
 
 
 class TemporalAttention(nn.Module):
-    """Self-attention over the frames of one pixel, aware of time through a rotation and a bias."""
+    """Temporal self-attention at each spatial position, with a rotary embedding and a relative position bias."""
 
     def __init__(self, channels: int, heads: int) -> None:
         super().__init__()
@@ -153,7 +154,7 @@ class TemporalAttention(nn.Module):
         self.rotary_emb = Rotary(min(ROTARY_CHANNELS, channels // heads))
 
     def forward(self, states: Tensor) -> Tensor:
-        """Returns the attended states [N, F, C]; `states` has the same shape."""
+        """Attend along the frame axis of `states` [N, F, C]."""
         query, key, value = (
             project(states).unflatten(-1, (self.heads, -1)).transpose(1, 2)  # [N, heads, F, C / heads]
             for project in (self.to_q, self.to_k, self.to_v)
@@ -169,9 +170,9 @@ class TemporalAttention(nn.Module):
 
 
 class Rotary(nn.Module):
-    """Rotates the first channels of each head, in neighbouring pairs, by an angle that grows with time.
+    """Rotary position embedding over time, applied to adjacent pairs of the first channels of each head.
 
-    Source: Su et al., "RoFormer", arXiv:2104.09864, equation 15; the checkpoint brings its own frequencies.
+    Source: Su et al., "RoFormer", arXiv:2104.09864, equation 15. The checkpoint stores its own frequencies.
     """
 
     def __init__(self, channels: int) -> None:
@@ -179,26 +180,26 @@ class Rotary(nn.Module):
         self.freqs = nn.Parameter(10000.0 ** (-torch.arange(0, channels, 2) / channels), requires_grad=False)
 
     def forward(self, states: Tensor) -> Tensor:
-        """Returns the rotated states [..., F, C]; channels beyond the rotated ones pass unchanged."""
+        """Rotate `states` [..., F, C]. The remaining channels pass through unchanged."""
         times = torch.arange(states.shape[-2], device=states.device, dtype=torch.float32)
         angles = times[:, None] * self.freqs.float()
         cos, sin = angles.cos().to(states.dtype), angles.sin().to(states.dtype)
-        turning, still = states.tensor_split([2 * len(self.freqs)], dim=-1)
-        even, odd = turning[..., ::2], turning[..., 1::2]
-        turned = torch.stack([even * cos - odd * sin, odd * cos + even * sin], dim=-1).flatten(-2)
-        return torch.cat([turned, still], dim=-1)
+        rotary_part, passthrough = states.tensor_split([2 * len(self.freqs)], dim=-1)
+        even, odd = rotary_part[..., ::2], rotary_part[..., 1::2]
+        rotated = torch.stack([even * cos - odd * sin, odd * cos + even * sin], dim=-1).flatten(-2)
+        return torch.cat([rotated, passthrough], dim=-1)
 
 
 class RelativeBias(nn.Module):
-    """A learned attention bias for each head and each distance between two frames, in T5's buckets."""
+    """T5-style relative position bias: a learned value per head and per bucket of frame distances."""
 
     def __init__(self, heads: int) -> None:
         super().__init__()
         self.relative_attention_bias = nn.Embedding(BIAS_BUCKETS, heads)
 
     def forward(self, num_frames: int, device: torch.device) -> Tensor:
-        """Returns the biases [heads, F, F] on the device of the frames, rows are queries, columns are keys."""
-        times = torch.arange(num_frames, device=device)  # the layer's own device is none while it is offloaded
+        """Return the attention bias [heads, F, F] on `device`. Rows are queries and columns are keys."""
+        times = torch.arange(num_frames, device=device)  # The layer's own device is unusable while it is offloaded.
         distances = times[None, :] - times[:, None]
         buckets = T5Attention._relative_position_bucket(distances, num_buckets=BIAS_BUCKETS, max_distance=32)
         biases: Tensor = self.relative_attention_bias(buckets).permute(2, 0, 1)
@@ -206,14 +207,15 @@ class RelativeBias(nn.Module):
 
 
 def convert_seine_keys(state_dict: Mapping[str, Tensor]) -> dict[str, Tensor]:
-    """The tensors of the `ema` entry of `seine.pt` under the names of `SeineUNet`; none is left out."""
+    """Rename all tensors in the `ema` entry of `seine.pt` to the keys of `SeineUNet`."""
     return {f"unet.{key}": tensor for key, tensor in state_dict.items()}
 
 
 def _use_clip_group_norms(unet: UNet2DConditionModel, num_frames: int) -> None:
-    """Replaces the norms of the residual blocks and the last one; the transformers keep theirs, per frame."""
+    """Replace the group norms of the residual blocks and the output. The transformers keep their per-frame norms."""
     for name, old in list(unet.named_modules()):
-        if isinstance(old, nn.GroupNorm) and not name.endswith(".norm"):  # that is the entry of a spatial transformer
+        # A name that ends in ".norm" is the input norm of a spatial transformer.
+        if isinstance(old, nn.GroupNorm) and not name.endswith(".norm"):
             unet.set_submodule(name, ClipGroupNorm(old.num_groups, old.num_channels, old.eps, num_frames))
 
 

@@ -1,4 +1,4 @@
-"""Training of the miniature SEINE, initialised from the text-to-image network."""
+"""Training of the toy SEINE, which is initialized from the toy text-to-image model."""
 
 from __future__ import annotations
 
@@ -34,18 +34,18 @@ CONFIG = {
 }
 
 MAX_CONDITIONING_FRAMES = 5
-"""Most frames that are given at once, as the adapter's documentation allows."""
+"""Maximum number of conditioning frames in training, which is the range that `Seine` documents."""
 
 
 class SeineTask(DenoisingTask):
-    """Denoising clips of which the first frames are given, with v-prediction on SEINE's own noise schedule.
+    """Denoising of clips conditioned on their first frames, with v-prediction on SEINE's noise schedule.
 
-    The released network predicts noise, as the image network it started from. The miniature image network predicts v,
-    and a few hundred steps do not turn one into the other: an error in noise is magnified 150 times in the frame where
-    this schedule begins, and every chunk would get a ground of its own.
+    The pretrained model predicts noise, like the image model that it was initialized from. The toy image model predicts
+    v, and a few hundred steps cannot convert it to noise prediction. At the noisiest timestep, an error in the
+    predicted noise is amplified 150 times in the frame, so every chunk would get a different background.
 
     Source: Chen et al., SEINE (arXiv:2310.20700), section 3.3 (masked concatenation); Salimans and Ho
-        (arXiv:2202.00512), section 4 and appendix D (v).
+    (arXiv:2202.00512), section 4 and appendix D (v).
     """
 
     name = "seine"
@@ -54,13 +54,13 @@ class SeineTask(DenoisingTask):
     def __init__(self) -> None:
         super().__init__()
         codec = load_codec([(WEIGHTS_DIR / SHARED_VAE).parent], frozen_settings(), batch=1)
-        self.grey = codec.encode(torch.zeros(1, 3, 64, 64))[0]  # which stands for missing frames
+        self.gray_latent = codec.encode(torch.zeros(1, 3, 64, 64))[0]  # The latent of a masked frame.
 
     def schedule(self) -> Tensor:
         return torch.cumprod(1 - linear_betas(), dim=0).float()
 
     def build(self) -> nn.Module:
-        """Returns the network as the text-to-image network, its temporal attentions adding nothing yet."""
+        """Build the UNet from the text-to-image model, with zero-initialized temporal attention outputs."""
         network = SeineUNet(**CONFIG)
         init_from_image_model(network, rename=lambda name: f"unet.{name}")
         for name, tensor in network.named_parameters():
@@ -71,11 +71,12 @@ class SeineTask(DenoisingTask):
 
     def draw(self, random: StepRandom) -> Batch:
         clips, captions = sample_clips(self.library, random, self.recipe.batch, self.num_frames)
-        clean, counts = clips.transpose(1, 2), torch.as_tensor(sample_conditioning_counts(random.scenes, len(clips)))
-        missing = (torch.arange(self.num_frames) >= counts[:, None]).to(clean)[:, None, :, None, None]
-        given = torch.where(missing.bool(), self.grey[:, None], clean)
-        shown = torch.cat([missing.expand_as(clean[:, :1]), given], dim=1)
-        return Batch(clean, drop_captions(captions, random), shown)
+        clean = clips.transpose(1, 2)
+        counts = torch.as_tensor(sample_conditioning_counts(random.scenes, len(clips)))
+        mask = (torch.arange(self.num_frames) >= counts[:, None]).to(clean)[:, None, :, None, None]
+        masked_latents = torch.where(mask.bool(), self.gray_latent[:, None], clean)
+        condition = torch.cat([mask.expand_as(clean[:, :1]), masked_latents], dim=1)
+        return Batch(clean, drop_captions(captions, random), condition)
 
     def predict(self, network: Any, noisy: Tensor, times: Tensor, context: Tensor, clip: Batch) -> Tensor:
         v: Tensor = network(torch.cat([noisy, clip.shown], dim=1), times, context)
@@ -83,6 +84,6 @@ class SeineTask(DenoisingTask):
 
 
 def sample_conditioning_counts(rng: np.random.Generator, size: int) -> np.ndarray[tuple[int], np.dtype[np.int64]]:
-    """Sample the number of conditioning frames of `size` clips: mostly one, otherwise uniform from two upward."""
-    more = rng.integers(2, MAX_CONDITIONING_FRAMES + 1, size=size)
-    return np.where(rng.random(size) < 0.6, 1, more)
+    """Sample the number of conditioning frames of `size` clips: 1 with probability 0.6, otherwise uniform from 2."""
+    larger_counts = rng.integers(2, MAX_CONDITIONING_FRAMES + 1, size=size)
+    return np.where(rng.random(size) < 0.6, 1, larger_counts)

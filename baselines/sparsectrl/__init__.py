@@ -1,4 +1,4 @@
-"""SparseCtrl: method, miniature training."""
+"""SparseCtrl: the method and toy training."""
 
 from baselines.sparsectrl.method import SparseCtrl
 

@@ -1,7 +1,7 @@
-"""SparseCtrl (AnimateDiff v3, RGB), used autoregressively: four given frames at the head of every sixteen.
+"""SparseCtrl (AnimateDiff v3, RGB), used autoregressively: each 16-frame chunk starts with four conditioning frames.
 
-The released prediction recipe gives frames 0 to 3. The network draws them again, in its own way, and these copies are
-dropped; pasting the given frames over them would hide the jump that the paper measures.
+The official prediction recipe conditions on frames 0 to 3. The model re-renders them imperfectly, and these copies are
+dropped. Pasting the conditioning frames over them would hide the discontinuity that the StreamingT2V paper measures.
 
 Source: guoyww/AnimateDiff, configs/prompts/3_sparsectrl/3_1_sparsectrl_i2v.yaml (25 steps, guidance 8.5, indices 0..3,
 negative prompt) and scripts/animate.py (512 x 512); diffusers' `AnimateDiffSparseControlNetPipeline`.
@@ -34,14 +34,14 @@ __all__ = ["SparseCtrl"]
 )
 @dataclass
 class SparseCtrl(ChunkModel, AnimateDiffSettings):
-    """SparseCtrl continued chunk by chunk.
+    """SparseCtrl, run chunk by chunk.
 
     Attributes:
-        controlnet: location of a `SparseControlNetModel` folder.
-        adapter_lora: location of the adapter's LoRA file; empty for none.
-        adapter_lora_scale: strength of that LoRA.
-        conditioning_frames: given frames, at indices 0, 1, ... (4 as released; 1 and 8 are sensible too).
-        controlnet_conditioning_scale: weight of the sparse encoder.
+        controlnet: Location of a `SparseControlNetModel` folder.
+        adapter_lora: Location of the domain adapter's LoRA file; empty for none.
+        adapter_lora_scale: Strength of that LoRA.
+        conditioning_frames: Number of conditioning frames. The official recipe uses 4; 1 and 8 are also reasonable.
+        controlnet_conditioning_scale: Weight of the sparse encoder's outputs.
     """
 
     controlnet: str = "hub:guoyww/animatediff-sparsectrl-rgb"
@@ -68,7 +68,7 @@ class SparseCtrl(ChunkModel, AnimateDiffSettings):
         from PIL import Image
 
         height, width = conditioning.shape[1:3]
-        # The pipeline samples the posterior of the conditioning frames without taking a generator for it.
+        # The pipeline samples the conditioning frames' posterior from the global random state, not from `generator`.
         with quiet_libraries(), forked_rng(seed, self.device):
             videos = self._pipeline(
                 prompt_embeds=positive,

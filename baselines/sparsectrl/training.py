@@ -1,6 +1,6 @@
-"""Training of the miniature SparseCtrl: a sparse encoder for the frozen AnimateDiff network.
+"""Training of the toy SparseCtrl: a sparse encoder for the frozen AnimateDiff model.
 
-Needs the motion adapter that `animatediff` exports.
+It needs the motion adapter that the `animatediff` task exports.
 """
 
 from __future__ import annotations
@@ -35,24 +35,24 @@ CONFIG = {
 }
 
 CONDITIONING_COUNTS = (1, 4, 4, 8)
-"""Numbers of given frames, drawn evenly: the three that are sensible at use, the released recipe's four most often."""
+"""Numbers of conditioning frames, sampled uniformly. The official recipe's 4 is listed twice."""
 
 
 class SparseCtrlTask(DenoisingTask):
-    """Denoising clips of which the first frames are given; base and motion are frozen, the sparse encoder is trained.
+    """Denoising of clips conditioned on their first frames. Only the sparse encoder is trained.
 
-    Source: Guo et al., SparseCtrl (arXiv:2311.16933), section 3.2: the encoder sees no noise, only the given frames and
-        a mask, and its motion layers carry them to the other frames.
+    Source: Guo et al., SparseCtrl (arXiv:2311.16933), section 3.2. The encoder receives no noisy latents, only the
+    conditioning frames and a mask. Its motion layers propagate them to the other frames.
     """
 
     name = "sparsectrl"
     folder = "sparsectrl"
 
     def build(self) -> nn.Module:
-        """Returns the frozen network and the sparse encoder, which starts as the network's own first half.
+        """Build the frozen UNet and the sparse encoder, which is initialized from the UNet's down path.
 
-        Its outputs start at zero, as in every ControlNet. The given latents enter through the image network's first
-        kernel, whose place the noisy ones leave empty.
+        The encoder's outputs start at zero, as in every ControlNet. Its conditioning embedding is initialized from the
+        image UNet's input convolution, since the conditioning latents replace the noisy latents.
         """
         adapter = MotionAdapter.from_pretrained(WEIGHTS_DIR / "motion_adapter", torch_dtype=torch.float32)
         base = build_motion_unet(adapter).requires_grad_(False)
@@ -61,23 +61,21 @@ class SparseCtrlTask(DenoisingTask):
         state = encoder.state_dict()
         with torch.no_grad():
             for name, tensor in adapter.state_dict().items():
-                if name in state:  # the first half: the encoder has no way up, and no motion in its middle
+                if name in state:  # The encoder has no up path, and no motion module in its middle block.
                     state[name].copy_(tensor)
         return nn.ModuleDict({"base": base, "encoder": encoder})
 
     def draw(self, random: StepRandom) -> Batch:
         clips, captions = sample_clips(self.library, random, self.recipe.batch, self.num_frames)
-        clean, given = (
-            clips.transpose(1, 2),
-            torch.as_tensor(random.scenes.choice(CONDITIONING_COUNTS, size=len(clips))),
-        )
-        return Batch(clean, drop_captions(captions, random), build_sparse_condition(clean, given))
+        clean = clips.transpose(1, 2)
+        counts = torch.as_tensor(random.scenes.choice(CONDITIONING_COUNTS, size=len(clips)))
+        return Batch(clean, drop_captions(captions, random), build_sparse_condition(clean, counts))
 
     def predict(self, network: Any, noisy: Tensor, times: Tensor, context: Tensor, clip: Batch) -> Tensor:
         context = context.repeat_interleave(self.num_frames, dim=0)
-        shown, mask = clip.shown
+        condition, mask = clip.shown
         skips, middle = network["encoder"](
-            noisy, times, context, controlnet_cond=shown, conditioning_mask=mask, return_dict=False
+            noisy, times, context, controlnet_cond=condition, conditioning_mask=mask, return_dict=False
         )
         v: Tensor = network["base"](
             noisy, times, context, down_block_additional_residuals=skips, mid_block_additional_residual=middle
@@ -88,9 +86,9 @@ class SparseCtrlTask(DenoisingTask):
         super().export(network["encoder"], weights)
 
 
-def build_sparse_condition(clips: Tensor, given: Tensor) -> tuple[Tensor, Tensor]:
-    """Returns the clips with zeros for what is not given, and the mask [B, 1, F, h, w], 1 where it is."""
+def build_sparse_condition(clips: Tensor, counts: Tensor) -> tuple[Tensor, Tensor]:
+    """Zero all but the first `counts` frames of each clip. Also return the mask [B, 1, F, h, w], 1 for kept frames."""
     batch, _, frames, height, width = clips.shape
-    mask = (torch.arange(frames) < given[:, None]).to(clips)[:, None, :, None, None]
+    mask = (torch.arange(frames) < counts[:, None]).to(clips)[:, None, :, None, None]
     mask = mask.expand(batch, 1, frames, height, width)
     return clips * mask, mask

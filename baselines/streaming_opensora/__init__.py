@@ -1,1 +1,1 @@
-"""StreamingT2V on OpenSora's transformer, the paper's section 6."""
+"""StreamingT2V on OpenSora's transformer (section 6 of the StreamingT2V paper)."""

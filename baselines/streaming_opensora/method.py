@@ -1,7 +1,7 @@
-"""StreamingT2V on OpenSora: the paper's section 6, OpenSora with both memories.
+"""StreamingT2V on OpenSora (section 6 of the StreamingT2V paper): OpenSora with short-term and long-term memory.
 
-Every window continues the last 17 frames, as OpenSora's chunks do; what differs is the network, and how many of those
-frames are given to the flow itself (`network.MemoryConfig`).
+As in OpenSora, every window continues the last 17 frames. The differences are the transformer, and the number of those
+frames that the rectified flow keeps fixed (see `network.MemoryConfig`).
 """
 
 from __future__ import annotations
@@ -37,12 +37,12 @@ __all__ = ["StreamingOpenSora"]
 )
 @dataclass
 class StreamingOpenSora(OpenSora):
-    """OpenSora's transformer with CAM and APM.
+    """OpenSora with a conditional attention module (CAM) and an appearance preservation module (APM).
 
     Attributes:
-        memories: location of a folder with `network`: what differs from OpenSora's transformer, which `weights` is; the
-            paper's were never released.
-        image_weights: location of a folder with `image_encoder`, which reads the anchor frame.
+        memories: Location of a folder with `network/`, which holds the tensors that differ from the base transformer in
+            `weights`. The paper's weights were never published.
+        image_weights: Location of a folder with `image_encoder/`, which embeds the anchor frame.
     """
 
     memories: str = (
@@ -55,27 +55,31 @@ class StreamingOpenSora(OpenSora):
         super().__post_init__()
         if self.conditioning_frames != SEGMENT_FRAMES:
             raise ValueError(
-                f"conditioning_frames = {self.conditioning_frames} must be {SEGMENT_FRAMES}, the frames CAM reads; "
-                "how many of them the flow is given belongs to the network"
+                f"conditioning_frames = {self.conditioning_frames} must be {SEGMENT_FRAMES}, the number of frames "
+                "that CAM reads; the number of fixed frames is set by known_latents when the model is trained"
             )
 
     def generate(self, request: Request, start: InitialChunk) -> Iterator[Frames]:
         size = (self.height or request.height, self.width or request.width)
         check_sides(size, self.size_multiple)
-        longer, given = self._pad_to_full_segment(request, start)
+        padded_request, padded_frames = self._pad_to_full_segment(request, start)
         networks = self.networks
-        images = self._embed_anchor(start.frames[:1])
-        begin = lru_cache(maxsize=1)(self._encode_prompt)
+        anchor_embeddings = self._embed_anchor(start.frames[:1])
+        encode_prompt = lru_cache(maxsize=1)(self._encode_prompt)
 
-        def make(text: str, history: Frames, seed: int, wanted: int) -> Frames:
+        def generate_chunk(prompt: str, history: Frames, seed: int, num_missing: int) -> Frames:
             from baselines.streaming_opensora.network import continue_history
 
-            return continue_history(*networks, begin(text), images, history, self, self.fps, cpu_generator(seed))
+            return continue_history(
+                *networks, encode_prompt(prompt), anchor_embeddings, history, self, self.fps, cpu_generator(seed)
+            )
 
-        yield from continue_video(make, longer, given, size, keep=SEGMENT_FRAMES, pad=self.pad, unpad=self.unpad)
+        yield from continue_video(
+            generate_chunk, padded_request, padded_frames, size, keep=SEGMENT_FRAMES, pad=self.pad, unpad=self.unpad
+        )
 
     def _embed_anchor(self, anchor: Frames) -> Tensor:
-        """Returns embeddings of the anchor frame [1, H, W, 3] and of mid grey, [2, W]."""
+        """Return the image embeddings [2, W] of the anchor frame [1, H, W, 3] and of a mid-gray image."""
         import torch
 
         frame = to_tensor(anchor)
@@ -89,7 +93,7 @@ class StreamingOpenSora(OpenSora):
 
         settings = PipelineSettings(device=self.device, weights_dir=self.weights_dir)
         folder = resolve_weights(self.image_weights, self.weights_dir)
-        if not (folder / "image_encoder" / "config.json").is_file():  # the released checkpoint, which holds it
+        if not (folder / "image_encoder" / "config.json").is_file():  # Extract it from the official checkpoint.
             folder = streaming_folder(self.image_weights, self.weights_dir)
         return load_image_encoder([folder], settings)
 

@@ -1,13 +1,16 @@
-"""STDiT3 with the memories of StreamingT2V: the paper's section 6, on OpenSora's transformer.
+"""OpenSora's STDiT3 with the two memories of StreamingT2V (section 6 of the StreamingT2V paper).
 
-CAM: a copy of the patch embedding and of the first block pairs reads the latents of the previous frames, clean, as the
-network reads given frames. Each of the last block pairs begins by attending to the feature of the copied pair of its
-number, per spatial position over time, through a projection that starts at zero (eq. 4 and 5). Nothing in it depends on
-the noise, so it runs once per chunk. APM: image tokens of an anchor frame join the text in each text attention (eq. 6).
+The conditional attention module (CAM) is the short-term memory. A copy of the patch embedding and of the first block
+pairs encodes the clean latents of the previous frames at timestep 0. Each of the last block pairs first attends to the
+features of the corresponding copied pair. This attention runs over time at each spatial position, and has a
+zero-initialized output projection (eq. 4 and 5). The features do not depend on the noise, so they are computed once per
+chunk.
 
-Given latents are held fixed by the masked rectified flow, as in OpenSora; where fewer latents are given than a stretch
-of the autoencoder has, the window is decoded whole and the frames that were given are dropped, so that the join lies
-inside of a stretch.
+The appearance preservation module (APM) is the long-term memory. It mixes the image tokens of an anchor frame into the
+text of each cross-attention layer (eq. 6).
+
+As in OpenSora, masked rectified flow keeps the conditioning latents fixed. If they are fewer than one autoencoder
+segment, the whole window is decoded and the conditioning frames are dropped, so that the seam lies inside a segment.
 """
 
 from __future__ import annotations
@@ -39,23 +42,24 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class MemoryConfig:
-    """Sizes of the network; the defaults are those of the released base model.
+    """Configuration of the streaming transformer. The defaults match the pretrained base model.
 
-    The paper says that the attention stands in the last 14 of 28 layers and that the features come from a copy of the
-    first half; what it leaves open is said here.
+    The paper specifies that the last 14 of 28 layers attend to features from a copy of the first half. The other values
+    are our choices.
 
     Attributes:
-        base: sizes of OpenSora's transformer.
-        pairs: the last block pairs that attend, and the first ones that are copied.
-        known_latents: latents at the start of a window that are given, of those the memory ends with. OpenSora's 5 (17
-            frames) make every window begin with a new stretch of the autoencoder, and stretches decode apart. With 3 (9
-            frames) the join lies inside of a stretch.
-        memory_latents: latents CAM reads: one stretch, the least that is encoded as in training.
-        rotary: whether queries and keys are rotated by their frame's number, as in the temporal blocks: STDiT3 knows
-            frames by nothing else, so a merger without it would know less than every attention around it.
-        image_tokens: tokens made from the anchor frame, as in the released StreamingT2V.
-        image_width: width of the CLIP image embedding, as there.
-        anchor_hidden_width: hidden width of the anchor MLP, as there.
+        base: Configuration of OpenSora's transformer.
+        pairs: Number of final block pairs that attend to the memory, and of initial pairs that are copied.
+        known_latents: Number of fixed latents at the start of a window; they cover the end of the memory. With
+            OpenSora's 5 (17 frames), the new frames start a new autoencoder segment, which is decoded independently.
+            With 3 (9 frames), the seam lies inside a segment.
+        memory_latents: Number of latents that CAM reads. One segment is the shortest input that is encoded as in
+            training.
+        rotary: Apply the rotary embedding to CAM's queries and keys, as in the temporal blocks. It is STDiT3's only
+            encoding of frame order.
+        image_tokens: Number of tokens computed from the anchor frame, as in the official StreamingT2V.
+        image_width: Size of the CLIP image embedding, as in the official StreamingT2V.
+        anchor_hidden_width: Hidden size of the anchor MLP, as in the official StreamingT2V.
     """
 
     base: STDiT3Config = field(default_factory=STDiT3Config)
@@ -69,22 +73,24 @@ class MemoryConfig:
 
     def __post_init__(self) -> None:
         if not 1 <= self.pairs <= self.base.depth:
-            raise ValueError(f"pairs = {self.pairs} must be 1 to {self.base.depth}, the pairs of the transformer")
+            raise ValueError(f"pairs = {self.pairs} must be 1 to {self.base.depth}, the depth of the transformer")
         if not 1 <= self.known_latents <= self.memory_latents:
-            raise ValueError(f"known_latents = {self.known_latents} must be 1 to {self.memory_latents}, the memory's")
+            raise ValueError(
+                f"known_latents = {self.known_latents} must be 1 to {self.memory_latents} (memory_latents)"
+            )
 
 
 def known_frames(known_latents: int) -> int:
-    """Returns how many frames the first latents of a stretch stand for: one, and four for each further latent."""
+    """Return the number of frames in the first latents of a segment: one for the first, four for each further one."""
     return 4 * known_latents - 3
 
 
 class Text(NamedTuple):
-    """Text of each sample.
+    """A batch of text embeddings.
 
     Attributes:
-        tokens: [B, 1, L, caption channels].
-        mask: [B, L], 1 for a token, 0 for padding.
+        tokens: [B, 1, L, caption_channels].
+        mask: [B, L]: 1 for a token, 0 for padding.
     """
 
     tokens: Tensor
@@ -92,7 +98,7 @@ class Text(NamedTuple):
 
 
 class VideoFormat(NamedTuple):
-    """What the network is told of a video: frames per second [B], height and width in pixels."""
+    """The format that the model is conditioned on: frame rates [B], and height and width in pixels."""
 
     fps: Tensor
     height: float
@@ -101,13 +107,13 @@ class VideoFormat(NamedTuple):
 
 @dataclass(frozen=True)
 class Memory:
-    """What conditions a window, computed once for all of its denoising steps.
+    """The conditioning of a window, computed once for all of its denoising steps.
 
     Attributes:
-        features: of each attending pair, [B, K * S, C] from K latents with S tokens each.
-        texts: what each text attention reads, spatial and temporal block of every pair in turn, [B, L, C].
-        keep: text tokens that are no padding, bool [B, L].
-        video: as it was given.
+        features: CAM features [B, K * S, C] for each attending pair, from K latents with S tokens each.
+        texts: Text tokens [B, L, C] for each cross-attention layer, alternating between spatial and temporal blocks.
+        keep: Text mask, bool [B, L]; false for padding.
+        video: The video's format.
     """
 
     features: tuple[Tensor, ...]
@@ -117,11 +123,12 @@ class Memory:
 
 
 class LatentMerger(nn.Module):
-    """Temporal cross attention of tokens to a feature of the previous frames, per spatial position.
+    """Temporal cross-attention from the video tokens to the features of the previous frames, per spatial position.
 
-    Tokens are normalised as STDiT3 normalises them, where the paper's U-Net has a group norm; so is the feature, whose
-    size grows with depth. The projections start as in `cam.TemporalAttention`: identity, with enlarged
-    queries, so that a frame finds its counterpart from the first step on; the last one at zero.
+    The tokens get STDiT3's layer norm, where the paper's UNet has a group norm. The features are normalized too,
+    because their magnitude grows with depth. As in `cam.TemporalAttention`, the input projections start as the identity
+    with scaled-up queries, so that each frame attends to similar frames from the first training step. The output
+    projection starts at zero.
 
     Source: StreamingT2V eq. 4-5.
     """
@@ -142,12 +149,13 @@ class LatentMerger(nn.Module):
     def forward(
         self, tokens: Tensor, feature: Tensor, frames: tuple[int, int], rotary: FrameRotary | None, first: int
     ) -> Tensor:
-        """Returns the tokens after they have attended, [B, T * S, C].
+        """Add the attention output to `tokens` [B, T * S, C].
 
         Args:
+            feature: Features of the previous frames, [B, K * S, C].
             frames: (T, K).
-            rotary: rotates queries and keys by their frame's number, if given.
-            first: number of the first token's frame, counted from the first of the feature.
+            rotary: Optional rotary embedding for the queries and keys.
+            first: Frame index of the first token, counted from the first frame of `feature`.
         """
         query = self._split_heads(self.to_q(self.proj_in(_layer_norm(tokens))), frames[0])
         key, value = (self._split_heads(project(_layer_norm(feature)), frames[1]) for project in (self.to_k, self.to_v))
@@ -158,18 +166,18 @@ class LatentMerger(nn.Module):
         return tokens + merged
 
     def _split_heads(self, x: Tensor, frames: int) -> Tensor:
-        """Returns [B, S, heads, T, C / heads] from [B, T * S, C]."""
+        """Rearrange [B, T * S, C] to [B, S, heads, T, C / heads]."""
         split = torch.unflatten(torch.unflatten(x, 1, (frames, -1)), -1, (self.num_heads, -1))
         return split.permute(0, 2, 3, 1, 4)
 
 
 def _layer_norm(tokens: Tensor) -> Tensor:
-    """Returns tokens of mean 0 and variance 1, as STDiT3's blocks see them before they are modulated."""
+    """Apply a layer norm without learned parameters, as STDiT3's blocks do before modulation."""
     return F.layer_norm(tokens, tokens.shape[-1:], eps=1e-6)
 
 
 class CopiedPairs(nn.Module):
-    """CAM's own copy of the base model's patch embedding and first block pairs."""
+    """CAM's encoder: a copy of the base model's patch embedding and first block pairs."""
 
     def __init__(self, config: STDiT3Config, pairs: int) -> None:
         super().__init__()
@@ -184,91 +192,95 @@ class StreamingSTDiT3(DerivedNetwork):
     def __init__(self, config: MemoryConfig) -> None:
         super().__init__()
         self.config = config
-        sizes = config.base
-        self.base = STDiT3(sizes)
-        self.cam = CopiedPairs(sizes, config.pairs)
-        self.mergers = nn.ModuleList(LatentMerger(sizes.hidden_size, sizes.num_heads) for _ in range(config.pairs))
+        base_config = config.base
+        self.base = STDiT3(base_config)
+        self.cam = CopiedPairs(base_config, config.pairs)
+        self.mergers = nn.ModuleList(
+            LatentMerger(base_config.hidden_size, base_config.num_heads) for _ in range(config.pairs)
+        )
         self.anchor_tokens = AnchorTokens(
-            config.image_width, config.anchor_hidden_width, sizes.hidden_size, config.image_tokens
+            config.image_width, config.anchor_hidden_width, base_config.hidden_size, config.image_tokens
         )
         self.projections = nn.ModuleList(
-            AnchoredCrossAttention(sizes.model_max_length, config.image_tokens, sizes.hidden_size)
-            for _ in range(2 * sizes.depth)
+            AnchoredCrossAttention(base_config.model_max_length, config.image_tokens, base_config.hidden_size)
+            for _ in range(2 * base_config.depth)
         )
 
     def inherited(self, base: Mapping[str, Tensor]) -> dict[str, Tensor]:
-        """Returns the transformer's tensors, and for CAM those of what it copies."""
+        """Return the tensors that are initialized from the base model: the transformer itself and CAM's copy."""
         return add_prefix("base.", base) | add_prefix("cam.", {name: base[name] for name in self.cam.state_dict()})
 
     def remember(self, latents: Tensor, image: Tensor, text: Text, video: VideoFormat) -> Memory:
-        """Returns what conditions a window; call it once per window.
+        """Compute the conditioning of a window. Call this once per window.
 
         Args:
-            latents: of the previous frames, normalised as the transformer takes them, [B, C, K, h, w].
-            image: embedding of the anchor frame, [B, W].
+            latents: Normalized latents of the previous frames, [B, C, K, h, w].
+            image: Image embedding of the anchor frame, [B, W].
         """
-        read, keep = self.base.y_embedder(text.tokens.to(image.dtype)), to_boolean_mask(text.mask)
-        texts = self._mix_anchor_into_text(read, keep, image)
+        text_tokens = self.base.y_embedder(text.tokens.to(image.dtype))
+        text_mask = to_boolean_mask(text.mask)
+        texts = self._mix_anchor_into_text(text_tokens, text_mask, image)
         tokens, grid = self.base.embed(latents, video.height, video.width, self.cam.x_embedder)
         modulation = self.base.modulation(self.base.frame_times(torch.zeros_like(video.fps), video.fps, None))
-        places = (grid[0], grid[1] * grid[2])
+        token_grid = (grid[0], grid[1] * grid[2])
         features = []
         for spatial, temporal in zip(self.cam.spatial_blocks, self.cam.temporal_blocks, strict=True):
-            tokens = spatial(tokens, read, keep, modulation, places, None)
-            tokens = temporal(tokens, read, keep, modulation, places, self.base.rope)
+            tokens = spatial(tokens, text_tokens, text_mask, modulation, token_grid, None)
+            tokens = temporal(tokens, text_tokens, text_mask, modulation, token_grid, self.base.rope)
             features.append(tokens)
-        return Memory(tuple(features), texts, keep, video)
+        return Memory(tuple(features), texts, text_mask, video)
 
-    def _mix_anchor_into_text(self, read: Tensor, keep: Tensor, image: Tensor) -> tuple[Tensor, ...]:
-        """Returns each text attention's text, [B, L, C]: the plain one and what its projection block mixes in.
+    def _mix_anchor_into_text(self, text_tokens: Tensor, text_mask: Tensor, image: Tensor) -> tuple[Tensor, ...]:
+        """Return the text tokens [B, L, C] for each cross-attention layer, with that layer's APM output added.
 
-        Padding takes no part in the mix, as it takes none in the attention.
+        Padding tokens are zeroed before the mix, because the attention ignores them too.
         """
-        tokens = torch.cat([read * keep[:, :, None], self.anchor_tokens(image[:, None])], dim=1)
+        tokens = torch.cat([text_tokens * text_mask[:, :, None], self.anchor_tokens(image[:, None])], dim=1)
         mixes = [projection.mix(tokens) for projection in self.projections]  # type: ignore[operator]
-        return tuple(read + mix for mix in mixes)
+        return tuple(text_tokens + mix for mix in mixes)
 
     def forward(self, x: Tensor, timestep: Tensor, memory: Memory, x_mask: Tensor | None = None) -> Tensor:
-        """Returns velocity and unused variance as `STDiT3.forward` does, [B, 2 * in_channels, T, h, w].
+        """Predict the velocity and an unused variance [B, 2 * in_channels, T, h, w], like `STDiT3.forward`.
 
         Args:
-            memory: from `remember`.
-            x_mask: bool [B, T], false for given frames.
+            memory: The output of `remember`.
+            x_mask: Bool [B, T], false for conditioning frames.
         """
-        base, video = self.base, memory.video
+        base = self.base
+        video = memory.video
         tokens, grid = base.embed(x, video.height, video.width)
-        places = (grid[0], grid[1] * grid[2])
+        token_grid = (grid[0], grid[1] * grid[2])
         time = base.frame_times(timestep, video.fps, x_mask)
         modulation = base.modulation(time)
         rotary = base.rope if self.config.rotary else None
         first = self.config.memory_latents - self.config.known_latents
-        plain = self.config.base.depth - self.config.pairs
-        for number, (spatial, temporal) in enumerate(zip(base.spatial_blocks, base.temporal_blocks, strict=True)):
-            if number >= plain:
-                feature = memory.features[number - plain]
-                frames = (grid[0], feature.shape[1] // places[1])
-                tokens = self.mergers[number - plain](tokens, feature, frames, rotary, first)
-            read, read_next = memory.texts[2 * number : 2 * number + 2]
-            tokens = spatial(tokens, read, memory.keep, modulation, places, None)
-            tokens = temporal(tokens, read_next, memory.keep, modulation, places, base.rope)
+        first_attending = self.config.base.depth - self.config.pairs
+        for index, (spatial, temporal) in enumerate(zip(base.spatial_blocks, base.temporal_blocks, strict=True)):
+            if index >= first_attending:
+                feature = memory.features[index - first_attending]
+                frames = (grid[0], feature.shape[1] // token_grid[1])
+                tokens = self.mergers[index - first_attending](tokens, feature, frames, rotary, first)
+            spatial_text, temporal_text = memory.texts[2 * index : 2 * index + 2]
+            tokens = spatial(tokens, spatial_text, memory.keep, modulation, token_grid, None)
+            tokens = temporal(tokens, temporal_text, memory.keep, modulation, token_grid, base.rope)
         return base.finish(tokens, time, grid, x.shape)
 
     @classmethod
     def load(
         cls, folder: Path, dtype: torch.dtype, device: str, base: Mapping[str, Tensor] | None = None
     ) -> StreamingSTDiT3:
-        """Returns the network `save_pretrained` wrote, in evaluation mode, frozen.
+        """Load a model that `save_pretrained` wrote, frozen and in evaluation mode.
 
         Args:
-            base: tensors of OpenSora's transformer, for a network that was saved without them.
+            base: State dict of OpenSora's transformer, for a model that was saved without these tensors.
         """
-        remedy = "nobody has released such a network; train one with `python -m baselines.streaming_opensora.train`"
+        remedy = "no pretrained weights exist; train them with `python -m baselines.streaming_opensora.train`"
         network = load_derived_network(folder, lambda file: cls(read_memory_config(file)), remedy, dtype, device, base)
         return network.requires_grad_(False)
 
 
 def read_memory_config(path: Path) -> MemoryConfig:
-    """Returns the configuration stored as JSON."""
+    """Read the configuration from a JSON file."""
     try:
         values: dict[str, Any] = json.loads(path.read_text(encoding="utf-8"))
         return MemoryConfig(STDiT3Config.from_json(values.pop("base")), **values)
@@ -287,31 +299,30 @@ def continue_history(
     fps: float,
     generator: torch.Generator,
 ) -> Frames:
-    """Returns the new frames of a window, [T, H, W, 3].
+    """Generate one window and return its new frames [T, H, W, 3].
 
-    With all of the memory's latents given, and a network at initialisation, these are OpenSora's, bit for bit.
+    With `known_latents == memory_latents` and untrained memories, the result is bit-identical to OpenSora's.
 
     Args:
-        text: the prompt; guidance sets the empty text beside it.
-        images: embeddings of the anchor frame and of mid grey, [2, W]; grey stands beside the empty text.
-        history: the last 17 frames of the video; H and W multiples of 8.
-        generator: all noise of the window, on the CPU.
+        text: The prompt's embedding. Guidance pairs it with the null prompt.
+        images: Image embeddings [2, W] of the anchor frame and, for the unconditional branch, of a mid-gray image.
+        history: The last 17 frames of the video. H and W are multiples of 8.
+        generator: CPU generator for all noise of the window.
     """
-    sizes, base = network.config, network.base
+    base = network.base
     weight = base.x_embedder.proj.weight
-    known = history[-known_frames(sizes.known_latents) :]
-    given = vae.encode(to_video_tensor(known).to(weight), generator).float()
-    seen = vae.encode(
-        to_video_tensor(history).to(weight)
-    )  # the posterior's mean: no draw, so that OpenSora's draws stay
+    fixed_frames = history[-known_frames(network.config.known_latents) :]
+    fixed_latents = vae.encode(to_video_tensor(fixed_frames).to(weight), generator).float()
+    # Use the posterior's mean, so that the random stream stays the same as OpenSora's.
+    memory_latents = vae.encode(to_video_tensor(history).to(weight))
     height, width = history.shape[1:3]
-    tokens, keep = with_null_prompt(base, text)
+    tokens, text_mask = with_null_prompt(base, text)
     video = VideoFormat(torch.full((2,), fps, device=weight.device), height, width)
-    memory = network.remember(seen.repeat(2, 1, 1, 1, 1), images.to(weight), Text(tokens, keep), video)
+    memory = network.remember(memory_latents.repeat(2, 1, 1, 1, 1), images.to(weight), Text(tokens, text_mask), video)
 
-    def predict(latents: Tensor, t: Tensor, live: Tensor | None) -> Tensor:
-        out: Tensor = network(latents, t, memory, live)
+    def predict(latents: Tensor, t: Tensor, active: Tensor | None) -> Tensor:
+        out: Tensor = network(latents, t, memory, active)
         return out
 
-    made = sample_frames(predict, vae, given, settings, (height, width), generator)
-    return made[len(known) - settings.num_frames :]
+    frames = sample_frames(predict, vae, fixed_latents, settings, (height, width), generator)
+    return frames[len(fixed_frames) - settings.num_frames :]

@@ -1,6 +1,7 @@
-"""`python -m baselines.streaming_opensora.train`: trains the miniature from OpenSora's.
+"""Train the toy StreamingT2V on OpenSora: `python -m baselines.streaming_opensora.train`.
 
-It reads OpenSora's networks from `--weights` and exports to there; the training windows are kept in `--cache`.
+The toy OpenSora models are read from `--weights`, and the result is exported to the same folder. The encoded training
+windows are stored in `--cache`.
 """
 
 from __future__ import annotations
@@ -12,7 +13,10 @@ from generators.mini.train import build_parser, train_with_options
 if __name__ == "__main__":
     parser = build_parser("python -m baselines.streaming_opensora.train", __doc__ or "")
     parser.add_argument(
-        "--known-latents", type=int, default=MemoryConfig.known_latents, help="latents of a window that are given"
+        "--known-latents",
+        type=int,
+        default=MemoryConfig.known_latents,
+        help="number of fixed conditioning latents per window",
     )
     options = parser.parse_args()
     train_with_options(lambda: StreamingOpenSoraTask(options.known_latents, options.cache, options.weights), options)

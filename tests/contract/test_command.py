@@ -167,15 +167,15 @@ def test_native_size_and_latents(tmp_path: Path) -> None:
     write += "write_clip(Path(sys.argv[4]), np.full((4 * latents - 3, height, width, 3), 9, np.uint8), 16)\n"
     argv = [sys.executable, program(tmp_path, write), "{latents}", "{height}", "{width}", "{out}"]
     method = Command(argv=argv, unit="latents", block=3, height=64, width=64)
-    assert method._values(tmp_path, "a", request_(), ramp().frames[:0], 0, 30)["latents"] == "9"
+    assert method._write_inputs(tmp_path, "a", request_(), ramp().frames[:0], 0, 30)["latents"] == "9"
     assert run(method).shape == (30, 32, 48, 3)
 
 
 @pytest.mark.parametrize(
     ("source", "settings", "sentence"),
     [
-        ("import sys; print('no weights at x'); sys.exit(3)", {}, "exit code 3; it said last: no weights at x"),
-        ("pass", {}, r"no result matches out\.mp4: the program left"),
+        ("import sys; print('no weights at x'); sys.exit(3)", {}, "exit code 3; last output: no weights at x"),
+        ("pass", {}, r"no output matches result = out\.mp4; files in the working folder"),
         ("open('out.mp4', 'w').write('x')", {}, "cannot be opened as a video"),
         ("import os; os.mkdir('f')", {"result": "f"}, "holds no pictures to read as frames"),
     ],
@@ -190,14 +190,14 @@ def test_failures_say_what_the_program_said(
 def test_too_few_frames_are_a_failure(tmp_path: Path) -> None:
     method = flags(tmp_path, drop=5)
     method.argv[method.argv.index("{num_frames}")] = "20"
-    with pytest.raises(ValueError, match=r"made 20 frames, of which 5 .* repeat .*; 30 new ones .* drop = 0 if all"):
+    with pytest.raises(ValueError, match=r"generated 20 frames, .* first 5 .* repeats, but 30 new .* drop = 0 if all"):
         run(method)
 
 
 def test_a_timeout_ends_the_whole_group(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("baselines.adapters.program.process_group.GRACE_SECONDS", 0.5)
     source = f"trap '' TERM; sleep 600 & echo $! > {tmp_path / 'pid'}; echo waiting; wait"  # a shell starts at once
-    with pytest.raises(ValueError, match="took more than 5 s and was ended; it said last: waiting"):
+    with pytest.raises(ValueError, match="timed out after 5 s; last output: waiting"):
         run(Command(argv=["sh", "-c", source], timeout=5))
     pid = int((tmp_path / "pid").read_text())
     deadline = time.monotonic() + 120
@@ -218,8 +218,8 @@ def _alive(pid: int) -> bool:
     ("settings", "sentence"),
     [
         ({}, "argv is missing"),
-        ({"argv": ["a", "{promt}"]}, r"\{promt\} is no placeholder; there are prompt"),
-        ({"argv": ["a", "{frames}"]}, "there are prompt, .*, num_frames, .*, work$"),
+        ({"argv": ["a", "{promt}"]}, r"unknown placeholder \{promt\}; available: prompt"),
+        ({"argv": ["a", "{frames}"]}, "available: prompt, .*, num_frames, .*, work$"),
         ({"argv": ["a", "{start_image}"]}, r"\{start_image\} needs takes = \"image\""),
         ({"argv": ["a"], "takes": "sound"}, "takes"),
         ({"argv": ["a"], "drop": -1}, "drop"),

@@ -65,5 +65,5 @@ def test_frames_depend_on_seed_prompt_and_start(name: str, monkeypatch: pytest.M
 
 
 def test_freenoise_refuses_a_start_of_which_nothing_would_be_left() -> None:
-    with pytest.raises(ConfigError, match="begins without signal"):
+    with pytest.raises(ConfigError, match="starts from pure noise"):
         method("freenoise", shared_start="noised")

@@ -76,22 +76,22 @@ def run(made: DiffusersVideo, request: Request, start: InitialChunk | None = Non
 @pytest.mark.parametrize(
     ("settings", "sentence"),
     [
-        ({"pipeline": "WanImageToVideoPipeline", "num_frames": 80}, "num_frames = 80: .* give 77 or 81"),
-        ({"pipeline": "LTXConditionPipeline", "num_frames": 120}, "give 113 or 121"),
-        ({"pipeline": "Cosmos2_5_PredictBasePipeline", "num_frames": 92}, "give 89 or 93"),
-        ({"pipeline": "SkyReelsV2DiffusionForcingVideoToVideoPipeline", "num_frames": 17}, "17 of them are not new"),
+        ({"pipeline": "WanImageToVideoPipeline", "num_frames": 80}, "num_frames = 80: .* use 77 or 81"),
+        ({"pipeline": "LTXConditionPipeline", "num_frames": 120}, "use 113 or 121"),
+        ({"pipeline": "Cosmos2_5_PredictBasePipeline", "num_frames": 92}, "use 89 or 93"),
+        ({"pipeline": "SkyReelsV2DiffusionForcingVideoToVideoPipeline", "num_frames": 17}, "the first 17 repeat"),
         ({"pipeline": "WanImageToVideoPipeline", "height": 488}, "height = 488: .* set height to 480 or 496"),
         ({"pipeline": "HeliosPyramidPipeline", "width": 80}, "set width to 64 or 128"),
-        ({"pipeline": "Kandinsky5I2VPipeline", "num_frames": 13}, "makes 17 or more"),
-        ({"pipeline": "WanVACEPipeline", "context_frames": 16}, "lose the newest 3: give 13 or 17"),
-        ({"pipeline": "LTX2ConditionPipeline", "context_frames": 16}, "lose the newest 7: give 9 or 17"),
-        ({"pipeline": "AnyFlowFARPipeline", "context_frames": 9}, "give 1 or 13"),
-        ({"pipeline": "HeliosPipeline", "context_frames": 16}, "takes 33 or more"),
+        ({"pipeline": "Kandinsky5I2VPipeline", "num_frames": 13}, "num_frames must be at least 17"),
+        ({"pipeline": "WanVACEPipeline", "context_frames": 16}, "ignore the newest 3: use 13 or 17"),
+        ({"pipeline": "LTX2ConditionPipeline", "context_frames": 16}, "ignore the newest 7: use 9 or 17"),
+        ({"pipeline": "AnyFlowFARPipeline", "context_frames": 9}, "use 1 or 13"),
+        ({"pipeline": "HeliosPipeline", "context_frames": 16}, "context_frames must be at least 33"),
         ({"pipeline": "WanImageToVideoPipeline", "context_frames": 5}, "takes a single image"),
-        ({"pipeline": "SomebodysPipeline"}, "nothing is known of SomebodysPipeline: say takes, frame_step"),
+        ({"pipeline": "SomebodysPipeline"}, "SomebodysPipeline has no built-in defaults: also set takes, frame_step"),
         ({"pipeline": "WanPipeline", "drop": "all"}, "drop = 'all'"),
         ({"pipeline": "WanPipeline", "takes": "sound"}, "takes"),
-        ({"pipeline": "WanPipeline", "names": {"rate": "fps"}}, r"names\.rate is not read"),
+        ({"pipeline": "WanPipeline", "names": {"rate": "fps"}}, r"unknown key names\.rate"),
         ({}, "pipeline is missing"),
     ],
 )  # fmt: skip
@@ -119,12 +119,12 @@ def test_a_pipeline_that_draws_on_the_gpu_is_given_a_generator_there(
 @pytest.mark.parametrize(
     ("settings", "sentence"),
     [
-        ({"arguments": {"guidence_scale": 5.0}}, "has no argument 'guidence_scale'; there are guidance_scale"),
-        ({"arguments": {"num_frames": 17}}, "use the setting num_frames"),
-        ({"arguments": {"height": 64}}, "use the setting height"),
+        ({"arguments": {"guidence_scale": 5.0}}, "has no argument 'guidence_scale'; try one of: guidance_scale"),
+        ({"arguments": {"num_frames": 17}}, "use the method's num_frames setting"),
+        ({"arguments": {"height": 64}}, "use the method's height setting"),
         ({"names": {"fps": "frame_rate"}}, "names: .* has no argument 'frame_rate'"),
         ({"pipeline": "WanImageToVidPipeline", "takes": "image", "frame_step": 4, "size_multiple": 16, "drop": 1},
-         "has no pipeline 'WanImageToVidPipeline'; close to it are WanImageToVideoPipeline"),
+         "has no pipeline 'WanImageToVidPipeline'; similar names: WanImageToVideoPipeline"),
         ({"height": 72, "width": 64, "size_multiple": 8, "arguments": {"nothing": 1}}, "no argument 'nothing'"),
     ],
 )  # fmt: skip
@@ -283,7 +283,7 @@ def test_native_size_differs_from_the_requests(folder: Folder) -> None:
 
 def test_a_size_that_is_floored_silently_is_found_in_the_answer(folder: Folder) -> None:
     made = method(folder, "wan22_ti2v_5b", num_frames=17, height=80, width=80)
-    with pytest.raises(ValueError, match="changed the size silently; set size_multiple"):
+    with pytest.raises(ValueError, match="changed the resolution, set size_multiple"):
         run(made, ask(20))
 
 
@@ -319,9 +319,9 @@ def test_a_first_chunk_from_text(folder: Folder) -> None:
     assert start.base.shape == (16, 64, 64, 3)
     np.testing.assert_array_equal(start.frames, made.draw(ask(99)).frames)
     assert (start.frames != made.draw(ask(seed=1)).frames).any()
-    with pytest.raises(ValueError, match="cannot draw"):
+    with pytest.raises(ValueError, match="cannot generate a first chunk"):
         method(folder, "wan22_a14b_i2v").draw(ask())
-    with pytest.raises(ValueError, match="raise num_frames"):
+    with pytest.raises(ValueError, match="increase num_frames"):
         text_to_video(folder, num_frames=9).draw(ask())
 
 
@@ -376,7 +376,7 @@ def test_a_tokenizer_without_its_vocabulary_is_refused(folder: Folder, tmp_path:
     blind = transformers.T5Tokenizer(vocab=[("<pad>", 0.0), ("</s>", 0.0), ("<unk>", 0.0), ("▁", -1.0)], extra_ids=0)
     blind.save_pretrained(tmp_path)
     made = method(folder, "wan22_a14b_i2v", num_frames=17, parts={"tokenizer": str(tmp_path)})
-    with pytest.raises(MissingWeightsError, match=r"tokenizer of .* reads every text alike"):
+    with pytest.raises(MissingWeightsError, match=r"tokenizer in .* maps all prompts to the same tokens"):
         run(made, ask())
 
 

@@ -124,13 +124,13 @@ def test_loading_that_it_does_not_announce_counts_in_the_first_video(tmp_path: P
 @pytest.mark.parametrize(
     ("prompt", "problem", "next_video"),
     [
-        ("crash", "ended with exit code 1 before the video was done; it said last: no memory at x", 1),
-        ("hang", 'took more than 1 s to say {"done": true}, and was ended; it said last: waiting', 1),
-        ("spam", 'took more than 1 s to say {"done": true}, and was ended', 1),
-        ("odd", "said \"frames\": 'many'", 1),
-        ("refuse", r"made no video \(no such word\)", 3),
-        ("short", "made 19 frames; 20 new ones were asked for: set num_frames", 3),
-        ("more", "announced 20 frames, and its result has 21", 3),
+        ("crash", "ended with exit code 1 before the video was done; last output: no memory at x", 1),
+        ("hang", 'timed out after 1 s without printing {"done": true}; last output: waiting', 1),
+        ("spam", 'timed out after 1 s without printing {"done": true}', 1),
+        ("odd", "sent \"frames\": 'many'", 1),
+        ("refuse", r"reported an error \(no such word\)", 3),
+        ("short", "generated 19 frames, but 20 new frames were requested: set num_frames", 3),
+        ("more", "reported 20 frames, but its output has 21", 3),
     ],
 )
 def test_a_failure_is_that_of_its_video(tmp_path: Path, prompt: str, problem: str, next_video: int) -> None:
@@ -149,12 +149,12 @@ def test_one_that_ends_after_each_video_is_started_anew(tmp_path: Path) -> None:
 
 def test_one_that_reads_nothing_says_so(tmp_path: Path) -> None:
     method = Command(argv=["sh", "-c", "echo usage: x; exit 2"], serve=True)
-    with pytest.raises(ValueError, match="exit code 2 before it read a request; it said last: usage: x"):
+    with pytest.raises(ValueError, match="exit code 2 before it read a request; last output: usage: x"):
         made(method)
 
 
 def test_one_that_does_not_load_in_time_is_ended(tmp_path: Path) -> None:
-    with pytest.raises(ValueError, match=r"took more than 0\.3 s to say .*ready"):
+    with pytest.raises(ValueError, match=r"timed out after 0\.3 s without printing .*ready"):
         made(toy(tmp_path, loads=600, timeout=0.3))
 
 

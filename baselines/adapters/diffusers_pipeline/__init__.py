@@ -1,1 +1,1 @@
-"""Any video pipeline of diffusers as a method: settings, known behaviour of pipelines, checks."""
+"""Adapter that runs any diffusers video pipeline as a method."""

@@ -1,7 +1,7 @@
-"""Converts conditioning frames to the arguments of a diffusers pipeline.
+"""Conversion of conditioning frames to the arguments of a diffusers pipeline.
 
-Frames are passed as PIL images, or as float tensors where a pipeline requires them; never as uint8 arrays, whose values
-0..255 most pipelines silently read as 0..1.
+Frames are passed as PIL images, or as float tensors where a pipeline requires them. They are never passed as uint8
+arrays, because most pipelines silently treat an array's values as 0..1.
 """
 
 from __future__ import annotations
@@ -21,35 +21,40 @@ CONDITION_CLASSES = {
     "LTXConditionPipeline": "diffusers.pipelines.ltx.pipeline_ltx_condition",
     "LTX2ConditionPipeline": "diffusers.pipelines.ltx2.pipeline_ltx2_condition",
 }
-"""Pipelines that take conditions, and the module that holds the class of one."""
+"""For each pipeline that takes condition objects, the module that defines their class."""
 
 MASKED_GRAY = 128
-"""Level of the frames that WanVACEPipeline is to fill. Source: diffusers' documentation of the pipeline."""
+"""Gray level of the frames that WanVACEPipeline should generate. Source: diffusers' documentation of the pipeline."""
 
 
 def select_context(history: Frames, most: int, step: int, least: int) -> Frames:
-    """Returns the conditioning frames: the newest ones, in a number that the pipeline uses completely.
+    """Return the newest frames, limited to a count that the pipeline uses completely.
 
     Args:
-        history: the frames so far [n, H, W, 3], n >= 1.
-        most: no more than so many.
-        step: a length of k * step + 1.
-        least: so many at least; the first of them is repeated in front where there are fewer.
+        history: The frames so far, [n, H, W, 3] with n >= 1.
+        most: Maximum number of frames.
+        step: The number of frames is rounded down to k * step + 1.
+        least: Minimum number of frames. If there are fewer, the oldest frame is repeated at the front.
     """
-    newest = history[-nearest_valid_counts(min(most, len(history)), step)[0] :]
-    lacking = max(0, least - len(newest))
-    return np.concatenate([newest[:1].repeat(lacking, axis=0), newest]) if lacking else newest
+    count, _ = nearest_valid_counts(min(most, len(history)), step)
+    newest = history[-count:]
+    if len(newest) >= least:
+        return newest
+    return np.concatenate([newest[:1].repeat(least - len(newest), axis=0), newest])
 
 
 def conditioning_arguments(
     pipeline: str, takes: str, form: str, name: str, context: Frames, num_frames: int
 ) -> dict[str, Any]:
-    """Returns the pipeline arguments that hold the conditioning frames.
+    """Return the pipeline arguments that hold the conditioning frames.
 
     Args:
-        name: the argument that takes the frames; empty for the usual one.
-        context: [C, H, W, 3]; not read where nothing is taken.
-        num_frames: frames that are asked for, the context included where the answer repeats it.
+        pipeline: Class name in diffusers.
+        takes: Conditioning type; see `PipelineSpec`.
+        form: "pil" or "tensor".
+        name: Name of the argument that takes the frames; empty for the usual name.
+        context: Conditioning frames [C, H, W, 3]; ignored if `takes` is "nothing".
+        num_frames: Number of frames to generate, including any that repeat the conditioning frames.
     """
     if takes == "nothing":
         return {}
@@ -63,21 +68,21 @@ def conditioning_arguments(
 
 
 def to_pil_images(frames: Frames) -> list[Image]:
-    """Returns frames as PIL images."""
+    """Convert frames to PIL images."""
     from PIL import Image
 
     return [Image.fromarray(frame) for frame in frames]
 
 
 def to_float_tensor(frames: Frames) -> torch.Tensor:
-    """Returns frames as float32 [1, T, 3, H, W] in 0..1."""
+    """Convert frames to a float32 tensor [1, T, 3, H, W] in 0..1."""
     import torch
 
     return torch.from_numpy(np.ascontiguousarray(frames)).permute(0, 3, 1, 2)[None].float() / 255
 
 
 def _build_ltx_condition(pipeline: str, frames: list[Image]) -> object:
-    """Returns the condition that a clip's first frames are these."""
+    """Return an LTX condition object that places `frames` at the start of the clip."""
     from importlib import import_module
 
     module = import_module(CONDITION_CLASSES[pipeline])
@@ -87,11 +92,12 @@ def _build_ltx_condition(pipeline: str, frames: list[Image]) -> object:
 
 
 def _masked_video_arguments(name: str, context: Frames, num_frames: int) -> dict[str, Any]:
-    """Returns a clip whose rest is grey, and a mask that is black where it is to be kept and white where it is not."""
+    """Return the context padded with gray frames, and a mask that is black for kept and white for generated frames."""
     from PIL import Image
 
     height, width = context.shape[1:3]
     missing = num_frames - len(context)
-    grey = Image.new("RGB", (width, height), (MASKED_GRAY, MASKED_GRAY, MASKED_GRAY))
-    keep, fill = Image.new("L", (width, height), 0), Image.new("L", (width, height), 255)
-    return {name: to_pil_images(context) + [grey] * missing, "mask": [keep] * len(context) + [fill] * missing}
+    gray = Image.new("RGB", (width, height), (MASKED_GRAY, MASKED_GRAY, MASKED_GRAY))
+    keep = Image.new("L", (width, height), 0)
+    fill = Image.new("L", (width, height), 255)
+    return {name: to_pil_images(context) + [gray] * missing, "mask": [keep] * len(context) + [fill] * missing}

@@ -1,4 +1,4 @@
-"""Runs any video pipeline of diffusers as a method, configured by a section of a profile.
+"""Adapter that runs any diffusers video pipeline as a method, configured by a section of a profile.
 
     [methods.wan22_i2v]
     class = "diffusers_video"
@@ -8,10 +8,9 @@
     num_frames = 81
     arguments = { num_inference_steps = 40, guidance_scale = 3.5 }
 
-Each call is conditioned on the newest frames, and the new frames of its answer are kept, until the video is complete.
-Pipelines silently change frame counts, sizes and contexts that do not fit
-(`baselines.adapters.diffusers_pipeline.pipeline_specs`); here
-that is an error before any weights load, and the message names values that fit.
+Each call is conditioned on the newest frames and adds its new frames to the video, until the video is complete.
+Pipelines silently adjust unsupported frame counts, resolutions and context lengths (see `PipelineSpec`). The adapter
+rejects such settings before any weights load, and suggests valid values.
 """
 
 from __future__ import annotations
@@ -61,55 +60,55 @@ from generators.weights import resolve_weights
 __all__ = ["DiffusersVideo"]
 
 SEED_LIMIT = 2**31
-"""Pipelines that take a seed as a number expect one below this."""
+"""Exclusive upper limit of the seed, for pipelines that take it as an integer."""
 
 
 def continues_start(section: Mapping[str, Any]) -> bool:
-    """Returns whether the method of a section continues the shared first chunk."""
-    facts = PIPELINE_SPECS.get(str(section.get("pipeline", "")))
-    return (section.get("takes") or (facts.takes if facts else "")) != "nothing"
+    """Return whether the method in a profile section continues the shared first chunk."""
+    spec = PIPELINE_SPECS.get(str(section.get("pipeline", "")))
+    return (section.get("takes") or (spec.takes if spec else "")) != "nothing"
 
 
 @method_class(name="diffusers_video", continues_start=continues_start, follows_prompts=True, draws_start=True)
 @dataclass(kw_only=True)
 class DiffusersVideo(ImageVaeSettings):
-    """A pipeline of diffusers that continues a video, clip by clip, or makes one from text.
+    """A diffusers pipeline that continues a video clip by clip, or generates one from a prompt.
 
-    What is not set is taken from `baselines.adapters.diffusers_pipeline.pipeline_specs.PIPELINE_SPECS`, for the
-    pipelines that
-    are in it.
+    For the pipelines in `PIPELINE_SPECS`, the settings about frame counts and conditioning have built-in defaults.
 
     Attributes:
-        pipeline: name of the pipeline's class in diffusers. Always the one to run: folders name siblings of it.
-        weights: location of its folder.
-        revision: branch, tag or commit of "hub:" weights; empty for the default.
-        parts: locations of networks, tokenizers and processors that do not lie in that folder, by name in the pipeline.
-        part_dtypes: precision of single parts, such as { vae = "float32" }; `dtype` for all others.
-        scheduler: a solver's class name in diffusers; empty for the folder's own.
-        scheduler_settings: entries of the solver's configuration to change.
-        guider: settings of the pipeline's guider, where it has one (HunyuanVideo 1.5).
-        takes: what it is shown of the video so far: "nothing", "image", "video", "conditions" or "masked_video".
-        form: "pil", or "tensor" for a pipeline that takes floats.
-        context_frames: how many frames it is shown at most; fewer while there are fewer.
-        context_step: it reads k * context_step + 1 frames.
-        min_context: it is shown no fewer; the first one is repeated in front.
-        num_frames: frames asked for per call; 0 for all that are missing, rounded up to what it makes.
-        frame_step: it makes k * frame_step + 1 frames.
-        drop: frames at the head of an answer that are not new: a number, "context" or "twice" (the context, or double).
-        generator: where its random numbers are drawn: "cpu", which makes the same ones on every GPU, or "device", for a
-            pipeline that refuses a CPU generator there.
-        height: native height in pixels; 0 for that of the request.
-        width: likewise.
-        size_multiple: height and width must be multiples of it.
-        names: what its arguments are called: frames, given, context, fps, seed; the last three are sent where named.
-        fps: frames per second told to the pipeline; 0 for the request's.
-        prompt_suffix: appended to every text.
-        negative_prompt: what is not wanted; empty for the pipeline's own.
-        pad: one of `baselines.padding.PAD_MODES`.
-        unpad: crop the padding off new frames before scaling them back; False squashes the padded frame.
-        compile: compile the networks' blocks: fused attention where the pipeline's own builds its whole matrix.
-        start_frames: frames of a first chunk, where the section is [first_chunk].
-        arguments: everything else the pipeline is called with.
+        pipeline: Class name of the pipeline in diffusers. Required, because a weights folder may name a related class.
+        weights: Location of the pipeline's folder.
+        revision: Branch, tag or commit of "hub:" weights; empty for the default.
+        parts: Locations of models, tokenizers and processors outside the weights folder, by component name.
+        part_dtypes: Precision of individual components, such as { vae = "float32" }. The others use `dtype`.
+        scheduler: Class name of a diffusers scheduler; empty for the one in the weights folder.
+        scheduler_settings: Overrides for the scheduler's configuration.
+        guider: Settings of the pipeline's guider, if it has one (HunyuanVideo 1.5).
+        takes: Conditioning input of the pipeline: "nothing", "image", "video", "conditions" or "masked_video".
+        form: Type of the conditioning frames: "pil", or "tensor" for a pipeline that takes floats.
+        context_frames: Maximum number of conditioning frames.
+        context_step: The pipeline reads k * context_step + 1 conditioning frames.
+        min_context: Minimum number of conditioning frames. If there are fewer, the oldest frame is repeated.
+        num_frames: Frames per call; 0 requests all missing frames, rounded up to a supported count.
+        frame_step: The pipeline generates k * frame_step + 1 frames.
+        drop: Leading output frames to discard as repeats: a number, "context" (the number of conditioning frames) or
+            "twice" (twice that number).
+        generator: Device of the random generator: "cpu" gives the same noise on every GPU; "device" is for pipelines
+            that reject a CPU generator.
+        height: Native height in pixels; 0 uses the requested height.
+        width: Native width in pixels; 0 uses the requested width.
+        size_multiple: Height and width must be multiples of this number.
+        names: The pipeline's argument names for the keys frames, given, context, fps and seed. The last three values
+            are passed only if they have a name.
+        fps: Frame rate passed to the pipeline; 0 uses the requested frame rate.
+        prompt_suffix: Text appended to every prompt.
+        negative_prompt: Negative prompt; empty for the pipeline's default.
+        pad: When to set the padding to black: "once" or "every_chunk".
+        unpad: Crop the padding off new frames before resizing them. If false, the padded frame is resized.
+        compile: Compile the models' repeated blocks. This fuses attention that would otherwise build the full matrix.
+        start_frames: Length of the first chunk, if the pipeline is used in the [first_chunk] section.
+        arguments: Additional keyword arguments for the pipeline call.
     """
 
     pipeline: str = ""
@@ -144,105 +143,118 @@ class DiffusersVideo(ImageVaeSettings):
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        facts = self.facts
-        check_context(self.pipeline, facts)
+        spec = self.facts
+        check_context(self.pipeline, spec)
         if self.num_frames:
-            check_frame_count(self.pipeline, self.num_frames, facts)
-        check_size(self.pipeline, self.height, self.width, facts)
-        if self.fps and "fps" not in facts.names:
+            check_frame_count(self.pipeline, self.num_frames, spec)
+        check_size(self.pipeline, self.height, self.width, spec)
+        if self.fps and "fps" not in spec.names:
             raise ValueError(
-                f'fps = {self.fps:g}: {self.pipeline} is told no rate; set names = {{ fps = "..." }} if it is'
+                f"fps = {self.fps:g}: {self.pipeline} has no known frame rate argument. Remove fps, or name the "
+                'argument with names = { fps = "..." }'
             )
 
     @cached_property
     def facts(self) -> PipelineSpec:
-        """Known properties of the pipeline, overridden by the settings."""
-        names = {known.name for known in fields(PipelineSpec)} - {"drop", "names"}
-        changes = {name: value for name, value in vars(self).items() if name in names and value}
-        return resolve_spec(self.pipeline, changes, self.drop, self.names)
+        """The pipeline's specification, with the settings applied."""
+        names = {spec_field.name for spec_field in fields(PipelineSpec)} - {"drop", "names"}
+        overrides = {name: value for name, value in vars(self).items() if name in names and value}
+        return resolve_spec(self.pipeline, overrides, self.drop, self.names)
 
     @property
     def needs_start(self) -> bool:
         return self.facts.takes != "nothing"
 
     def generate(self, request: Request, start: InitialChunk) -> Iterator[Frames]:
-        """Yields the new frames, one item per call of the pipeline."""
-        if self.facts.takes == "nothing":  # clips are independent: a change of text would add a cut
+        """Yield the new frames, one item per pipeline call."""
+        if self.facts.takes == "nothing":  # Clips are independent, so a prompt change would only add a cut.
             return self._continue_video(replace(request, changes=()), start.frames[:0])
         return self._continue_video(request, start.frames)
 
     def draw(self, request: Request) -> InitialChunk:
-        """Returns a first chunk of `start_frames` frames, for a pipeline that takes nothing but text."""
+        """Generate a first chunk of `start_frames` frames. Only text-to-video pipelines support this."""
         if self.facts.takes != "nothing":
-            raise ValueError(f'{self.pipeline} continues frames and cannot draw the first ones: set takes = "nothing"')
+            raise ValueError(
+                f"{self.pipeline} needs conditioning frames and cannot generate a first chunk: use a text-to-video "
+                'pipeline with takes = "nothing"'
+            )
         size = self._native_size(request)
         empty = np.empty((0, *size, 3), dtype=np.uint8)
         seed = chunk_seed(request.seed, request.prompt, 0)
         frames = self._generate_chunk(request, request.prompt, empty, seed, self.start_frames)[: self.start_frames]
         if len(frames) < self.start_frames:
-            raise ValueError(f"{self.pipeline} made {len(frames)} frames of {self.start_frames}: raise num_frames")
+            raise ValueError(
+                f"{self.pipeline} generated {len(frames)} frames, but the first chunk needs {self.start_frames}: "
+                "increase num_frames"
+            )
         scale = min(size[0] / request.height, size[1] / request.width)
         base = unletterbox(frames, round(request.height * scale), round(request.width * scale), crop=self.unpad)
         return InitialChunk(unletterbox(frames, request.height, request.width, crop=self.unpad), base)
 
     def _continue_video(self, request: Request, given: Frames) -> Iterator[Frames]:
-        make, size = partial(self._generate_chunk, request), self._native_size(request)
+        generate_chunk = partial(self._generate_chunk, request)
+        size = self._native_size(request)
         keep = self.facts.context_frames if len(given) else 0
-        return continue_video(make, request, given, size, keep=keep, pad=self.pad, unpad=self.unpad)
+        return continue_video(generate_chunk, request, given, size, keep=keep, pad=self.pad, unpad=self.unpad)
 
     def _native_size(self, request: Request) -> tuple[int, int]:
         size = self.height or request.height, self.width or request.width
         check_size(self.pipeline, *size, self.facts)
         return size
 
-    def _generate_chunk(self, request: Request, text: str, history: Frames, seed: int, wanted: int) -> Frames:
-        """Returns the new frames of one call [n, h, w, 3], at least one."""
+    def _generate_chunk(self, request: Request, prompt: str, history: Frames, seed: int, num_missing: int) -> Frames:
+        """Call the pipeline once and return its new frames [n, h, w, 3], with n >= 1."""
         import torch
 
-        facts, (height, width) = self.facts, history.shape[1:3]
+        spec = self.facts
+        height, width = history.shape[1:3]
         context = history
-        if facts.takes != "nothing":
-            context = select_context(history, facts.context_frames, facts.context_step, facts.min_context)
-        repeated = len(context) if facts.drop in ("context", "twice") else int(facts.drop)
-        missing = max(wanted + repeated, facts.least_frames)
-        asked = self.num_frames or nearest_valid_counts(missing, facts.frame_step)[1]
-        sent = self._build_arguments(request, text, context, seed, asked)
+        if spec.takes != "nothing":
+            context = select_context(history, spec.context_frames, spec.context_step, spec.min_context)
+        repeated = len(context) if spec.drop in ("context", "twice") else int(spec.drop)
+        num_needed = max(num_missing + repeated, spec.least_frames)
+        num_frames = self.num_frames or nearest_valid_counts(num_needed, spec.frame_step)[1]
+        arguments = self._build_arguments(request, prompt, context, seed, num_frames)
         pipeline = self._pipeline
         with quiet_libraries(), forked_rng(seed, self.device):
-            answer = pipeline(**sent).frames[0]
-        drop = 2 * repeated if facts.drop == "twice" else repeated
-        sized = (height, width) if "height" in sent else answer.shape[1:3]
-        check_output(self.pipeline, answer, sized, drop)
-        video = torch.from_numpy(np.ascontiguousarray(answer[drop:])).permute(0, 3, 1, 2)
+            output = pipeline(**arguments).frames[0]
+        drop = 2 * repeated if spec.drop == "twice" else repeated
+        expected_size = (height, width) if "height" in arguments else output.shape[1:3]
+        check_output(self.pipeline, output, expected_size, drop)
+        video = torch.from_numpy(np.ascontiguousarray(output[drop:])).permute(0, 3, 1, 2)
         return resize(to_frames(video), height, width)
 
-    def _build_arguments(self, request: Request, text: str, context: Frames, seed: int, asked: int) -> dict[str, Any]:
-        facts, valid = self.facts, self._parameters
+    def _build_arguments(
+        self, request: Request, prompt: str, context: Frames, seed: int, num_frames: int
+    ) -> dict[str, Any]:
+        """Return the keyword arguments of one pipeline call."""
+        spec = self.facts
+        valid = self._parameters
         height, width = context.shape[1:3]
-        told = {
-            "prompt": text + self.prompt_suffix,
+        standard = {
+            "prompt": prompt + self.prompt_suffix,
             "negative_prompt": self.negative_prompt or None,
             "height": height,
             "width": width,
-            facts.names.get("frames", "num_frames"): asked,
-            "generator": seeded_generator(seed, "cpu" if facts.generator == "cpu" else self.device),
+            spec.names.get("frames", "num_frames"): num_frames,
+            "generator": seeded_generator(seed, "cpu" if spec.generator == "cpu" else self.device),
             "output_type": "np",
         }
-        sent = {name: value for name, value in told.items() if name in valid and value is not None}
-        rate = self.fps or request.fps
-        rate = int(rate) if rate == int(rate) else rate
-        for kind, value in (("fps", rate), ("context", len(context)), ("seed", seed % SEED_LIMIT)):
-            if name := facts.names.get(kind):
-                sent[name] = value
-        given = conditioning_arguments(
-            self.pipeline, facts.takes, facts.form, facts.names.get("given", ""), context, asked
+        arguments = {name: value for name, value in standard.items() if name in valid and value is not None}
+        fps = self.fps or request.fps
+        fps = int(fps) if fps == int(fps) else fps
+        for key, value in (("fps", fps), ("context", len(context)), ("seed", seed % SEED_LIMIT)):
+            if name := spec.names.get(key):
+                arguments[name] = value
+        conditioning = conditioning_arguments(
+            self.pipeline, spec.takes, spec.form, spec.names.get("given", ""), context, num_frames
         )
-        return sent | given | self.arguments
+        return arguments | conditioning | self.arguments
 
     @cached_property
-    @loading_weights()  # the first import of its class
+    @loading_weights()  # Importing the pipeline class for the first time counts as loading.
     def _parameters(self) -> frozenset[str]:
-        """Names of what the pipeline may be called with; the settings are checked against them, once."""
+        """Names of the pipeline's call arguments. The first access checks the settings against them."""
         return check_arguments(self.pipeline, self.facts, self.arguments, bool(self.negative_prompt))
 
     @cached_property

@@ -1,8 +1,7 @@
-"""Frame counts, sizes and conditioning of the video pipelines in diffusers.
+"""Frame counts, resolutions and conditioning inputs of the video pipelines in diffusers.
 
-A profile may use any pipeline; for those in `PIPELINE_SPECS` it needs no settings about frames. The values are not
-documented by
-diffusers; tests/contract/test_modern_pipelines.py checks them by calling each pipeline with tiny networks.
+A profile may use any pipeline. For those in `PIPELINE_SPECS`, it does not need to set these values. diffusers does not
+document them, so the contract tests verify them by calling each pipeline with tiny models.
 """
 
 from __future__ import annotations
@@ -11,33 +10,31 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 Drop = int | str
-"""Frames at the head of an answer that are not new: a number; "context" for as many as were handed over; "twice" for
-double that."""
+"""Leading output frames to discard: a number, "context" (as many as the conditioning frames) or "twice" that."""
 
 CONDITIONING_TYPES = ("nothing", "image", "video", "conditions", "masked_video")
-"""What a pipeline is shown of the video so far; see `baselines.adapters.diffusers_pipeline.context`."""
+"""The ways to pass the previous frames to a pipeline; see `context.conditioning_arguments`."""
 
 GENERATOR_DEVICES = ("cpu", "device")
-"""Device that draws the random numbers of a call: the CPU, the same for every GPU, or the method's own."""
+"""Devices of the random generator: the CPU, which gives the same noise on every GPU, or the method's device."""
 
 
 @dataclass(frozen=True)
 class PipelineSpec:
-    """How a pipeline is conditioned on frames, and which frames it returns.
+    """The conditioning input and the output format of a pipeline.
 
     Attributes:
-        takes: one of `CONDITIONING_TYPES`.
-        frame_step: it makes k * frame_step + 1 frames and nothing else.
-        size_multiple: height and width must be multiples of it.
-        drop: frames at the head of an answer that are not new.
-        context_frames: frames it is shown where a section does not say.
-        context_step: it reads k * context_step + 1 frames; what is over is lost at the newest end.
-        min_context: it raises for fewer frames.
-        form: "pil", or "tensor" for floats 0..1 in [1, T, 3, H, W].
-        least_frames: asked for fewer, it fails or answers values that are not finite.
-        generator: one of `GENERATOR_DEVICES`; "device" for a pipeline that draws on the GPU and refuses a generator
-            elsewhere.
-        names: what its arguments are called, by `frames`, `given`, `context`, `fps`, `seed`.
+        takes: One of `CONDITIONING_TYPES`.
+        frame_step: The pipeline only generates k * frame_step + 1 frames.
+        size_multiple: Height and width must be multiples of this number.
+        drop: Leading output frames that repeat the conditioning frames.
+        context_frames: Default number of conditioning frames.
+        context_step: The pipeline reads k * context_step + 1 conditioning frames and ignores any newer ones.
+        min_context: The pipeline raises an error for fewer conditioning frames.
+        form: Type of the conditioning frames: "pil", or "tensor" for floats [1, T, 3, H, W] in 0..1.
+        least_frames: Minimum frames per call. With fewer, the pipeline fails or returns non-finite values.
+        generator: One of `GENERATOR_DEVICES`; "device" if the pipeline rejects a CPU generator on a GPU.
+        names: The pipeline's argument names for the keys `frames`, `given`, `context`, `fps` and `seed`.
     """
 
     takes: str

@@ -1,1 +1,1 @@
-"""Any program as a method: the command, and placeholders in its arguments."""
+"""Adapter that runs any external program as a method."""

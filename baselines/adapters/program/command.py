@@ -1,4 +1,4 @@
-"""Runs any program as a method, configured by a section of a profile.
+"""Adapter that runs any external program as a method, configured by a section of a profile.
 
     [methods.longlive]
     class = "command"
@@ -7,9 +7,9 @@
     cwd = "/home/me/LongLive"
     takes = "nothing"
 
-`argv` is a list and no shell is involved, so a prompt cannot become a command. Every call has a new working folder and
-a process group of its own, which is killed as a whole at a timeout. With `serve = true` the program is started once and
-stays loaded (`baselines.adapters.program.served`).
+`argv` is a list and no shell is involved, so a prompt cannot inject a command. Every call gets a new working folder and
+its own process group, which is killed on timeout. With `serve = true`, the program is started once and keeps its model
+loaded between videos (see `served.py`).
 """
 
 from __future__ import annotations
@@ -46,68 +46,68 @@ PLACEHOLDERS = (
     "prompt", "prompt_file", "start_video", "start_image", "start_dir", "num_frames", "new_frames", "latents",
     "rollouts", "seed", "height", "width", "fps", "out", "out_dir", "work",
 )  # fmt: skip
-"""Names of the placeholders besides file:NAME; json:NAME inserts a value as a JSON string, which is also valid YAML."""
+"""Placeholder names, in addition to {file:NAME}. {json:NAME} inserts a value as a JSON string, which is valid YAML."""
 
 NUMERIC_PLACEHOLDERS = frozenset({"num_frames", "new_frames", "latents", "rollouts", "seed", "height", "width", "fps"})
-"""Those whose values are numbers."""
+"""Placeholders whose values are numbers."""
 
 _PLACEHOLDER_PATTERN = re.compile(r"\{([a-z_]+(?::[^{}\s]+)?)\}")
 
 PART_FRAMES = 16
-"""Frames in memory at once."""
+"""Maximum number of output frames held in memory at once."""
 
 CONDITIONING_TYPES = ("nothing", "image", "video")
 PLACEHOLDER_UNITS = ("frames", "latents")
 LATENT_FRAMES = 4
-"""Frames in a latent after the first. Source: Wan's autoencoder, which the programs that count latents share."""
+"""Frames per latent after the first. Source: Wan's autoencoder, which all programs that count latents use."""
 
 PartInfo = tuple[ChunkTiming | None, bool]
-"""The times of some frames, and whether the program compressed them with loss."""
+"""The timing of a batch of frames, and whether the program saved them with lossy compression."""
 
 STARTUP_PLACEHOLDERS = ("work",)
-"""Placeholders that have a value when a program is started that stays loaded."""
+"""Placeholders that are available when a program with `serve = true` starts."""
 
 
 def continues_start(section: Mapping[str, Any]) -> bool:
-    """Returns whether the program of a section continues the shared first chunk."""
+    """Return whether the program in a profile section continues the shared first chunk."""
     return bool(section.get("takes", "nothing") != "nothing")
 
 
 def follows_prompts(section: Mapping[str, Any]) -> bool:
-    """Returns whether the videos of a section follow a text that changes: call by call, or because the program says."""
+    """Return whether the program in a profile section supports prompt changes, between calls or within one call."""
     return continues_start(section) or bool(section.get("follows_prompts"))
 
 
 @method_class(name="command", continues_start=continues_start, follows_prompts=follows_prompts)
 @dataclass(kw_only=True)
 class Command:
-    """A program that continues a video, or makes one from text.
+    """An external program that continues a video, or generates one from a prompt.
 
     Attributes:
-        argv: the program and its arguments; placeholders as in docs/adding-a-method.md.
-        cwd: the folder it runs in; a clone of its repository. Missing: the row is skipped.
-        env: variables to set; placeholders count.
-        files: templates of files it reads, by name; {file:NAME} is where one lies.
-        result: pattern of its output, relative to the working folder: a video or a folder of images. The newest match
-            is used.
-        takes: "nothing", "image" (the newest frame) or "video" (the newest frames).
-        context_frames: frames of the video that it is shown, the newest ones; 0 for as many as the first chunk has.
-        drop: frames at the start of its output that are not new: a number, or "context" for the conditioning frames.
-        num_frames: frames asked for per call; 0 for all that are missing.
-        frame_step: it makes k * frame_step + 1 frames; 1 for any number.
-        unit: "frames", or "latents" where it counts those: {latents} is then a multiple of `block`.
-        block: see `unit`.
-        rollout: new frames of one rollout, for {rollouts}.
-        height: native height in pixels; 0 for that of the request.
-        width: likewise.
-        fps: its own frame rate, at which {start_video} is written; 0 for the request's.
-        timeout: seconds a call may take; where the program stays loaded, loading and each call.
-        logs: folder that keeps what the program printed, one file per call, or per start where it stays loaded; empty
-            to keep the last lines of a failure.
-        serve: it is started once and reads one request after another from its standard input.
-        follows_prompts: it reads the later texts of a request, too, and makes the whole video in one call.
-        pad: one of `baselines.padding.PAD_MODES`.
-        unpad: crop the padding off new frames before scaling them back.
+        argv: The program and its arguments. The placeholders are listed in docs/adding-a-method.md.
+        cwd: Folder to run the program in, usually a clone of its repository. If it is missing, the model is skipped.
+        env: Environment variables to set. Values may contain placeholders.
+        files: Templates of input files, by file name. {file:NAME} expands to the path of such a file.
+        result: Glob pattern of the output video or image folder, relative to the working folder. The newest match is
+            used.
+        takes: Conditioning input of the program: "nothing", "image" (the newest frame) or "video" (the newest frames).
+        context_frames: Number of conditioning frames; 0 uses the length of the first chunk.
+        drop: Leading output frames to discard as repeats: a number, or "context" for the number of conditioning frames.
+        num_frames: Frames per call; 0 requests all missing frames.
+        frame_step: The program generates k * frame_step + 1 frames; 1 allows any number.
+        unit: Unit in which the program counts the video's length: "frames" or "latents".
+        block: {latents} is rounded up to a multiple of this number.
+        rollout: New frames per rollout, from which {rollouts} is computed.
+        height: Native height in pixels; 0 uses the requested height.
+        width: Native width in pixels; 0 uses the requested width.
+        fps: Native frame rate, at which {start_video} is written; 0 uses the requested frame rate.
+        timeout: Time limit per call in seconds. With `serve`, it also applies to loading.
+        logs: Folder for the program's console output, with one file per call (with `serve`, per start). If empty, only
+            the last lines of a failed call are kept.
+        serve: Start the program once and send it one request per call on its standard input.
+        follows_prompts: The program reads the prompt changes in a request and generates the whole video in one call.
+        pad: When to set the padding to black: "once" or "every_chunk".
+        unpad: Crop the padding off new frames before resizing them.
     """
 
     argv: list[str] = field(default_factory=list)
@@ -136,107 +136,113 @@ class Command:
 
     def __post_init__(self) -> None:
         if not self.argv:
-            raise ValueError('argv is missing: give the program and its arguments, such as argv = ["program", "{out}"]')
+            raise ValueError('argv is missing: set the program and its arguments, such as argv = ["program", "{out}"]')
         check_option("takes", self.takes, CONDITIONING_TYPES)
         check_option("unit", self.unit, PLACEHOLDER_UNITS)
         if not (self.drop in (None, "context") or (type(self.drop) is int and self.drop >= 0)):
-            raise ValueError(f'drop = {self.drop!r} is no number of frames and not "context"')
+            raise ValueError(f'drop = {self.drop!r} is invalid: use a number of frames or "context"')
         if min(self.frame_step, self.block) < 1 or self.timeout <= 0:
-            raise ValueError("frame_step and block are 1 or more, and timeout is above 0")
+            raise ValueError("frame_step and block must be at least 1, and timeout must be positive")
         if self.follows_prompts and (self.num_frames or not self.serve):
-            raise ValueError(
-                "follows_prompts = true is for a program with serve = true that makes all frames in one call"
-            )
-        started = [*self.argv, *self.env.values(), *self.files.values()]
-        check_placeholders(started, self.files, STARTUP_PLACEHOLDERS if self.serve else PLACEHOLDERS)
+            raise ValueError("follows_prompts = true requires serve = true and num_frames = 0 (all frames in one call)")
+        templates = [*self.argv, *self.env.values(), *self.files.values()]
+        check_placeholders(templates, self.files, STARTUP_PLACEHOLDERS if self.serve else PLACEHOLDERS)
         check_placeholders([self.result], self.files)
-        if self.takes == "nothing" and (shown := re.search(r"\{(json:)?start_\w+\}", " ".join(started))):
-            raise ValueError(f'{shown[0]} needs takes = "image", or "video" for a program that reads several frames')
+        start_match = re.search(r"\{(json:)?start_\w+\}", " ".join(templates))
+        if self.takes == "nothing" and start_match:
+            raise ValueError(
+                f'{start_match[0]} needs takes = "image", or "video" for a program that reads several frames'
+            )
 
     @property
     def needs_start(self) -> bool:
         return self.takes != "nothing"
 
     def generate(self, request: Request, start: InitialChunk) -> Iterator[Frames]:
-        """Yields the new frames in parts; a call of the program is a chunk, or what it announces as one."""
+        """Yield the new frames in small batches. Each call is one chunk, unless the program reports its own chunks."""
         if self.cwd and not Path(self.cwd).expanduser().is_dir():
-            raise MissingWeightsError(f"no folder {self.cwd}: clone the program there, or set cwd to where it lies")
-        continues = self.takes != "nothing"
-        given = start.frames if continues else start.frames[:0]
-        keep = (1 if self.takes == "image" else self.context_frames or len(given)) if continues else 0
-        heard: list[PartInfo] = []  # of the latest part: `continue_video` passes on frames alone
+            raise MissingWeightsError(f"folder {self.cwd} does not exist: clone the program there, or correct cwd")
+        given = start.frames if self.needs_start else start.frames[:0]
+        if not self.needs_start:
+            keep = 0
+        elif self.takes == "image":
+            keep = 1
+        else:
+            keep = self.context_frames or len(given)
 
-        # Without conditioning frames, every change of the text would start a new video: only the first text is used.
-        by_call = continues and not self.follows_prompts
+        # The loop splits the video at prompt changes. That is wrong for a program that handles the changes itself, and
+        # without conditioning frames each change would start a new video, so only the first prompt is used.
+        split_at_changes = self.needs_start and not self.follows_prompts
+        loop_request = request if split_at_changes else replace(request, changes=())
         size = self.height or request.height, self.width or request.width
-        parts = continue_video(
-            partial(self._generate_parts, request, heard), request if by_call else replace(request, changes=()), given,
-            size,
-            keep=keep, pad=self.pad, unpad=self.unpad,
-        )  # fmt: skip
-        return (TimedFrames(part, *heard.pop()) for part in parts)
+
+        # `continue_video` passes on frames only, so the timing of the latest batch travels through this list.
+        part_infos: list[PartInfo] = []
+        generate_parts = partial(self._generate_parts, request, part_infos)
+        parts = continue_video(generate_parts, loop_request, given, size, keep=keep, pad=self.pad, unpad=self.unpad)
+        return (TimedFrames(part, *part_infos.pop()) for part in parts)
 
     def repeated(self, context: int) -> int:
-        """Returns how many frames at the start of an output are not new, given the number of conditioning frames."""
+        """Return the number of leading output frames to discard, given the number of conditioning frames."""
         if self.drop is None:
             return 1 if self.takes == "image" else context
         return context if self.drop == "context" else int(self.drop)
 
     def _generate_parts(
-        self, request: Request, heard: list[PartInfo], text: str, context: Frames, seed: int, wanted: int
+        self, request: Request, part_infos: list[PartInfo], prompt: str, context: Frames, seed: int, num_wanted: int
     ) -> Iterator[Frames]:
-        """Yields the new frames of one call in parts, at native size, and puts the times of each into `heard`."""
+        """Call the program once and yield its new frames at native resolution; append each timing to `part_infos`."""
         drop = self.repeated(len(context))
         with tempfile.TemporaryDirectory(prefix="bench_command_") as folder:
             work = Path(folder)
-            texts = request.prompt_segments(request.num_frames - wanted) if self.follows_prompts else []
-            values = self._write_inputs(work, texts[0].text if texts else text, request, context, seed, wanted + drop)
-            changes = [{"at": later.first - texts[0].first + drop, "text": later.text} for later in texts[1:]]
+            segments = request.prompt_segments(request.num_frames - num_wanted) if self.follows_prompts else []
+            first_prompt = segments[0].text if segments else prompt
+            values = self._write_inputs(work, first_prompt, request, context, seed, num_wanted + drop)
+            changes = [{"at": later.first - segments[0].first + drop, "text": later.text} for later in segments[1:]]
             with redact_errors(self.env):
-                served = (
-                    self._request_video({**self._as_json(values), "changes": changes}, seed)
-                    if self.serve
-                    else self._run_once(values, work, seed)
-                )
+                if self.serve:
+                    timing = self._request_video({**self._as_json(values), "changes": changes}, seed)
+                else:
+                    timing = self._run_once(values, work, seed)
             output = ProgramOutput(find_newest_match(work, fill_placeholders(self.result, values)))
-            answer = ChunkReader(output.frames(), served)
-            for frames, times in answer.new_frames(drop, wanted):
-                heard.append((times, output.lossy))
+            reader = ChunkReader(output.frames(), timing)
+            for frames, chunk_timing in reader.new_frames(drop, num_wanted):
+                part_infos.append((chunk_timing, output.lossy))
                 yield resize(frames, *context.shape[1:3])
-        if answer.length - drop < (1 if self.num_frames else wanted):
-            repeats = f", of which {drop} at the start would repeat what it was shown" if drop else ""
-            ways = "drop = 0 if all of them are new, else " if drop else ""
+        if reader.length - drop < (1 if self.num_frames else num_wanted):
+            dropped = f", of which the first {drop} are dropped as repeats" if drop else ""
+            drop_hint = ", or set drop = 0 if all frames are new" if drop else ""
             raise ValueError(
-                f"{self.argv[0]} made {answer.length} frames{repeats}; {wanted} new ones were asked for: set {ways}"
-                "num_frames or frame_step to what it does"
+                f"{self.argv[0]} generated {reader.length} frames{dropped}, but {num_wanted} new frames were "
+                f"requested: set num_frames or frame_step to match the program{drop_hint}"
             )
 
     def _write_inputs(
-        self, work: Path, text: str, request: Request, context: Frames, seed: int, wanted: int
+        self, work: Path, prompt: str, request: Request, context: Frames, seed: int, num_wanted: int
     ) -> dict[str, str]:
-        """Returns the values of the placeholders, and writes the files they refer to."""
+        """Write the prompt and the conditioning frames to `work`, and return the values of all placeholders."""
         height, width = context.shape[1:3]
-        asked = self.num_frames or math.ceil((wanted - 1) / self.frame_step) * self.frame_step + 1
-        latents = math.ceil(((asked - 1) / LATENT_FRAMES + 1) / self.block) * self.block
+        num_frames = self.num_frames or math.ceil((num_wanted - 1) / self.frame_step) * self.frame_step + 1
+        latents = math.ceil(((num_frames - 1) / LATENT_FRAMES + 1) / self.block) * self.block
         if self.unit == "latents":
-            asked = (latents - 1) * LATENT_FRAMES + 1
+            num_frames = (latents - 1) * LATENT_FRAMES + 1
         fps = self.fps or request.fps
         (work / "out").mkdir()
-        (work / "prompt.txt").write_text(" ".join(text.split()) + "\n", encoding="utf-8")
+        (work / "prompt.txt").write_text(" ".join(prompt.split()) + "\n", encoding="utf-8")
         if len(context):
             write_clip(work / "start.mp4", context, fps)
             write_images(work / "start", context)
         drop = self.repeated(len(context))
         return {
-            "prompt": text,
+            "prompt": prompt,
             "prompt_file": str(work / "prompt.txt"),
             "start_video": str(work / "start.mp4"),
             "start_image": str(work / "start" / f"{max(0, len(context) - 1):05d}.png"),
             "start_dir": str(work / "start"),
-            "num_frames": str(asked),
-            "new_frames": str(asked - drop),
+            "num_frames": str(num_frames),
+            "new_frames": str(num_frames - drop),
             "latents": str(latents),
-            "rollouts": str(math.ceil((asked - drop) / self.rollout)) if self.rollout else "0",
+            "rollouts": str(math.ceil((num_frames - drop) / self.rollout)) if self.rollout else "0",
             "seed": str(seed % 2**31),
             "height": str(height),
             "width": str(width),
@@ -248,19 +254,18 @@ class Command:
         }
 
     def _run_once(self, values: Mapping[str, str], work: Path, seed: int) -> ProgramTiming:
-        """Runs the program to its end; raises ValueError if it fails or takes too long."""
-        log, began = self._log_path(f"{seed:016x}", work), time.perf_counter()
+        """Run the program until it exits. Raise ValueError if it fails or times out."""
+        log = self._log_path(f"{seed:016x}", work)
+        start_time = time.perf_counter()
         with log.open("wb") as stream:
             code = run_program(*self._prepare_launch(values, work), stream, self.timeout)
         if code != 0:
-            what = (
-                f"took more than {self.timeout:g} s and was ended" if code is None else f"ended with exit code {code}"
-            )
-            raise ValueError(f"{self.argv[0]} {what}; it said last: {read_log_tail(log)}")
-        return ProgramTiming([(time.perf_counter() - began, 0)], None, cold=True)
+            problem = f"timed out after {self.timeout:g} s" if code is None else f"ended with exit code {code}"
+            raise ValueError(f"{self.argv[0]} {problem}; last output: {read_log_tail(log)}")
+        return ProgramTiming([(time.perf_counter() - start_time, 0)], None, cold=True)
 
     def _request_video(self, request: Mapping[str, Any], seed: int) -> ProgramTiming:
-        """Has the program that stays loaded make a video, and starts it where it does not run."""
+        """Request a video from the persistent program, starting the program first if it is not running."""
         if self._program is not None and self._program.prepare_for_request():
             with contextlib.suppress(UnreadRequestError):
                 return self._program.make(request)
@@ -272,12 +277,12 @@ class Command:
         return self._program.make(request)
 
     def _as_json(self, values: Mapping[str, str]) -> dict[str, Any]:
-        """Returns the values of placeholders as a request has them: numbers as such, and only files that are there."""
+        """Convert placeholder values to a JSON request: numbers become numeric, and unwritten files are omitted."""
         names = [name for name in PLACEHOLDERS if self.takes != "nothing" or not name.startswith("start_")]
         return {name: json.loads(values[name]) if name in NUMERIC_PLACEHOLDERS else values[name] for name in names}
 
     def _prepare_launch(self, values: Mapping[str, str], work: Path) -> tuple[list[str], str, dict[str, str]]:
-        """Writes the program's files and returns its arguments, folder and environment."""
+        """Write the files in `files`, and return the program's arguments, working directory and environment."""
         for name, template in self.files.items():
             (work / name).write_text(fill_placeholders(template, values), encoding="utf-8")
         cwd = str(Path(self.cwd).expanduser()) if self.cwd else str(work)
@@ -285,14 +290,14 @@ class Command:
         return [fill_placeholders(word, values) for word in self.argv], cwd, env
 
     def _log_path(self, name: str, work: Path) -> Path:
-        """Returns the file that takes what the program prints."""
+        """Return the path of the log file for the program's console output."""
         folder = Path(self.logs) if self.logs else work
         folder.mkdir(parents=True, exist_ok=True)
         return folder / f"{name}.log"
 
 
 def run_program(argv: Sequence[str], cwd: str, env: Mapping[str, str], log: IO[bytes], timeout: float) -> int | None:
-    """Returns the exit code of a program, or None at a timeout; ends all processes that it started."""
+    """Run a program and return its exit code, or None on timeout. Terminate all processes that it started."""
     program = ProcessGroup(argv, cwd, env, stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT)
     try:
         return program.process.wait(timeout)
@@ -303,37 +308,42 @@ def run_program(argv: Sequence[str], cwd: str, env: Mapping[str, str], log: IO[b
 
 
 class ChunkReader:
-    """The frames of a program's answer.
+    """A reader that splits a program's output into the chunks that the program reported.
 
     Attributes:
-        length: frames that were read so far.
+        length: Number of frames read so far.
     """
 
-    def __init__(self, frames: Iterator[Frames], served: ProgramTiming) -> None:
-        self._frames, self._served = frames, served
+    def __init__(self, frames: Iterator[Frames], timing: ProgramTiming) -> None:
+        self._frames = frames
+        self._timing = timing
         self.length = 0
 
     def new_frames(self, drop: int, wanted: int) -> Iterator[tuple[Frames, ChunkTiming | None]]:
-        """Yields the new frames in parts [t, H, W, 3], each with the times of its chunk.
+        """Skip `drop` frames, then yield up to `wanted` frames in batches [t, H, W, 3], each with a timing.
 
-        These are None for a part that goes on with the chunk of the one before. The answer is read to its end.
+        Only the first batch of a chunk carries the chunk's timing; later batches carry None. The output is always read
+        to its end, so that its length can be checked.
         """
-        before, loading = 0.0, self._served.loading_seconds
-        for seconds, count in self._served.chunks:
-            times: ChunkTiming | None = ChunkTiming(seconds - before, loading, self._served.cold)
+        previous_seconds = 0.0
+        loading_seconds = self._timing.loading_seconds
+        for seconds, count in self._timing.chunks:
+            timing: ChunkTiming | None = ChunkTiming(seconds - previous_seconds, loading_seconds, self._timing.cold)
             for part in self._read_parts(count):
-                begin = self.length - len(part)
-                new = part[max(0, drop - begin) : max(0, drop + wanted - begin)]
-                if new:
-                    yield np.stack(new), times
-                    times, before, loading = None, seconds, None
+                offset = self.length - len(part)
+                frames = part[max(0, drop - offset) : max(0, drop + wanted - offset)]
+                if frames:
+                    yield np.stack(frames), timing
+                    timing = None
+                    previous_seconds = seconds
+                    loading_seconds = None
         self.length += sum(1 for _ in self._frames)
-        announced = sum(count for _, count in self._served.chunks) or self.length
-        if announced != self.length:
-            raise ValueError(f"the program announced {announced} frames, and its result has {self.length}")
+        reported = sum(count for _, count in self._timing.chunks) or self.length
+        if reported != self.length:
+            raise ValueError(f"the program reported {reported} frames, but its output has {self.length}")
 
     def _read_parts(self, count: int) -> Iterator[list[Frames]]:
-        """Yields the next `count` frames, or all for 0, a few at a time."""
+        """Yield the next `count` frames in small batches; 0 reads all remaining frames."""
         chunk = islice(self._frames, count or None)
         while part := list(islice(chunk, PART_FRAMES)):
             self.length += len(part)
@@ -341,44 +351,49 @@ class ChunkReader:
 
 
 def find_newest_match(work: Path, pattern: str) -> Path:
-    """Returns the file or folder that matches a pattern and was written last."""
+    """Return the most recently modified file or folder in `work` that matches a glob pattern."""
     relative = Path(pattern).relative_to(work) if Path(pattern).is_absolute() else Path(pattern)
-    found = sorted(work.glob(str(relative)), key=lambda path: (path.stat().st_mtime_ns, path.name))
-    if not found:
+    matches = sorted(work.glob(str(relative)), key=lambda path: (path.stat().st_mtime_ns, path.name))
+    if not matches:
         files = sorted(str(path.relative_to(work)) for path in work.rglob("*") if path.is_file())
-        raise ValueError(f"no result matches {relative}: the program left {', '.join(files[:10]) or 'nothing'}")
-    return found[-1]
+        listing = ", ".join(files[:10]) or "none"
+        raise ValueError(f"no output matches result = {relative}; files in the working folder: {listing}")
+    return matches[-1]
 
 
 def fill_placeholders(template: str, values: Mapping[str, str]) -> str:
-    """Returns a template with every placeholder replaced; other braces stay as they are."""
+    """Replace all placeholders in a template. Other braces are left unchanged."""
 
-    def value(found: re.Match[str]) -> str:
-        name = found[1]
+    def substitute(match: re.Match[str]) -> str:
+        name = match[1]
         if name.startswith("json:") and name[5:] in values:
             return json.dumps(values[name[5:]], ensure_ascii=False)
-        return values.get(name, found[0])
+        return values.get(name, match[0])
 
-    return _PLACEHOLDER_PATTERN.sub(value, template)
+    return _PLACEHOLDER_PATTERN.sub(substitute, template)
 
 
 def check_placeholders(templates: Iterable[str], files: Iterable[str], names: Sequence[str] = PLACEHOLDERS) -> None:
-    """Raises ValueError for an unknown placeholder, or for a name in `files` that is not a plain file name.
+    """Raise ValueError for an unknown placeholder, or for a name in `files` that is not a plain file name.
 
     Args:
-        files: names that {file:NAME} may have.
-        names: the placeholders that have a value there.
+        templates: Strings that may contain placeholders.
+        files: Names that are valid in {file:NAME}.
+        names: Placeholders that are available in these templates.
     """
-    files_named = [f"file:{name}" for name in files]
-    valid = {*names, *(f"json:{name}" for name in names), *files_named}
+    file_placeholders = [f"file:{name}" for name in files]
+    valid = {*names, *(f"json:{name}" for name in names), *file_placeholders}
     for name in files:
         if not re.fullmatch(r"[A-Za-z0-9_.-]+", name) or name.startswith("."):
-            raise ValueError(f"files.{name}: give a plain file name")
+            raise ValueError(f"files.{name} is invalid: use a plain file name, without a folder or a leading dot")
     for template in templates:
         for name in _PLACEHOLDER_PATTERN.findall(template):
             if name.removeprefix("json:") in PLACEHOLDERS and name not in valid:
                 raise ValueError(
-                    f"{{{name}}} differs from video to video: with serve = true, the program reads it in its requests"
+                    f"{{{name}}} differs from video to video, so it cannot be used with serve = true: the program must "
+                    "read it from each request"
                 )
             if name not in valid:
-                raise ValueError(f"{{{name}}} is no placeholder; there are {', '.join((*names, *files_named))}")
+                raise ValueError(
+                    f"unknown placeholder {{{name}}}; available: {', '.join((*names, *file_placeholders))}"
+                )

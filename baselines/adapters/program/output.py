@@ -1,4 +1,4 @@
-"""Reads the video that an external program wrote, with the decoder that `score` uses."""
+"""Reading of an external program's output video, with the same decoder that `score` uses."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ class ProgramOutput:
         """Yield the frames one at a time, as uint8 RGB [H, W, 3].
 
         Raises:
-            ValueError: If the output is not a readable video, or has damaged frames.
+            ValueError: If the output is not a readable video, or has corrupt frames.
         """
         from metrics.decoding import VideoError, VideoReader
 

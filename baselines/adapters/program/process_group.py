@@ -1,4 +1,4 @@
-"""Starts programs of others, and ends them together with everything that they started."""
+"""Starting external programs, and terminating them together with their child processes."""
 
 from __future__ import annotations
 
@@ -11,26 +11,26 @@ from pathlib import Path
 from typing import Any
 
 GRACE_SECONDS = 5.0
-"""Seconds that a program gets to end by itself, and again after SIGTERM, before SIGKILL."""
+"""Seconds that a program is given to exit by itself, and again between SIGTERM and SIGKILL."""
 
 LOG_TAIL_LINES = 15
-"""Last lines of a program's output that an error message quotes."""
+"""Number of lines of a program's output that an error message quotes."""
 
 MIN_SECRET_LENGTH = 6
-"""Characters of the shortest password that is looked for in what a program prints."""
+"""Minimum length of an environment value that is redacted from error messages."""
 
 PYTHON_VARIABLES = ("PYTHONPATH", "PYTHONHOME", "VIRTUAL_ENV")
 """Environment variables that are not passed on, since the program may run in another Python environment."""
 
 WATCHDOG_SCRIPT = 'read -r _; kill -TERM "-$0" && sleep "$1" && kill -KILL "-$0"'
-"""Shell script that ends a process group as soon as nobody holds the other end of its standard input."""
+"""Shell script that kills a process group when the script's standard input closes, that is, when its parent dies."""
 
 
 class ProcessGroup:
-    """A program in a process group of its own, which ends with this process however that ends.
+    """A program in its own process group, which is terminated when this process exits, even after SIGKILL.
 
     Args:
-        streams: `stdin`, `stdout` and `stderr` as for `subprocess.Popen`.
+        streams: `stdin`, `stdout` and `stderr`, as for `subprocess.Popen`.
     """
 
     def __init__(self, argv: Sequence[str], cwd: str, env: Mapping[str, str], **streams: Any) -> None:
@@ -39,18 +39,18 @@ class ProcessGroup:
         except OSError as cause:
             raise ValueError(f"{argv[0]} cannot be started ({cause.strerror}): check argv and cwd") from cause
         self._ended = False
-        # A worker can be killed at any moment, and would leave a program behind that holds a GPU.
-        self._guard = subprocess.Popen(  # noqa: S603
+        # A worker can be killed at any moment. Without the watchdog, the program would stay alive and hold the GPU.
+        self._watchdog = subprocess.Popen(  # noqa: S603
             ["/bin/sh", "-c", WATCHDOG_SCRIPT, str(self.process.pid), f"{GRACE_SECONDS:g}"],
             stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True,
         )  # fmt: skip
 
     def is_running(self) -> bool:
-        """Returns whether the program has not ended; what it started may go on nevertheless."""
+        """Return whether the program itself is still running. Its child processes may outlive it."""
         return self.process.poll() is None
 
     def finish(self) -> int:
-        """Closes the program's standard input, lets it end by itself, and returns its exit code."""
+        """Close the program's standard input, wait briefly for it to exit, then terminate it. Return its exit code."""
         if self.process.stdin is not None:
             self.process.stdin.close()
         with contextlib.suppress(subprocess.TimeoutExpired):
@@ -58,16 +58,16 @@ class ProcessGroup:
         return self.terminate()
 
     def terminate(self) -> int:
-        """Ends the program, where it still runs, and all processes that it started; returns its exit code."""
+        """Terminate the program and all processes that it started. Return its exit code."""
         if self._ended:
             return self.process.wait()
         if self.is_running():
-            self._send_signal(signal.SIGTERM)  # a launcher such as torchrun passes it on to groups of its own
+            self._send_signal(signal.SIGTERM)  # Launchers such as torchrun forward it to their own process groups.
             with contextlib.suppress(subprocess.TimeoutExpired):
                 self.process.wait(GRACE_SECONDS)
         self._send_signal(signal.SIGKILL)
-        self._guard.kill()
-        self._guard.communicate()
+        self._watchdog.kill()
+        self._watchdog.communicate()
         self._ended = True
         return self.process.wait()
 
@@ -77,18 +77,19 @@ class ProcessGroup:
 
 
 def build_environment(changes: Mapping[str, str]) -> dict[str, str]:
-    """Returns the environment of a program: this one without what is meant for our Python, and with changes."""
+    """Return the current environment without `PYTHON_VARIABLES`, updated with `changes`."""
     return {name: value for name, value in os.environ.items() if name not in PYTHON_VARIABLES} | dict(changes)
 
 
 @contextlib.contextmanager
 def redact_errors(variables: Mapping[str, str]) -> Iterator[None]:
-    """Returns a context out of which errors come with the names of environment variables in place of their values.
+    """Replace the values of environment variables with their names in any ValueError raised in this context.
 
-    Errors are stored, and passwords are among the variables. Values under `MIN_SECRET_LENGTH` characters are none.
+    Error messages are stored in the results, and variables may hold secrets. Values shorter than `MIN_SECRET_LENGTH`
+    are not replaced.
 
     Example:
-        >>> with without_values({"API_KEY": "sk-0123"}):
+        >>> with redact_errors({"API_KEY": "sk-0123"}):
         ...     raise ValueError("401 for sk-0123")
         Traceback (most recent call last):
         ValueError: 401 for $API_KEY
@@ -98,11 +99,12 @@ def redact_errors(variables: Mapping[str, str]) -> Iterator[None]:
     except ValueError as error:
         text = str(error)
         for name, value in sorted(variables.items(), key=lambda item: -len(item[1])):
-            text = text.replace(value, f"${name}") if len(value) >= MIN_SECRET_LENGTH else text
+            if len(value) >= MIN_SECRET_LENGTH:
+                text = text.replace(value, f"${name}")
         raise ValueError(text) from None
 
 
 def read_log_tail(log: Path, since: int = 0) -> str:
-    """Returns the end of a program's output as one line."""
+    """Return the last lines of a log file as one line, ignoring the first `since` bytes."""
     text = log.read_bytes()[since:][-8000:].decode("utf-8", "replace")
     return " | ".join(line.strip() for line in text.splitlines()[-LOG_TAIL_LINES:] if line.strip()) or "nothing"

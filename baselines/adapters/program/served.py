@@ -1,11 +1,13 @@
-r"""A program that stays loaded: a line of JSON per video goes in, lines of JSON about that video come back.
+"""Protocol for a persistent program (`serve = true`), which keeps its model loaded between videos.
 
-    {"ready": true}         its weights are loaded; once, before the first video
-    {"frames": 12}          twelve more frames are ready; after every chunk, where it makes several
-    {"done": true}          the video is written
-    {"error": "no memory"}  there will be no video; the program waits for the next request
+The program reads one JSON request per line from its standard input and writes JSON messages to its standard output:
 
-Any other line on its standard output belongs to its log, and so does its standard error.
+    {"ready": true}         The weights are loaded. Sent once, before the first video.
+    {"frames": 12}          Twelve more frames are ready. Sent after each chunk, if the program generates several.
+    {"done": true}          The video has been written.
+    {"error": "no memory"}  The video failed. The program waits for the next request.
+
+All other lines on standard output, and all of standard error, go to the log.
 """
 
 from __future__ import annotations
@@ -29,27 +31,29 @@ from typing import IO, Any
 from baselines.adapters.program.process_group import ProcessGroup, read_log_tail
 
 MESSAGE_KEYS = frozenset({"ready", "frames", "done", "error"})
-"""Keys that make a line of JSON an answer."""
+"""A JSON object is a protocol message if it has one of these keys."""
 
 POLL_SECONDS = 0.2
-"""Seconds of silence after which a program is looked after: what it started can hold its output open when it ends."""
+"""Interval for checking that the program is alive. A child process can keep its output open after it has exited."""
 
 MAX_MESSAGE_BYTES = 16384
-"""Bytes of a line that may be an answer, counted from its end."""
+"""Number of bytes at the end of a line that are searched for a message."""
 
 MAX_LINE_BYTES = 1_000_000
-"""Bytes after which the end of a line is no longer waited for."""
+"""Longer lines are read in pieces of this size."""
 
 
 @dataclass(frozen=True)
 class ProgramTiming:
-    """The times of one video, as its program stated them.
+    """The timing of one video, measured from the program's messages.
 
     Attributes:
-        chunks: seconds until each chunk was ready, and its frames; a single one with 0 frames if it did not say. They
-            count from the request, or from when the program was ready, if it was loaded for this video.
-        loading_seconds: from the start of the program until it was ready; None for a later video, or if it did not say.
-        cold: whether the times hold the loading, because it did not say when it was ready.
+        chunks: For each chunk, the seconds until it was ready and its number of frames. If the program reported no
+            chunks, there is a single entry with 0 frames. Times count from the request, or from the "ready" message if
+            the program was started for this video.
+        loading_seconds: Time from the program's start to its "ready" message; None for later videos, or without that
+            message.
+        cold: True if the chunk times include loading, because the program sent no "ready" message.
     """
 
     chunks: Sequence[tuple[float, int]]
@@ -58,19 +62,21 @@ class ProgramTiming:
 
 
 class UnreadRequestError(Exception):
-    """The program had ended before it read a request, after an earlier video."""
+    """The program exited after an earlier video, without reading the new request."""
 
 
 class NoVideoError(Exception):
-    """The program says that there will be no video."""
+    """The program reported that it could not generate the video."""
 
 
 class ServedProgram:
-    """A program that makes one video after another; it is started here, and ends with this object.
+    """A persistent program that generates one video per request.
+
+    The constructor starts the program. It is shut down when this object is garbage collected.
 
     Args:
-        timeout: seconds that loading may take, and again each video.
-        folder: holds its files; removed when it has ended.
+        timeout: Time limit in seconds for loading, and again for each video.
+        folder: Temporary folder with the program's files. It is removed when the program is shut down.
     """
 
     def __init__(
@@ -82,92 +88,104 @@ class ServedProgram:
         timeout: float,
         folder: tempfile.TemporaryDirectory[str],
     ) -> None:
-        self._name, self._log_path, self._timeout = argv[0], log, timeout
-        self._began, self._loaded, self._heard = time.perf_counter(), False, queue.SimpleQueue[dict[str, Any]]()
+        self._name = argv[0]
+        self._log_path = log
+        self._timeout = timeout
+        self._start_time = time.perf_counter()
+        self._loaded = False
+        self._messages = queue.SimpleQueue[dict[str, Any]]()
         log.write_bytes(b"")
-        with log.open("ab") as errors:  # both of us append
-            self._running = ProcessGroup(argv, cwd, env, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors)
-        process = self._running.process
+        with log.open("ab") as errors:  # The program and the listener thread both append to the log.
+            self._group = ProcessGroup(argv, cwd, env, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors)
+        process = self._group.process
         assert process.stdin is not None
         self._input = process.stdin.fileno()
         self._listener = threading.Thread(
-            target=_read_messages, args=(process.stdout, log.open("ab", buffering=0), self._heard), daemon=True
+            target=_read_messages, args=(process.stdout, log.open("ab", buffering=0), self._messages), daemon=True
         )
         self._listener.start()
-        weakref.finalize(self, _shut_down, self._running, folder)
+        weakref.finalize(self, _shut_down, self._group, folder)
 
     def prepare_for_request(self) -> bool:
-        """Returns whether the program is still there; what it has answered since its last video is forgotten."""
-        while not self._heard.empty():
-            self._heard.get()
-        return self._running.is_running() and self._listener.is_alive()
+        """Discard messages left over from the previous video, and return whether the program is still running."""
+        while not self._messages.empty():
+            self._messages.get()
+        return self._group.is_running() and self._listener.is_alive()
 
     def make(self, request: Mapping[str, Any]) -> ProgramTiming:
-        """Sends the request of a video and returns what the program said of it, once the video is done.
+        """Send a request, wait until the video is done, and return its timing.
 
         Raises:
-            ValueError: there will be no video. The program is ended, unless it said so itself.
-            UnreadError: it has to be started anew for this video.
+            ValueError: If the video failed. The program is terminated, unless it reported the failure itself.
+            UnreadRequestError: If the program must be restarted for this request.
         """
-        loaded = self._loaded
-        since = self._log_path.stat().st_size if loaded else 0
+        was_loaded = self._loaded
+        log_offset = self._log_path.stat().st_size if was_loaded else 0
         try:
             return self._exchange(json.dumps(request).encode() + b"\n")
-        except (EOFError, BrokenPipeError) as end:
-            unread = isinstance(end, BrokenPipeError) or self._has_unread_input()
-            code = self._running.finish()
+        except (EOFError, BrokenPipeError) as error:
+            unread = isinstance(error, BrokenPipeError) or self._has_unread_input()
+            code = self._group.finish()
             self._listener.join(POLL_SECONDS)
-            if unread and loaded:
+            if unread and was_loaded:
                 raise UnreadRequestError from None
             problem = f"ended with exit code {code} before " + ("it read a request" if unread else "the video was done")
         except TimeoutError:
-            self._running.terminate()
-            awaited = '{"done": true}' if self._loaded else '{"ready": true} or {"done": true}'
-            problem = f"took more than {self._timeout:g} s to say {awaited}, and was ended"
+            self._group.terminate()
+            expected = '{"done": true}' if self._loaded else '{"ready": true} or {"done": true}'
+            problem = f"timed out after {self._timeout:g} s without printing {expected}"
         except NoVideoError as error:
-            problem = f"made no video ({error})"
-        except BaseException:  # Ctrl-C, say: it would go on with this video
-            self._running.terminate()
+            problem = f"reported an error ({error})"
+        except BaseException:  # For example Ctrl-C. The program would otherwise keep generating this video.
+            self._group.terminate()
             raise
-        raise ValueError(f"{self._name} {problem}; it said last: {read_log_tail(self._log_path, since)}")
+        raise ValueError(f"{self._name} {problem}; last output: {read_log_tail(self._log_path, log_offset)}")
 
     def _exchange(self, request: bytes) -> ProgramTiming:
-        """Sends a request and listens until the video is done."""
-        began, loading, chunks = time.perf_counter(), None, list[tuple[float, int]]()
+        """Send a request and read messages until the video is done."""
+        start_time = time.perf_counter()
+        deadline = start_time + self._timeout
+        loading_seconds = None
+        chunks: list[tuple[float, int]] = []
         os.write(self._input, request)
-        until = began + self._timeout
         while True:
-            said, now = self._next_message(until), time.perf_counter()
-            if not said:
+            message = self._next_message(deadline)
+            now = time.perf_counter()
+            if not message:
                 raise EOFError
-            if "ready" in said and not self._loaded:
-                self._loaded, loading, began, until = True, now - self._began, now, now + self._timeout
-            if "frames" in said:
-                chunks.append((now - began, self._validate_frame_count(said["frames"])))
-            if "error" in said or "done" in said:
-                cold, self._loaded = not self._loaded, True
-                if "error" in said:
-                    raise NoVideoError(said["error"])
-                return ProgramTiming(chunks or [(now - began, 0)], loading, cold)
+            if "ready" in message and not self._loaded:
+                self._loaded = True
+                loading_seconds = now - self._start_time
+                start_time = now
+                deadline = now + self._timeout
+            if "frames" in message:
+                chunks.append((now - start_time, self._validate_frame_count(message["frames"])))
+            if "error" in message or "done" in message:
+                cold = not self._loaded
+                self._loaded = True
+                if "error" in message:
+                    raise NoVideoError(message["error"])
+                return ProgramTiming(chunks or [(now - start_time, 0)], loading_seconds, cold)
 
     def _validate_frame_count(self, frames: object) -> int:
         if type(frames) is int and frames > 0:
             return frames
-        raise ValueError(f'{self._name} said "frames": {frames!r}: say how many more frames are ready')
+        raise ValueError(f'{self._name} sent "frames": {frames!r}; expected the number of new frames, at least 1')
 
-    def _next_message(self, until: float) -> dict[str, Any]:
-        """Returns the program's next answer; an empty one if it has ended, or closed its standard output."""
-        while time.perf_counter() < until:
-            if ended := not self._running.is_running():
-                self._running.terminate()  # and what it started, so that its output ends
+    def _next_message(self, deadline: float) -> dict[str, Any]:
+        """Return the next message, or an empty one if the program has exited or closed its standard output."""
+        while time.perf_counter() < deadline:
+            has_exited = not self._group.is_running()
+            if has_exited:
+                self._group.terminate()  # Stop its child processes too, so that the output pipe closes.
             with contextlib.suppress(queue.Empty):
-                return self._heard.get(timeout=POLL_SECONDS)
-            if ended:
+                return self._messages.get(timeout=POLL_SECONDS)
+            if has_exited:
                 return {}
         raise TimeoutError
 
     def _has_unread_input(self) -> bool:
-        """Returns whether the program left some of its standard input unread."""
+        """Return whether the program left some of its standard input unread."""
         import fcntl  # POSIX only, and this module is imported by every command that lists methods
         import termios
 
@@ -175,15 +193,15 @@ class ServedProgram:
         return bool(count)
 
 
-def _read_messages(output: IO[bytes], log: IO[bytes], heard: queue.SimpleQueue[dict[str, Any]]) -> None:
-    """Passes on the answers among a program's lines, and an empty one at their end; other lines go to the log."""
+def _read_messages(output: IO[bytes], log: IO[bytes], messages: queue.SimpleQueue[dict[str, Any]]) -> None:
+    """Queue the messages in a program's output and log all other lines. An empty message marks the end."""
     with output, log:
         while line := output.readline(MAX_LINE_BYTES):
-            if said := parse_message(line):
-                heard.put(said)
+            if message := parse_message(line):
+                messages.put(message)
             else:
                 log.write(line)
-    heard.put({})
+    messages.put({})
 
 
 def _shut_down(program: ProcessGroup, folder: tempfile.TemporaryDirectory[str]) -> None:
@@ -192,15 +210,15 @@ def _shut_down(program: ProcessGroup, folder: tempfile.TemporaryDirectory[str]) 
 
 
 def parse_message(line: bytes) -> dict[str, Any]:
-    """Returns the answer that a line ends with; empty if it holds none.
+    """Return the JSON message at the end of a line, or an empty dict if there is none.
 
-    In front of it there may be something that the program printed without a line break.
+    The message may be preceded by text that the program printed without a line break.
     """
     text = line[-MAX_MESSAGE_BYTES:].decode("utf-8", "replace")
     for brace in re.finditer("{", text):
         try:
-            found = json.loads(text[brace.start() :])
+            value = json.loads(text[brace.start() :])
         except ValueError:
             continue
-        return found if isinstance(found, dict) and found.keys() & MESSAGE_KEYS else {}
+        return value if isinstance(value, dict) and value.keys() & MESSAGE_KEYS else {}
     return {}

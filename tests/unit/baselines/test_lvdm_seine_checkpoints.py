@@ -75,7 +75,7 @@ def test_seine_frames_see_each_other_and_clips_do_not() -> None:
     after = network(clips, torch.tensor([5, 5]), text)
     assert not torch.allclose(before[0, :, 0], after[0, :, 0])
     assert torch.equal(before[1], after[1])
-    with pytest.raises(ValueError, match="makes 4 frames at a time, but the clip has 3"):
+    with pytest.raises(ValueError, match="generates 4 frames per call, but the clip has 3"):
         network(clips[:, :, :3], torch.tensor([5, 5]), text)
 
 
@@ -111,7 +111,7 @@ def test_one_window_is_ordinary_attention() -> None:
     sanitized = network(*inputs)
     enable_windowed_attention(network, window=4, stride=2)
     torch.testing.assert_close(network(*inputs), sanitized)
-    with pytest.raises(ValueError, match="needs 4 frames plus a multiple of 2, but 7 were asked for; 8 would do"):
+    with pytest.raises(ValueError, match="needs 4 frames plus a multiple of 2, got 7: use 8"):
         network(torch.randn(1, 4, 7, 8, 8), *inputs[1:])
 
 

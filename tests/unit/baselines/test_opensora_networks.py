@@ -345,7 +345,7 @@ def test_config_files_are_checked(tmp_path: Path) -> None:
     with pytest.raises(MissingWeightsError, match=r"config\.json"):
         read_config(tmp_path)
     (tmp_path / "config.json").write_text("{")
-    with pytest.raises(ValueError, match="no JSON"):
+    with pytest.raises(ValueError, match="not valid JSON"):
         read_config(tmp_path)
     (tmp_path / "config.json").write_text("[1]")
     with pytest.raises(ValueError, match="list"):

@@ -133,7 +133,7 @@ def test_seine_steps_are_the_samplers_own_unless_set() -> None:
 
 
 def test_seine_says_when_the_clip_does_not_fit_the_network(seine_weights: Path, encoders: Path) -> None:
-    with pytest.raises(ValueError, match="makes 4 frames at a time, but the clip has 5"):
+    with pytest.raises(ValueError, match="generates 4 frames per call, but the clip has 5"):
         video_of(seine(seine_weights, encoders, num_frames=5))
 
 

@@ -166,7 +166,7 @@ def test_full_size() -> None:
 
 
 @pytest.mark.parametrize(
-    ("wrong", "words"), [({"pairs": 4}, "must be 1 to 3"), ({"known_latents": 6}, "must be 1 to 5, the memory's")]
+    ("wrong", "words"), [({"pairs": 4}, "must be 1 to 3"), ({"known_latents": 6}, "must be 1 to 5 .memory_latents")]
 )
 def test_sizes_that_do_not_fit(wrong: dict[str, int], words: str) -> None:
     with pytest.raises(ValueError, match=words):
@@ -192,7 +192,7 @@ def test_only_what_differs_is_stored(tmp_path: Path) -> None:
 
 
 def test_damaged_files_are_named(tmp_path: Path) -> None:
-    with pytest.raises(MissingWeightsError, match="nobody has released such a network"):
+    with pytest.raises(MissingWeightsError, match="no pretrained weights exist"):
         StreamingSTDiT3.load(tmp_path, torch.float32, "cpu")
     fresh().save_pretrained(tmp_path)
     (tmp_path / "config.json").write_text('{"pairs": 2}')
@@ -255,7 +255,7 @@ def test_nobody_has_released_weights() -> None:
 
 
 def test_what_cam_reads_is_no_setting() -> None:
-    with pytest.raises(ValueError, match="must be 17, the frames CAM reads"):
+    with pytest.raises(ValueError, match="must be 17, the number of frames that CAM reads"):
         StreamingOpenSora(conditioning_frames=1)
 
 

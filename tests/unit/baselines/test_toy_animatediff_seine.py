@@ -119,8 +119,8 @@ def test_seine_starts_as_the_image_network_and_reads_mask_and_grey(image_network
         count = int((mask == 0).sum())
         assert mask.tolist() == [0] * count + [1] * (16 - count)
         assert 1 <= count <= seine_training.MAX_CONDITIONING_FRAMES
-        torch.testing.assert_close(given[:, count:], task.grey[:, None].expand(-1, 16 - count, -1, -1))
-        assert not torch.allclose(given[:, count - 1], task.grey)
+        torch.testing.assert_close(given[:, count:], task.gray_latent[:, None].expand(-1, 16 - count, -1, -1))
+        assert not torch.allclose(given[:, count - 1], task.gray_latent)
 
 
 def test_numbers_of_given_frames() -> None:

@@ -191,9 +191,9 @@ def test_the_temporal_autoencoder_is_trained_and_exported(tmp_path: Path) -> Non
 
 
 def test_the_causal_autoencoder_is_trained_and_exported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(opensora_plan_training.OpenSoraPlanVaeTask, "lengths", ((1, 2), (5, 1)))
-    monkeypatch.setattr(opensora_plan_training.OpenSoraPlanVaeTask, "shares", (0.5, 0.5))
-    monkeypatch.setattr(opensora_plan_training.OpenSoraPlanVaeTask, "measured", 4)
+    monkeypatch.setattr(opensora_plan_training.OpenSoraPlanVaeTask, "batch_shapes", ((1, 2), (5, 1)))
+    monkeypatch.setattr(opensora_plan_training.OpenSoraPlanVaeTask, "shape_probabilities", (0.5, 0.5))
+    monkeypatch.setattr(opensora_plan_training.OpenSoraPlanVaeTask, "calibration_clips", 4)
     assert trained("opensora_plan_vae", tmp_path, steps=3) == []
     vae = load_causal_vae(tmp_path / "opensora_plan" / "vae", "cpu", torch.float32)
     video = to_tensor(pixels(4, 9)).transpose(1, 2)

@@ -92,7 +92,7 @@ def test_truth_is_the_scene_of_the_prompt_and_makes_its_own_start() -> None:
     ("prompt", "width", "words"),
     [
         ("An otter dreams", 64, "not a caption of the toy dataset"),
-        ("a red circle spinning on sand", 96, "square frames only, not 96 × 64"),
+        ("a red circle spinning on sand", 96, "square frames only, got 96 × 64"),
     ],
 )
 def test_truth_refuses_what_it_cannot_render(prompt: str, width: int, words: str) -> None:
