@@ -12,7 +12,7 @@ from bench.store.ffv1 import VideoWriter
 from bench.store.store import Store
 from generators.weights import required_weights
 from metrics.stability.variants import PIXELS, SIGLIP
-from tests.support.hub import Hub, hub_of
+from tests.support.hub import Hub, use_hub
 from tests.support.tiny_grid import call
 
 STABILITY = ["degradation", "stagnation", "stable_time"]
@@ -41,7 +41,7 @@ def _hub_with_a_fake_siglip(tmp_path, monkeypatch):
 
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     monkeypatch.setattr("metrics.stability.siglip.load_encoder", lambda model, device: encode)
-    with hub_of(Hub({WEIGHTS.repository: dict.fromkeys(WEIGHTS.files, b"{}")}), tmp_path / "hub"):
+    with use_hub(Hub({WEIGHTS.repository: dict.fromkeys(WEIGHTS.files, b"{}")}), tmp_path / "hub"):
         yield
 
 

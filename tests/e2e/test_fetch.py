@@ -27,12 +27,12 @@ from generators.weights import MissingWeightsError, Weights, find_weights, requi
 from generators.weights.download import fetch_weights
 from generators.weights.locations import hub_snapshot
 from tests.mock_hub.table1 import table1_files
-from tests.support.hub import COMMIT, Hub, hub_of
+from tests.support.hub import COMMIT, Hub, use_hub
 
 (SVD,) = required_weights("svd")
 (CLIP,), (FLOW,) = required_weights("clip"), required_weights("mawe")
-LARGEST = "unet/diffusion_pytorch_model.fp16.safetensors"
-PATIENCE = 240.0
+LARGEST_FILE = "unet/diffusion_pytorch_model.fp16.safetensors"
+TIMEOUT_SECONDS = 240.0
 """Seconds a download may take to come to its largest file: a loaded machine is slow to start a command."""
 
 
@@ -46,7 +46,7 @@ def wait_until_downloaded(name: str, folder: Path, *, in_cache: bool) -> bool:
     In the cache, the link to the file is created last. In a folder, the file's metadata is written after the file.
     """
     record = name if in_cache else f"{name}.metadata"
-    deadline = time.monotonic() + PATIENCE
+    deadline = time.monotonic() + TIMEOUT_SECONDS
     while time.monotonic() < deadline:
         if any(path.read_bytes().endswith(b"\n") or in_cache for path in folder.rglob(record)):
             return True
@@ -54,7 +54,7 @@ def wait_until_downloaded(name: str, folder: Path, *, in_cache: bool) -> bool:
     return False
 
 
-def made(weights_dir: str) -> np.ndarray:
+def generate_frames(weights_dir: str) -> np.ndarray:
     """Returns the frames that the method makes of the fetched weights."""
     method = Svd(
         variant="fp16", weights_dir=weights_dir, num_frames=3, height=64, width=64, parts={},
@@ -68,22 +68,24 @@ def made(weights_dir: str) -> np.ndarray:
 def test_what_a_fetch_brings_is_found_listed_and_used(place: str, tmp_path: Path) -> None:
     folder = str(tmp_path / place) if place else ""
     into = ["--weights-dir", folder] if folder else []
-    hub = Hub({SVD.repository: table1_files(SVD.repository)}, stalls=LARGEST)
-    with hub_of(hub, tmp_path / "home"):
+    hub = Hub({SVD.repository: table1_files(SVD.repository)}, stalls=LARGEST_FILE)
+    with use_hub(hub, tmp_path / "home"):
         killed = subprocess.Popen(bench("fetch", "svd", *into), stderr=subprocess.DEVNULL, start_new_session=True)
-        stalled = hub.stalled.wait(PATIENCE) and wait_until_downloaded("model_index.json", tmp_path, in_cache=not place)
+        stalled = hub.stalled.wait(TIMEOUT_SECONDS) and wait_until_downloaded(
+            "model_index.json", tmp_path, in_cache=not place
+        )
         os.killpg(killed.pid, signal.SIGKILL)
         killed.wait()
         assert stalled, "the download never came to the largest file"
         assert find_weights(SVD, folder) is None
-        with pytest.raises(MissingWeightsError, match=re.escape(LARGEST)):
+        with pytest.raises(MissingWeightsError, match=re.escape(LARGEST_FILE)):
             resolve_weights(f"hub:{SVD.repository}", folder)
 
         hub.go_on.set()
         hub.sent.clear()
         again = subprocess.run(bench("fetch", "svd", *into), capture_output=True, text=True, check=False)
         assert again.returncode == 0, again.stderr
-        assert LARGEST in hub.sent
+        assert LARGEST_FILE in hub.sent
         assert "README.md" not in hub.sent
         assert "svd_xt.safetensors" not in hub.sent
         assert "model_index.json" not in hub.sent, "what was complete is kept"
@@ -97,7 +99,7 @@ def test_what_a_fetch_brings_is_found_listed_and_used(place: str, tmp_path: Path
         doctor = subprocess.run(bench("doctor", *into), capture_output=True, text=True, check=True).stdout
         (row,) = (line for line in doctor.splitlines() if line.startswith(SVD.repository))
         assert row.endswith("present")
-        frames = made(folder)
+        frames = generate_frames(folder)
         assert frames.shape == (2, 64, 64, 3)
         assert frames.std() > 0
         assert len(hub.sent) == asked, "only `fetch` asks the hub"
@@ -112,7 +114,7 @@ FILES = {"config.json": b"{}", "networks/one.bin": b"12345678", "other.bin": b"8
 
 
 def test_a_name_that_a_repository_lacks_is_said_before_the_first_byte(small: Weights, tmp_path: Path) -> None:
-    with hub_of(Hub({"owner/name": FILES}), tmp_path) as hub:
+    with use_hub(Hub({"owner/name": FILES}), tmp_path) as hub:
         with pytest.raises(
             MissingWeightsError, match=r"owner/name \(revision main\) has no file for \*/\*\.txt\. It contains conf"
         ):
@@ -121,7 +123,7 @@ def test_a_name_that_a_repository_lacks_is_said_before_the_first_byte(small: Wei
 
 
 def test_a_moved_repository_is_followed(small: Weights, tmp_path: Path) -> None:
-    with hub_of(Hub({"new/place": FILES}, moved={"owner/name": "new/place"}), tmp_path):
+    with use_hub(Hub({"new/place": FILES}, moved={"owner/name": "new/place"}), tmp_path):
         found = fetch_weights(small)
         assert find_weights(small) == found
         assert found.name == COMMIT
@@ -129,7 +131,7 @@ def test_a_moved_repository_is_followed(small: Weights, tmp_path: Path) -> None:
 
 def test_what_a_package_reads_by_itself_goes_where_it_looks(small: Weights, tmp_path: Path) -> None:
     entry = replace(small, read_by="a_package")
-    with hub_of(Hub({"owner/name": FILES}), tmp_path / "home"):
+    with use_hub(Hub({"owner/name": FILES}), tmp_path / "home"):
         found = fetch_weights(entry, str(tmp_path / "weights"))
         assert found.is_relative_to(constants.HF_HUB_CACHE)
         assert find_weights(entry, str(tmp_path / "weights")) == found
@@ -137,16 +139,16 @@ def test_what_a_package_reads_by_itself_goes_where_it_looks(small: Weights, tmp_
 
 def test_a_gated_repository_answers_with_the_steps(small: Weights, tmp_path: Path) -> None:
     with (
-        hub_of(Hub({"owner/name": FILES}, gated=frozenset({"owner/name"})), tmp_path),
+        use_hub(Hub({"owner/name": FILES}, gated=frozenset({"owner/name"})), tmp_path),
         pytest.raises(MissingWeightsError, match=r"denied .*owner/name: .*accept its license.*auth login.*fetch svd"),
     ):
         fetch_weights(small)
 
 
 def test_an_unknown_repository_and_a_hub_that_is_not_there_are_sentences(small: Weights, tmp_path: Path) -> None:
-    with hub_of(Hub({}), tmp_path), pytest.raises(MissingWeightsError, match=r"could not fetch owner/name: .*404"):
+    with use_hub(Hub({}), tmp_path), pytest.raises(MissingWeightsError, match=r"could not fetch owner/name: .*404"):
         fetch_weights(small)
-    with hub_of(Hub({}), tmp_path) as hub, pytest.MonkeyPatch.context() as patch:
+    with use_hub(Hub({}), tmp_path) as hub, pytest.MonkeyPatch.context() as patch:
         patch.setattr(constants, "ENDPOINT", hub.address.rsplit(":", 1)[0] + ":9")
         with pytest.raises(MissingWeightsError, match=r"could not fetch owner/name: .*check the connection"):
             fetch_weights(small)
@@ -161,7 +163,7 @@ def test_a_hub_that_answers_and_sends_nothing_is_no_lost_connection(
 ) -> None:
     monkeypatch.setattr("time.sleep", lambda seconds: None)  # the client tries again, ever later
     with (
-        hub_of(Hub({"owner/name": FILES}, refuses=status), tmp_path),
+        use_hub(Hub({"owner/name": FILES}, refuses=status), tmp_path),
         pytest.raises(MissingWeightsError, match=rf'fetch owner/name: the server responded with "{status} .*{way_on}'),
     ):
         fetch_weights(small)
@@ -175,7 +177,7 @@ def test_a_part_of_the_files_is_not_taken_for_all_where_the_hub_is_too_busy_to_l
     monkeypatch.setattr("time.sleep", lambda seconds: None)
     folder = str(tmp_path / place) if place else ""
     hub = Hub({"owner/name": FILES}, refuses=status)
-    with hub_of(hub, tmp_path / "home"):
+    with use_hub(hub, tmp_path / "home"):
         begun = Path(folder) / "owner/name" if place else hub_snapshot("owner/name", COMMIT)
         (begun / "networks").mkdir(parents=True)
         (begun / "config.json").write_bytes(b"{}")
@@ -192,7 +194,7 @@ def test_a_repository_cannot_name_files_outside_of_its_folder(
     own = tmp_path / "w" / "owner" / "own.json"
     own.parent.mkdir(parents=True)
     own.write_text("mine")
-    with hub_of(Hub({"owner/name": {**FILES, "../own.json": b"{}"}}), tmp_path / "home"):
+    with use_hub(Hub({"owner/name": {**FILES, "../own.json": b"{}"}}), tmp_path / "home"):
         monkeypatch.setattr(huggingface_hub, "snapshot_download", lambda *names, **options: None)
         with pytest.raises(MissingWeightsError, match="could not be downloaded completely"):
             fetch_weights(replace(small, files=("*.json",)), str(tmp_path / "w"))
@@ -206,7 +208,7 @@ def test_fetch_never_changes_a_file_that_the_user_linked(small, tmp_path, link, 
     fine_tuned.parent.mkdir(parents=True)
     fine_tuned.write_bytes(content)
     weights_dir = "" if link == "file in the cache" else str(tmp_path / "weights")
-    with hub_of(Hub({"owner/name": FILES}), tmp_path / "home"):
+    with use_hub(Hub({"owner/name": FILES}), tmp_path / "home"):
         folder = Path(weights_dir) / "owner/name" if weights_dir else hub_snapshot("owner/name", COMMIT)
         linked = {"parent folder": "networks", "repository folder": "."}.get(link, "networks/one.bin")
         (folder / linked).parent.mkdir(parents=True)
@@ -221,7 +223,7 @@ def test_fetch_never_changes_a_file_that_the_user_linked(small, tmp_path, link, 
 
 
 def test_a_truncated_file_in_the_cache_is_downloaded_again(small, tmp_path):
-    with hub_of(Hub({"owner/name": FILES}), tmp_path):
+    with use_hub(Hub({"owner/name": FILES}), tmp_path):
         file = fetch_weights(small) / "networks/one.bin"
         file.resolve().chmod(0o644)
         file.write_bytes(b"1234")
@@ -234,7 +236,7 @@ def test_a_silent_hub_times_out(small, tmp_path, monkeypatch, path):
     monkeypatch.setattr("generators.weights.download.TIMEOUT_SECONDS", 0.2)
     monkeypatch.setattr("time.sleep", lambda seconds: None)
     with (
-        hub_of(Hub({"owner/name": FILES}, intercepts=path), tmp_path),
+        use_hub(Hub({"owner/name": FILES}, intercepts=path), tmp_path),
         pytest.raises(MissingWeightsError, match=r"could not fetch owner/name: .*check the connection"),
     ):
         fetch_weights(small)
@@ -251,7 +253,7 @@ def test_a_silent_hub_times_out(small, tmp_path, monkeypatch, path):
 )
 def test_a_proxy_page_is_reported_as_such(small, tmp_path, path, page):
     with (
-        hub_of(Hub({"owner/name": FILES}, intercepts=path, page=page), tmp_path),
+        use_hub(Hub({"owner/name": FILES}, intercepts=path, page=page), tmp_path),
         pytest.raises(MissingWeightsError, match="A proxy or a login page"),
     ):
         fetch_weights(small)
@@ -262,7 +264,7 @@ def test_a_proxy_page_is_reported_as_such(small, tmp_path, path, page):
     [("https://huggingface.co/owner/name/tree/main", "hub:owner/name"), ("two words/name", "hub:OWNER/NAME")],
 )
 def test_an_invalid_repository_name_is_rejected_with_the_right_form(tmp_path, capsys, name, advice):
-    with hub_of(Hub({}), tmp_path), pytest.raises(SystemExit):
+    with use_hub(Hub({}), tmp_path), pytest.raises(SystemExit):
         main(["fetch", "clip", "--set", f"metrics.clip.model=hub:{name}"])
     assert f"Write it as {advice}" in capsys.readouterr().err
 
@@ -270,7 +272,7 @@ def test_an_invalid_repository_name_is_rejected_with_the_right_form(tmp_path, ca
 def test_storage_that_refuses_what_the_hub_lists_is_a_sentence(small: Weights, tmp_path: Path) -> None:
     hub = Hub({"owner/name": FILES}, blocks=frozenset({"networks/one.bin"}))
     with (
-        hub_of(hub, tmp_path),
+        use_hub(hub, tmp_path),
         pytest.raises(MissingWeightsError, match=r"could not fetch owner/name: .*HF_HUB_DISABLE_XET=1.*same command"),
     ):
         fetch_weights(small)
@@ -280,14 +282,14 @@ def test_storage_that_refuses_what_the_hub_lists_is_a_sentence(small: Weights, t
 @pytest.mark.parametrize("place", ["", "weights"])
 def test_a_full_disk_is_known_before_the_first_byte(small: Weights, place: str, tmp_path: Path) -> None:
     folder = str(tmp_path / place) if place else ""
-    with hub_of(Hub({"owner/name": FILES}, sizes={"networks/one.bin": 10**18}), tmp_path / "home") as hub:
+    with use_hub(Hub({"owner/name": FILES}, sizes={"networks/one.bin": 10**18}), tmp_path / "home") as hub:
         with pytest.raises(MissingWeightsError, match=r"GB free in .*1000000000\.0 GB needed"):
             fetch_weights(small, folder)
         assert hub.sent == []
 
 
 def test_what_is_there_already_needs_no_room(small: Weights, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    with hub_of(Hub({"owner/name": FILES}), tmp_path):
+    with use_hub(Hub({"owner/name": FILES}), tmp_path):
         path = fetch_weights(small)
         monkeypatch.setattr("shutil.disk_usage", lambda path: type("Usage", (), {"free": 0}))
         assert fetch_weights(small) == path
@@ -306,7 +308,7 @@ def test_a_pattern_is_not_met_by_a_part_of_an_interrupted_download(small: Weight
         whole(repository, **{**options, "allow_patterns": ["config.json", "networks/one.bin"]})  # type: ignore[call-overload]
         raise OSError("connection lost")
 
-    with hub_of(Hub({"owner/name": files}), tmp_path / "home"), pytest.MonkeyPatch.context() as patch:
+    with use_hub(Hub({"owner/name": files}), tmp_path / "home"), pytest.MonkeyPatch.context() as patch:
         patch.setattr(huggingface_hub, "snapshot_download", cut)
         with pytest.raises(MissingWeightsError, match="connection lost"):
             fetch_weights(entry, folder)
@@ -317,7 +319,7 @@ def test_a_pattern_is_not_met_by_a_part_of_an_interrupted_download(small: Weight
 
 def test_another_file_under_the_known_name_is_refused(small: Weights, tmp_path: Path) -> None:
     with (
-        hub_of(Hub({"owner/name": FILES}), tmp_path),
+        use_hub(Hub({"owner/name": FILES}), tmp_path),
         pytest.raises(MissingWeightsError, match=r"has SHA-256 [0-9a-f]{64}, not abc"),
     ):
         fetch_weights(replace(small, sha256={"networks/one.bin": "abc"}))

@@ -10,7 +10,7 @@ from torch import Tensor
 
 Tensors = dict[str, Tensor]
 
-LVDM_PLACES = {
+LVDM_BLOCKS = {
     "down_blocks.0": ("input_blocks.1.", 1), "down_blocks.1": ("input_blocks.3.", 1),
     "mid_block": ("middle_block.", 0), "up_blocks.0": ("output_blocks.", 2), "up_blocks.1": ("output_blocks.", 2),
 }  # fmt: skip
@@ -35,8 +35,8 @@ def lvdm_name(key: str) -> str:
     for new, old in LVDM_OUTSIDE.items():
         if key.startswith(new):
             return old + key[len(new) :]
-    place = next(place for place in LVDM_PLACES if key.startswith(place))
-    block, layers = LVDM_PLACES[place]
+    place = next(place for place in LVDM_BLOCKS if key.startswith(place))
+    block, layers = LVDM_BLOCKS[place]
     kind, layer, rest = key[len(place) + 1 :].split(".", 2)
     if layers == 2:
         block = f"output_blocks.{2 * int(place[-1]) + int(layer)}."
@@ -49,7 +49,7 @@ def lvdm_name(key: str) -> str:
     return f"{block}{number}.{rest}"
 
 
-def videocrafter(state: Mapping[str, Tensor]) -> Tensors:
+def to_videocrafter_names(state: Mapping[str, Tensor]) -> Tensors:
     """Returns the tensors of a `VideoCrafterUNet` or `DynamiCrafterUNet` of two levels as lvdm stores them."""
     renamed = {}
     for key, tensor in state.items():
@@ -72,7 +72,7 @@ LDM_AUTOENCODER = (
 )
 
 
-def ldm_autoencoder(state: Mapping[str, Tensor]) -> Tensors:
+def to_ldm_autoencoder_names(state: Mapping[str, Tensor]) -> Tensors:
     """Returns the tensors of an `AutoencoderKL` of four levels as Stable Diffusion's own code stores them."""
     renamed = {}
     for key, tensor in state.items():
@@ -92,7 +92,7 @@ RESAMPLER = {
 }  # fmt: skip
 
 
-def resampler(state: Mapping[str, Tensor]) -> Tensors:
+def to_resampler_names(state: Mapping[str, Tensor]) -> Tensors:
     """Returns the tensors of DynamiCrafter's image projection as they are stored."""
     renamed = {}
     for key, tensor in state.items():
@@ -108,7 +108,7 @@ def resampler(state: Mapping[str, Tensor]) -> Tensors:
     return renamed
 
 
-def older_attention(state: Mapping[str, Tensor]) -> Tensors:
+def to_legacy_attention_names(state: Mapping[str, Tensor]) -> Tensors:
     """Returns the tensors of an `AutoencoderKL` as diffusers stored them until 2023."""
     older = {"to_q.": "query.", "to_k.": "key.", "to_v.": "value.", "to_out.0.": "proj_attn."}
     renamed = {}
@@ -132,7 +132,7 @@ OPEN_CLIP_PARTS = {
 }  # fmt: skip
 
 
-def open_clip(state: Mapping[str, Tensor]) -> Tensors:
+def to_open_clip_names(state: Mapping[str, Tensor]) -> Tensors:
     """Returns the tensors of a `CLIPVisionModelWithProjection` as open_clip stores them."""
     renamed = {}
     for key, tensor in state.items():
@@ -158,7 +158,7 @@ STREAMING = {
 }  # fmt: skip
 
 
-def streaming_network(state: Mapping[str, Tensor]) -> Tensors:
+def to_streaming_t2v_names(state: Mapping[str, Tensor]) -> Tensors:
     """Returns the tensors of a `StreamingNetwork` as `streaming_t2v.ckpt` stores them."""
     renamed = {}
     for key, tensor in state.items():

@@ -15,7 +15,7 @@ from tests.support import tiny_modern
 
 INDEX = "model_index.json"
 
-OLDER_NAMES = {
+LEGACY_PREFIXES = {
     "CLIPTextModel": ("", "text_model."),
     "CLIPVisionModel": ("", "vision_model."),
     "SiglipVisionModel": ("", "vision_model."),
@@ -26,32 +26,32 @@ OLDER_NAMES = {
 
 
 @cache
-def layouts() -> dict[str, Any]:
+def load_layouts() -> dict[str, Any]:
     """Returns how each repository lies on the hub; pipelines.toml says what the words mean."""
     return tomllib.loads(Path(__file__).with_name("pipelines.toml").read_text(encoding="utf-8"))
 
 
 def pipeline_files(repository: str, folder: Path) -> dict[str, bytes]:
     """Returns the files of a repository by name; `folder` keeps the tiny pipelines that several of them are made of."""
-    layout = layouts()[repository]
+    layout = load_layouts()[repository]
     made = folder / layout["tiny"]
     if not made.exists():
         tiny_modern.save(layout["tiny"], made)
     if root := layout.get("root"):
-        return _network(made / root, layout["shards"].get(root, 1)) | {"README.md": b"read me"}
+        return _component_files(made / root, layout["shards"].get(root, 1)) | {"README.md": b"read me"}
     files = dict.fromkeys(["README.md", *layout.get("beside", ())], b"not asked for")
     index = json.loads((made / INDEX).read_text()) | {"_class_name": layout["saved_as"]}
     for part in sorted(place.name for place in made.iterdir() if place.is_dir()):
         if part not in layout.get("only", [part]):
             del index[part]
         elif (made / part / "tokenizer_config.json").exists():
-            files |= _under(part, tokenizer_files(made / part, slow=part in layout.get("slow", ())))
+            files |= _in_subfolder(part, tokenizer_files(made / part, slow=part in layout.get("slow", ())))
         elif part == "scheduler" and "scheduler" in layout:
-            solver, stored = _solver(**layout["scheduler"])
+            solver, stored = _scheduler_config(**layout["scheduler"])
             index[part] = ["diffusers", solver]
             files["scheduler/scheduler_config.json"] = stored
         else:
-            files |= _under(part, _network(made / part, layout.get("shards", {}).get(part, 1)))
+            files |= _in_subfolder(part, _component_files(made / part, layout.get("shards", {}).get(part, 1)))
     return files | {INDEX: json.dumps(index).encode()}
 
 
@@ -68,23 +68,23 @@ def checker_files(repository: str, folder: Path) -> dict[str, bytes]:
     return tokenizer_files(folder / "guard", slow=False) | network
 
 
-def _under(part: str, files: dict[str, bytes]) -> dict[str, bytes]:
+def _in_subfolder(part: str, files: dict[str, bytes]) -> dict[str, bytes]:
     return {f"{part}/{name}": content for name, content in files.items()}
 
 
-def _solver(**stored: Any) -> tuple[str, bytes]:
+def _scheduler_config(**stored: Any) -> tuple[str, bytes]:
     name = stored.pop("class")
     return name, json.dumps({"_class_name": name, "_diffusers_version": "0.33.0", **stored}).encode()
 
 
-def _network(folder: Path, shards: int) -> dict[str, bytes]:
+def _component_files(folder: Path, shards: int) -> dict[str, bytes]:
     """Returns the files of one part, its tensors in as many files as the released ones have."""
     files = {file.name: file.read_bytes() for file in folder.iterdir()}
     whole = next((name for name in files if name.endswith(".safetensors")), "")
     if not whole:
         return files
     (class_name,) = json.loads(files["config.json"]).get("architectures", [""])
-    today, then = OLDER_NAMES.get(class_name, ("", ""))
+    today, then = LEGACY_PREFIXES.get(class_name, ("", ""))
     stored = load(files.pop(whole))
     older = {name: then + name.removeprefix(today) if name.startswith(today) else name for name in stored}
     tensors = {older[name]: stored[name] for name in sorted(stored)}
@@ -106,7 +106,7 @@ def tokenizer_files(folder: Path, *, slow: bool) -> dict[str, bytes]:
     files["special_tokens_map.json"] = json.dumps(marks).encode()
     model = json.loads(files.get("tokenizer.json", b'{"model": {"type": ""}}'))["model"]
     if model["type"] == "Unigram":
-        files["spiece.model"] = pieces()
+        files["spiece.model"] = sentencepiece_model()
     if config["tokenizer_class"].startswith(("CLIP", "Qwen")):
         files["vocab.json"] = json.dumps(model["vocab"]).encode()
         files["merges.txt"] = "\n".join(["#version: 0.2", *map(" ".join, model["merges"])]).encode()
@@ -116,7 +116,7 @@ def tokenizer_files(folder: Path, *, slow: bool) -> dict[str, bytes]:
 
 
 @cache
-def pieces() -> bytes:
+def sentencepiece_model() -> bytes:
     """Returns a SentencePiece file of letters, with T5's numbers for padding, end and unknown words."""
     from sentencepiece import SentencePieceTrainer
 

@@ -1,6 +1,6 @@
 """The weights of the metrics as they are released, for networks of the same classes in small.
 
-Most released files say no sizes: `small_scorers` tells the code that opens them those of the small networks.
+Most released files say no sizes: `patch_small_metric_models` tells the code that opens them those of the small networks.
 """
 
 from __future__ import annotations
@@ -23,9 +23,9 @@ from metrics.features import musiq, viclip
 from metrics.features.amt import AmtS
 from metrics.features.dino import VisionTransformer
 from metrics.flow.raft import RAFT_MINI, build_raft
-from tests.mock_hub.table1 import UNREAD, Files, pickled, safe
+from tests.mock_hub.table1 import UNUSED_FILE, Files, pickle_bytes, safetensors_bytes
 
-TOWERS = {"embed_dim": 768, "quick_gelu": True}
+CLIP_CONFIG = {"embed_dim": 768, "quick_gelu": True}
 VISION = {"image_size": 32, "layers": 1, "width": 64, "patch_size": 16}
 TEXT = {"context_length": 77, "vocab_size": 49408, "width": 32, "heads": 2, "layers": 1}
 """A CLIP in small: the vocabulary is that of the released ones, and the aesthetic head reads 768 features."""
@@ -46,7 +46,7 @@ class SmallSizes(viclip.Sizes):
     features: int = 16
 
 
-def drawn(network: nn.Module) -> nn.Module:
+def randomize(network: nn.Module) -> nn.Module:
     """Returns a network with parameters that are neither all equal nor large."""
     torch.manual_seed(0)
     for parameter in network.parameters():
@@ -54,69 +54,69 @@ def drawn(network: nn.Module) -> nn.Module:
     return network
 
 
-def clip(name: str) -> Files:
-    """Returns a repository of open_clip's; `small_scorers` registered the sizes under the released name."""
-    network = drawn(open_clip.create_model(name, pretrained=None))
+def clip_files(name: str) -> Files:
+    """Returns a repository of open_clip's; `patch_small_metric_models` registered the sizes under the released name."""
+    network = randomize(open_clip.create_model(name, pretrained=None))
     described = {"model_cfg": open_clip.get_model_config(name), "preprocess_cfg": {}}
     return {
         "open_clip_config.json": json.dumps(described).encode(),
-        "open_clip_model.safetensors": safe(network.state_dict()),
-        "open_clip_pytorch_model.bin": UNREAD,
+        "open_clip_model.safetensors": safetensors_bytes(network.state_dict()),
+        "open_clip_pytorch_model.bin": UNUSED_FILE,
     }
 
 
-def transformer(network: VisionTransformer) -> Files:
+def timm_files(network: VisionTransformer) -> Files:
     """Returns a repository of timm's."""
     return {
         "config.json": b'{"architecture": "vit"}',
-        "model.safetensors": safe(drawn(network).state_dict()),
+        "model.safetensors": safetensors_bytes(randomize(network).state_dict()),
     }
 
 
-def dinov2() -> Files:
+def dinov2_files() -> Files:
     """Returns a repository of transformers'."""
     config = Dinov2Config(hidden_size=32, num_hidden_layers=1, num_attention_heads=2, image_size=28)
     with TemporaryDirectory() as folder:
-        drawn(Dinov2Model(config)).save_pretrained(folder)
+        randomize(Dinov2Model(config)).save_pretrained(folder)
         return {name: Path(folder, name).read_bytes() for name in ("config.json", "model.safetensors")}
 
 
-SCORERS: Mapping[str, Callable[[], Files]] = {
-    "timm/vit_base_patch32_clip_224.openai": lambda: clip("ViT-B-32-quickgelu"),
-    "timm/vit_large_patch14_clip_224.openai": lambda: clip("ViT-L-14-quickgelu"),
-    "timm/vit_base_patch16_224.dino": lambda: transformer(VisionTransformer(64, 1, 1, 16, 14, 64)),
-    "facebook/dinov2-small": dinov2,
-    "timm/vit_base_patch14_dinov2.lvd142m": lambda: transformer(VisionTransformer(64, 1, 1, 14, 37, 64, scaled=True)),
+METRIC_REPOSITORIES: Mapping[str, Callable[[], Files]] = {
+    "timm/vit_base_patch32_clip_224.openai": lambda: clip_files("ViT-B-32-quickgelu"),
+    "timm/vit_large_patch14_clip_224.openai": lambda: clip_files("ViT-L-14-quickgelu"),
+    "timm/vit_base_patch16_224.dino": lambda: timm_files(VisionTransformer(64, 1, 1, 16, 14, 64)),
+    "facebook/dinov2-small": dinov2_files,
+    "timm/vit_base_patch14_dinov2.lvd142m": lambda: timm_files(VisionTransformer(64, 1, 1, 14, 37, 64, scaled=True)),
     "chaofengc/IQA-PyTorch-Weights": lambda: {
-        "musiq_spaq_ckpt-358bb6af.pth": pickled(drawn(SmallMusiq()).state_dict()),
+        "musiq_spaq_ckpt-358bb6af.pth": pickle_bytes(randomize(SmallMusiq()).state_dict()),
     },
-    "lalala125/AMT": lambda: {"amt-s.pth": pickled({"state_dict": drawn(AmtS()).state_dict()})},
+    "lalala125/AMT": lambda: {"amt-s.pth": pickle_bytes({"state_dict": randomize(AmtS()).state_dict()})},
     "OpenGVLab/VBench_Used_Models": lambda: {
-        "ViClip-InternVid-10M-FLT.pth": pickled({"model": drawn(viclip.ViClip(SmallSizes())).state_dict()})
+        "ViClip-InternVid-10M-FLT.pth": pickle_bytes({"model": randomize(viclip.ViClip(SmallSizes())).state_dict()})
     },
 }  # fmt: skip
 
 
 @cache
-def flow() -> bytes:
-    return pickled(build_raft(RAFT_MINI).state_dict())
+def raft_checkpoint() -> bytes:
+    return pickle_bytes(build_raft(RAFT_MINI).state_dict())
 
 
 @cache
-def alexnet() -> bytes:
-    return pickled(torchvision.models.alexnet(weights=None).state_dict())
+def alexnet_checkpoint() -> bytes:
+    return pickle_bytes(torchvision.models.alexnet(weights=None).state_dict())
 
 
-def small_scorers(patch: pytest.MonkeyPatch) -> None:
+def patch_small_metric_models(patch: pytest.MonkeyPatch) -> None:
     """Gives the classes behind the metrics small sizes, and puts small files at the address of torchvision's."""
     for name in ("ViT-B-32-quickgelu", "ViT-L-14-quickgelu"):
-        patch.setitem(open_clip.factory._MODEL_CONFIGS, name, {**TOWERS, "vision_cfg": VISION, "text_cfg": TEXT})
+        patch.setitem(open_clip.factory._MODEL_CONFIGS, name, {**CLIP_CONFIG, "vision_cfg": VISION, "text_cfg": TEXT})
     patch.setattr(musiq, "Musiq", SmallMusiq)
     patch.setattr(viclip, "Sizes", SmallSizes)
     patch.setattr("torchvision.models.optical_flow.raft_large", lambda weights: build_raft(RAFT_MINI))
 
     def download(url: str, file: str, hash_prefix: str, progress: bool) -> None:
-        Path(file).write_bytes(alexnet() if "alexnet" in url else flow())
+        Path(file).write_bytes(alexnet_checkpoint() if "alexnet" in url else raft_checkpoint())
 
     def stated(path: Path) -> str:
         return path.stem.rsplit("-", 1)[-1]

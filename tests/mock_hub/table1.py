@@ -1,7 +1,7 @@
 """The repositories of Table 1's systems as they lie on the hub, with the miniature networks in place of the large ones.
 
 Names of files and of tensors, wrapping, shards, variants and stored solvers are the released ones. Where a released
-file says no sizes, the code that opens it knows them: `small_sizes` tells it those of the miniature networks.
+file says no sizes, the code that opens it knows them: `patch_toy_sizes` tells it those of the miniature networks.
 """
 
 from __future__ import annotations
@@ -37,92 +37,94 @@ from generators.streaming_t2v.loading import load_streaming_network, streaming_c
 from generators.streaming_t2v.network import StreamingNetwork
 from generators.weights import resolve_weights
 from tests.mock_hub import checkpoints
-from tests.mock_hub.pipelines import pieces, tokenizer_files
+from tests.mock_hub.pipelines import sentencepiece_model, tokenizer_files
 
 Files = dict[str, bytes]
 Tensors = Mapping[str, Tensor]
 
-MINI = resolve_weights("mini:text_to_video").parent
-BASE = MINI / "text_to_video"
-UNREAD = b"not asked for"
+TOY_WEIGHTS = resolve_weights("mini:text_to_video").parent
+BASE = TOY_WEIGHTS / "text_to_video"
+UNUSED_FILE = b"not asked for"
 
 BETAS = {"beta_start": 0.00085, "beta_end": 0.012, "beta_schedule": "scaled_linear", "num_train_timesteps": 1000}
 
 
 def table1_files(repository: str) -> Files:
     """Returns the files of a repository by name."""
-    return {"README.md": UNREAD, ".gitattributes": UNREAD} | REPOSITORIES[repository]()
+    return {"README.md": UNUSED_FILE, ".gitattributes": UNUSED_FILE} | REPOSITORIES[repository]()
 
 
 # -- what repositories are made of -------------------------------------------------------------------------------------
 
 
-def config(folder: Path) -> dict[str, Any]:
+def read_config(folder: Path) -> dict[str, Any]:
     stored: dict[str, Any] = json.loads((folder / "config.json").read_text())
     return stored
 
 
-def tensors(folder: Path) -> dict[str, Tensor]:
+def read_state(folder: Path) -> dict[str, Tensor]:
     (file,) = folder.glob("*.safetensors")
     return dict(load_file(file))
 
 
-def safe(state: Tensors) -> bytes:
+def safetensors_bytes(state: Tensors) -> bytes:
     return save({key: value.contiguous() for key, value in state.items()}, {"format": "pt"})
 
 
-def pickled(content: object) -> bytes:
+def pickle_bytes(content: object) -> bytes:
     written = io.BytesIO()
     torch.save(content, written)
     return written.getvalue()
 
 
-def network(folder: Path, state: Tensors | None = None, variant: str = "fp16", **changes: Any) -> Files:
+def model_files(folder: Path, state: Tensors | None = None, variant: str = "fp16", **changes: Any) -> Files:
     """Returns a network's folder: the tensors in the variant that is read, and the others beside it."""
-    stored = config(folder) | changes
+    stored = read_config(folder) | changes
     name = "diffusion_pytorch_model" if "_class_name" in stored else "model"
-    held = {f"{name}{kind}": UNREAD for kind in (".safetensors", ".fp16.safetensors", ".fp16.bin", ".bin")}
-    whole = {f"{name}.{variant}.safetensors".replace("..", "."): safe(state or tensors(folder))}
+    held = {f"{name}{kind}": UNUSED_FILE for kind in (".safetensors", ".fp16.safetensors", ".fp16.bin", ".bin")}
+    whole = {f"{name}.{variant}.safetensors".replace("..", "."): safetensors_bytes(state or read_state(folder))}
     return {"config.json": json.dumps(stored).encode()} | held | whole
 
 
-def text_encoder(variant: str = "fp16") -> Files:
+def text_encoder_files(variant: str = "fp16") -> Files:
     """Returns the text encoder under the names of transformers 4, with the buffer that older files hold."""
-    state = {f"text_model.{key}": value for key, value in tensors(BASE / "text_encoder").items()}
-    return network(
+    state = {f"text_model.{key}": value for key, value in read_state(BASE / "text_encoder").items()}
+    return model_files(
         BASE / "text_encoder", state | {"text_model.embeddings.position_ids": torch.arange(32)[None]}, variant
     )
 
 
-def autoencoder(variant: str = "fp16") -> Files:
-    return network(BASE / "vae", checkpoints.older_attention(tensors(BASE / "vae")), variant)
+def autoencoder_files(variant: str = "fp16") -> Files:
+    return model_files(BASE / "vae", checkpoints.to_legacy_attention_names(read_state(BASE / "vae")), variant)
 
 
-def scheduler(name: str, **stored: Any) -> Files:
+def scheduler_files(name: str, **stored: Any) -> Files:
     return {"scheduler_config.json": json.dumps({"_class_name": name, **BETAS, **stored}).encode()}
 
 
-def folders(parts: Mapping[str, Files]) -> Files:
+def flatten_folders(parts: Mapping[str, Files]) -> Files:
     return {f"{part}/{name}": content for part, files in parts.items() for name, content in files.items()}
 
 
-def pipeline(saved_as: str, parts: Mapping[str, tuple[str, Files]]) -> Files:
+def build_pipeline_files(saved_as: str, parts: Mapping[str, tuple[str, Files]]) -> Files:
     """Returns a pipeline's folder of parts, each with the class that model_index.json names for it."""
     index = {part: known.split(".") for part, (known, _) in parts.items()}
     described = {"_class_name": saved_as, "_diffusers_version": "0.15.0", **index}
-    return {"model_index.json": json.dumps(described).encode()} | folders({p: files for p, (_, files) in parts.items()})
+    return {"model_index.json": json.dumps(described).encode()} | flatten_folders(
+        {p: files for p, (_, files) in parts.items()}
+    )
 
 
-TEXT = {
+TEXT_COMPONENTS = {
     "tokenizer": ("transformers.CLIPTokenizer", tokenizer_files(BASE / "tokenizer", slow=True)),
-    "text_encoder": ("transformers.CLIPTextModel", text_encoder()),
+    "text_encoder": ("transformers.CLIPTextModel", text_encoder_files()),
 }
-IMAGE = {
+IMAGE_COMPONENTS = {
     "feature_extractor": (
         "transformers.CLIPImageProcessor",
-        {"preprocessor_config.json": (MINI / "svd/feature_extractor/preprocessor_config.json").read_bytes()},
+        {"preprocessor_config.json": (TOY_WEIGHTS / "svd/feature_extractor/preprocessor_config.json").read_bytes()},
     ),
-    "image_encoder": ("transformers.CLIPVisionModelWithProjection", network(MINI / "svd/image_encoder")),
+    "image_encoder": ("transformers.CLIPVisionModelWithProjection", model_files(TOY_WEIGHTS / "svd/image_encoder")),
 }
 
 
@@ -130,16 +132,16 @@ IMAGE = {
 
 
 def modelscope() -> Files:
-    solver = scheduler("DDIMScheduler", clip_sample=False, set_alpha_to_one=False, steps_offset=1)
-    return pipeline("TextToVideoSDPipeline", TEXT | {
+    solver = scheduler_files("DDIMScheduler", clip_sample=False, set_alpha_to_one=False, steps_offset=1)
+    return build_pipeline_files("TextToVideoSDPipeline", TEXT_COMPONENTS | {
         "scheduler": ("diffusers.DDIMScheduler", solver),
-        "unet": ("diffusers.UNet3DConditionModel", network(BASE / "unet")),
-        "vae": ("diffusers.AutoencoderKL", autoencoder()),
+        "unet": ("diffusers.UNet3DConditionModel", model_files(BASE / "unet")),
+        "vae": ("diffusers.AutoencoderKL", autoencoder_files()),
     })  # fmt: skip
 
 
 def stable_video() -> Files:
-    solver = scheduler(
+    solver = scheduler_files(
         "EulerDiscreteScheduler", prediction_type="v_prediction", sigma_max=700.0, sigma_min=0.002, steps_offset=1,
         timestep_spacing="leading", timestep_type="continuous", use_karras_sigmas=True,
     )  # fmt: skip
@@ -149,41 +151,47 @@ def stable_video() -> Files:
     )
     vae_files = {
         "config.json": vae.to_json_string().encode(),
-        "diffusion_pytorch_model.fp16.safetensors": safe(vae.half().state_dict()),
+        "diffusion_pytorch_model.fp16.safetensors": safetensors_bytes(vae.half().state_dict()),
     }
-    return {"svd_xt.safetensors": UNREAD} | pipeline("StableVideoDiffusionPipeline", IMAGE | {
+    return {"svd_xt.safetensors": UNUSED_FILE} | build_pipeline_files("StableVideoDiffusionPipeline", IMAGE_COMPONENTS | {
         "scheduler": ("diffusers.EulerDiscreteScheduler", solver),
-        "unet": ("diffusers.UNetSpatioTemporalConditionModel", network(MINI / "svd/unet")),
+        "unet": ("diffusers.UNetSpatioTemporalConditionModel", model_files(TOY_WEIGHTS / "svd/unet")),
         "vae": ("diffusers.AutoencoderKLTemporalDecoder", vae_files),
     })  # fmt: skip
 
 
 def i2vgen() -> Files:
-    solver = scheduler(
+    solver = scheduler_files(
         "DDIMScheduler", beta_schedule="squaredcos_cap_v2", clip_sample=False, prediction_type="v_prediction",
         rescale_betas_zero_snr=True, set_alpha_to_one=True, steps_offset=1, timestep_spacing="leading",
     )  # fmt: skip
-    return pipeline("I2VGenXLPipeline", TEXT | IMAGE | {
+    return build_pipeline_files("I2VGenXLPipeline", TEXT_COMPONENTS | IMAGE_COMPONENTS | {
         "scheduler": ("diffusers.DDIMScheduler", solver),
-        "unet": ("diffusers.I2VGenXLUNet", network(MINI / "i2vgen_xl/unet")),
-        "vae": ("diffusers.AutoencoderKL", network(BASE / "vae")),
+        "unet": ("diffusers.I2VGenXLUNet", model_files(TOY_WEIGHTS / "i2vgen_xl/unet")),
+        "vae": ("diffusers.AutoencoderKL", model_files(BASE / "vae")),
     })  # fmt: skip
 
 
 def stable_diffusion() -> Files:
-    solver = scheduler("PNDMScheduler", set_alpha_to_one=False, skip_prk_steps=True, steps_offset=1, clip_sample=False)
-    return {"v1-5-pruned.safetensors": UNREAD} | pipeline("StableDiffusionPipeline", TEXT | {
-        "feature_extractor": ("transformers.CLIPImageProcessor", {"preprocessor_config.json": UNREAD}),
-        "safety_checker": ("stable_diffusion.StableDiffusionSafetyChecker", {"model.fp16.safetensors": UNREAD}),
+    solver = scheduler_files(
+        "PNDMScheduler", set_alpha_to_one=False, skip_prk_steps=True, steps_offset=1, clip_sample=False
+    )
+    return {"v1-5-pruned.safetensors": UNUSED_FILE} | build_pipeline_files("StableDiffusionPipeline", TEXT_COMPONENTS | {
+        "feature_extractor": ("transformers.CLIPImageProcessor", {"preprocessor_config.json": UNUSED_FILE}),
+        "safety_checker": ("stable_diffusion.StableDiffusionSafetyChecker", {"model.fp16.safetensors": UNUSED_FILE}),
         "scheduler": ("diffusers.PNDMScheduler", solver),
-        "unet": ("diffusers.UNet2DConditionModel", network(MINI / "text_to_image/unet")),
-        "vae": ("diffusers.AutoencoderKL", autoencoder()),
+        "unet": ("diffusers.UNet2DConditionModel", model_files(TOY_WEIGHTS / "text_to_image/unet")),
+        "vae": ("diffusers.AutoencoderKL", autoencoder_files()),
     })  # fmt: skip
 
 
 def stable_diffusion_14() -> Files:
-    parts = {"tokenizer": TEXT["tokenizer"][1], "text_encoder": text_encoder(""), "vae": autoencoder("")}
-    return {"sd-v1-4.ckpt": UNREAD} | folders(parts)
+    parts = {
+        "tokenizer": TEXT_COMPONENTS["tokenizer"][1],
+        "text_encoder": text_encoder_files(""),
+        "vae": autoencoder_files(""),
+    }
+    return {"sd-v1-4.ckpt": UNUSED_FILE} | flatten_folders(parts)
 
 
 # -- single networks ---------------------------------------------------------------------------------------------------
@@ -191,35 +199,37 @@ def stable_diffusion_14() -> Files:
 
 def motion_adapter() -> Files:
     """Returns AnimateDiff v3's motion modules, which have none in the middle of the network."""
-    state = {name: value for name, value in tensors(MINI / "motion_adapter").items() if not name.startswith("mid")}
-    return network(MINI / "motion_adapter", state, use_motion_mid_block=False)
+    state = {
+        name: value for name, value in read_state(TOY_WEIGHTS / "motion_adapter").items() if not name.startswith("mid")
+    }
+    return model_files(TOY_WEIGHTS / "motion_adapter", state, use_motion_mid_block=False)
 
 
 def adapter_lora() -> Files:
     """Returns the LoRA of all attention layers, of rank 2, as its trainer stored it."""
     halves = {}
-    for name, weight in tensors(MINI / "text_to_image/unet").items():
+    for name, weight in read_state(TOY_WEIGHTS / "text_to_image/unet").items():
         block, _, layer = name.removesuffix(".weight").removesuffix(".0").rpartition(".")
         if block.endswith(("attn1", "attn2")) and layer.startswith("to_") and name.endswith("weight"):
             kept = f"module.{block}.processor.{layer}_lora"
             halves[f"{kept}.down.weight"] = torch.full((2, weight.shape[1]), 0.01)
             halves[f"{kept}.up.weight"] = torch.full((weight.shape[0], 2), 0.01)
     return {
-        "v3_sd15_adapter.ckpt": pickled({"epoch": 1, "global_step": 7, "state_dict": halves}),
-        "v3_sd15_mm.ckpt": UNREAD,
+        "v3_sd15_adapter.ckpt": pickle_bytes({"epoch": 1, "global_step": 7, "state_dict": halves}),
+        "v3_sd15_mm.ckpt": UNUSED_FILE,
     }
 
 
 def refiner() -> Files:
-    state = {checkpoints.lvdm_name(key): value for key, value in tensors(BASE / "unet").items()}
-    return {"non_ema_0035000.pth": pickled(state), "configuration.json": b'{"framework": "pytorch"}'}
+    state = {checkpoints.lvdm_name(key): value for key, value in read_state(BASE / "unet").items()}
+    return {"non_ema_0035000.pth": pickle_bytes(state), "configuration.json": b'{"framework": "pytorch"}'}
 
 
-def lvdm(unet: Path, **more: Tensors) -> dict[str, Tensor]:
+def lvdm_state(unet: Path, **more: Tensors) -> dict[str, Tensor]:
     """Returns the tensors of a checkpoint of lvdm: networks by prefix, towers that are not read, tables of noise."""
     parts = {
-        "model.diffusion_model": checkpoints.videocrafter(tensors(unet)),
-        "first_stage_model": checkpoints.ldm_autoencoder(tensors(BASE / "vae")),
+        "model.diffusion_model": checkpoints.to_videocrafter_names(read_state(unet)),
+        "first_stage_model": checkpoints.to_ldm_autoencoder_names(read_state(BASE / "vae")),
         "cond_stage_model": {"model.logit_scale": torch.zeros(())},
         **more,
     }
@@ -228,45 +238,45 @@ def lvdm(unet: Path, **more: Tensors) -> dict[str, Tensor]:
 
 
 def videocrafter() -> Files:
-    return {"model.ckpt": pickled({"state_dict": lvdm(MINI / "freenoise/unet")})}
+    return {"model.ckpt": pickle_bytes({"state_dict": lvdm_state(TOY_WEIGHTS / "freenoise/unet")})}
 
 
 def dynamicrafter() -> Files:
-    projection = checkpoints.resampler(tensors(MINI / "dynamicrafter_xl/image_projection"))
+    projection = checkpoints.to_resampler_names(read_state(TOY_WEIGHTS / "dynamicrafter_xl/image_projection"))
     more = {"image_proj_model": projection, "embedder": {"model.logit_scale": torch.zeros(())}}
-    return {"model.ckpt": pickled({"state_dict": lvdm(MINI / "dynamicrafter_xl/unet", **more)})}
+    return {"model.ckpt": pickle_bytes({"state_dict": lvdm_state(TOY_WEIGHTS / "dynamicrafter_xl/unet", **more)})}
 
 
 def seine() -> Files:
-    state = {key.removeprefix("unet."): value for key, value in tensors(MINI / "seine/unet").items()}
-    return {"seine.pt": pickled({"ema": state})}
+    state = {key.removeprefix("unet."): value for key, value in read_state(TOY_WEIGHTS / "seine/unet").items()}
+    return {"seine.pt": pickle_bytes({"ema": state})}
 
 
 def streaming_parts() -> dict[str, torch.nn.Module]:
     """Returns the networks of StreamingT2V's checkpoint, without their weights."""
     with torch.device("meta"):
         return {
-            "network": StreamingNetwork(streaming_config(MINI / "streaming_t2v")),
-            "vae": AutoencoderKL.from_config(config(BASE / "vae")),
+            "network": StreamingNetwork(streaming_config(TOY_WEIGHTS / "streaming_t2v")),
+            "vae": AutoencoderKL.from_config(read_config(BASE / "vae")),
             "text_encoder": CLIPTextModel(CLIPTextConfig.from_pretrained(BASE / "text_encoder")),
             "image_encoder": CLIPVisionModelWithProjection(
-                CLIPVisionConfig.from_pretrained(MINI / "svd/image_encoder")
+                CLIPVisionConfig.from_pretrained(TOY_WEIGHTS / "svd/image_encoder")
             ),
         }
 
 
 def streaming_t2v() -> Files:
-    whole = load_streaming_network(MINI / "streaming_t2v", PipelineSettings(), [BASE])
+    whole = load_streaming_network(TOY_WEIGHTS / "streaming_t2v", PipelineSettings(), [BASE])
     parts = {
-        "vae": checkpoints.older_attention(tensors(BASE / "vae")),
-        "text_encoder.text_model": tensors(BASE / "text_encoder"),
-        "image_encoder.model.visual": checkpoints.open_clip(tensors(MINI / "svd/image_encoder")),
+        "vae": checkpoints.to_legacy_attention_names(read_state(BASE / "vae")),
+        "text_encoder.text_model": read_state(BASE / "text_encoder"),
+        "image_encoder.model.visual": checkpoints.to_open_clip_names(read_state(TOY_WEIGHTS / "svd/image_encoder")),
         "image_encoder": {"mean": torch.zeros(3), "std": torch.ones(3), "model.logit_scale": torch.zeros(())},
     }
     state = {f"{prefix}.{name}": value for prefix, part in parts.items() for name, value in part.items()}
-    state |= checkpoints.streaming_network(whole.state_dict())
+    state |= checkpoints.to_streaming_t2v_names(whole.state_dict())
     trainer = {"epoch": 3, "optimizer_states": [{"state": {0: {"exp_avg": torch.zeros(2)}}}], "lr_schedulers": []}
-    return {"streaming_t2v.ckpt": pickled({"state_dict": state, **trainer})}
+    return {"streaming_t2v.ckpt": pickle_bytes({"state_dict": state, **trainer})}
 
 
 # -- OpenSora and OpenSoraPlan -----------------------------------------------------------------------------------------
@@ -274,37 +284,39 @@ def streaming_t2v() -> Files:
 
 def stdit3() -> Files:
     trained = {"model_type": "STDiT3", "class_dropout_prob": 0.1, "enable_flash_attn": True, "patch_size": [1, 2, 2]}
-    stored = trained | config(MINI / "opensora/transformer")
+    stored = trained | read_config(TOY_WEIGHTS / "opensora/transformer")
     return {
         "config.json": json.dumps(stored).encode(),
-        "model.safetensors": safe(tensors(MINI / "opensora/transformer")),
+        "model.safetensors": safetensors_bytes(read_state(TOY_WEIGHTS / "opensora/transformer")),
     }
 
 
 def opensora_vae() -> Files:
     """Returns both halves of the autoencoder in one file, as released."""
-    frame = config(BASE / "vae")
-    whole = load_opensora_vae(MINI / "opensora/vae", "cpu", torch.float32, BASE / "vae")
-    halves = config(MINI / "opensora/vae") | {"vae_2d": {**frame, "type": "VideoAutoencoderKL", "micro_batch_size": 4}}
-    return {"config.json": json.dumps(halves).encode(), "model.safetensors": safe(whole.state_dict())}
+    frame = read_config(BASE / "vae")
+    whole = load_opensora_vae(TOY_WEIGHTS / "opensora/vae", "cpu", torch.float32, BASE / "vae")
+    halves = read_config(TOY_WEIGHTS / "opensora/vae") | {
+        "vae_2d": {**frame, "type": "VideoAutoencoderKL", "micro_batch_size": 4}
+    }
+    return {"config.json": json.dumps(halves).encode(), "model.safetensors": safetensors_bytes(whole.state_dict())}
 
 
 def t5() -> Files:
     """Returns the encoder in two pickles with an index, and a tokenizer of SentencePiece alone."""
-    state = tensors(MINI / "opensora/text_encoder")
+    state = read_state(TOY_WEIGHTS / "opensora/text_encoder")
     names = [f"pytorch_model-0000{shard}-of-00002.bin" for shard in (1, 2)]
     places = {key: names[number % 2] for number, key in enumerate(state)}
-    shards = {name: pickled({key: state[key] for key, at in places.items() if at == name}) for name in names}
+    shards = {name: pickle_bytes({key: state[key] for key, at in places.items() if at == name}) for name in names}
     index = json.dumps({"metadata": {"total_size": 1}, "weight_map": places}).encode()
-    return letters() | shards | {
-        "config.json": json.dumps(config(MINI / "opensora/text_encoder")).encode(),
+    return t5_tokenizer_files() | shards | {
+        "config.json": json.dumps(read_config(TOY_WEIGHTS / "opensora/text_encoder")).encode(),
         "pytorch_model.bin.index.json": index,
     }  # fmt: skip
 
 
 def mt5() -> Files:
     """Returns the encoder in one pickle with a decoder that nobody reads."""
-    like = config(MINI / "opensora_plan/text_encoder")
+    like = read_config(TOY_WEIGHTS / "opensora_plan/text_encoder")
     torch.manual_seed(0)
     sizes = {name: like[name] for name in ("d_model", "d_kv", "d_ff", "num_layers", "num_heads", "vocab_size")}
     whole = MT5ForConditionalGeneration(MT5Config(**sizes, tie_word_embeddings=False))
@@ -312,13 +324,16 @@ def mt5() -> Files:
         "architectures": ["MT5ForConditionalGeneration"],
         "tokenizer_class": "T5Tokenizer",
     }
-    return letters() | {"config.json": json.dumps(stored).encode(), "pytorch_model.bin": pickled(whole.state_dict())}
+    return t5_tokenizer_files() | {
+        "config.json": json.dumps(stored).encode(),
+        "pytorch_model.bin": pickle_bytes(whole.state_dict()),
+    }
 
 
-def letters() -> Files:
+def t5_tokenizer_files() -> Files:
     marks = {"eos_token": "</s>", "unk_token": "<unk>", "pad_token": "<pad>"}
     return {
-        "spiece.model": pieces(),
+        "spiece.model": sentencepiece_model(),
         "special_tokens_map.json": json.dumps(marks).encode(),
         "tokenizer_config.json": json.dumps({**marks, "extra_ids": 0, "tokenizer_class": "T5Tokenizer"}).encode(),
     }
@@ -326,16 +341,16 @@ def letters() -> Files:
 
 def opensora_plan() -> Files:
     sized = {"_class_name": "OpenSoraInpaint", "use_rope": True, "norm_type": "ada_norm_single"}
-    averaged = {f"module.{name}": value for name, value in tensors(MINI / "opensora_plan/vae").items()}
-    return folders({
+    averaged = {f"module.{name}": value for name, value in read_state(TOY_WEIGHTS / "opensora_plan/vae").items()}
+    return flatten_folders({
         "93x480p_i2v": {
-            "config.json": json.dumps(config(MINI / "opensora_plan/transformer") | sized).encode(),
-            "diffusion_pytorch_model.safetensors": safe(tensors(MINI / "opensora_plan/transformer")),
+            "config.json": json.dumps(read_config(TOY_WEIGHTS / "opensora_plan/transformer") | sized).encode(),
+            "diffusion_pytorch_model.safetensors": safetensors_bytes(read_state(TOY_WEIGHTS / "opensora_plan/transformer")),
         },
-        "29x480p": {"config.json": UNREAD, "diffusion_pytorch_model.safetensors": UNREAD},
+        "29x480p": {"config.json": UNUSED_FILE, "diffusion_pytorch_model.safetensors": UNUSED_FILE},
         "vae": {
-            "config.json": json.dumps(config(MINI / "opensora_plan/vae")).encode(),
-            "checkpoint.ckpt": pickled({"ema_state_dict": averaged}),
+            "config.json": json.dumps(read_config(TOY_WEIGHTS / "opensora_plan/vae")).encode(),
+            "checkpoint.ckpt": pickle_bytes({"ema_state_dict": averaged}),
         },
     })  # fmt: skip
 
@@ -348,7 +363,7 @@ REPOSITORIES: Mapping[str, Callable[[], Files]] = {
     "ali-vilab/i2vgen-xl": i2vgen,
     "stable-diffusion-v1-5/stable-diffusion-v1-5": stable_diffusion,
     "guoyww/animatediff-motion-adapter-v1-5-3": motion_adapter,
-    "guoyww/animatediff-sparsectrl-rgb": lambda: network(MINI / "sparsectrl"),
+    "guoyww/animatediff-sparsectrl-rgb": lambda: model_files(TOY_WEIGHTS / "sparsectrl"),
     "guoyww/animatediff": adapter_lora,
     "VideoCrafter/VideoCrafter2": videocrafter,
     "Vchitect/SEINE": seine,
@@ -362,19 +377,19 @@ REPOSITORIES: Mapping[str, Callable[[], Files]] = {
 }
 
 
-def small_sizes(patch: pytest.MonkeyPatch) -> None:
+def patch_toy_sizes(patch: pytest.MonkeyPatch) -> None:
     """Tells the code that opens checkpoints without a configuration the sizes of the miniature networks."""
 
     def sized(known: Callable[..., object], folder: str) -> Callable[..., object]:
-        stored = config(MINI / folder)
+        stored = read_config(TOY_WEIGHTS / folder)
         return partial(known, **{name: value for name, value in stored.items() if not name.startswith("_")})
 
     patch.setattr("baselines.networks.checkpoints.SeineUNet", sized(SeineUNet, "seine/unet"))
     patch.setattr("baselines.networks.checkpoints.VideoCrafterUNet", sized(VideoCrafterUNet, "freenoise/unet"))
-    patch.setattr("baselines.networks.checkpoints.AUTOENCODER_CONFIG", config(BASE / "vae"))
+    patch.setattr("baselines.networks.checkpoints.AUTOENCODER_CONFIG", read_config(BASE / "vae"))
     xl = "baselines.networks.checkpoints"
     patch.setattr(f"{xl}.DynamiCrafterUNet", sized(DynamiCrafterUNet, "dynamicrafter_xl/unet"))
     patch.setattr(f"{xl}.Resampler", sized(Resampler, "dynamicrafter_xl/image_projection"))
     streaming = "generators.streaming_t2v.checkpoint"
     patch.setattr(f"{streaming}.released_modules", streaming_parts)
-    patch.setattr(f"{streaming}.refiner_module", lambda: UNet3DConditionModel.from_config(config(BASE / "unet")))
+    patch.setattr(f"{streaming}.refiner_module", lambda: UNet3DConditionModel.from_config(read_config(BASE / "unet")))

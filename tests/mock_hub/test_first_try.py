@@ -27,31 +27,31 @@ from generators.video_files import write_clip
 from generators.weights import weights_table
 from metrics.decoding import read_frames
 from metrics.registry import GROUPS
-from tests.mock_hub.pipelines import checker_files, layouts, pipeline_files
-from tests.mock_hub.scorers import SCORERS, small_scorers
-from tests.mock_hub.table1 import REPOSITORIES, Files, small_sizes, table1_files
+from tests.mock_hub.pipelines import checker_files, load_layouts, pipeline_files
+from tests.mock_hub.scorers import METRIC_REPOSITORIES, patch_small_metric_models
+from tests.mock_hub.table1 import REPOSITORIES, Files, patch_toy_sizes, table1_files
 from tests.support import tiny_modern
-from tests.support.hub import Hub, hub_of
+from tests.support.hub import Hub, use_hub
 
 pytestmark = [pytest.mark.filterwarnings("ignore"), pytest.mark.slow]
 
-SMALL = str(Path(__file__).with_name("small.toml"))
-CATALOG = find_plugins().with_sections(load_profile(SMALL).methods)
-CHECKER = [entry.repository for entry in weights_table() if entry.read_by]
-READERS = sorted({name for entry in weights_table() for name in entry.methods} - {"first_chunk"})
+SMALL_PROFILE = str(Path(__file__).with_name("small.toml"))
+CATALOG = find_plugins().with_sections(load_profile(SMALL_PROFILE).methods)
+CHECKER_REPOSITORIES = [entry.repository for entry in weights_table() if entry.read_by]
+WEIGHT_USERS = sorted({name for entry in weights_table() for name in entry.methods} - {"first_chunk"})
 UNRELEASED = "streaming_opensora"
 ABLATIONS = CATALOG.choose_methods("ablations")
 """Their networks are miniature ones alone, and go with the miniature base."""
-METHODS = [name for name in READERS if name in CATALOG.methods and name not in (UNRELEASED, *ABLATIONS)]
+METHODS = [name for name in WEIGHT_USERS if name in CATALOG.methods and name not in (UNRELEASED, *ABLATIONS)]
 COMMAND = "breaks"
-METRICS = [name for name in READERS if name not in (*CATALOG.methods, COMMAND)]
+METRICS = [name for name in WEIGHT_USERS if name not in (*CATALOG.methods, COMMAND)]
 
 
 FIDELITY = ("fidelity", *GROUPS["fidelity"])
 """Metrics that compare a video with another one."""
 
 
-class Released(dict[str, Files]):
+class LazyRepositories(dict[str, Files]):
     """The repositories of the hub, each made when it is first asked for."""
 
     def __init__(self, folder: Path) -> None:
@@ -64,11 +64,11 @@ class Released(dict[str, Files]):
         return super().get(name)
 
     def _made(self, name: str) -> Files:
-        if name in layouts():
+        if name in load_layouts():
             return pipeline_files(name, self._folder)
-        if name in CHECKER:
+        if name in CHECKER_REPOSITORIES:
             return checker_files(name, self._folder)
-        return table1_files(name) if name in REPOSITORIES else SCORERS[name]()
+        return table1_files(name) if name in REPOSITORIES else METRIC_REPOSITORIES[name]()
 
 
 class CosmosSafetyChecker(tiny_modern.CosmosSafetyChecker):
@@ -83,8 +83,8 @@ class CosmosSafetyChecker(tiny_modern.CosmosSafetyChecker):
 
 
 @pytest.fixture(scope="module")
-def released(tmp_path_factory: pytest.TempPathFactory) -> Released:
-    return Released(tmp_path_factory.mktemp("tiny"))
+def released(tmp_path_factory: pytest.TempPathFactory) -> LazyRepositories:
+    return LazyRepositories(tmp_path_factory.mktemp("tiny"))
 
 
 @pytest.fixture(scope="module")
@@ -94,11 +94,11 @@ def results(tmp_path_factory: pytest.TempPathFactory) -> str:
 
 
 @pytest.fixture
-def hub(released: Released, tmp_path: Path) -> Iterator[Hub]:
-    with hub_of(Hub(released), tmp_path / "home") as hub, ExitStack() as stack:
+def hub(released: LazyRepositories, tmp_path: Path) -> Iterator[Hub]:
+    with use_hub(Hub(released), tmp_path / "home") as hub, ExitStack() as stack:
         patch = stack.enter_context(pytest.MonkeyPatch.context())
-        small_sizes(patch)
-        small_scorers(patch)
+        patch_toy_sizes(patch)
+        patch_small_metric_models(patch)
         patch.setattr(
             "generators.weights.download.verify_checksums", lambda path, entry: None
         )  # small files have other hashes
@@ -116,7 +116,7 @@ def bench(*arguments: str, code: int = 0) -> str:
     return result.output
 
 
-def record_of(results: str, method: str) -> Record:
+def find_record(results: str, method: str) -> Record:
     (record,) = [record for record in Store(results).records() if record.method == method]
     return record
 
@@ -128,9 +128,9 @@ def test_a_method_makes_a_video_of_what_was_fetched(
     bench("fetch", "first_chunk", name)
     asked = len(hub.sent)
     monkeypatch.setattr(constants, "HF_HUB_OFFLINE", True)
-    assert f"{name}: can run here" in bench("doctor", name, "--profile", SMALL)
-    bench("run", "--profile", SMALL, "--methods", name, "--out", results)
-    record = record_of(results, name)
+    assert f"{name}: can run here" in bench("doctor", name, "--profile", SMALL_PROFILE)
+    bench("run", "--profile", SMALL_PROFILE, "--methods", name, "--out", results)
+    record = find_record(results, name)
     assert (record.status, record.reason) == ("ok", "")
     frames = np.concatenate(list(read_frames(Store(results).path / "cells" / name / f"{record.key}.mkv")))
     assert frames.shape == (40, 64, 64, 3)
@@ -140,9 +140,9 @@ def test_a_method_makes_a_video_of_what_was_fetched(
 
 def test_a_method_whose_weights_nobody_released_says_so(hub: Hub, results: str) -> None:
     bench("fetch", "first_chunk")  # and nothing for the method: it would be in vain
-    said = bench("doctor", UNRELEASED, "--profile", SMALL)
-    bench("run", "--profile", SMALL, "--methods", UNRELEASED, "--out", results, code=1)
-    record = record_of(results, UNRELEASED)
+    said = bench("doctor", UNRELEASED, "--profile", SMALL_PROFILE)
+    bench("run", "--profile", SMALL_PROFILE, "--methods", UNRELEASED, "--out", results, code=1)
+    record = find_record(results, UNRELEASED)
     assert record.status == "skipped"
     assert record.reason.startswith("nobody has released")
     assert record.reason in said
@@ -163,7 +163,7 @@ def test_a_metric_scores_a_video_with_what_was_fetched(
     torch.save(torch.nn.Linear(768, 1).state_dict(), tmp_path / "head.pth")  # no hub has it
     bench(
         "score", str(tmp_path / "video.mp4"), "--prompts", str(tmp_path / "texts.jsonl"), "--metrics", name,
-        "--profile", SMALL, "--out", str(tmp_path / "run"), "--chunk", "8", "--no-cache",
+        "--profile", SMALL_PROFILE, "--out", str(tmp_path / "run"), "--chunk", "8", "--no-cache",
         "--set", f"metrics.aesthetic_quality.head={tmp_path / 'head.pth'}", *beside,
     )  # fmt: skip
     (record,) = (r for r in Store(str(tmp_path / "run")).records() if Path(r.source) == tmp_path / "video.mp4")

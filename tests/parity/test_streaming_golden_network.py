@@ -28,7 +28,7 @@ FOLDERS = golden_folders("streamingt2v*/unet.safetensors", travels=False)
 MODULE, NOISE, WINDOW = 1e-5, 1e-4, 5e-4  # relative L2 of modules, predicted noise, latents of a whole window
 
 
-def config_of(meta: dict[str, Any]) -> NetworkConfig:
+def config_from_meta(meta: dict[str, Any]) -> NetworkConfig:
     """The network the golden describes; every size comes from its meta.json."""
     unet = meta["unet"]
     return NetworkConfig(
@@ -64,7 +64,7 @@ class Golden:
         for name, prefix in (("unet", "base_model"), ("cam", "unet"), ("resampler", "resampler")):
             tensors = load_file(folder / f"{name}.safetensors")
             released |= {f"{prefix}.{key}": tensor for key, tensor in tensors.items()}
-        self.network = StreamingNetwork(config_of(self.meta))
+        self.network = StreamingNetwork(config_from_meta(self.meta))
         resize_temporal_parts(
             self.network, self.meta["unet"]["attention_head_dim"], self.meta["transformer_in_heads"],
             self.meta["transformer_in_norm_groups"], self.meta["temp_conv_norm_groups"],

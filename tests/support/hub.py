@@ -70,7 +70,7 @@ class Hub:
 
 
 @contextmanager
-def hub_of(hub: Hub, home: Path) -> Iterator[Hub]:
+def use_hub(hub: Hub, home: Path) -> Iterator[Hub]:
     """Returns a context in which this process and its children know no hub but this one."""
     with serve(hub), pytest.MonkeyPatch.context() as patch:
         environment = hub.environment(home)
@@ -92,7 +92,7 @@ def hub_of(hub: Hub, home: Path) -> Iterator[Hub]:
 @contextmanager
 def serve(hub: Hub) -> Iterator[Hub]:
     """Returns a context in which the hub answers at `hub.address`."""
-    handler = type("BoundAnswers", (Answers,), {"hub": hub})
+    handler = type("BoundAnswers", (HubRequestHandler,), {"hub": hub})
     server = ThreadingHTTPServer(("127.0.0.1", 0), handler)
     thread = threading.Thread(target=server.serve_forever, daemon=True)
     thread.start()
@@ -106,7 +106,7 @@ def serve(hub: Hub) -> Iterator[Hub]:
         thread.join()
 
 
-class Answers(BaseHTTPRequestHandler):
+class HubRequestHandler(BaseHTTPRequestHandler):
     """One request."""
 
     hub: ClassVar[Hub]

@@ -12,7 +12,7 @@ from torch import nn
 from generators.training import TrainingTask, train
 
 
-def trained_by(task: TrainingTask, folder: Path, weights: Path, until: int | None = None) -> Any:
+def run_training(task: TrainingTask, folder: Path, weights: Path, until: int | None = None) -> Any:
     """Returns the network of a task after its steps; accelerate, which keeps its settings, forgets them."""
     networks, build = [], task.build
 

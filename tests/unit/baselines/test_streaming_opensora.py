@@ -49,7 +49,7 @@ from generators.mini.rendered_dataset import dataset_clip
 from generators.mini.window_samples import ConditioningCache
 from generators.training import Recipe, StepRandom, trainable_parameters
 from generators.weights import MissingWeightsError, resolve_weights
-from tests.support.training import trained_by
+from tests.support.training import run_training
 
 BASE = STDiT3Config(depth=3, hidden_size=48, num_heads=2, caption_channels=8, model_max_length=6, input_sq_size=64)
 SIZES = MemoryConfig(BASE, pairs=2, image_tokens=2, image_width=7, anchor_hidden_width=10)
@@ -288,7 +288,7 @@ def test_only_the_last_temporal_blocks_of_the_base_are_trained() -> None:
 
 def test_it_learns_is_exported_and_makes_a_video(task: StreamingOpenSoraTask, tmp_path: Path) -> None:
     task.recipe = Recipe(12, batch=6, learning_rate=2e-3, schedule="constant", ema_decay=0.5)
-    network = trained_by(task, tmp_path / "run", tmp_path).network
+    network = run_training(task, tmp_path / "run", tmp_path).network
     losses = [json.loads(line)["loss"] for line in (tmp_path / "run" / "log.jsonl").read_text().splitlines()]
     assert np.mean(losses[-3:]) < 0.8 * np.mean(losses[:3])
     state = network.inherited(task.base)

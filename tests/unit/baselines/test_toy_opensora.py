@@ -31,7 +31,7 @@ from generators.mini.grammar import caption, random_scene
 from generators.mini.latent_dataset import SHARED_VAE, LatentDataset
 from generators.mini.rendered_dataset import RenderedDataset, dataset_clip
 from generators.training import StepRandom, save_half_precision
-from tests.support.training import trained_by
+from tests.support.training import run_training
 
 PLAN = opensora_plan_training.CONFIG["in_channels"]
 
@@ -143,7 +143,7 @@ def trained(name: str, folder: Path, **recipe: int) -> list[str]:
         task.still_steps = 2
     torch.manual_seed(zlib.crc32(name.encode()))
     begun = task.build().state_dict()
-    after = trained_by(task, folder / "cache", folder).state_dict()
+    after = run_training(task, folder / "cache", folder).state_dict()
     return [key for key, tensor in after.items() if torch.equal(tensor, begun[key].to(tensor))]
 
 

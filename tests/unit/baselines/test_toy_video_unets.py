@@ -23,7 +23,7 @@ from generators.api import InitialChunk, Request
 from generators.mini.denoising import WEIGHTS_DIR
 from generators.mini.latent_dataset import LatentDataset
 from generators.training import StepRandom
-from tests.support.training import trained_by
+from tests.support.training import run_training
 
 SHARED = "mini:text_to_video"
 QUICK: dict[str, Any] = {"height": 0, "width": 0, "num_inference_steps": 2}
@@ -80,7 +80,7 @@ def test_every_part_is_trained_and_exported(name: str, tmp_path: Path) -> None:
     task.recipe = replace(task.recipe, steps=3, batch=2)
     torch.manual_seed(zlib.crc32(name.encode()))
     begun = task.build().state_dict()
-    trained = trained_by(task, tmp_path / "cache", tmp_path).state_dict()
+    trained = run_training(task, tmp_path / "cache", tmp_path).state_dict()
     assert [key for key, tensor in trained.items() if torch.equal(tensor, begun[key].to(tensor))] == []
     adapter: Any = {
         "i2vgen_xl": I2vgenXl(

@@ -27,7 +27,7 @@ def released(tmp_path: Path) -> Path:
     return file
 
 
-def copy(file: Path, folder: Path) -> None:
+def convert_slowly(file: Path, folder: Path) -> None:
     """Writes slowly, and says in the checkpoint's folder that it did."""
     (file.parent / f"began-{os.getpid()}").touch()
     (folder / "unet").mkdir()
@@ -35,17 +35,17 @@ def copy(file: Path, folder: Path) -> None:
     (folder / "unet" / "config.json").write_bytes(file.read_bytes())
 
 
-def refuse(file: Path, folder: Path) -> None:
+def fail_if_called(file: Path, folder: Path) -> None:
     raise AssertionError("converted twice")
 
 
-def use(file: Path, weights_dir: str) -> None:
-    assert (convert_once(file, weights_dir, copy) / "unet" / "config.json").read_bytes() == b"released"
+def convert_and_read(file: Path, weights_dir: str) -> None:
+    assert (convert_once(file, weights_dir, convert_slowly) / "unet" / "config.json").read_bytes() == b"released"
 
 
 def test_of_several_processes_one_converts_and_all_read(released: Path, tmp_path: Path) -> None:
     context = multiprocessing.get_context("fork")
-    processes = [context.Process(target=use, args=(released, str(tmp_path / "weights"))) for _ in range(4)]
+    processes = [context.Process(target=convert_and_read, args=(released, str(tmp_path / "weights"))) for _ in range(4)]
     for process in processes:
         process.start()
     for process in processes:
@@ -58,21 +58,21 @@ def test_copies_lie_with_the_weights_and_those_of_the_cache_are_read_too(
     released: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(constants, "HF_HOME", str(tmp_path / "home"))
-    cached = convert_once(released, "", copy)
+    cached = convert_once(released, "", convert_slowly)
     assert cached.parent == tmp_path / "home" / "longvideo-bench"
-    assert convert_once(released, str(tmp_path / "weights"), refuse) == cached
+    assert convert_once(released, str(tmp_path / "weights"), fail_if_called) == cached
     shutil.rmtree(cached)
-    folder = convert_once(released, str(tmp_path / "weights"), copy)
+    folder = convert_once(released, str(tmp_path / "weights"), convert_slowly)
     assert folder.parent == tmp_path / "weights" / "longvideo-bench"
-    assert convert_once(released, str(tmp_path / "weights"), refuse) == folder
+    assert convert_once(released, str(tmp_path / "weights"), fail_if_called) == folder
     released.write_bytes(b"another release")
-    assert convert_once(released, str(tmp_path / "weights"), copy) != folder
+    assert convert_once(released, str(tmp_path / "weights"), convert_slowly) != folder
 
 
 def test_what_a_killed_process_left_is_no_copy(released: Path, tmp_path: Path) -> None:
-    folder = convert_once(released, str(tmp_path), copy)
+    folder = convert_once(released, str(tmp_path), convert_slowly)
     folder.rename(folder.with_name(f"{folder.name}.unfinished"))
-    assert convert_once(released, str(tmp_path), copy) == folder
+    assert convert_once(released, str(tmp_path), convert_slowly) == folder
     assert list(folder.parent.glob("[!.]*")) == [folder]
 
 
@@ -80,7 +80,7 @@ def test_the_refiner_is_converted_in_the_same_way(tmp_path: Path, monkeypatch: p
     own = tiny_unet().state_dict()
     torch.save({"state_dict": {lvdm_name(key): value for key, value in own.items()}}, tmp_path / "refiner.pth")
     monkeypatch.setattr(checkpoint, "refiner_module", tiny_unet)
-    monkeypatch.setattr(UNet3DConditionModel, "save_pretrained", fails_half_way)
+    monkeypatch.setattr(UNet3DConditionModel, "save_pretrained", fail_halfway)
     with pytest.raises(MissingWeightsError, match="No space left"):
         refiner_folder(str(tmp_path), str(tmp_path / "weights"))
     assert list((tmp_path / "weights" / "longvideo-bench").glob("[!.]*")) == []
@@ -91,7 +91,7 @@ def test_the_refiner_is_converted_in_the_same_way(tmp_path: Path, monkeypatch: p
     assert (folder / "unet" / "config.json").is_file()
 
 
-def fails_half_way(self: UNet3DConditionModel, folder: Path) -> None:
+def fail_halfway(self: UNet3DConditionModel, folder: Path) -> None:
     folder.mkdir()
     (folder / "config.json").touch()
     raise SafetensorError("I/O error: No space left on device (os error 28)")
@@ -102,10 +102,13 @@ def test_a_place_that_cannot_be_written_is_passed_by_and_the_last_one_named(
 ) -> None:
     (tmp_path / "weights").write_text("a file where the folder should be")
     monkeypatch.setattr(constants, "HF_HOME", str(tmp_path / "home"))
-    assert convert_once(released, str(tmp_path / "weights"), copy).parent == tmp_path / "home" / "longvideo-bench"
+    assert (
+        convert_once(released, str(tmp_path / "weights"), convert_slowly).parent
+        == tmp_path / "home" / "longvideo-bench"
+    )
     monkeypatch.setattr(constants, "HF_HOME", str(tmp_path / "weights"))
     with pytest.raises(
         MissingWeightsError, match=r"model\.ckpt cannot be converted into .*weights/longvideo-bench"
     ) as no:
-        convert_once(released, str(tmp_path / "weights"), copy)
+        convert_once(released, str(tmp_path / "weights"), convert_slowly)
     assert "make that folder writable" in str(no.value)

@@ -43,7 +43,7 @@ def _no_hub(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setattr(torch.hub, "get_dir", lambda: str(tmp_path / "torch"))
 
 
-def fill(folder: Path, entry: Weights) -> Path:
+def create_files(folder: Path, entry: Weights) -> Path:
     for pattern in entry.files:
         file = folder / pattern.replace("*", "some")
         file.parent.mkdir(parents=True, exist_ok=True)
@@ -51,11 +51,11 @@ def fill(folder: Path, entry: Weights) -> Path:
     return folder
 
 
-def cached(cache: Path, entry: Weights) -> Path:
+def create_in_cache(cache: Path, entry: Weights) -> Path:
     place = cache / ("models--" + entry.repository.replace("/", "--"))
     (place / "refs").mkdir(parents=True)
     (place / "refs" / "main").write_text("0" * 40)
-    return fill(place / "snapshots" / ("0" * 40), entry)
+    return create_files(place / "snapshots" / ("0" * 40), entry)
 
 
 def test_every_system_of_table_1_and_every_scorer_is_listed() -> None:
@@ -99,7 +99,7 @@ def test_plain_paths(tmp_path: Path) -> None:
 
 def test_hub_weights_in_the_cache(tmp_path: Path) -> None:
     (entry,) = required_weights("svd")
-    folder = cached(tmp_path / "hub", entry)
+    folder = create_in_cache(tmp_path / "hub", entry)
     assert resolve_weights(f"hub:{SVD}") == folder
     assert resolve_weights(f"hub:{SVD}@main") == folder
     assert resolve_weights(f"hub:{SVD}/unet") == folder / "unet"
@@ -113,8 +113,8 @@ def test_hub_weights_in_the_cache(tmp_path: Path) -> None:
 @pytest.mark.parametrize("entry", [entry for entry in TABLE if entry.renamed_from], ids=lambda entry: entry.repository)
 def test_weights_under_an_earlier_name_of_their_repository(entry: Weights, tmp_path: Path) -> None:
     entry = replace(entry, sha256={})
-    kept = cached(tmp_path / "hub", replace(entry, repository=entry.renamed_from))
-    placed = fill(tmp_path / "w" / entry.renamed_from, entry)
+    kept = create_in_cache(tmp_path / "hub", replace(entry, repository=entry.renamed_from))
+    placed = create_files(tmp_path / "w" / entry.renamed_from, entry)
     for folder, weights_dir in ((kept, ""), (placed, str(tmp_path / "w"))):
         assert find_weights(entry, weights_dir) == folder
         assert [resolve_weights(f"hub:{name}", weights_dir) for name in entry.names] == [folder, folder]
@@ -123,11 +123,11 @@ def test_weights_under_an_earlier_name_of_their_repository(entry: Weights, tmp_p
 
 def test_hub_weights_in_a_folder(tmp_path: Path) -> None:
     (entry,) = required_weights("svd")
-    folder = fill(tmp_path / "w" / SVD, entry)
+    folder = create_files(tmp_path / "w" / SVD, entry)
     assert resolve_weights(f"hub:{SVD}", str(tmp_path / "w")) == folder
     assert find_weights(entry, str(tmp_path / "w")) == folder
     entry = next(entry for entry in required_weights("freenoise") if entry.files == ("model.ckpt",))
-    file = fill(tmp_path / "w" / entry.repository, entry) / "model.ckpt"
+    file = create_files(tmp_path / "w" / entry.repository, entry) / "model.ckpt"
     assert resolve_weights(f"hub:{entry.repository}/model.ckpt", str(tmp_path / "w")) == file
 
 

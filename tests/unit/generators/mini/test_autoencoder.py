@@ -21,12 +21,12 @@ from generators.mini.rendered_dataset import RenderedDataset
 from generators.mini.renderer import Clip
 from generators.mini.tasks import autoencoder as tasks
 from generators.training import StepRandom
-from tests.support.training import trained_by
+from tests.support.training import run_training
 
 CAPTION = "a red circle sliding left and right on sand"
 
 
-def shrunk(frames: Tensor) -> Tensor:
+def fake_latents(frames: Tensor) -> Tensor:
     """Returns latents [N, 4, 8, 8] of no autoencoder: the halved colours of frames [N, 3, 64, 64], red twice."""
     small = interpolate(frames, (8, 8), mode="area") / 2
     return torch.cat([small, small[:, :1]], dim=1)
@@ -36,7 +36,7 @@ def shrunk(frames: Tensor) -> Tensor:
 def clips(monkeypatch: pytest.MonkeyPatch) -> LatentDataset:
     """Returns two clips of five frames with latents that no autoencoder made."""
     frames = np.stack([Clip(parse(CAPTION), seed).render(0, 5) for seed in (1, 2)])
-    latents = shrunk(to_tensor(frames.reshape(-1, 64, 64, 3))).unflatten(0, (2, 5)).half()
+    latents = fake_latents(to_tensor(frames.reshape(-1, 64, 64, 3))).unflatten(0, (2, 5)).half()
     texts = [CAPTION] * 2
     library = LatentDataset(latents, texts, torch.zeros(2, 1, 96), latents[:, 0], texts, 0.5)
     rendered = RenderedDataset(torch.from_numpy(frames), texts, torch.from_numpy(frames[:, 0]), texts)
@@ -49,7 +49,7 @@ def test_it_learns_latents_and_frames_and_keeps_the_scaling_factor(clips: Latent
     task = tasks.NarrowAutoencoderTask()
     task.recipe = tasks.Recipe(steps=12, batch=4, learning_rate=2e-3, ema_decay=0.5)
     _, before = task.loss(task.build(), StepRandom.of("test", 0))
-    trained = trained_by(task, tmp_path, tmp_path)
+    trained = run_training(task, tmp_path, tmp_path)
     _, after = task.loss(trained, StepRandom.of("test", 0))
     assert float(after["apart"]) < 0.7 * float(before["apart"])
     assert float(after["psnr"]) > float(before["psnr"])
@@ -58,14 +58,14 @@ def test_it_learns_latents_and_frames_and_keeps_the_scaling_factor(clips: Latent
 
 
 @dataclass
-class Known:
+class ExactEncoder:
     """A network that encodes as the latents of `clips` were made, and decodes to grey."""
 
     factor: float
     shown: list[Tensor] = field(default_factory=list)
 
     def encode(self, frames: Tensor) -> Any:
-        return SimpleNamespace(latent_dist=SimpleNamespace(mean=shrunk(frames) / self.factor))
+        return SimpleNamespace(latent_dist=SimpleNamespace(mean=fake_latents(frames) / self.factor))
 
     def decode(self, latents: Tensor) -> Any:
         self.shown.append(latents * self.factor)
@@ -73,7 +73,7 @@ class Known:
 
 
 def test_frames_and_latents_of_a_batch_belong_together(clips: LatentDataset) -> None:
-    task, network = tasks.NarrowAutoencoderTask(), Known(clips.scaling_factor)
+    task, network = tasks.NarrowAutoencoderTask(), ExactEncoder(clips.scaling_factor)
     _, figures = task.loss(network, StepRandom.of("test", 1))
     assert float(figures["apart"]) < 1e-6
     known = clips.clips.flatten(0, 1).float()

@@ -30,7 +30,7 @@ from generators.streaming_t2v.blending import LatentChunk
 from generators.streaming_t2v.loading import load_refiner_unet
 from generators.streaming_t2v.sdedit import SDEdit, refiner_sigmas
 from generators.training import StepRandom
-from tests.support.training import trained_by
+from tests.support.training import run_training
 
 
 def tiny_vae() -> AutoencoderKL:
@@ -41,7 +41,7 @@ def tiny_vae() -> AutoencoderKL:
     ).eval()  # fmt: skip
 
 
-def silence(step: int, chunk: LatentChunk) -> Tensor:
+def zero_noise(step: int, chunk: LatentChunk) -> Tensor:
     return torch.zeros_like(chunk.latents)
 
 
@@ -97,7 +97,7 @@ def test_v_leads_to_the_clean_clip(start: int) -> None:
 def test_a_training_sample_is_what_the_solver_shows_a_network_that_is_right() -> None:
     """After each step from the spoilt clip, without noise, as much of the fault is left as training assumes."""
     clean, spoilt = torch.randn(2, 4, 6, 5, 5, generator=torch.Generator().manual_seed(0))
-    solver = SDEdit(lambda chunk, latents, time: (latents, latents), silence, refiner_sigmas(), start=400, steps=6)
+    solver = SDEdit(lambda chunk, latents, time: (latents, latents), zero_noise, refiner_sigmas(), start=400, steps=6)
     chunk = LatentChunk(0, 0, spoilt)  # in the solver's variable, latents over signal
     start = solver.schedule[400][None]
     for step in range(solver.num_steps - 1):
@@ -128,7 +128,7 @@ def test_training_learns_and_its_export_is_a_refiner(tmp_path: Path, monkeypatch
     monkeypatch.setattr(module, "load_pairs", lambda *given: pairs)
     task = RefinerTask(clips=2)
     task.recipe = replace(task.recipe, steps=24, batch=2, ema_decay=0.5)
-    trained_by(task, tmp_path / "cache", tmp_path / "weights")
+    run_training(task, tmp_path / "cache", tmp_path / "weights")
     losses = [task.loss(network, StepRandom.of("held out", 0))[0].item() for network in (
         task.build(), load_refiner_unet(tmp_path / "weights" / "refiner", PipelineSettings())
     )]  # fmt: skip

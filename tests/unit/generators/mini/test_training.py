@@ -17,10 +17,10 @@ from generators.mini.tasks.clip import FAMILY_SIZE, augment_frames, sample_scene
 from generators.mini.tokenizer import build_tokenizer
 from generators.pipelines import clip_token_ids
 from generators.training import Recipe, StepRandom, TrainingTask, learning_rate, train
-from tests.support.training import trained_by
+from tests.support.training import run_training
 
 
-class Line(TrainingTask):
+class LinearTask(TrainingTask):
     """A task of one weight: find 3 from noisy targets."""
 
     name = "line"
@@ -39,10 +39,10 @@ class Line(TrainingTask):
 
 
 def test_a_run_that_stopped_ends_where_an_unbroken_one_does(tmp_path):
-    whole = trained_by(Line(), tmp_path / "a", tmp_path / "wa")
-    trained_by(Line(), tmp_path / "b", tmp_path / "wb", until=25)
+    whole = run_training(LinearTask(), tmp_path / "a", tmp_path / "wa")
+    run_training(LinearTask(), tmp_path / "b", tmp_path / "wb", until=25)
     assert not (tmp_path / "wb").exists()
-    parts = trained_by(Line(), tmp_path / "b", tmp_path / "wb")
+    parts = run_training(LinearTask(), tmp_path / "b", tmp_path / "wb")
     assert torch.equal(whole.weight, parts.weight)
     assert json.loads((tmp_path / "wb" / "line.json").read_text()) == pytest.approx(3, abs=0.1)
     log = [json.loads(line) for line in (tmp_path / "b" / "log.jsonl").read_text().splitlines()]
@@ -50,7 +50,7 @@ def test_a_run_that_stopped_ends_where_an_unbroken_one_does(tmp_path):
     assert log[0].keys() == {"step", "loss", "drawn"}
 
 
-def single_file(path, network, averaged):
+def write_legacy_checkpoint(path, network, averaged):
     """Writes what release 0.2.0 kept of a network after 59 steps."""
     groups = [{"params": [network.weight], "weight_decay": 0.01}, {"params": [], "weight_decay": 0.0}]
     optimiser = torch.optim.AdamW(groups, lr=1.0, betas=(0.9, 0.99))
@@ -62,15 +62,15 @@ def single_file(path, network, averaged):
 def test_a_checkpoint_of_release_0_2_0_goes_on_with_its_weights_and_their_average(tmp_path):
     network = nn.Linear(1, 1, bias=False)
     nn.init.constant_(network.weight, 10.0)
-    single_file(tmp_path / "line.ckpt", network, averaged=20.0)
-    assert [step for step, _ in train(Line(), tmp_path / "line", tmp_path)] == [60]
+    write_legacy_checkpoint(tmp_path / "line.ckpt", network, averaged=20.0)
+    assert [step for step, _ in train(LinearTask(), tmp_path / "line", tmp_path)] == [60]
     assert json.loads((tmp_path / "line.json").read_text()) == pytest.approx(19, abs=0.4)
 
 
 def test_such_a_checkpoint_of_another_network_is_refused(tmp_path):
-    single_file(tmp_path / "line.ckpt", nn.Linear(2, 1, bias=False), averaged=0.0)
+    write_legacy_checkpoint(tmp_path / "line.ckpt", nn.Linear(2, 1, bias=False), averaged=0.0)
     with pytest.raises(ValueError, match=r"line\.ckpt does not match this model"):
-        next(train(Line(), tmp_path / "line", tmp_path))
+        next(train(LinearTask(), tmp_path / "line", tmp_path))
 
 
 def test_random_numbers_depend_on_task_and_step_only():

@@ -26,23 +26,23 @@ from generators.streaming_t2v.blending import (
 from generators.streaming_t2v.sdedit import SDEdit, guided_prediction, refiner_sigmas, solver_sigmas
 
 
-def toy(chunk: LatentChunk, latents: Tensor, timestep: int) -> tuple[Tensor, Tensor]:
+def toy_network(chunk: LatentChunk, latents: Tensor, timestep: int) -> tuple[Tensor, Tensor]:
     """A network whose frames depend on the whole chunk, so chunks disagree about the frames they share."""
     mean = latents.mean(1, keepdim=True)
     return torch.tanh(latents + mean), torch.tanh(latents - 0.5 * mean + timestep / 1000)
 
 
-def process(mode: Blending, steps: int, overlap: int) -> ChunkedDenoising:
+def make_process(mode: Blending, steps: int, overlap: int) -> ChunkedDenoising:
     noise = IndependentNoise(5) if mode == "independent" else SharedNoise(5)
-    solver = SDEdit(toy, noise, refiner_sigmas(), start=599, steps=steps)
+    solver = SDEdit(toy_network, noise, refiner_sigmas(), start=599, steps=steps)
     return ChunkedDenoising(solver, mode, overlap, random_thresholds(mode, overlap, seed=9))
 
 
-def video(num_frames: int) -> list[Tensor]:
+def random_latents(num_frames: int) -> list[Tensor]:
     return list(torch.randn(num_frames, 2, 3, 2, generator=torch.Generator().manual_seed(num_frames)))
 
 
-def noisy(denoising: ChunkedDenoising, frames: Iterable[Tensor], chunk: int) -> Iterator[LatentChunk]:
+def noisy_chunks(denoising: ChunkedDenoising, frames: Iterable[Tensor], chunk: int) -> Iterator[LatentChunk]:
     assert isinstance(denoising.solver, SDEdit)
     return map(denoising.solver.begin, split_into_chunks(frames, chunk, denoising.overlap))
 
@@ -56,7 +56,7 @@ def test_chunks_cover_the_video_and_every_frame_is_new_once(num_frames: int, chu
     stops = [piece.start + piece.latents.shape[1] for piece in pieces]
     assert chunk_ranges(num_frames, chunk, overlap) == [(p.start, stop) for p, stop in zip(pieces, stops, strict=True)]
     assert [piece.start for piece in pieces[1:]] == [stop - overlap for stop in stops[:-1]]
-    new = torch.cat([process("released", 1, overlap).new_frames(piece) for piece in pieces], dim=1).flatten()
+    new = torch.cat([make_process("released", 1, overlap).new_frames(piece) for piece in pieces], dim=1).flatten()
     assert new.tolist() == list(range(num_frames))
 
 
@@ -68,9 +68,12 @@ def test_chunks_cover_the_video_and_every_frame_is_new_once(num_frames: int, chu
 def test_the_wavefront_is_lock_step_bit_for_bit(
     mode: Blending, num_frames: int, chunk: int, steps: int, data: st.DataObject
 ) -> None:
-    denoising = process(mode, steps, data.draw(st.integers(0, chunk // 2)))
+    denoising = make_process(mode, steps, data.draw(st.integers(0, chunk // 2)))
     expected, streamed = (
-        torch.cat([denoising.new_frames(piece) for piece in run(noisy(denoising, video(num_frames), chunk))], dim=1)
+        torch.cat(
+            [denoising.new_frames(piece) for piece in run(noisy_chunks(denoising, random_latents(num_frames), chunk))],
+            dim=1,
+        )
         for run in (denoising.lock_step, denoising.wavefront)
     )
     assert expected.shape[1] == num_frames
@@ -79,8 +82,8 @@ def test_the_wavefront_is_lock_step_bit_for_bit(
 
 def test_the_paper_s_loop_written_out() -> None:
     """Eq. 8 after every step: the first frames that two chunks share are the left one's, the others the right one's."""
-    denoising = process("paper", 4, overlap=3)
-    solver, chunks = denoising.solver, list(noisy(denoising, video(18), 8))
+    denoising = make_process("paper", 4, overlap=3)
+    solver, chunks = denoising.solver, list(noisy_chunks(denoising, random_latents(18), 8))
     made = list(denoising.lock_step(chunks))
     for step in range(solver.num_steps):
         chunks = [solver.advance(solver.predict(chunk, step), step) for chunk in chunks]
@@ -92,11 +95,11 @@ def test_the_paper_s_loop_written_out() -> None:
 
 
 def test_the_wavefront_holds_a_bounded_number_of_chunks() -> None:
-    denoising, taken, held = process("released", 3, overlap=2), 0, []
+    denoising, taken, held = make_process("released", 3, overlap=2), 0, []
 
     def counted() -> Iterator[LatentChunk]:
         nonlocal taken
-        for chunk in noisy(denoising, iter(video(200)), 6):
+        for chunk in noisy_chunks(denoising, iter(random_latents(200)), 6):
             taken += 1
             yield chunk
 
@@ -126,8 +129,8 @@ def test_what_each_mode_shares() -> None:
         "independent": (False, False),
     }
     for mode, (same_start, same_end) in table.items():
-        denoising = process(mode, 3, overlap=3)
-        begun = list(noisy(denoising, video(13), 8))
+        denoising = make_process(mode, 3, overlap=3)
+        begun = list(noisy_chunks(denoising, random_latents(13), 8))
         for (left, right), same in ((begun, same_start), (denoising.lock_step(begun), same_end)):
             assert torch.equal(left.latents[:, -3:], right.latents[:, :3]) == same, mode
 
@@ -136,8 +139,10 @@ def test_the_two_variants_differ() -> None:
     modes: tuple[Blending, ...] = ("paper", "released")
     results = []
     for mode in modes:
-        denoising = replace(process(mode, 4, overlap=4), thresholds=random_thresholds("released", 4, seed=0))
-        results.append(torch.cat([c.latents for c in denoising.wavefront(noisy(denoising, video(22), 8))], dim=1))
+        denoising = replace(make_process(mode, 4, overlap=4), thresholds=random_thresholds("released", 4, seed=0))
+        results.append(
+            torch.cat([c.latents for c in denoising.wavefront(noisy_chunks(denoising, random_latents(22), 8))], dim=1)
+        )
     assert not torch.allclose(results[0], results[1])
 
 
@@ -146,7 +151,7 @@ def test_impossible_overlaps(chunk: int, overlap: int) -> None:
     with pytest.raises(ValueError, match="cannot overlap"):
         chunk_ranges(20, chunk, overlap)
     with pytest.raises(ValueError, match="cannot overlap"):
-        next(split_into_chunks(video(3), chunk, overlap))
+        next(split_into_chunks(random_latents(3), chunk, overlap))
 
 
 def test_impossible_steps() -> None:

@@ -19,16 +19,16 @@ from generators.streaming_t2v.checkpoint import convert_refiner, convert_streami
 from generators.streaming_t2v.loading import read_network
 from generators.streaming_t2v.network import NetworkConfig, StreamingNetwork
 from generators.streaming_t2v.unet import VideoUNetConfig
-from tests.mock_hub.checkpoints import lvdm_name, streaming_network
+from tests.mock_hub.checkpoints import lvdm_name, to_streaming_t2v_names
 
 
-def write(path: Path, state: object) -> Path:
+def write_checkpoint(path: Path, state: object) -> Path:
     torch.save({"state_dict": state}, path)
     return path
 
 
 def test_tensors_come_back(tmp_path: Path) -> None:
-    file = write(tmp_path / "a.ckpt", OrderedDict(a=torch.arange(3)))
+    file = write_checkpoint(tmp_path / "a.ckpt", OrderedDict(a=torch.arange(3)))
     digest = hashlib.sha256(file.read_bytes()).hexdigest()
     assert torch.equal(read_pickle(file, digest.upper())["a"], torch.arange(3))
 
@@ -49,7 +49,7 @@ def test_what_a_trainer_left_in_the_file_is_ignored(tmp_path: Path) -> None:
 def test_refused_files(tmp_path: Path) -> None:
     with pytest.raises(CheckpointError, match="does not exist"):
         read_pickle(tmp_path / "none.ckpt")
-    good = write(tmp_path / "good.ckpt", {"a": torch.zeros(2)})
+    good = write_checkpoint(tmp_path / "good.ckpt", {"a": torch.zeros(2)})
     with pytest.raises(CheckpointError, match=r"has SHA-256 .* not 00ff"):
         read_pickle(good, "00ff")
     corrupt = tmp_path / "torn.ckpt"
@@ -66,14 +66,14 @@ def test_refused_files(tmp_path: Path) -> None:
         read_pickle(tmp_path / "other.ckpt")
 
 
-class Mischief:
+class CreatesFolderWhenUnpickled:
     def __reduce__(self) -> tuple[object, tuple[str]]:
         return os.mkdir, ("mischief",)
 
 
 def test_a_pickle_cannot_run_code(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
-    file = write(tmp_path / "bad.ckpt", {"a": torch.zeros(1), "b": Mischief()})
+    file = write_checkpoint(tmp_path / "bad.ckpt", {"a": torch.zeros(1), "b": CreatesFolderWhenUnpickled()})
     with pytest.raises(CheckpointError, match=r"contains objects other than tensors \(posix\.mkdir\).*safetensors"):
         read_pickle(file)
     assert not (tmp_path / "mischief").exists()
@@ -100,7 +100,7 @@ def test_first_names_become_diffusers_names() -> None:
 
 def test_the_refiner_is_converted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     own = tiny_unet().state_dict()
-    file = write(tmp_path / "refiner.pth", {lvdm_name(key): value for key, value in own.items()})
+    file = write_checkpoint(tmp_path / "refiner.pth", {lvdm_name(key): value for key, value in own.items()})
     monkeypatch.setattr(checkpoint, "refiner_module", tiny_unet)
     out = convert_refiner(file, tmp_path / "out")
     again = UNet3DConditionModel.from_pretrained(out / "unet", use_safetensors=True).state_dict()
@@ -108,7 +108,9 @@ def test_the_refiner_is_converted(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
 
 
 def test_a_misshapen_refiner_is_not_written(tmp_path: Path) -> None:
-    file = write(tmp_path / "refiner.pth", {lvdm_name(key): value for key, value in tiny_unet().state_dict().items()})
+    file = write_checkpoint(
+        tmp_path / "refiner.pth", {lvdm_name(key): value for key, value in tiny_unet().state_dict().items()}
+    )
     with pytest.raises(CheckpointError, match=r"missing: .*misshapen: conv_in\.weight \[8, 4, 3, 3\] instead of \[320"):
         convert_refiner(file, tmp_path / "out")
     assert not (tmp_path / "out").exists()
@@ -125,7 +127,7 @@ def test_the_streaming_checkpoint_is_converted(tmp_path: Path, monkeypatch: pyte
     )  # fmt: skip
     network = StreamingNetwork(config)
     monkeypatch.setattr(checkpoint, "released_modules", lambda: {"network": StreamingNetwork(config)})
-    file = write(tmp_path / "streaming_t2v.ckpt", streaming_network(network.state_dict()))
+    file = write_checkpoint(tmp_path / "streaming_t2v.ckpt", to_streaming_t2v_names(network.state_dict()))
     out = convert_streaming(file, tmp_path / "out")
     again = read_network(out / "network")
     own = network.state_dict()

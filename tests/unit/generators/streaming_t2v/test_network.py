@@ -56,7 +56,7 @@ def base_model() -> UNet3DConditionModel:
     return unet
 
 
-def inputs() -> tuple[Tensor, Tensor, dict[str, Tensor]]:
+def make_inputs() -> tuple[Tensor, Tensor, dict[str, Tensor]]:
     torch.manual_seed(1)
     conditioning = {
         "text": torch.randn(2, 7, 12),
@@ -66,13 +66,13 @@ def inputs() -> tuple[Tensor, Tensor, dict[str, Tensor]]:
     return torch.randn(2, 4, 16, 8, 4), torch.tensor([501, 20]), conditioning
 
 
-def conditioned_on(network: StreamingNetwork, given: dict[str, Tensor]) -> Conditioning:
+def prepare_conditioning(network: StreamingNetwork, given: dict[str, Tensor]) -> Conditioning:
     """The conditioning, with latents in the place of frames where the network reads these."""
     latents = given["frames"][:, :, :1, ::8, ::8].repeat(1, 1, 4, 1, 1)
     return network.prepare(**(given | {"frames": latents} if network.reads_latents else given))
 
 
-def shaken(network: StreamingNetwork) -> StreamingNetwork:
+def perturb_parameters(network: StreamingNetwork) -> StreamingNetwork:
     """The network with every parameter that starts at zero moved away from it."""
     torch.manual_seed(2)
     for parameter in network.parameters():
@@ -87,8 +87,8 @@ def test_at_initialisation_the_output_is_the_base_models_bit_for_bit(short_term:
     unet = base_model()
     config = replace(SIZES, short_term=short_term, long_term=long_term)
     network = new_network(config, unet.state_dict()).eval()
-    latents, timestep, conditioning = inputs()
-    ours = network(latents, timestep, conditioned_on(network, conditioning))
+    latents, timestep, conditioning = make_inputs()
+    ours = network(latents, timestep, prepare_conditioning(network, conditioning))
     assert torch.equal(ours, unet(latents, timestep, conditioning["text"]).sample)
 
 
@@ -96,11 +96,11 @@ def test_at_initialisation_the_output_is_the_base_models_bit_for_bit(short_term:
 @torch.no_grad()
 def test_every_memory_reaches_the_output(short_term: ShortTerm) -> None:
     config = replace(SIZES, short_term=short_term)
-    network = shaken(new_network(config, base_model().state_dict()))
-    latents, timestep, conditioning = inputs()
-    sanitized = network(latents, timestep, conditioned_on(network, conditioning))
+    network = perturb_parameters(new_network(config, base_model().state_dict()))
+    latents, timestep, conditioning = make_inputs()
+    sanitized = network(latents, timestep, prepare_conditioning(network, conditioning))
     for name, expected in {"text": True, "image_embeddings": True, "frames": short_term != "none"}.items():
-        other = conditioned_on(network, conditioning | {name: conditioning[name].flip(1) * 0.5})
+        other = prepare_conditioning(network, conditioning | {name: conditioning[name].flip(1) * 0.5})
         changed = not torch.equal(network(latents, timestep, other), sanitized)
         assert changed == expected, name
 
@@ -112,7 +112,7 @@ def test_sizes_unlike_the_released_ones() -> None:
         block_out_channels=(32, 32, 64), norm_num_groups=16, attention_head_dim=8, cross_attention_dim=48,
     )  # fmt: skip
     config = replace(SIZES, unet=unet, window=10, conditioning_frames=4, merger_head_dim=16, merger_norm_groups=32)
-    network = shaken(StreamingNetwork(config))
+    network = perturb_parameters(StreamingNetwork(config))
     state = network.injector.state_dict()
     assert [len(state[f"skips.{index}.norm.weight"]) for index in range(9)] == list(unet.skip_channels)
     assert unet.skip_channels == (32, 32, 32, 32, 32, 32, 32, 64, 64)
@@ -134,13 +134,13 @@ def test_the_copied_encoder_is_a_copy() -> None:
 
 
 def test_save_and_load(tmp_path: Path) -> None:
-    network = shaken(StreamingNetwork(SIZES))
+    network = perturb_parameters(StreamingNetwork(SIZES))
     network.save_pretrained(tmp_path)
     again = read_network(tmp_path)
     assert again.config == SIZES
     own = network.state_dict()
     assert all(torch.equal(value, own[key]) for key, value in again.state_dict().items())
-    latents, timestep, conditioning = inputs()
+    latents, timestep, conditioning = make_inputs()
     with torch.no_grad():
         prepared = again.prepare(**conditioning)
         assert torch.equal(again(latents, timestep, prepared), network(latents, timestep, prepared))
@@ -263,7 +263,7 @@ def test_positions_tell_frames_apart_that_look_alike() -> None:
 
 
 def test_at_initialisation_positions_change_nothing() -> None:
-    state, (latents, times, conditioning) = base_model().state_dict(), inputs()
+    state, (latents, times, conditioning) = base_model().state_dict(), make_inputs()
     torch.manual_seed(0)
     sanitized = new_network(SIZES, state).eval()
     numbered = new_network(replace(SIZES, cam_positions=True), state).eval()

@@ -52,7 +52,7 @@ METHODS = {
 }
 
 
-def alive(network: torch.nn.Module) -> torch.nn.Module:
+def perturb_parameters(network: torch.nn.Module) -> torch.nn.Module:
     """The network with parameters that start at zero moved, so that every path matters."""
     for parameter in network.parameters():
         parameter.data.add_(0.05 * torch.randn_like(parameter))
@@ -66,7 +66,7 @@ def weights(tmp_path_factory: pytest.TempPathFactory) -> Path:
     torch.manual_seed(0)
     for name, config in VARIANTS.items():
         network = network_class(config)(config)
-        alive(network)
+        perturb_parameters(network)
         network.save_pretrained(root / name / "network")
     base = root / "base"
     AutoencoderKL(
@@ -81,7 +81,7 @@ def weights(tmp_path_factory: pytest.TempPathFactory) -> Path:
         max_position_embeddings=12, bos_token_id=vocabulary["<|startoftext|>"],
         eos_token_id=vocabulary["<|endoftext|>"], pad_token_id=vocabulary["<|endoftext|>"],
     )  # fmt: skip
-    alive(CLIPTextModel(text)).save_pretrained(base / "text_encoder")  # type: ignore[operator]
+    perturb_parameters(CLIPTextModel(text)).save_pretrained(base / "text_encoder")  # type: ignore[operator]
     DDIMScheduler(
         beta_schedule="squaredcos_cap_v2", prediction_type="v_prediction", timestep_spacing="trailing",
         clip_sample=False,
@@ -90,12 +90,12 @@ def weights(tmp_path_factory: pytest.TempPathFactory) -> Path:
         hidden_size=8, intermediate_size=16, num_hidden_layers=1, num_attention_heads=2, image_size=32, patch_size=16,
         projection_dim=6,
     )  # fmt: skip
-    alive(CLIPVisionModelWithProjection(vision)).save_pretrained(root / "image_tower" / "image_encoder")  # type: ignore[operator]
+    perturb_parameters(CLIPVisionModelWithProjection(vision)).save_pretrained(root / "image_tower" / "image_encoder")  # type: ignore[operator]
     refiner = UNet3DConditionModel(
         down_block_types=("CrossAttnDownBlock3D", "DownBlock3D"), up_block_types=("UpBlock3D", "CrossAttnUpBlock3D"),
         block_out_channels=(8, 16), layers_per_block=1, norm_num_groups=4, attention_head_dim=4, cross_attention_dim=8,
     )  # fmt: skip
-    alive(refiner).save_pretrained(root / "refiner" / "unet")  # type: ignore[operator]
+    perturb_parameters(refiner).save_pretrained(root / "refiner" / "unet")  # type: ignore[operator]
     return root
 
 
@@ -176,9 +176,11 @@ def test_nothing_is_computed_twice(weights: Path, monkeypatch: pytest.MonkeyPatc
     for owner, name in ((vae, "encode"), (vae, "decode"), (network, "forward"), (network.cam, "embed")):
         count(owner, name)
     count(network.cam, "forward")
-    monkeypatch.setattr(stage.encode_text.model, "forward", _counting(stage.encode_text.model.forward, calls, "text"))
     monkeypatch.setattr(
-        stage.encode_image.model, "forward", _counting(stage.encode_image.model.forward, calls, "image")
+        stage.encode_text.model, "forward", _count_calls(stage.encode_text.model.forward, calls, "text")
+    )
+    monkeypatch.setattr(
+        stage.encode_image.model, "forward", _count_calls(stage.encode_image.model.forward, calls, "image")
     )
     list(stage.stream("a ball", stage.begin(to_tensor(start().base), 0), 16))
     assert "encode" not in calls
@@ -200,7 +202,7 @@ def test_without_guidance_there_is_one_branch(weights: Path) -> None:
     assert torch.allclose(one, two, atol=1e-3)
 
 
-def _counting(original: Any, calls: dict[str, list[int]], name: str) -> Any:
+def _count_calls(original: Any, calls: dict[str, list[int]], name: str) -> Any:
     def counted(*arguments: Any, **settings: Any) -> Any:
         calls.setdefault(name, []).append(1)
         return original(*arguments, **settings)
@@ -224,7 +226,7 @@ def test_refinement_is_fixed_by_the_seed(weights: Path) -> None:
     assert not np.array_equal(one, other)
 
 
-def refined(weights: Path, **settings: Any) -> StreamingT2VRefined:
+def build_refined(weights: Path, **settings: Any) -> StreamingT2VRefined:
     sanitized = build(weights)
     shared = {field.name: getattr(sanitized, field.name) for field in fields(sanitized)}
     return StreamingT2VRefined(**(shared | REFINED | settings))
@@ -233,12 +235,12 @@ def refined(weights: Path, **settings: Any) -> StreamingT2VRefined:
 def test_the_enhanced_method_refines_a_video_of_any_size(weights: Path) -> None:
     """At its refiner's size it is what the plain method is there; at another one its frames are resized."""
     wanted = request(21, size=64)
-    large = np.concatenate(list(refined(weights).generate(wanted, start(64))))
+    large = np.concatenate(list(build_refined(weights).generate(wanted, start(64))))
     assert np.array_equal(large, np.concatenate(list(build(weights, canvas_width=64).generate(wanted, start(64)))))
-    small = np.concatenate(list(refined(weights).generate(request(21), start())))
+    small = np.concatenate(list(build_refined(weights).generate(request(21), start())))
     assert small.shape == (5, 32, 32, 3)
     known = InitialChunk(resize(start().frames, 64, 64), start().base)
-    large = np.concatenate(list(refined(weights).generate(wanted, known)))
+    large = np.concatenate(list(build_refined(weights).generate(wanted, known)))
     assert np.array_equal(small, resize(large, 32, 32))
     assert not np.array_equal(small, np.concatenate(list(build(weights).generate(request(21), start()))))
 

@@ -28,7 +28,7 @@ from generators.streaming_t2v.training_samples import EncodedClips
 from generators.streaming_t2v.unet import VideoUNetConfig
 from generators.training import Recipe, StepRandom, learning_rate, trainable_parameters, training_mode
 from tests.conftest import REPOSITORY
-from tests.support.training import trained_by
+from tests.support.training import run_training
 
 SIZES = NetworkConfig(
     unet=VideoUNetConfig(
@@ -39,7 +39,7 @@ SIZES = NetworkConfig(
 )  # fmt: skip
 
 
-class Clips:
+class GrayClips:
     """Frame t of clip i is grey level 10 i + t, so that a sample says where it was cut."""
 
     def __init__(self, length: int = 20) -> None:
@@ -53,7 +53,7 @@ class Clips:
         return np.broadcast_to(levels[:, None, None, None], (self.length, 32, 32, 3)).copy(), f"clip {index}"
 
 
-class Codec:
+class FakeCodec:
     """Stands for the autoencoder: latents are mean colours."""
 
     calls = 0
@@ -72,13 +72,15 @@ def encode_image(frames: Tensor) -> Tensor:
     return frames.mean(dim=(2, 3))
 
 
-def clips(length: int = 20, dropout: float = 0.0, keep: bool = False, config: NetworkConfig = SIZES) -> EncodedClips:
+def make_samples(
+    length: int = 20, dropout: float = 0.0, keep: bool = False, config: NetworkConfig = SIZES
+) -> EncodedClips:
     return EncodedClips(
-        Clips(length), Codec(), encode_text, encode_image, config, dropout, keep  # type: ignore[arg-type]
+        GrayClips(length), FakeCodec(), encode_text, encode_image, config, dropout, keep  # type: ignore[arg-type]
     )  # fmt: skip
 
 
-def base() -> UNet3DConditionModel:
+def make_base_model() -> UNet3DConditionModel:
     torch.manual_seed(0)
     return UNet3DConditionModel(
         down_block_types=("CrossAttnDownBlock3D", "DownBlock3D"), up_block_types=("UpBlock3D", "CrossAttnUpBlock3D"),
@@ -90,24 +92,24 @@ def scheduler() -> DDIMScheduler:
     return DDIMScheduler(beta_schedule="squaredcos_cap_v2", prediction_type="v_prediction")
 
 
-def grey(values: Tensor) -> Tensor:
+def to_gray_levels(values: Tensor) -> Tensor:
     return ((values + 1) * 127.5).round()
 
 
 def test_a_sample_is_cut_as_inference_sees_it() -> None:
-    data = clips()
+    data = make_samples()
     for seed in range(20):
         sample = data.sample(np.random.default_rng(seed))
-        window = grey(sample.latents[0, :, 0, 0])
+        window = to_gray_levels(sample.latents[0, :, 0, 0])
         assert torch.equal(window, window[0] + torch.arange(16.0))
-        assert torch.equal(grey(sample.frames[:, 0, 0, 0]), window[:8])
+        assert torch.equal(to_gray_levels(sample.frames[:, 0, 0, 0]), window[:8])
         clip = int(window[0]) // 40
-        anchor = float(grey(sample.anchor)[0])
+        anchor = float(to_gray_levels(sample.anchor)[0])
         assert 40 * clip <= anchor < float(window[0])  # the anchor lies before the window
 
 
 def test_dropout_takes_caption_and_anchor_away_together() -> None:
-    data = clips(dropout=0.5)
+    data = make_samples(dropout=0.5)
     samples = [data.sample(np.random.default_rng(seed)) for seed in range(60)]
     dropped = [bool((sample.text == 0).all()) for sample in samples]
     assert 15 < sum(dropped) < 45
@@ -116,16 +118,16 @@ def test_dropout_takes_caption_and_anchor_away_together() -> None:
 
 def test_encoded_clips_are_kept_only_on_request() -> None:
     for keep, calls in ((False, 12), (True, 3)):
-        data = clips(keep=keep)
+        data = make_samples(keep=keep)
         for seed in range(12):
             data.sample(np.random.default_rng(seed))
-        assert isinstance(data.codec, Codec)
+        assert isinstance(data.codec, FakeCodec)
         assert data.codec.calls == calls
 
 
 def test_a_clip_that_is_too_short() -> None:
     with pytest.raises(ValueError, match="has 16 frames; training needs at least 17"):
-        clips(length=16).sample(np.random.default_rng(0))
+        make_samples(length=16).sample(np.random.default_rng(0))
 
 
 @pytest.mark.parametrize("prediction", ["epsilon", "v_prediction"])
@@ -141,7 +143,7 @@ def test_the_loss_is_the_error_of_the_prediction(prediction: str) -> None:
             return torch.zeros_like(noisy)
 
     schedule = DDIMScheduler(prediction_type=prediction)
-    samples = [clips().sample(np.random.default_rng(seed)) for seed in range(2)]
+    samples = [make_samples().sample(np.random.default_rng(seed)) for seed in range(2)]
     loss = denoising_loss(Zero(), samples, schedule, torch.Generator().manual_seed(0))
     random = torch.Generator().manual_seed(0)
     latents = torch.stack([sample.latents for sample in samples])
@@ -165,7 +167,7 @@ def test_more_draws_mean_more_noise() -> None:
     means = []
     for draws_of_noise in (1, 3):
         network, random = Seen(), torch.Generator().manual_seed(0)
-        samples = [clips().sample(np.random.default_rng(0))] * 200
+        samples = [make_samples().sample(np.random.default_rng(0))] * 200
         denoising_loss(network, samples, scheduler(), random, draws_of_noise)
         means.append(np.mean(network.times))
     assert means == [pytest.approx(500, abs=60), pytest.approx(750, abs=50)]
@@ -173,9 +175,9 @@ def test_more_draws_mean_more_noise() -> None:
 
 @pytest.mark.parametrize("short_term", ["cam", "sparse", "none"])
 def test_the_frame_encoder_is_warmed_up_alone(short_term: ShortTerm) -> None:
-    network = new_network(replace(SIZES, short_term=short_term), base().state_dict())
+    network = new_network(replace(SIZES, short_term=short_term), make_base_model().state_dict())
     before = {name: parameter.clone() for name, parameter in network.named_parameters()}
-    errors = list(warm_up_frame_encoder(network, clips(), steps=30, batch=2, seed=0))
+    errors = list(warm_up_frame_encoder(network, make_samples(), steps=30, batch=2, seed=0))
     moved = {name for name, parameter in network.named_parameters() if not torch.equal(parameter, before[name])}
     if short_term == "none":
         assert not errors
@@ -186,7 +188,7 @@ def test_the_frame_encoder_is_warmed_up_alone(short_term: ShortTerm) -> None:
 
 
 def test_what_is_trained() -> None:
-    network = new_network(SIZES, base().state_dict())
+    network = new_network(SIZES, make_base_model().state_dict())
     set_trainable(network, "memories")
     for row in parameter_table(network):
         assert row.trained == (0 if row.part.startswith("base model") else row.parameters), row.part
@@ -197,7 +199,7 @@ def test_what_is_trained() -> None:
     assert sum(parameter.numel() for parameter in trainable_parameters(network)) == sum(
         row.trained for row in rows.values()
     )
-    concat = new_network(replace(SIZES, short_term="concat"), base().state_dict())
+    concat = new_network(replace(SIZES, short_term="concat"), make_base_model().state_dict())
     set_trainable(concat, "memories")
     assert concat.unet.conv_in.weight.requires_grad
     assert not concat.unet.conv_out.weight.requires_grad
@@ -205,10 +207,10 @@ def test_what_is_trained() -> None:
 
 def test_every_memory_learns_in_two_steps() -> None:
     """Zero-initialised projections move first; what lies behind them gets its gradient in the next step."""
-    network = new_network(SIZES, base().state_dict())
+    network = new_network(SIZES, make_base_model().state_dict())
     set_trainable(network, "memories")
     task, optimiser = WindowPredictor(network), torch.optim.SGD(trainable_parameters(network), lr=0.5)
-    data = clips()
+    data = make_samples()
     for call in range(3):
         random = StepRandom.of("test", call)
         optimiser.zero_grad()
@@ -222,9 +224,11 @@ def test_every_memory_learns_in_two_steps() -> None:
 
 
 def run(out: Path, stop_after: int | None = None, **settings: object) -> StreamingNetwork:
-    network = new_network(SIZES, base().state_dict())
+    network = new_network(SIZES, make_base_model().state_dict())
     recipe = replace(Recipe(4, batch=1, accumulate=2, learning_rate=1e-2), **settings)  # type: ignore[arg-type]
-    trained_by(StreamingTask(network, clips(dropout=0.2), scheduler(), recipe, "memories"), out, out, stop_after)
+    run_training(
+        StreamingTask(network, make_samples(dropout=0.2), scheduler(), recipe, "memories"), out, out, stop_after
+    )
     return network
 
 
@@ -301,7 +305,7 @@ def test_what_is_saved_is_the_average(tmp_path: Path) -> None:
     network = run(tmp_path, steps=2)
     saved = read_network(tmp_path / "network").state_dict()
     own = network.state_dict()
-    start = new_network(SIZES, base().state_dict()).state_dict()
+    start = new_network(SIZES, make_base_model().state_dict()).state_dict()
     name = "injector.middle.proj_out.bias"
     assert not torch.equal(saved[name], own[name])
     assert float((saved[name] - start[name]).norm()) < float((own[name] - start[name]).norm())
@@ -324,7 +328,7 @@ def test_what_is_trained_in_miniature() -> None:
     """Of a copied encoder half only CAM's input convolution; of the base model what reads the memories over time."""
     trained = {}
     for short_term in ("cam", "sparse", "concat", "none"):
-        network = new_network(replace(SIZES, short_term=short_term), base().state_dict())
+        network = new_network(replace(SIZES, short_term=short_term), make_base_model().state_dict())
         set_trainable(network, "miniature")
         trained[short_term] = {name for name, p in network.named_parameters() if p.requires_grad}
     copied = {name for names in trained.values() for name in names if ".encoder." in name}
@@ -338,7 +342,7 @@ def test_what_is_trained_in_miniature() -> None:
 
 
 def test_frozen_parts_run_as_they_will_when_frames_are_made() -> None:
-    network = new_network(SIZES, base().state_dict())
+    network = new_network(SIZES, make_base_model().state_dict())
     set_trainable(network, "memories")
     training_mode(network)
     assert network.cam.encoder.down_blocks[0].temp_convs[0].conv2[2].training  # dropout
@@ -374,14 +378,14 @@ def test_what_the_command_line_leaves_out_is_the_configurations() -> None:
 
 
 def test_data_is_encoded_in_its_own_precision(monkeypatch: pytest.MonkeyPatch) -> None:
-    seen, encode = [], Codec.encode
+    seen, encode = [], FakeCodec.encode
 
-    def watched(codec: Codec, frames: Tensor, noise: Tensor | None = None) -> Tensor:
+    def watched(codec: FakeCodec, frames: Tensor, noise: Tensor | None = None) -> Tensor:
         seen.append(torch.is_autocast_enabled("cpu"))
         return encode(codec, frames, noise)
 
-    monkeypatch.setattr(Codec, "encode", watched)
-    kept = clips()
+    monkeypatch.setattr(FakeCodec, "encode", watched)
+    kept = make_samples()
     with torch.autocast("cpu", torch.bfloat16):
         kept.sample(np.random.default_rng(0))
     assert seen == [False]

@@ -30,7 +30,7 @@ from metrics import SettingError, WeightsError, score_frames
 from metrics.alignment.clip import ClipScore
 from metrics.api import StyledPrompt
 from metrics.vbench.text import AppearanceStyle
-from tests.support.hub import Hub, hub_of
+from tests.support.hub import Hub, use_hub
 from tests.support.small_metrics import CLIP
 
 TOWER = {"hidden_size": 16, "intermediate_size": 24, "num_hidden_layers": 1, "num_attention_heads": 2}
@@ -150,7 +150,7 @@ def test_fetch_brings_a_model_of_the_hub_and_refuses_others_before_their_weights
         }
     )
     choose = ("--set", "metrics.clip.model=hub:owner/{}")
-    with hub_of(hub, tmp_path):
+    with use_hub(hub, tmp_path):
         with pytest.raises(WeightsError, match=r"not on this machine: run `python -m bench fetch clip --set"):
             ClipScore(model="hub:owner/siglip").begin(PROMPT, 10.0)
         for name, why in (

@@ -21,7 +21,7 @@ from tests.conftest import REPOSITORY
 CONFIG = REPOSITORY / "generators" / "mini" / "streaming_t2v.json"
 
 
-class Text:
+class FakeTextEncoder:
     """Stands for the text encoder: says whether there was a caption."""
 
     def encode(self, captions: list[str]) -> Tensor:
@@ -37,7 +37,7 @@ def source() -> WindowSampler:
     library = LatentDataset(latents, ["a", "b"], torch.zeros(2, 96), latents[:, 0], ["a", "b"], 1.0)
     anchors = torch.arange(2.0 * NUM_ANCHORS).reshape(2, NUM_ANCHORS, 1).expand(-1, -1, 96)
     views = ConditioningCache(latents[:, :17].float() + 0.5, frames, anchors, torch.full((96,), -1.0))
-    return WindowSampler(library, views, Text(), read_config(CONFIG), dropout=0.3)  # type: ignore[arg-type]
+    return WindowSampler(library, views, FakeTextEncoder(), read_config(CONFIG), dropout=0.3)  # type: ignore[arg-type]
 
 
 def test_windows_are_cut_as_streaming_sees_them(source: WindowSampler) -> None:
