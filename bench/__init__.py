@@ -315,19 +315,19 @@ def compare(
         BenchError: a run cannot be read, has no such row or metric, or no video pairs.
     """
     from bench.analysis.regression.frame_diff import compare_videos
-    from bench.analysis.regression.gate import CompareOptions, compare_versions, margins_of
-    from bench.analysis.regression.runs import open_sides
+    from bench.analysis.regression.gate import CompareOptions, compare_versions, parse_margins
+    from bench.analysis.regression.runs import open_versions
 
     stated = margin if isinstance(margin, str) else ",".join(f"{name}={size}" for name, size in margin.items())
     options = CompareOptions(
         metrics=_words(metrics),
-        margins=margins_of(stated, "margin"),
+        margins=parse_margins(stated, "margin"),
         fail_if_worse=fail_if_worse,
         allow_missing=allow_missing,
     )
     if reference:
         return compare_videos(str(old), str(new), options)
-    return compare_versions(open_sides(str(old), str(new), named=options.named), options)
+    return compare_versions(open_versions(str(old), str(new), named=options.named), options)
 
 
 @_called_from_python()

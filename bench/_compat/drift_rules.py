@@ -10,12 +10,12 @@ from collections.abc import Iterator, Sequence
 
 import numpy as np
 
-from bench.analysis.temporal.changepoint import ENDING, bent_line
+from bench.analysis.temporal.changepoint import SATURATING_RAMPS, fit_ramp
 from bench.analysis.temporal.findings import Finding, Kind, SeriesByMetric, read_series
 from bench.analysis.temporal.trends import (
     MIN_FRAMES,
-    TEXT_GAUGE,
-    Gauge,
+    PROMPT_DRIFT_RULE,
+    DriftRule,
     find_trend,
     is_near_jump,
     is_reset_by_jumps,
@@ -25,17 +25,21 @@ from bench.analysis.temporal.trends import (
 RANGE_UNIT = "% of the range"
 
 GAUGES = (
-    Gauge("exposure", "exposure", "brightness", 2.0, 100, RANGE_UNIT, mean="luma", gradual=True),
-    Gauge("exposure", "exposure", "luma", 2.5, 100, RANGE_UNIT, unless="brightness", gradual=True),
-    Gauge("colour", "exposure", "warmth", 3.0, 100, RANGE_UNIT, mean="mean_warmth", gradual=True),
-    Gauge("colour", "exposure", "tint", 3.0, 100, RANGE_UNIT, mean="mean_tint", gradual=True),
-    Gauge("colour", "exposure", "saturation", 5.0, 100, RANGE_UNIT, unless="warmth", gradual=True),
-    Gauge("sharpness", "exposure", "edge_width", 0.35, 1, "doublings of edge width", 1, relative=True, saturates=True),
-    Gauge("sharpness", "exposure", "contrast", 8.0, 100, RANGE_UNIT, worse=-1, saturates=True),
-    Gauge("sharpness", "exposure", "contrast", 3.0, 100, RANGE_UNIT, worse=-1, unless="edge_width", saturates=True),
-    Gauge("noise", "exposure", "noise", 0.75, 1, "grey levels", worse=1, gradual=True),
-    TEXT_GAUGE,
-    Gauge("identity", "subject_consistency", "first", 15.0, 100, "% cosine", -1, unless="one_way", within_scene=True),
+    DriftRule("exposure", "exposure", "brightness", 2.0, 100, RANGE_UNIT, mean="luma", gradual=True),
+    DriftRule("exposure", "exposure", "luma", 2.5, 100, RANGE_UNIT, unless="brightness", gradual=True),
+    DriftRule("colour", "exposure", "warmth", 3.0, 100, RANGE_UNIT, mean="mean_warmth", gradual=True),
+    DriftRule("colour", "exposure", "tint", 3.0, 100, RANGE_UNIT, mean="mean_tint", gradual=True),
+    DriftRule("colour", "exposure", "saturation", 5.0, 100, RANGE_UNIT, unless="warmth", gradual=True),
+    DriftRule(
+        "sharpness", "exposure", "edge_width", 0.35, 1, "doublings of edge width", 1, relative=True, saturates=True
+    ),
+    DriftRule("sharpness", "exposure", "contrast", 8.0, 100, RANGE_UNIT, worse=-1, saturates=True),
+    DriftRule("sharpness", "exposure", "contrast", 3.0, 100, RANGE_UNIT, worse=-1, unless="edge_width", saturates=True),
+    DriftRule("noise", "exposure", "noise", 0.75, 1, "grey levels", worse=1, gradual=True),
+    PROMPT_DRIFT_RULE,
+    DriftRule(
+        "identity", "subject_consistency", "first", 15.0, 100, "% cosine", -1, unless="one_way", within_scene=True
+    ),
 )
 
 WHOLE_IMAGE_KINDS: frozenset[Kind] = frozenset({"colour", "exposure", "sharpness"})
@@ -66,11 +70,11 @@ def find_one_way_change(series: SeriesByMetric, jumps: Sequence[int]) -> Iterato
         return
     progress = np.concatenate([stored[:1], stored])  # the series starts with the second frame
     level = remove_steps(progress, jumps)
-    onset, change, explained = bent_line(level, ENDING)
+    onset, change, explained = fit_ramp(level, SATURATING_RAMPS)
     fraction = explained * float(level.var())
     if fraction < MIN_ONE_WAY or is_near_jump(onset, jumps) or is_reset_by_jumps(onset, change, progress, jumps):
         return
     palette = read_series(series, "exposure", "palette")
     if palette is not None:
-        onset = min(onset, bent_line(remove_steps(palette, jumps), ENDING)[0])
+        onset = min(onset, fit_ramp(remove_steps(palette, jumps), SATURATING_RAMPS)[0])
     yield Finding(onset, "identity", fraction / MIN_ONE_WAY, "subject_consistency", 100 * fraction, "% of all change")

@@ -16,12 +16,12 @@ from typing import Any
 
 import pandas as pd
 
-from bench.analysis.dataframes.seeds import paired_by_name, with_paired_seeds
-from bench.analysis.dataframes.summary import summarised
-from bench.analysis.dataframes.videos import videos_of
-from bench.analysis.scores import scores_of
+from bench.analysis.dataframes.seeds import use_name_as_prompt, with_paired_seeds
+from bench.analysis.dataframes.summary import summarize_scores
+from bench.analysis.dataframes.videos import build_videos_table
+from bench.analysis.scores import build_scores_table
 from bench.analysis.sources import Sources
-from bench.analysis.temporal.breaks_table import all_breaks
+from bench.analysis.temporal.breaks_table import build_breaks_table
 from bench.store.records import Record
 from generators.api import MethodInfo
 
@@ -48,13 +48,13 @@ class Results:
         self.sources, self.info, self.classes = sources, sources.info, classes
         self.method_infos = {**method_infos, **self.info.method_infos}
         # Who names a reference says that videos of one name belong together.
-        named = [*map(paired_by_name, sources.records)] if self.info.reference else sources.records
+        named = [*map(use_name_as_prompt, sources.records)] if self.info.reference else sources.records
         self.records, self._of_seeds = with_paired_seeds(named)
 
     @cached_property
     def videos(self) -> pd.DataFrame:
         """A row per video."""
-        return videos_of(self.sources)
+        return build_videos_table(self.sources)
 
     @property
     def scores(self) -> pd.DataFrame:
@@ -63,17 +63,17 @@ class Results:
 
     @cached_property
     def _scored(self) -> tuple[pd.DataFrame, tuple[str, ...]]:
-        return scores_of(self.records, self.info.metrics, self.classes, self.shared_frames)
+        return build_scores_table(self.records, self.info.metrics, self.classes, self.shared_frames)
 
     @cached_property
     def summary(self) -> pd.DataFrame:
         """A row per method, metric, reading and window."""
-        return summarised(self.scores, self.info.metrics)
+        return summarize_scores(self.scores, self.info.metrics)
 
     @cached_property
     def breaks(self) -> pd.DataFrame:
         """A row per break of a video."""
-        return all_breaks(self.records, self.shared_frames)
+        return build_breaks_table(self.records, self.shared_frames)
 
     @property
     def notes(self) -> tuple[str, ...]:
@@ -90,7 +90,7 @@ class Results:
         """Returns the records of the videos that a row has."""
         return [record for record in self.records if record.method == method and record.status == "ok"]
 
-    def unmade(self, method: str) -> int:
+    def count_pending(self, method: str) -> int:
         """Returns how many videos of a row nobody has tried to make yet."""
         planned = sum(cell.partition("/")[0] == method for cell in self.info.cells)
         return max(0, planned - sum(record.method == method for record in self.records))

@@ -1,7 +1,7 @@
 """The frame `scores`: one row per video, metric and stretch of frames; and `load`, the scores of whole videos.
 
 Columns: video (position of its record), prompt (number of its text), place (number of its text and seed, by which
-methods are paired), method, metric, reading (see `bench.analysis.temporal.windows.readings`; "video" is the score of
+methods are paired), method, metric, reading (see `bench.analysis.temporal.windows.read_windows`; "video" is the score of
 the whole video), window (number within the reading), start, stop and value (NaN where undefined).
 
 Example:
@@ -25,7 +25,7 @@ from numpy.typing import NDArray
 
 from bench._system.garbage_collection import gc_disabled
 from bench.analysis.dataframes.costs import COSTS
-from bench.analysis.dataframes.videos import EXTRA, seed_type, videos_of
+from bench.analysis.dataframes.videos import EXTRA_PREFIX, build_videos_table, seed_type
 from bench.analysis.leaderboard.inline_code import without_backticks
 from bench.analysis.sources import Sources, gather
 from bench.analysis.stats.intervals import DECIBELS, Array
@@ -39,10 +39,10 @@ from bench.analysis.temporal.windows import (
     WindowReader,
     first_seconds,
     is_complete,
-    layout_of,
     prefix_lengths,
-    readings,
-    with_settings_of,
+    read_windows,
+    restore_metric,
+    video_layout,
 )
 from bench.errors import PluginError, wrap_errors
 from bench.monitoring.monitor import parse_step_name
@@ -69,7 +69,7 @@ class _Block(NamedTuple):
     values: Array
 
 
-def scores_of(
+def build_scores_table(
     records: Sequence[Record],
     metrics: Sequence[MetricInfo],
     classes: Mapping[str, type[Any]],
@@ -84,20 +84,20 @@ def scores_of(
         shared: number of frames of a video that are the shared first chunk.
     """
     names, notes = [metric.name for metric in metrics], []
-    blocks = [_whole_videos(records, name, VIDEO, _value) for name in names]
-    blocks += [_whole_videos(records, name, VBENCH, _on_vbenchs_scale) for name in names if name in RANGES]
-    blocks += _seams(records)
+    blocks = [_whole_video_block(records, name, VIDEO, _stored_value) for name in names]
+    blocks += [_whole_video_block(records, name, VBENCH, _vbench_scaled_value) for name in names if name in RANGES]
+    blocks += _seam_blocks(records)
     for name in (metric.name for metric in metrics if metric.better != "neither" and metric.name in classes):
         try:
-            notes += _unread_series(records, classes[name].info)
+            notes += _describe_unreadable_series(records, classes[name].info)
             with wrap_errors(PluginError, f"metric {name} on its own series"):
-                blocks += list(_windows(records, name, classes[name], shared))
+                blocks += list(_window_blocks(records, name, classes[name], shared))
         except PluginError as error:
             notes.append(f"No scores over time for {without_backticks(classes[name].info.title)}: {error}.")
-    return _frame(blocks, records, [*names, SEAMS]), tuple(notes)
+    return _blocks_to_dataframe(blocks, records, [*names, SEAMS]), tuple(notes)
 
 
-def _whole_videos(
+def _whole_video_block(
     records: Sequence[Record], metric: str, reading: str, read: Callable[[str, StoredScore], float | None]
 ) -> _Block:
     """Returns the stored score of every finished video; NaN where it is undefined or not scored yet."""
@@ -107,18 +107,18 @@ def _whole_videos(
     return _Block(metric, reading, videos, [Window(0, 0, 0)], values)
 
 
-def _value(metric: str, score: StoredScore) -> float | None:
+def _stored_value(metric: str, score: StoredScore) -> float | None:
     return score.value
 
 
-def _on_vbenchs_scale(metric: str, score: StoredScore) -> float | None:
+def _vbench_scaled_value(metric: str, score: StoredScore) -> float | None:
     """Returns a score stretched to 0..1 between VBench's constants; of the dynamic degree its yes or no."""
     if score.value is None:
         return None
     return final_scale(metric, float(bool(score.parts.get("dynamic"))) if metric == "dynamic_degree" else score.value)
 
 
-def _seams(records: Sequence[Record]) -> Iterator[_Block]:
+def _seam_blocks(records: Sequence[Record]) -> Iterator[_Block]:
     """Yields the contrast at every seam; videos with the same seams stand in one block."""
     alike: dict[tuple[int, ...], list[int]] = {}
     for number, record in enumerate(records):
@@ -131,26 +131,26 @@ def _seams(records: Sequence[Record]) -> Iterator[_Block]:
         yield _Block(SEAMS, "seam", videos, windows, contrasts.reshape(len(videos), len(seams)).T)
 
 
-def _windows(
+def _window_blocks(
     records: Sequence[Record], metric: str, cls: type[Any], shared: Callable[[Record], int]
 ) -> Iterator[_Block]:
     """Yields every reading of every video whose series this version of the metric reads."""
     alike: dict[tuple[str, Layout, float, tuple[int, ...], bool], list[int]] = {}
     for number, record in enumerate(records):
         score = record.scores.get(metric)
-        if record.status == "ok" and score is not None and score.series and _reads_series(cls.info, score):
+        if record.status == "ok" and score is not None and score.series and _can_read_series(cls.info, score):
             lengths = tuple(map(len, score.series.values()))
-            layout = layout_of(record, shared(record))
+            layout = video_layout(record, shared(record))
             key = (repr(score.settings), layout, record.fps, lengths, is_complete(score.series))
             alike.setdefault(key, []).append(number)
     frames = [record.num_frames for record in records if record.status == "ok"]
     prefixes = prefix_lengths(min(frames, default=0), max(frames, default=0))
     for (_, layout, fps, _, complete), videos in alike.items():
         scores = [records[number].scores[metric] for number in videos]
-        reader = partial(WindowReader, with_settings_of(scores[0], cls), [s.series for s in scores], together=complete)
-        found = [*readings(reader(), len(videos), layout, prefixes)]
+        reader = partial(WindowReader, restore_metric(scores[0], cls), [s.series for s in scores], together=complete)
+        found = [*read_windows(reader(), len(videos), layout, prefixes)]
         if cls.info.unit == DECIBELS:  # identical frames have no level, so there is no difference from theirs
-            levels = readings(reader(below=IDENTICAL_PSNR), len(videos), layout, prefixes)
+            levels = read_windows(reader(below=IDENTICAL_PSNR), len(videos), layout, prefixes)
             found = [other if one[0] in DIFFERENCES else one for one, other in zip(found, levels, strict=True)]
         if cls.info.reads == BESIDE:
             found += first_seconds(reader(), layout.num_frames, fps)
@@ -158,7 +158,7 @@ def _windows(
             yield _Block(metric, reading, videos, windows, values)
 
 
-def _reads_series(info: MetricInfo, score: StoredScore) -> bool:
+def _can_read_series(info: MetricInfo, score: StoredScore) -> bool:
     """Returns whether a metric reads the series of a score: other versions may have meant something else by them.
 
     What the hash of a plugin file adds to a version does not count.
@@ -166,10 +166,10 @@ def _reads_series(info: MetricInfo, score: StoredScore) -> bool:
     return score.version.split("+")[0] in (info.version, *info.same_series)
 
 
-def _unread_series(records: Sequence[Record], info: MetricInfo) -> list[str]:
+def _describe_unreadable_series(records: Sequence[Record], info: MetricInfo) -> list[str]:
     """Returns a sentence about the rows whose series a metric does not read; none if it reads all."""
     scores = [(record.title, record.scores[info.name]) for record in records if info.name in record.scores]
-    unread = [(title, score.version) for title, score in scores if score.series and not _reads_series(info, score)]
+    unread = [(title, score.version) for title, score in scores if score.series and not _can_read_series(info, score)]
     if not unread:
         return []
     rows = ", ".join(dict.fromkeys(without_backticks(title) for title, _ in unread))
@@ -180,7 +180,7 @@ def _unread_series(records: Sequence[Record], info: MetricInfo) -> list[str]:
     ]
 
 
-def _frame(blocks: Sequence[_Block], records: Sequence[Record], metrics: Sequence[str]) -> pd.DataFrame:
+def _blocks_to_dataframe(blocks: Sequence[_Block], records: Sequence[Record], metrics: Sequence[str]) -> pd.DataFrame:
     """Returns the blocks as one frame; names are categories, which take a byte or two each.
 
     Columns are built whole: frames of thousands of blocks take 36 times as long to join.
@@ -270,7 +270,7 @@ class Scores(pd.DataFrame):  # type: ignore[misc]
         rows = [
             (*names, series, index, value)
             for path, *names in own[["record", "method", "title", "prompt_id", "seed"]].itertuples(index=False)
-            for series, values in _series_of(Path(path), metric)
+            for series, values in _read_stored_series(Path(path), metric)
             for index, value in enumerate(values)
         ]
         columns = ["method", "title", "prompt_id", "seed", "series", "index", "value"]
@@ -289,19 +289,19 @@ def load_scores(folders: Sequence[str | Path], methods: str = "") -> Scores:
         ConfigError: no folder has a row of that name.
         StoreError: a folder holds no run, or a bundle is damaged.
     """
-    return tidy(gather([open_records(str(folder)) for folder in folders], methods))
+    return build_tidy_scores(gather([open_records(str(folder)) for folder in folders], methods))
 
 
 @gc_disabled()
-def tidy(sources: Sources) -> Scores:
+def build_tidy_scores(sources: Sources) -> Scores:
     """Returns the tidy table of what a report shows."""
     reads, own = {metric.name: metric.reads for metric in sources.info.metrics}, sources.info.reference
-    found = [(at, *score) for at, r in enumerate(sources.records) for score in _scores(r, reads, r.method == own)]
+    found = [(at, *score) for at, r in enumerate(sources.records) for score in _score_rows(r, reads, r.method == own)]
     parts = ["metric", "value", "status", "reason", "settings_hash"]
     scores = pd.DataFrame(found, columns=["at", *parts]).astype({**dict.fromkeys(parts, "str"), "value": "float64"})
-    videos = videos_of(sources)
+    videos = build_videos_table(sources)
     about = videos.drop(columns=["key", "status", "reason"]).iloc[scores["at"]].reset_index(drop=True)
-    extra = [name for name in videos if name.startswith(EXTRA)]
+    extra = [name for name in videos if name.startswith(EXTRA_PREFIX)]
     typed = Scores(pd.concat([about, scores], axis=1)[[*COLUMNS, *extra]])
     steps = {row: step for row in typed["method"].unique() if (step := parse_step_name(row)) is not None}
     if steps:
@@ -310,7 +310,7 @@ def tidy(sources: Sources) -> Scores:
     return typed
 
 
-def _scores(
+def _score_rows(
     record: Record, reads: Mapping[str, str], is_reference: bool
 ) -> Iterator[tuple[str, float | None, str, str, str]]:
     """Yields metric, value, status, reason and hash of the settings of every score that a video has or lacks.
@@ -337,6 +337,6 @@ def _settings_hash(version: str, settings: bytes) -> str:
     return content_key({"version": version, "settings": msgspec.json.decode(settings)})
 
 
-def _series_of(path: Path, metric: str) -> list[tuple[str, Sequence[float | None]]]:
+def _read_stored_series(path: Path, metric: str) -> list[tuple[str, Sequence[float | None]]]:
     record = read_record(path)
     return list(record.scores[metric].series.items()) if metric in record.scores else []

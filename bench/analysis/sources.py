@@ -20,15 +20,15 @@ from typing import TypeVar
 from bench._system.console import to_one_line
 from bench.analysis.leaderboard.inline_code import without_backticks
 from bench.analysis.protocols.imports import (
-    Imported,
+    ImportedResults,
     check_scale,
-    keep_results,
-    kept_results,
     load_results,
-    named_file,
-    place,
+    load_saved_results,
+    merge_results,
+    parse_import_argument,
+    save_results,
 )
-from bench.analysis.selection import with_rows
+from bench.analysis.selection import select_models
 from bench.analysis.temporal.derived_scores import with_long_dynamics
 from bench.analysis.variants import with_common_variant
 from bench.config.prompt import Prompt
@@ -45,14 +45,14 @@ from metrics.decoding.sources import stored_file
 V = TypeVar("V")
 
 
-PREVIEW_CODING = "1"
+PREVIEW_ENCODING_VERSION = "1"
 """Version of how `bench.reporting.html.previews` codes; part of every preview's name."""
 
 
 STORED_LABELS = {"of the videos": "the videos' own prompts"}
 """Labels of prompts in run.json that reports show in other words."""
 
-RANKED_EARLIER = frozenset({"collapse"})
+FORMERLY_RANKED_METRICS = frozenset({"collapse"})
 """Metrics by which earlier releases ranked, as their run.json says; they are diagnoses, and rank nobody."""
 
 
@@ -64,7 +64,7 @@ def preview_file(record: Record) -> str:
     read = f"-{record.num_frames}" if record.source else ""
     if record.wanted is not None:
         read += f"-{record.wanted.identity}"
-    return f"videos/{record.video_sha256[:24] or record.key}{read}-{PREVIEW_CODING}.mp4"
+    return f"videos/{record.video_sha256[:24] or record.key}{read}-{PREVIEW_ENCODING_VERSION}.mp4"
 
 
 @dataclass(frozen=True)
@@ -83,7 +83,7 @@ class Sources:
     records: tuple[Record, ...]
     places: Mapping[str, tuple[Store, Record]]
     notes: tuple[str, ...] = ()
-    imported: Imported | None = None
+    imported: ImportedResults | None = None
 
     @property
     def videos(self) -> dict[str, Path]:
@@ -96,7 +96,7 @@ class Sources:
         }
 
     @property
-    def seen(self) -> frozenset[str]:
+    def viewable_keys(self) -> frozenset[str]:
         """Keys of the videos that can be shown: a bundle has those of some prompts, and others may be gone."""
         places = ((record, *self.places[record.key]) for record in self.records if record.status == "ok")
         return frozenset(
@@ -105,7 +105,7 @@ class Sources:
             if "://" in store.location or path_exists(stored_file(store.video_path(there))) or self.preview(record)
         )
 
-    def in_one_variant(self) -> Sources:
+    def with_common_variant(self) -> Sources:
         """Return these sources with `degradation` and `stable_time` in the variant that all videos have."""
         metrics, records, notes = with_common_variant(self.info.metrics, self.records)
         return replace(self, info=replace(self.info, metrics=metrics), records=records, notes=(*self.notes, *notes))
@@ -145,35 +145,35 @@ def gather(
         stores: one folder or several, each with a run.json.
         methods: names or titles of the rows to show, as `selection.selected` reads them; empty for all.
         imports: files with results of others, `[ROW=]FILE`, beside those that the folders keep.
-        keep_variants: Do not call `Sources.in_one_variant`, because the caller selects rows first.
+        keep_variants: Do not call `Sources.with_common_variant`, because the caller selects rows first.
 
     Raises:
         ConfigError: none of the folders has a row of that name, or an import fits none.
         StoreError: a run.json cannot be read.
     """
-    found = [_of_folder(store) for store in stores]
+    found = [_read_folder(store) for store in stores]
     together = found[0]
     for other in found[1:]:
-        together = _joined(together, other)
+        together = _merge_sources(together, other)
     together = _with_imports(together, stores, imports)
     info, records = with_long_dynamics(together.info, together.records)
     together = replace(together, info=info, records=records)
     if methods:
-        info, records = with_rows(together.info, together.records, methods)
+        info, records = select_models(together.info, together.records, methods)
         together = replace(together, info=info, records=records)
-    return together if keep_variants else together.in_one_variant()
+    return together if keep_variants else together.with_common_variant()
 
 
 def _with_imports(sources: Sources, stores: Sequence[Store], files: Sequence[str]) -> Sources:
     """Returns what folders hold with results of others: those they keep, where these still fit, and further files."""
-    placed, notes = Imported(sources.info, sources.records, {}), []
-    for row, results in (kept for store in stores for kept in kept_results(store.path)):
+    placed, notes = ImportedResults(sources.info, sources.records, {}), []
+    for row, results in (kept for store in stores for kept in load_saved_results(store.path)):
         try:
-            placed = place(placed, row, results)
+            placed = merge_results(placed, row, results)
         except ConfigError as error:
             notes.append(f"Imported results are not shown: {error}.")
-    for row, path in map(named_file, files):
-        placed = place(placed, row, load_results(path))
+    for row, path in map(parse_import_argument, files):
+        placed = merge_results(placed, row, load_results(path))
     if not placed.means:
         return replace(sources, notes=(*sources.notes, *notes))
     return replace(sources, info=placed.info, records=placed.records, notes=(*sources.notes, *notes), imported=placed)
@@ -181,13 +181,13 @@ def _with_imports(sources: Sources, stores: Sequence[Store], files: Sequence[str
 
 def check_imports(files: Sequence[str], store: Store) -> None:
     """Raises ConfigError if a file holds no results, or a folder cannot keep them."""
-    for row, path in map(named_file, files):
+    for row, path in map(parse_import_argument, files):
         check_scale(load_results(path), row)
     if files and "://" in store.location:
         raise ConfigError(f"{store} is in object storage, which keeps no imports; give --import to `report`")
 
 
-def keep_imports(files: Sequence[str], store: Store) -> None:
+def save_imports(files: Sequence[str], store: Store) -> None:
     """Copies files with results of others into a run's folder; each must fit its videos.
 
     Raises:
@@ -196,23 +196,26 @@ def keep_imports(files: Sequence[str], store: Store) -> None:
     if files:
         gather([store], imports=files)
     for file in files:
-        keep_results(file, store.path)
+        save_results(file, store.path)
 
 
 # -- one folder --------------------------------------------------------------------------------------------------------
 
 
-def _of_folder(store: Store) -> Sources:
+def _read_folder(store: Store) -> Sources:
     info = store.info()
-    metrics = tuple(replace(m, better="neither") if m.name in RANKED_EARLIER else m for m in info.metrics)
+    metrics = tuple(replace(m, better="neither") if m.name in FORMERLY_RANKED_METRICS else m for m in info.metrics)
     info = replace(info, prompt_set=STORED_LABELS.get(info.prompt_set, info.prompt_set), metrics=metrics)
     records, damage = store.load_records()
     older = store.unlisted_records()
     # Folders of earlier versions hold titles as they were given, which pictures and tables cannot show.
-    records = [_named(replace(record, title=to_one_line(record.title)), info.profile) for record in (*records, *older)]
+    records = [
+        _fill_score_profiles(replace(record, title=to_one_line(record.title)), info.profile)
+        for record in (*records, *older)
+    ]
     records, outdated = drop_outdated_scores(records, info.reference)
-    strange = _not_of(info, records) if generated_methods(info) else {}
-    info = _listing(info, older)
+    strange = _find_foreign_records(info, records) if generated_methods(info) else {}
+    info = _add_unlisted_records(info, older)
     shown = tuple(record for record in records if record.key not in strange)
     cells = tuple(cell for cell in info.cells if cell.partition("/")[2] not in strange)
     counts = Counter(
@@ -227,17 +230,17 @@ def _of_folder(store: Store) -> Sources:
     methods = tuple(method for method in info.methods if method in rows)
     info = replace(info, cells=cells, methods=methods, prompts=info.prompts + unknown)
     if not generated_methods(info):
-        info = _with_todays_prompts(info, shown)
+        info = _with_current_prompts(info, shown)
     return Sources(info, shown, {record.key: (store, record) for record in shown}, (*damage, *outdated, *notes))
 
 
-def _named(record: Record, profile: str) -> Record:
+def _fill_score_profiles(record: Record, profile: str) -> Record:
     """Returns a record whose scores name their profile: earlier releases named it in run.json only."""
     unnamed = {name: replace(score, profile=profile) for name, score in record.scores.items() if not score.profile}
     return replace(record, scores={**record.scores, **unnamed}) if unnamed else record
 
 
-def _with_todays_prompts(info: RunInfo, records: Sequence[Record]) -> RunInfo:
+def _with_current_prompts(info: RunInfo, records: Sequence[Record]) -> RunInfo:
     """Returns a run of given videos with the prompts that they have now; lists are corrected, and others join."""
     own = {record.prompt.text_hash for record in records}
     prompts = tuple(prompt for prompt in info.prompts if prompt.text_hash in own)
@@ -245,7 +248,7 @@ def _with_todays_prompts(info: RunInfo, records: Sequence[Record]) -> RunInfo:
     return replace(info, prompts=prompts, prompt_set=label)
 
 
-def _listing(info: RunInfo, records: Sequence[Record]) -> RunInfo:
+def _add_unlisted_records(info: RunInfo, records: Sequence[Record]) -> RunInfo:
     """Returns what run.json would say if it listed these records of further rows, too."""
     titles = {record.method: record.title for record in records}
     external = {record.method for record in records if record.source}
@@ -257,7 +260,7 @@ def _listing(info: RunInfo, records: Sequence[Record]) -> RunInfo:
     )
 
 
-def _not_of(info: RunInfo, records: Sequence[Record]) -> dict[str, str]:
+def _find_foreign_records(info: RunInfo, records: Sequence[Record]) -> dict[str, str]:
     """Returns the keys of the records that have no place in the table of a run, and why."""
     length = info.settings.get("video", {}).get("num_frames")  # none in a bundle of several folders, which were asked
     texts, found = {prompt.text_hash for prompt in info.prompts}, dict[str, str]()
@@ -274,15 +277,17 @@ def _not_of(info: RunInfo, records: Sequence[Record]) -> dict[str, str]:
 # -- several folders ---------------------------------------------------------------------------------------------------
 
 
-def _joined(first: Sources, other: Sources) -> Sources:
+def _merge_sources(first: Sources, other: Sources) -> Sources:
     """Returns both in one; a row of a name that is taken is called after its folder, too, unless it is the same row.
 
     Each adds the videos and the scores that the other lacks.
     """
-    same, names, notes = _same_rows(first, other), dict[str, str](), []
+    same, names, notes = _match_models(first, other), dict[str, str](), []
     own_name, its_name = without_backticks(first.info.name), without_backticks(other.info.name)
     for method in other.info.methods:
-        names[method] = same.get(method) or _free(method, (*first.info.methods, *names.values()), other.info)
+        names[method] = same.get(method) or _unique_method_name(
+            method, (*first.info.methods, *names.values()), other.info
+        )
     known = {record.key: record for record in first.records}
     titles = {record.method: record.title for record in first.records}
     records, places = dict(known), dict(first.places)
@@ -303,40 +308,40 @@ def _joined(first: Sources, other: Sources) -> Sources:
             f"{own_name} and {its_name} do not have the same prompts: means are over each row's own, "
             "tests over those that two rows share."
         )
-    info = _one_info(first.info, other.info, names)
+    info = _merge_run_info(first.info, other.info, names)
     return Sources(info, tuple(records.values()), places, (*first.notes, *other.notes, *notes))
 
 
-def _same_rows(first: Sources, other: Sources) -> dict[str, str]:
+def _match_models(first: Sources, other: Sources) -> dict[str, str]:
     """Returns the rows of the second run that are rows of the first one, with their names there.
 
     Rows whose grids have a video in common are the same, as those of shards are. So are those of one method with the
     same settings on other prompts: a table made in parts.
     """
-    keys = {key: row for row, key in _places(first.info)}
-    shards = {row: keys[key] for row, key in _places(other.info) if key in keys}
+    keys = {key: row for row, key in _planned_videos(first.info)}
+    shards = {row: keys[key] for row, key in _planned_videos(other.info) if key in keys}
     held = [{(r.method, r.prompt_key, r.seed) for r in run.records} for run in (first, other)]
     others = {method for method, _, _ in held[0] & held[1]}
     others |= {record.method for run in (first, other) for record in run.records if not record.prompt.text}
-    made = {row: _making(first.info, row) for row in first.info.methods if row not in others}
-    parts = {row: row for row, how in made.items() if how is not None and how == _making(other.info, row)}
+    made = {row: _generation_settings(first.info, row) for row in first.info.methods if row not in others}
+    parts = {row: row for row, how in made.items() if how is not None and how == _generation_settings(other.info, row)}
     return shards | parts
 
 
-def _making(info: RunInfo, method: str) -> Sequence[object] | None:
+def _generation_settings(info: RunInfo, method: str) -> Sequence[object] | None:
     """Returns everything in a run's settings that decides the videos of a method; None where nothing says it."""
     own = next((run for run in settings_of_runs(info) if method in run.get("methods", {})), None)
     return None if own is None else (own["methods"][method], own.get("video"), own.get("first_chunk"))
 
 
-def _places(info: RunInfo) -> Iterator[tuple[str, str]]:
+def _planned_videos(info: RunInfo) -> Iterator[tuple[str, str]]:
     """Yields row and key of every cell in a grid, made or not."""
     for cell in info.cells:
         row, _, key = cell.partition("/")
         yield row, key
 
 
-def _one_info(first: RunInfo, other: RunInfo, names: Mapping[str, str]) -> RunInfo:
+def _merge_run_info(first: RunInfo, other: RunInfo, names: Mapping[str, str]) -> RunInfo:
     """Returns what run.json of both folders in one would say, so that the page can say how each was made."""
     taken = {cell.partition("/")[2] for cell in first.cells}
     cells = (cell.split("/", 1) for cell in other.cells)
@@ -344,14 +349,14 @@ def _one_info(first: RunInfo, other: RunInfo, names: Mapping[str, str]) -> RunIn
     return replace(
         first,
         name=f"{first.name} + {other.name}",
-        profile=_both(first.profile, other.profile),
-        prompt_set=_both(first.prompt_set, other.prompt_set),
+        profile=_join_labels(first.profile, other.profile),
+        prompt_set=_join_labels(first.prompt_set, other.prompt_set),
         methods=tuple(dict.fromkeys((*first.methods, *names.values()))),
         metrics=tuple({metric.name: metric for metric in (*other.metrics, *first.metrics)}.values()),
-        prompts=_prompts(first.prompts, other.prompts),
+        prompts=_merge_prompts(first.prompts, other.prompts),
         seeds=tuple(dict.fromkeys((*first.seeds, *other.seeds))),
-        settings=_by_run(first, first.settings, other, other.settings),
-        provenance=_by_run(first, first.provenance, other, other.provenance),
+        settings=_nest_by_run(first, first.settings, other, other.settings),
+        provenance=_nest_by_run(first, first.provenance, other, other.provenance),
         plugins=tuple(dict.fromkeys((*first.plugins, *other.plugins))),
         cells=first.cells + tuple(f"{names[m]}/{key}" for m, key in cells if m in names and key not in taken),
         method_infos={**own_stamps, **first.method_infos},
@@ -359,13 +364,13 @@ def _one_info(first: RunInfo, other: RunInfo, names: Mapping[str, str]) -> RunIn
     )
 
 
-def _prompts(first: Sequence[Prompt], other: Sequence[Prompt]) -> tuple[Prompt, ...]:
+def _merge_prompts(first: Sequence[Prompt], other: Sequence[Prompt]) -> tuple[Prompt, ...]:
     """Returns the prompts of both, those of one text once; of an unknown text there is one for each video."""
     known = {prompt.text_hash for prompt in first if prompt.text}
     return (*first, *(prompt for prompt in other if prompt.text_hash not in known))
 
 
-def _by_run(
+def _nest_by_run(
     first: RunInfo, content: Mapping[str, V], other: RunInfo, theirs: Mapping[str, V]
 ) -> dict[str, V | Mapping[str, V]]:
     """Returns what each run says of itself under its name; what several said before stands so already."""
@@ -376,11 +381,11 @@ def _by_run(
     return found | {name: theirs}
 
 
-def _both(first: str, other: str) -> str:
+def _join_labels(first: str, other: str) -> str:
     return first if other in first.split(" + ") else f"{first} + {other}"
 
 
-def _free(method: str, taken: Collection[str], other: RunInfo) -> str:
+def _unique_method_name(method: str, taken: Collection[str], other: RunInfo) -> str:
     """Returns the name of a row of another folder in the common table, which is no further row's of that folder."""
     if method not in taken:
         return method

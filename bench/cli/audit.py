@@ -32,14 +32,14 @@ def audit(table: str, profile: str, named: tuple[str, ...]) -> None:
     if protocol is None:
         raise ConfigError(f"profile {profile} has no [table]; there are {profiles}")
     by_head = {head.strip(): name.strip() for head, _, name in (word.rpartition("=") for word in named)}
-    printed, notes = auditing.by_column(read_cells(table), protocol, by_head)
+    printed, notes = auditing.match_columns(read_cells(table), protocol, by_head)
     checks = [*auditing.audit(printed, protocol)]
     if not checks:
         others = f"Other totals are those of --profile {profiles}."
         raise ConfigError(" ".join([f"{table}: no total of {profile} can be checked.", *notes, others]))
     if unchecked := [system for system in printed.index if all(check.system != system for check in checks)]:
         notes = [*notes, f"Not checked, for lack of a total or of one of its columns: {', '.join(unchecked)}."]
-    wrong = sum(check.verdict == auditing.WRONG for check in checks)
+    wrong = sum(check.verdict == auditing.MISMATCH for check in checks)
     result = f"{wrong} of {len(checks)} totals do not come out." if wrong else f"All {len(checks)} totals come out."
-    print_output("\n".join([format_text_table([auditing.Check._fields, *checks]), "", *notes, result]))
+    print_output("\n".join([format_text_table([auditing.TotalCheck._fields, *checks]), "", *notes, result]))
     sys.exit(BenchError.exit_code if wrong else 0)

@@ -20,12 +20,12 @@ from bench.cli.options import PROFILE_HELP
 def breaks(video: Path, prompt: str, seams: str, profile: str) -> None:
     """Show how long a VIDEO holds up, and where it degrades, stagnates or jumps."""
     from bench.analysis.leaderboard.headline import describe_video
-    from bench.analysis.temporal.single_video import scored_breaks
+    from bench.analysis.temporal.single_video import score_and_find_breaks
     from bench.analysis.temporal.stability import read_stability
     from bench.planning.scoring_settings import parse_seams
     from bench.reporting.tables.breaks import describe_skipped_checks, format_breaks
 
-    scored, found = scored_breaks(video, prompt, parse_seams(seams, None, None), profile)
+    scored, found = score_and_find_breaks(video, prompt, parse_seams(seams, None, None), profile)
     fps = scored.probe.fps if scored.probe.fps_known else 0.0
     if stability := read_stability(scored.scores, scored.num_frames, fps):
         print_output(f"{describe_video(stability)}\n")

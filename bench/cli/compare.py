@@ -51,20 +51,20 @@ def compare(
     """
     from bench._system.console import log_message, print_output
     from bench.analysis.regression.frame_diff import compare_videos
-    from bench.analysis.regression.gate import CompareOptions, compare_versions, margins_of
-    from bench.analysis.regression.power import power_of
-    from bench.analysis.regression.runs import open_sides
+    from bench.analysis.regression.gate import CompareOptions, compare_versions, parse_margins
+    from bench.analysis.regression.power import analyze_power
+    from bench.analysis.regression.runs import open_versions
     from bench.reporting.tables import comparison as version_tables
     from bench.store.files import atomic_write, check_output
 
-    margins = margins_of(margin)
+    margins = parse_margins(margin)
     options = CompareOptions(
         metrics=split_commas(metrics), margins=margins, fail_if_worse=fail_if_worse or None, allow_missing=allow_missing
     )
     if new is None:
         if reference:
             raise ConfigError(f"--reference compares the videos of two versions: name the new one behind {old}")
-        print_output(version_tables.format_power_table(old, power_of(open_sides(old), options)))
+        print_output(version_tables.format_power_table(old, analyze_power(open_versions(old), options)))
         return
     gate = fail_if_worse or reference or bool(margins)
     files = (
@@ -78,7 +78,7 @@ def compare(
     if reference:
         found = compare_videos(old, new, options)
     else:
-        found = compare_versions(open_sides(old, new, named=options.named), options)
+        found = compare_versions(open_versions(old, new, named=options.named), options)
     printed = False
     for _, name, _, layout in files:
         if name == STANDARD_OUTPUT:

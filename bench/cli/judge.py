@@ -25,9 +25,9 @@ def judge(files: tuple[Path, ...], out: tuple[Path, ...], remove: bool) -> None:
     Judgements of a page of several runs are kept in the first one.
     """
     from bench._system.console import escape_text
-    from bench.analysis.human_eval.agreement import judged, judged_lines
-    from bench.analysis.human_eval.judgements import keep_judgements, read_judgements, remove_judgements
-    from bench.analysis.leaderboard.report import short_report
+    from bench.analysis.human_eval.agreement import format_human_evaluation, summarize_judgements
+    from bench.analysis.human_eval.judgements import read_judgements, remove_judgements, save_judgements
+    from bench.analysis.leaderboard.report import build_short_report
     from bench.analysis.results import Results
     from bench.analysis.sources import gather
     from bench.cli.progress import show_spinner
@@ -43,12 +43,12 @@ def judge(files: tuple[Path, ...], out: tuple[Path, ...], remove: bool) -> None:
             removed = sum(remove_judgements(file, store.path) for store in stores)
             click.echo(f"{removed} judgements of {escape_text(str(file))} removed")
         else:
-            keep_judgements(file, stores[0].path)
-    report = short_report(Results(sources))
-    found = judged(report)
+            save_judgements(file, stores[0].path)
+    report = build_short_report(Results(sources))
+    found = summarize_judgements(report)
     if found is not None:
         titles = {row.method: row.title for row in report.rows} | {c.name: c.title for c in report.columns}
-        print_output("\n".join(judged_lines(found, titles)))
+        print_output("\n".join(format_human_evaluation(found, titles)))
     if len(stores) > 1:
         runs = " ".join(shlex.quote(str(store)) for store in stores)
         print_output(f"Kept in {stores[0]}. Next: python -m bench report {runs} --out FOLDER")

@@ -132,7 +132,7 @@ def score(
 
 def score_videos(options: ScoreOptions, progress: Progress | None) -> tuple[PreparedWork, RunSummary | None]:
     """Scores videos made elsewhere, and says before which prompt each one has; without `progress` it only plans."""
-    from bench.analysis.sources import check_imports, keep_imports
+    from bench.analysis.sources import check_imports, save_imports
     from bench.execution.external_scoring import save_chunk_times
     from bench.execution.run import execute
     from bench.inputs.collection import collect
@@ -154,7 +154,7 @@ def score_videos(options: ScoreOptions, progress: Progress | None) -> tuple[Prep
         return work, None
     check_imports(options.imports, work.store)
     summary = execute(work, progress)
-    keep_imports(options.imports, work.store)
+    save_imports(options.imports, work.store)
     for warning in save_chunk_times(ready, work.part.cells, work.store):
         log_message(f"warning: {warning}")
     return work, summary

@@ -33,7 +33,7 @@ class Column(Struct, frozen=True, forbid_unknown_fields=True):
     Attributes:
         title: its head.
         metric: metric that measures it; empty for totals, and for what only imported results or papers have.
-        reading: which reading of that metric (see `bench.analysis.temporal.windows.readings`); "moving" for the share
+        reading: which reading of that metric (see `bench.analysis.temporal.windows.read_windows`); "moving" for the share
             of videos that move.
         segment: with the reading "segment", its number from 1.
         times: what the metric's mean is multiplied by to stand in the table.

@@ -14,13 +14,13 @@ from jinja2 import Environment, PackageLoader, StrictUndefined, Template
 from markupsafe import Markup
 
 from bench._system.console import escape_text, to_one_line
-from bench.analysis.dataframes.costs import LIVE_COSTS, MAKING_COSTS, UNKNOWN_HARDWARE
-from bench.analysis.dataframes.summary import summaries
+from bench.analysis.dataframes.costs import GENERATION_COSTS, LIVE_COSTS, UNKNOWN_HARDWARE
+from bench.analysis.dataframes.summary import index_summaries
 from bench.analysis.leaderboard.inline_code import split_code, without_backticks
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.rows import TableRow
 from bench.analysis.stats.intervals import NO_SUMMARY, Summary
-from bench.analysis.stats.significance import SIGNIFICANT
+from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
 from bench.analysis.temporal.windows import column_name
 from bench.reporting.tables import formatting as tables
 from bench.reporting.tables.first_seconds import build_first_seconds_table
@@ -64,7 +64,7 @@ def create_environment(*, autoescape: bool, **options: Any) -> Environment:
         "cost": tables.format_cost,
         "block_titles": tables.BLOCK_TITLES,
         "reference_titles": tables.REFERENCE_TITLES,
-        "making_costs": MAKING_COSTS,
+        "making_costs": GENERATION_COSTS,
         "live_costs": LIVE_COSTS,
         "unknown_hardware": UNKNOWN_HARDWARE,
     }
@@ -113,11 +113,11 @@ def format_drift_markdown(report: Report) -> str:
     """Returns the drifts and segments as Markdown: one table per metric, and the blind spots of each definition."""
     read = report.summary[report.summary["reading"].isin(["segment", *DRIFTS])]
     known = report.drift_tests.dropna(subset=["p_holm"])
-    tested = {column: (own["p_holm"] < SIGNIFICANT).tolist() for column, own in known.groupby("metric")}
+    tested = {column: (own["p_holm"] < SIGNIFICANCE_LEVEL).tolist() for column, own in known.groupby("metric")}
     named = read.groupby("reading", observed=True)["metric"].unique()
     return load_markdown_template("drift.md.j2").render(
         report=report,
-        means=summaries(read, ["segment", *DRIFTS]),
+        means=index_summaries(read, ["segment", *DRIFTS]),
         column_name=column_name,
         tested=tested,
         drifting=[report.by_name[name] for name in dict.fromkeys(read["metric"])],

@@ -13,8 +13,8 @@ import pandas as pd
 from bench._system.console import escape_lines
 from bench.analysis.leaderboard.fidelity import fidelity_table
 from bench.analysis.leaderboard.preview_selection import sample_videos
-from bench.analysis.leaderboard.report import Report, ReportOptions, whole_report
-from bench.analysis.scores import tidy
+from bench.analysis.leaderboard.report import Report, ReportOptions, build_full_report
+from bench.analysis.scores import build_tidy_scores
 from bench.analysis.sources import Sources
 from bench.analysis.temporal.timelines import summarize_time_windows
 from bench.reporting.export import bundle, data_files, vbench_files, workbook
@@ -42,7 +42,7 @@ WORKBOOK_SHEETS = {"Table 1": "table1.csv", "Scores": "scores.csv", "Tests": "co
 
 def write_report_files(sources: Sources, path: Path, options: ReportOptions) -> Path:
     """Returns the path of the page it wrote into the folder `path`; see `bench.reporting.write_report`."""
-    report, folder = whole_report(sources, options), ReportFolder(path)
+    report, folder = build_full_report(sources, options), ReportFolder(path)
     frames = build_data_tables(report, sources)
     texts = {name: format_csv(frame) for name, frame in frames.items()} | build_text_files(report)
     if options.export:
@@ -77,7 +77,7 @@ def build_data_tables(report: Report, sources: Sources) -> dict[str, pd.DataFram
     frames = {
         "table1.csv": data_files.tabulate_results(report),
         "scores.csv": data_files.tabulate_mean_scores(report),
-        "videos.csv": data_files.tabulate_video_scores(tidy(sources)),
+        "videos.csv": data_files.tabulate_video_scores(build_tidy_scores(sources)),
         "comparisons.csv": report.comparisons,
         "drift-tests.csv": data_files.tabulate_drift_tests(report.drift_tests),
         "segments.csv": data_files.tabulate_segments(report),
@@ -123,7 +123,7 @@ def build_text_files(report: Report) -> dict[str, str]:
 
 def label_toy_models(report: Report) -> Report:
     """Returns a report with the titles for pictures, which travel without our sentences: "mini SVD" is not SVD."""
-    rows = (replace(row, title=f"mini {row.title}") if row.is_miniature else row for row in report.rows)
+    rows = (replace(row, title=f"mini {row.title}") if row.is_toy else row for row in report.rows)
     return replace(report, rows=tuple(rows))
 
 

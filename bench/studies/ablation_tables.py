@@ -13,8 +13,8 @@ from __future__ import annotations
 import numpy as np
 import pandas as pd
 
-from bench.analysis.stats.intervals import summarise
-from bench.analysis.stats.significance import SIGNIFICANT, PairedTest, paired_tests
+from bench.analysis.stats.intervals import summarize
+from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL, PairedTest, paired_tests
 from bench.validation.markdown import markdown_table
 
 PLACE = ["method", "prompt_id", "seed"]
@@ -29,7 +29,7 @@ def means(values: pd.DataFrame) -> str:
 
 
 def _mean(values: pd.Series[float]) -> str:
-    found = summarise(values.tolist(), values.index.get_level_values("prompt_id").tolist())
+    found = summarize(values.tolist(), values.index.get_level_values("prompt_id").tolist())
     half = "" if found.low is None or found.high is None else f" ± {(found.high - found.low) / 2:.2g}"
     return "–" if found.mean is None else f"{found.mean:.3g}{half}"
 
@@ -53,4 +53,4 @@ def _difference(test: PairedTest) -> str:
     if test.difference is None or test.p_holm is None:
         return "–"
     ends = "" if test.low is None or test.high is None else f" [{test.low:.3g}, {test.high:.3g}]"
-    return f"{test.difference:+.3g}{ends}, p {test.p_holm:.2g}{'*' if test.p_holm < SIGNIFICANT else ''}"
+    return f"{test.difference:+.3g}{ends}, p {test.p_holm:.2g}{'*' if test.p_holm < SIGNIFICANCE_LEVEL else ''}"

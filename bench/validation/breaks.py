@@ -20,8 +20,8 @@ from bench.analysis.temporal import breaks as rule
 from bench.analysis.temporal import subject_change, trends
 from bench.analysis.temporal.breaks import KINDS, Break, Kind, breaks_of
 from bench.analysis.temporal.findings import NEIGHBORHOOD
-from bench.analysis.temporal.sampled_subject import SubjectAtAGlance
-from bench.analysis.temporal.single_video import MEASURED, scored_breaks
+from bench.analysis.temporal.sampled_subject import SubsampledSubjectConsistency
+from bench.analysis.temporal.single_video import WEIGHT_FREE_METRICS, score_and_find_breaks
 from bench.errors import ConfigError
 from bench.store.bundles import open_records
 from bench.validation.markdown import page
@@ -94,7 +94,7 @@ def _by_kind(breaks: Sequence[Break]) -> dict[str, int]:
 def _tools() -> dict[str, Metric]:
     """Returns the metrics, which keep their networks loaded; the subject is looked at as by `bench breaks`."""
     tools = instruments()
-    return tools | {"subject": SubjectAtAGlance(tools["subject"])}
+    return tools | {"subject": SubsampledSubjectConsistency(tools["subject"])}
 
 
 def found_in(frames: Frames, text: str, seams: Sequence[int] = ()) -> list[Break]:
@@ -103,7 +103,7 @@ def found_in(frames: Frames, text: str, seams: Sequence[int] = ()) -> list[Break
     That metric has its own validation. An empty `text` skips the networks, which take longest.
     """
     tools = _tools()
-    metrics: dict[str, Metric] = {"stillness": Stillness(flow="")} | {name: tools[name] for name in MEASURED}
+    metrics: dict[str, Metric] = {"stillness": Stillness(flow="")} | {name: tools[name] for name in WEIGHT_FREE_METRICS}
     metrics |= {"seams": tools["seams"]} if seams else {}
     metrics |= {"clip": tools["clip"], "subject_consistency": tools["subject"]} if text else {}
     scorer = VideoScorer(metrics, text, FPS)
@@ -117,7 +117,7 @@ def clip_rows(path: Path, number: int) -> Rows:
     Raises:
         ConfigError: the weights of a network are missing.
     """
-    scored, _ = scored_breaks(path, num_frames=CLEAN_FRAMES)
+    scored, _ = score_and_find_breaks(path, num_frames=CLEAN_FRAMES)
     if scored.lacking:
         raise ConfigError(f"{path.name}: {scored.scores[scored.lacking[0]].reason}")
     breaks = breaks_of({name: score.series for name, score in scored.scores.items()}, scored.probe.fps)

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from bench.analysis.protocols.table_1 import printed_row
+from bench.analysis.protocols.table_1 import find_published_row
 from bench.cli import main
 from bench.config.catalog import find_plugins
 
@@ -20,7 +20,7 @@ def lines(capsys: pytest.CaptureFixture[str], *words: str) -> list[str]:
 
 def test_every_system_of_the_published_table_is_listed(capsys: pytest.CaptureFixture[str]) -> None:
     rows = {line.split()[0]: line for line in lines(capsys, "list", "methods")}
-    assert len([name for name in rows if printed_row(name).values]) == 9
+    assert len([name for name in rows if find_published_row(name).values]) == 9
     assert "ready" in rows["still"]
 
 

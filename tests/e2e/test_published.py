@@ -3,9 +3,9 @@
 import numpy as np
 import pytest
 
-from bench.analysis.dataframes.comparisons import by_place, significant
+from bench.analysis.dataframes.comparisons import paired_values, significant_pairs
 from bench.analysis.sources import gather
-from bench.analysis.stats.intervals import summarise_rows
+from bench.analysis.stats.intervals import summarize_rows
 from bench.reporting.templates import format_results_markdown
 from bench.store.bundles import unpack
 from bench.studies.readme import short_table
@@ -28,7 +28,7 @@ def data(sources):
 def test_the_published_table_has_every_score_and_the_videos_of_four_prompts(sources, data):
     assert BUNDLE.stat().st_size < 15e6
     assert [row.ok for row in data.rows] == [50] * 15
-    assert len(sources.seen) == 15 * 4
+    assert len(sources.viewable_keys) == 15 * 4
 
 
 def test_a_bundle_says_itself_which_rows_are_floors_and_which_make_their_own_first_frames(data):
@@ -43,19 +43,19 @@ def test_the_readme_shows_its_table_and_its_answer(data):
 
 
 def test_every_metric_that_ranks_tells_systems_apart_but_stillness(data):
-    assert {*data.comparisons["metric"]} - {*significant(data.comparisons)["metric"]} == {"stillness"}
+    assert {*data.comparisons["metric"]} - {*significant_pairs(data.comparisons)["metric"]} == {"stillness"}
 
 
 @pytest.mark.parametrize("metric", ["mawe", "scuts", "clip", "seams"])
 def test_intervals_hold_the_mean_with_fifty_prompts_and_too_rarely_with_four(data, metric):
     """Draws tables from the fifty videos of every system; `pytest -s` prints how often intervals hold its mean."""
-    systems = by_place(data.results.scores, metric, [row.method for row in data.rows if row.ranked])
+    systems = paired_values(data.results.scores, metric, [row.method for row in data.rows if row.ranked])
     rng, shares = np.random.default_rng(0), {}
     for prompts in (4, 10, 50):
         held = [
             drawn.low <= values.mean() <= drawn.high
             for values in systems[np.isfinite(systems).all(axis=1)]
-            for drawn in summarise_rows(rng.choice(values, (100, prompts)), range(prompts))
+            for drawn in summarize_rows(rng.choice(values, (100, prompts)), range(prompts))
             if drawn.low is not None
         ]
         shares[prompts] = float(np.mean(held))

@@ -15,13 +15,13 @@ import pandas as pd
 import pytest
 
 from bench import load
-from bench.analysis.human_eval.bradley_terry import agreement, fit_strengths, strengths
+from bench.analysis.human_eval.bradley_terry import estimate_strengths, fit_strengths, pairwise_accuracy
 from bench.analysis.human_eval.judgements import (
     JUDGEMENT_FORMAT,
-    judged_strengths,
-    keep_judgements,
-    kept_judgements,
+    fit_judgements,
+    load_saved_judgements,
     read_judgements,
+    save_judgements,
 )
 from bench.analysis.leaderboard.report import ReportOptions
 from bench.cli import main
@@ -258,20 +258,20 @@ def test_intervals_draw_whole_prompts() -> None:
     agreed = {f"p{i}": {("a", "b"): 1.0} for i in range(20)}
     nearly = agreed | {"p0": {("b", "a"): 1.0}}
     split = {f"p{i}": {("a", "b"): float(i % 2), ("b", "a"): float(1 - i % 2)} for i in range(6)}
-    sure, unsure = strengths(nearly)["a"], strengths(split)["a"]
-    assert strengths(agreed)["a"].low is None  # unanimous votes say nothing of how far others might differ
+    sure, unsure = estimate_strengths(nearly)["a"], estimate_strengths(split)["a"]
+    assert estimate_strengths(agreed)["a"].low is None  # unanimous votes say nothing of how far others might differ
     assert sure.low is not None
     assert unsure.low is not None
     assert unsure.high is not None
     assert sure.low > 0 > unsure.low
     assert unsure.high > 0
-    assert strengths({"p": {("a", "b"): 1.0}})["a"].low is None
+    assert estimate_strengths({"p": {("a", "b"): 1.0}})["a"].low is None
 
 
 def test_agreement_is_the_share_of_pairs_in_the_same_order() -> None:
-    assert agreement({"a": 3.0, "b": 2.0, "c": 1.0}, {"a": 9.0, "b": 7.0, "c": 8.0}) == pytest.approx(2 / 3)
-    assert agreement({"a": 1.0, "b": 1.0}, {"a": 1.0, "b": 2.0}) == 0.5
-    assert agreement({"a": 1.0}, {"a": 1.0}) is None
+    assert pairwise_accuracy({"a": 3.0, "b": 2.0, "c": 1.0}, {"a": 9.0, "b": 7.0, "c": 8.0}) == pytest.approx(2 / 3)
+    assert pairwise_accuracy({"a": 1.0, "b": 1.0}, {"a": 1.0, "b": 2.0}) == 0.5
+    assert pairwise_accuracy({"a": 1.0}, {"a": 1.0}) is None
 
 
 def export(path: Path, *answers: dict[str, object], form: str = JUDGEMENT_FORMAT) -> Path:
@@ -291,7 +291,7 @@ def test_judge_folds_exports_into_the_report(store: Store, tmp_path: Path, capsy
     assert "2 judgements" in said
     assert "Wobble orders 100 % of the pairs as the judges do" in said
     assert "2 judgements of pairs" in (store.path / "report" / "index.html").read_text()
-    (first, second) = judged_strengths(read_judgements(file, store.records())).items()
+    (first, second) = fit_judgements(read_judgements(file, store.records())).items()
     assert (first[0], second[0]) == ("one", "two")
 
 
@@ -302,7 +302,7 @@ def test_answers_that_a_spreadsheet_saved_count_as_the_export_does(
     (tmp_path / "j.csv").write_text("\r\n".join(["id;a;b;answer", *rows]), encoding="utf-8-sig")
     main(["judge", str(tmp_path / "j.csv"), "--out", str(store.path)])
     assert capsys.readouterr().err.count("read as separated by semicolons") == 1
-    assert len(kept_judgements([store.path], store.records())[0]) == len(PROMPTS)
+    assert len(load_saved_judgements([store.path], store.records())[0]) == len(PROMPTS)
 
 
 def test_an_answer_in_several_exports_of_one_judge_counts_once(store: Store, tmp_path: Path) -> None:
@@ -312,7 +312,7 @@ def test_an_answer_in_several_exports_of_one_judge_counts_once(store: Store, tmp
     ]
     for name, given in (("early", answers[:1]), ("late", answers)):
         main(["judge", str(export(tmp_path / f"{name}.json", *given)), "--out", str(store.path)])
-    assert len(kept_judgements([store.path], store.records())[0]) == len(PROMPTS)
+    assert len(load_saved_judgements([store.path], store.records())[0]) == len(PROMPTS)
 
 
 def test_a_report_of_fewer_rows_leaves_no_picture_of_the_others(store: Store) -> None:
@@ -371,7 +371,7 @@ def test_an_answer_that_was_taken_back_is_gone_after_the_next_export(
     second.write_text(json.dumps({**json.loads(second.read_text()), **says}))
     for file in (first, second, *([first] if says else [])):
         main(["judge", str(file), "--out", str(store.path)])
-    found, _ = kept_judgements([store.path], store.records())
+    found, _ = load_saved_judgements([store.path], store.records())
     assert [judgement.answer for judgement in found] == ["a"] * (1 + shared)
 
 
@@ -381,11 +381,11 @@ def test_the_answers_of_a_file_can_be_removed(store: Store, tmp_path: Path, caps
     later = export(tmp_path / "later.json", {"id": "1", **answers[0]}, {"id": "2", **answers[1]})
     table = export(tmp_path / "table.json", answers[1])
     main(["judge", str(named), str(later), str(table), "--out", str(store.path)])
-    assert len(kept_judgements([store.path], store.records())[0]) == 3
+    assert len(load_saved_judgements([store.path], store.records())[0]) == 3
     for file, removed, left in ((named, 1, 2), (table, 1, 1), (table, 0, 1), (later, 1, 0)):
         main(["judge", "--remove", str(file), "--out", str(store.path)])
         assert f"{removed} judgements of {file} removed" in capsys.readouterr().out
-        assert len(kept_judgements([store.path], store.records())[0]) == left
+        assert len(load_saved_judgements([store.path], store.records())[0]) == left
 
 
 def test_judgements_of_videos_that_are_not_shown_do_not_count_and_are_named(
@@ -395,14 +395,14 @@ def test_judgements_of_videos_that_are_not_shown_do_not_count_and_are_named(
     main(["judge", str(export(tmp_path / "j.json", *answers)), "--out", str(store.path)])
     (kept,) = (store.path / "judgements").iterdir()
     kept.write_text(kept.read_text().replace(f'"two-{PROMPTS[0].id}"', '"made anew since"'))
-    found, others = kept_judgements([store.path], store.records())
+    found, others = load_saved_judgements([store.path], store.records())
     assert (len(found), others) == (len(PROMPTS) - 1, 1)
     page = write_report(store).read_text()
     assert "(1 more are about videos that this table does not show)" in page
     main(["report", "--out", str(store.path), "--methods", "one"])
     page = (store.path / "report" / "index.html").read_text()
     assert f"All {len(PROMPTS)} judgements are about videos that this table does not show." in page
-    assert kept_judgements([store.path], [r for r in store.records() if r.method == "one"]) == ([], len(PROMPTS))
+    assert load_saved_judgements([store.path], [r for r in store.records() if r.method == "one"]) == ([], len(PROMPTS))
 
 
 @pytest.mark.parametrize(
@@ -439,8 +439,8 @@ def test_a_judgement_in_two_folders_counts_once(store: Store, tmp_path: Path, kn
     file = export(tmp_path / "j.json", {**known_by, "a": "one-fox", "b": "two-fox", "answer": "a"})
     folders = [store.path, tmp_path / "copy"]
     for folder in folders:
-        keep_judgements(file, folder)
-    found, others = kept_judgements(folders, store.records())
+        save_judgements(file, folder)
+    found, others = load_saved_judgements(folders, store.records())
     assert (len(found), others) == (1, 0)
 
 

@@ -5,8 +5,8 @@ from dataclasses import replace
 
 import pytest
 
-from bench.analysis.dataframes.problems import problems
-from bench.analysis.temporal.breaks_table import cuts_notes, cuts_of
+from bench.analysis.dataframes.problems import list_missing_results
+from bench.analysis.temporal.breaks_table import describe_detector_agreement, merge_cuts
 from bench.analysis.temporal.windows import column_name
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
@@ -137,7 +137,7 @@ def test_drifts_take_the_place_of_scores(run):
 def test_a_drift_without_a_value_says_why(run, definition, change, words):
     info, records = run
     changed = [replace(r, **change) for r in records]
-    missing = problems(read(info, changed, reading=definition))
+    missing = list_missing_results(read(info, changed, reading=definition))
     found = {problem: prompts for problem, prompts in missing.items() if problem[1] != "clip"}
     assert sum(map(len, found.values())) == len(records)
     for _, what, status, reason in found:
@@ -272,7 +272,7 @@ def cut_at(prompt, **cuts):
 
 
 def test_cuts_that_one_detector_alone_sees():
-    found = cuts_of(cut_at(PROMPTS[0], scuts=[20.0, 48.0], tcuts=[19.0, 21.0, 90.0]))
+    found = merge_cuts(cut_at(PROMPTS[0], scuts=[20.0, 48.0], tcuts=[19.0, 21.0, 90.0]))
     assert found == [(20, "both"), (21, "tcuts"), (48, "scuts"), (90, "tcuts")]
 
 
@@ -287,5 +287,5 @@ def test_every_cut_and_the_agreement_of_the_detectors_as_csv(run):
         (one.key, "5", "scuts"),
     ]
     assert (rows[2]["video"], rows[2]["prompt_text"]) == ("/v/one.mp4", one.prompt.text)
-    assert "both see 1, SCuts alone 0, TCuts alone 1" in cuts_notes([both, one])[0]
-    assert cuts_notes([one]) == ()
+    assert "both see 1, SCuts alone 0, TCuts alone 1" in describe_detector_agreement([both, one])[0]
+    assert describe_detector_agreement([one]) == ()

@@ -17,7 +17,7 @@ import pytest
 
 from bench import load
 from bench.analysis.leaderboard.flags import Flag
-from bench.analysis.leaderboard.footnotes import Note, NoteKind, footnotes
+from bench.analysis.leaderboard.footnotes import Note, NoteKind, write_footnotes
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.protocols.protocol_table import ProtocolRow, ProtocolTable
 from bench.analysis.stats.intervals import Summary
@@ -178,7 +178,7 @@ def test_parquet_is_long_and_complete(report: Path) -> None:
 def test_text_of_others_is_no_link_no_entity_and_no_code(data: Report) -> None:
     title = "[Fast](javascript:alert(1)) b &lt;i&gt; \\*x_y `z`"
     rows = [replace(row, title=title, own_start=True) for row in data.rows]
-    found = [*footnotes(rows, data.columns, data.comparisons, data.results.records)]
+    found = [*write_footnotes(rows, data.columns, data.comparisons, data.results.records)]
     notes = [note.text for note in found]
     escaped = r"\[Fast\](javascript:alert(1)) b &amp;lt;i&amp;gt; \\\*x\_y"
     assert not any("`z`" in note for note in notes)

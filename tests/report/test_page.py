@@ -14,7 +14,7 @@ from pathlib import Path
 import numpy as np
 from PIL import Image
 
-from bench.analysis.dataframes.problems import problems
+from bench.analysis.dataframes.problems import list_missing_results
 from bench.analysis.leaderboard.report import ReportOptions
 from bench.config.prompt import Prompt
 from bench.reporting import write_report
@@ -32,7 +32,9 @@ def test_what_lacks_a_result_for_one_reason_is_one_line_of_the_page() -> None:
     undefined = {"match": StoredScore(None, reason="too short")}
     lost = [record("alpha", Prompt(f"p{n}", f"text {n}"), 1.0, seed=n % 2, scores=undefined) for n in range(20)]
     other = record("alpha", PROMPTS[0], 1.0, status="failed", reason="no memory", scores={})
-    (first, prompts), second = problems(report_of(run_info(("alpha",), Path("none")), [*lost, other])).items()
+    (first, prompts), second = list_missing_results(
+        report_of(run_info(("alpha",), Path("none")), [*lost, other])
+    ).items()
     assert (first, len(prompts), prompts[:2]) == (
         ("alpha", "match", "undefined", "too short"),
         20,

@@ -13,20 +13,20 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from bench.analysis.dataframes.comparisons import family
-from bench.analysis.human_eval.agreement import judged
+from bench.analysis.dataframes.comparisons import holm_family_size
+from bench.analysis.human_eval.agreement import summarize_judgements
 from bench.analysis.human_eval.judgements import FOLDER, JUDGEMENT_FORMAT
 from bench.analysis.leaderboard.footnotes import NOT_COMPARED
-from bench.analysis.leaderboard.ranking import caveats, headline, standing
+from bench.analysis.leaderboard.ranking import describe_ranking, rank_models, write_caveats
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.rows import TableRow
 from bench.analysis.regression.gate import CompareOptions, compare_versions
-from bench.analysis.regression.runs import as_sides
+from bench.analysis.regression.runs import combine_versions
 from bench.analysis.results import Results
-from bench.analysis.selection import with_rows
+from bench.analysis.selection import select_models
 from bench.analysis.stats.significance import paired_tests, prompts_needed, smallest_p
-from bench.analysis.temporal.breaks_summary import sentences
-from bench.analysis.temporal.breaks_table import kinds_of_breaks
+from bench.analysis.temporal.breaks_summary import describe_breaks
+from bench.analysis.temporal.breaks_table import summarize_break_kinds
 from bench.config.catalog import find_plugins
 from bench.config.prompt import Prompt
 from bench.planning.common_format import JUDDER_NOTE, UNKNOWN_RATE_NOTE
@@ -161,7 +161,7 @@ def test_with_few_prompts_every_row_ties_and_the_caption_says_how_many_would_do(
         "seine",
         "opensora",
     }
-    assert family(data.comparisons) == (3, "pairs of a metric")
+    assert holm_family_size(data.comparisons) == (3, "pairs of a metric")
     assert any("With 4 prompts no difference can be significant" in note and "0.12" in note for note in data.notes)
     assert "With 4 prompts, no difference can be statistically significant." in " ".join(data.headline)
 
@@ -190,7 +190,7 @@ def test_the_answer_names_winners_ties_and_floors() -> None:
     assert "On MAWE, a trivial baseline (Pan) has a better mean than every model." in text
     alone = data_of({"svd": FAR["svd"], "seine": FAR["seine"]})
     assert alone.headline[0] == "On MAWE, Seine is significantly better than Svd."
-    assert "No model has a score yet" in next(headline((), (MAWE,), data_of({"a": [1.0]}).comparisons))
+    assert "No model has a score yet" in next(describe_ranking((), (MAWE,), data_of({"a": [1.0]}).comparisons))
 
 
 def with_metrics(data: Report, further: dict[str, dict[str, Sequence[float]]]) -> Report:
@@ -489,7 +489,7 @@ def test_judges_are_held_against_comparable_scores_only(tmp_path: Path, mode: st
     (tmp_path / FOLDER).mkdir()
     answers = [{"id": str(i), "a": f"svd-p{i}", "b": f"seine-p{i}", "answer": "a"} for i in range(8)]
     (tmp_path / FOLDER / "one.json").write_text(json.dumps({"format": JUDGEMENT_FORMAT, "answers": answers}))
-    found = judged(replace(data, results=Results(sources_of(data.info, data.results.records, tmp_path))))
+    found = summarize_judgements(replace(data, results=Results(sources_of(data.info, data.results.records, tmp_path))))
     assert found is not None
     assert found.agreements["mawe"] == share
 
@@ -518,7 +518,7 @@ def test_a_verdict_that_further_rows_change_says_over_what_it_was_corrected_and_
     near = {"a": [10.0 + i for i in range(7)], "b": [10.5 + i + 0.1 * (i % 2) for i in range(7)]}
     many = near | {f"c{n}": [10.2 + i + (-1) ** (i + n) for i in range(7)] for n in range(3)}
     pair, table = data_of(near), data_of(many)
-    assert ["b" in standing(data.rows, MAWE, data.comparisons).beats.get("a", ()) for data in (pair, table)] == [
+    assert ["b" in rank_models(data.rows, MAWE, data.comparisons).beats.get("a", ()) for data in (pair, table)] == [
         True,
         False,
     ]
@@ -583,11 +583,11 @@ def test_two_rows_alone_are_corrected_over_their_metrics_as_their_comparison_is(
     near = {"a": [1.0 + i for i in range(6)], "b": [2.0 + i + 0.1 * (i % 2) for i in range(6)]}
     one = data_of(near)
     two = with_metrics(one, {"exposure": {"a": [1.0, 3.0] * 3, "b": [2.0] * 6}})
-    assert ["b" in standing(data.rows, MAWE, data.comparisons).beats.get("a", ()) for data in (one, two)] == [
+    assert ["b" in rank_models(data.rows, MAWE, data.comparisons).beats.get("a", ()) for data in (one, two)] == [
         True,
         False,
     ]
-    sides = as_sides(*((two.results.sources, method, method) for method in "ab"))
+    sides = combine_versions(*((two.results.sources, method, method) for method in "ab"))
     assert two.comparisons["p_holm"].tolist() == compare_versions(sides, CompareOptions()).table["p_holm"].tolist()
     assert "Holm-corrected over the 2 metrics" in " ".join(two.notes)
 
@@ -660,7 +660,7 @@ def test_a_row_that_is_not_ranked_says_why_where_it_stands() -> None:
     assert glide.endswith("not ranked: all 3 videos loop")
     breaks = [(one.method, one.kind, one.frame) for one in found.results.breaks.itertuples()]
     assert breaks == [("glide", "loop", 12)] * 3
-    (loops,) = kinds_of_breaks(found.results.breaks).itertuples()
+    (loops,) = summarize_break_kinds(found.results.breaks).itertuples()
     assert (loops.kind, loops.videos, loops.frame) == ("loop", 3, 12)
 
 
@@ -683,34 +683,34 @@ def test_a_cut_that_the_column_of_cuts_does_not_count_is_told_apart() -> None:
         replace(r, scores={**r.scores, "stillness": jump}) if r.key == "a-p1" else r for r in data.results.records
     ]
     found = report_of(data.info, records)
-    assert [*sentences(found.results, found.rows)] == ["A: one video has cuts that SCuts misses."]
+    assert [*describe_breaks(found.results, found.rows)] == ["A: one video has cuts that SCuts misses."]
 
 
 def test_what_most_systems_do_is_said_once() -> None:
     data = data_of({name: [0.0] * 4 for name in "abc"})
     jump = StoredScore(0.0, {}, {"difference": [1.0] * 20 + [60.0] + [1.0] * 18}, "1")
     found = report_of(data.info, [replace(r, scores={**r.scores, "stillness": jump}) for r in data.results.records])
-    assert [*sentences(found.results, found.rows)] == ["3 of 3 models have cuts in most of their videos."]
+    assert [*describe_breaks(found.results, found.rows)] == ["3 of 3 models have cuts in most of their videos."]
 
 
 def test_a_table_of_some_rows_counts_their_prompts_only() -> None:
     data = data_of({"a": [1.0] * 3, "b": [2.0] * 3})
     records = [replace(r, prompt=Prompt(r.key, f"text {r.key}")) for r in data.results.records]
     info = replace(data.info, prompts=tuple(record.prompt for record in records))
-    assert [prompt.id for prompt in with_rows(info, records, "a")[0].prompts] == ["a-p0", "a-p1", "a-p2"]
+    assert [prompt.id for prompt in select_models(info, records, "a")[0].prompts] == ["a-p0", "a-p1", "a-p2"]
 
 
 def _a_beats_b(data: Report) -> bool:
-    return "b" in standing(data.rows, MAWE, data.comparisons).beats.get("a", ())
+    return "b" in rank_models(data.rows, MAWE, data.comparisons).beats.get("a", ())
 
 
 def test_a_table_that_would_not_notice_a_frozen_video_says_so() -> None:
     exposure = replace(data_of(FAR, GROUPS).columns[0], name="exposure", title="Exposure")
     rows = data_of(FAR, GROUPS).rows
-    (said,) = [sentence for sentence in caveats(rows, [exposure], []) if "frozen frames" in sentence]
+    (said,) = [sentence for sentence in write_caveats(rows, [exposure], []) if "frozen frames" in sentence]
     assert "Exposure change. Score the metric stillness" in said
     stillness = replace(exposure, name="stillness")
-    assert not any("stand still" in sentence for sentence in caveats(rows, [exposure, stillness], []))
+    assert not any("stand still" in sentence for sentence in write_caveats(rows, [exposure, stillness], []))
 
 
 def test_systems_that_break_alike_are_named_together() -> None:
@@ -720,7 +720,7 @@ def test_systems_that_break_alike_are_named_together() -> None:
         replace(r, scores={**r.scores, **jump}) if r.key in ("a-p1", "c-p2") else r for r in data.results.records
     ]
     found = report_of(data.info, records)
-    assert sentences(found.results, found.rows) == ("A and C, each: one video has cuts.",)
+    assert describe_breaks(found.results, found.rows) == ("A and C, each: one video has cuts.",)
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,7 @@ from dataclasses import replace
 import pytest
 
 from bench.analysis.leaderboard.flags import Flag, FlagKind
-from bench.analysis.leaderboard.report import ReportOptions, whole_report
+from bench.analysis.leaderboard.report import ReportOptions, build_full_report
 from bench.analysis.temporal.timelines import summarize_time_windows
 from bench.reporting import write_report
 from bench.reporting.figures.survival_chart import trace_survival
@@ -126,13 +126,13 @@ def test_the_terminal_is_sorted_by_stable_time_and_needs_no_legend():
     "options", [ReportOptions(methods="blurry,garish,shaky,steady"), ReportOptions(sort="stagnation")]
 )
 def test_an_order_chosen_by_the_user_is_kept(options):
-    report = whole_report(sources_of(*stability_run(VIDEOS)), options)
+    report = build_full_report(sources_of(*stability_run(VIDEOS)), options)
     assert [row.method for row in arrange_for_display(report).rows] == list(VIDEOS)
 
 
 def test_a_title_chosen_by_the_user_is_kept():
     sources = sources_of(*with_stillness(VIDEOS, dict.fromkeys(VIDEOS, 0.0)))
-    report = whole_report(sources, ReportOptions(metrics="stillness=Idle,stable_time"))
+    report = build_full_report(sources, ReportOptions(metrics="stillness=Idle,stable_time"))
     assert [column.title for column in arrange_for_display(report).columns] == ["Idle", "Stable time"]
 
 

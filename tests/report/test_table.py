@@ -8,8 +8,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from bench.analysis.dataframes.problems import problems
-from bench.analysis.leaderboard.flags import unlike_most
+from bench.analysis.dataframes.problems import list_missing_results
+from bench.analysis.leaderboard.flags import find_mismatched_models
 from bench.analysis.leaderboard.report import Report
 from bench.reporting import write_report
 from bench.reporting.figures.plots import draw_figures
@@ -29,7 +29,7 @@ def test_means_leave_out_undefined_values_and_count_them(data: Report) -> None:
     factor = 2.0 * np.mean([1 + t / NUM_FRAMES for t in range(NUM_FRAMES)])
     assert wobble.mean == pytest.approx(1.5 * factor)
     assert (wobble.n, wobble.undefined) == (2, 1)
-    undefined = {problem: prompts for problem, prompts in problems(data).items() if "undefined" in problem}
+    undefined = {problem: prompts for problem, prompts in list_missing_results(data).items() if "undefined" in problem}
     assert undefined == {("alpha", "wobble", "undefined", "nothing moves"): ["crane"]}
 
 
@@ -37,7 +37,7 @@ def test_failed_skipped_and_unmade_videos_are_counted(data: Report) -> None:
     gamma = row(data, "gamma")
     assert (gamma.planned, gamma.ok, gamma.failed, gamma.skipped, gamma.pending) == (3, 0, 1, 1, 1)
     assert gamma.scores["match"].mean is None
-    assert {status for method, _, status, _ in problems(data) if method == "gamma"} == {"failed", "skipped"}
+    assert {status for method, _, status, _ in list_missing_results(data) if method == "gamma"} == {"failed", "skipped"}
 
 
 def test_a_row_with_another_start_is_neither_ranked_nor_tested(data: Report) -> None:
@@ -90,23 +90,27 @@ def test_videos_of_another_rate_that_last_as_long_are_of_one_length() -> None:
         return record(method, PROMPTS[0], 1.0, num_frames=frames, fps=fps)
 
     slow, fast, short = made("slow", 81, 16.0), made("fast", 121, 24.0), made("short", 60, 24.0)
-    assert unlike_most([slow, fast], "length") == frozenset()
-    assert unlike_most([slow, fast, short], "length") == unlike_most([short, slow, fast], "length") == {"short"}
+    assert find_mismatched_models([slow, fast], "length") == frozenset()
+    assert (
+        find_mismatched_models([slow, fast, short], "length")
+        == find_mismatched_models([short, slow, fast], "length")
+        == {"short"}
+    )
     others = [record(r.method, PROMPTS[1], 1.0, num_frames=r.num_frames - 1, fps=r.fps) for r in (slow, fast)]
-    assert unlike_most([*others, fast, slow], "length") == frozenset()
-    assert unlike_most([fast, made("as many", 121, 8.0)], "length") == frozenset()
-    assert unlike_most([made("slow", 33, 16.0), made("fast", 49, 24.0)], "length") == frozenset()
-    assert unlike_most([fast, made("one more", 122, 24.0)], "length") == {"one more"}
-    assert unlike_most([slow, replace(fast, flags=(ASSUMED_RATE_FLAG,))], "length") == {"fast"}
+    assert find_mismatched_models([*others, fast, slow], "length") == frozenset()
+    assert find_mismatched_models([fast, made("as many", 121, 8.0)], "length") == frozenset()
+    assert find_mismatched_models([made("slow", 33, 16.0), made("fast", 49, 24.0)], "length") == frozenset()
+    assert find_mismatched_models([fast, made("one more", 122, 24.0)], "length") == {"one more"}
+    assert find_mismatched_models([slow, replace(fast, flags=(ASSUMED_RATE_FLAG,))], "length") == {"fast"}
 
 
 def test_the_start_most_methods_had_is_the_shared_one() -> None:
     def made(method: str, start: str) -> Record:
         return record(method, PROMPTS[0], 1.0, start=start)
 
-    assert unlike_most([made("a", "x"), made("b", "y"), made("c", "y")], "start") == {"a"}
-    assert unlike_most([made("a", "x"), made("b", "y")], "start") == {"b"}
-    assert unlike_most([made("a", "x"), made("b", "")], "start") == frozenset()
+    assert find_mismatched_models([made("a", "x"), made("b", "y"), made("c", "y")], "start") == {"a"}
+    assert find_mismatched_models([made("a", "x"), made("b", "y")], "start") == {"b"}
+    assert find_mismatched_models([made("a", "x"), made("b", "")], "start") == frozenset()
 
 
 def test_published_rows_stand_beside_measured_ones() -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from bench.analysis.leaderboard.report import Report, short_report
+from bench.analysis.leaderboard.report import Report, build_short_report
 from bench.analysis.results import Results
 from bench.analysis.sources import Sources
 from bench.store.store import Store
@@ -16,4 +16,4 @@ def sources_of(info, records, folder=Path("nowhere")) -> Sources:
 
 
 def report_of(info, records, classes=None, **options) -> Report:
-    return short_report(Results(sources_of(info, records), classes or {}), **options)
+    return build_short_report(Results(sources_of(info, records), classes or {}), **options)

@@ -14,8 +14,8 @@ import numpy as np
 import pandas as pd
 
 from bench.analysis.stats.intervals import DECIBELS, Array
-from bench.analysis.stats.significance import SIGNIFICANT, PairedTest, paired_tests
-from bench.analysis.temporal.windows import DIFFERENCES, metric_of, reading_of
+from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL, PairedTest, paired_tests
+from bench.analysis.temporal.windows import DIFFERENCES, column_metric, column_reading
 from metrics.api import MetricInfo
 
 COLUMNS = {
@@ -27,7 +27,7 @@ COLUMNS = {
 """Type of every column."""
 
 
-def compared(
+def compare_pairs(
     methods: Mapping[str, Sequence[str]],
     columns: Sequence[MetricInfo],
     scores: pd.DataFrame,
@@ -45,15 +45,15 @@ def compared(
         over_metrics: whether two rows alone, or beside others that share no prompt with them, are asked about all
             columns at once, so that their tests are corrected over these.
     """
-    prompts = prompts_of(scores)
+    prompts = prompt_codes(scores)
     present = scores.groupby(["metric", "reading"], observed=True)["method"].unique().to_dict()
     names, values, levels = list[tuple[str, str, str]](), list[Array](), list[list[bool]]()
     for column in (column for column in columns if column.better != "neither"):
-        known = present.get((metric_of(column.name), reading_of(column.name)), ())
+        known = present.get((column_metric(column.name), column_reading(column.name)), ())
         own = [method for method in methods[column.name] if method in known]
         if pairs := list(combinations(range(len(own)), 2)):
-            table = by_place(scores, column.name, own)
-            is_level = column.unit == DECIBELS and reading_of(column.name) not in DIFFERENCES
+            table = paired_values(scores, column.name, own)
+            is_level = column.unit == DECIBELS and column_reading(column.name) not in DIFFERENCES
             names += [(column.name, own[first], own[second]) for first, second in pairs]
             values.append(table[np.array(pairs).T])
             levels.append([is_level] * len(pairs))
@@ -64,20 +64,20 @@ def compared(
         tests = paired_tests(first, second, prompts, list(chain(*levels)))
     if over_metrics and not any(test.n for test in tests):
         names, tests = [], []
-    told = [[*name, *_columns(test)] for name, test in zip(names, tests, strict=True)]
+    told = [[*name, *_test_to_row(test)] for name, test in zip(names, tests, strict=True)]
     return pd.DataFrame(told, columns=[*COLUMNS]).astype(COLUMNS)
 
 
-def by_place(scores: pd.DataFrame, column: str, methods: Sequence[str]) -> Array:
+def paired_values(scores: pd.DataFrame, column: str, methods: Sequence[str]) -> Array:
     """Returns the values of methods on the same prompts and seeds, [methods, places]; NaN where there is none."""
-    own = scores[(scores["metric"] == metric_of(column)) & (scores["reading"] == reading_of(column))]
+    own = scores[(scores["metric"] == column_metric(column)) & (scores["reading"] == column_reading(column))]
     rows = pd.Index(methods).get_indexer(own["method"])
     table, known = np.full((len(methods), scores["place"].max() + 1 if len(scores) else 0), np.nan), rows >= 0
     table[rows[known], own["place"].to_numpy()[known]] = own["value"].to_numpy()[known]
     return table
 
 
-def prompts_of(scores: pd.DataFrame) -> list[int]:
+def prompt_codes(scores: pd.DataFrame) -> list[int]:
     """Returns the number of the prompt of every place."""
     prompts = np.zeros(scores["place"].max() + 1 if len(scores) else 0, dtype=int)
     prompts[scores["place"]] = scores["prompt"]
@@ -85,16 +85,16 @@ def prompts_of(scores: pd.DataFrame) -> list[int]:
     return numbers
 
 
-def _columns(test: PairedTest) -> list[object]:
+def _test_to_row(test: PairedTest) -> list[object]:
     return [test.n, test.difference, test.low, test.high, test.std, test.p, test.p_holm, test.exact]
 
 
-def significant(comparisons: pd.DataFrame) -> pd.DataFrame:
+def significant_pairs(comparisons: pd.DataFrame) -> pd.DataFrame:
     """Returns the pairs whose corrected p is below the level of the tests."""
-    return comparisons[comparisons["p_holm"] < SIGNIFICANT]
+    return comparisons[comparisons["p_holm"] < SIGNIFICANCE_LEVEL]
 
 
-def family(comparisons: pd.DataFrame) -> tuple[int, str]:
+def holm_family_size(comparisons: pd.DataFrame) -> tuple[int, str]:
     """Returns how many tests were corrected together at most, and of what they are: pairs of rows, or metrics."""
     tested = comparisons[comparisons["prompts"] > 0]
     if len(tested[["first", "second"]].drop_duplicates()) == 1:

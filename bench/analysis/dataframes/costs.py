@@ -8,10 +8,10 @@ from dataclasses import asdict
 
 import pandas as pd
 
-from bench.analysis.dataframes.latency import playback, prompt_latency
+from bench.analysis.dataframes.latency import prompt_latency, simulate_playback
 from bench.store.records import LOADING_IN_TIMES, UNNAMED_RELEASES, Record
 
-MAKING_COSTS = {
+GENERATION_COSTS = {
     "seconds_per_frame": "s / frame",
     "seconds_to_first_chunk": "first new frames, s",
     "generation_seconds": "s / video",
@@ -33,20 +33,20 @@ LIVE_COSTS = {
 }
 """Head of the columns that say whether a video can be watched while it is made; see `latency`."""
 
-COSTS = {**MAKING_COSTS, **LIVE_COSTS}
+COSTS = {**GENERATION_COSTS, **LIVE_COSTS}
 """Head of every cost column, in the order of the table."""
 
-PEAKS = ["peak_rss_mb", "peak_gpu_mb"]
+PEAK_COSTS = ["peak_rss_mb", "peak_gpu_mb"]
 """Costs where the largest video counts, not the mean."""
 
-TIMES = ["generation_seconds", "seconds_per_frame", "seconds_to_first_chunk", *LIVE_COSTS]
+TIME_COSTS = ["generation_seconds", "seconds_per_frame", "seconds_to_first_chunk", *LIVE_COSTS]
 """Costs that hold the loading of weights in a video that is `cold`."""
 
 UNKNOWN_HARDWARE = "unknown hardware"
 """Stands where nobody noted what a video was made on."""
 
 
-def costs_of_row(done: pd.DataFrame) -> tuple[str, dict[str, float | None]]:
+def summarize_costs(done: pd.DataFrame) -> tuple[str, dict[str, float | None]]:
     """Returns the hardware that made most videos of a row, and their costs; scoring is over those of any hardware.
 
     Times are those of videos made with the weights already loaded, if there are any. Earlier releases stored the memory
@@ -60,18 +60,18 @@ def costs_of_row(done: pd.DataFrame) -> tuple[str, dict[str, float | None]]:
     made = done[done["hardware"] == hardware]
     warm = made if made["cold"].all() else made[~made["cold"]]
     costs = made[[*COSTS]].mean()
-    costs[TIMES] = warm[TIMES].mean()
-    costs[PEAKS] = made.loc[~made["release"].isin(UNNAMED_RELEASES), PEAKS].max()
+    costs[TIME_COSTS] = warm[TIME_COSTS].mean()
+    costs[PEAK_COSTS] = made.loc[~made["release"].isin(UNNAMED_RELEASES), PEAK_COSTS].max()
     costs["metric_seconds"] = done["metric_seconds"].mean()
     return hardware, dict.fromkeys(COSTS) | costs.dropna().to_dict()
 
 
-def costs_of(record: Record) -> dict[str, float | None]:
+def video_costs(record: Record) -> dict[str, float | None]:
     """Returns all costs of a video by name: those that were stored, and those that follow from its chunk times.
 
     The times of an external video stand under the names that they have where the video is made here.
     """
-    costs = {**record.cost, **asdict(playback(record.chunks, record.fps))}
+    costs = {**record.cost, **asdict(simulate_playback(record.chunks, record.fps))}
     follows = record.follows_prompts or record.source  # given videos are taken for what their prompts say
     given = max(0, record.num_frames - sum(chunk.frames for chunk in record.chunks))
     changes = [change.at for change in record.prompt.changes if follows]
@@ -84,7 +84,7 @@ def costs_of(record: Record) -> dict[str, float | None]:
     return costs
 
 
-def holds_loading(record: Record) -> bool:
+def includes_loading(record: Record) -> bool:
     """Returns whether the times of a video hold the loading of weights, as those of a program started for it do.
 
     What runs in our process has a peak of memory, and such programs have none.
@@ -94,7 +94,7 @@ def holds_loading(record: Record) -> bool:
     return bool(cost.get("cold")) and (earlier or cost.get("peak_rss_mb", 0.0) is None)
 
 
-def hardware_of(record: Record) -> str:
+def hardware_name(record: Record) -> str:
     """Returns the hardware that a video was made on.
 
     That is the name of the GPU or of the processor. Earlier releases did not note the processor: there, the computer.
@@ -114,11 +114,11 @@ def hardware_of(record: Record) -> str:
     return record.machine.get("processor") or (f"processor of {node}" if node else UNKNOWN_HARDWARE)
 
 
-def watched(records: Sequence[Record]) -> dict[str, list[Record]]:
+def timed_records_by_hardware(records: Sequence[Record]) -> dict[str, list[Record]]:
     """Returns, by hardware, one video of every method whose chunk times are known: its first with loaded weights."""
     found: dict[str, dict[str, Record]] = {}
     for record in sorted(records, key=lambda record: bool(record.cost.get("cold"))):
         if record.status == "ok" and record.chunks:
-            found.setdefault(hardware_of(record), {}).setdefault(record.method, record)
+            found.setdefault(hardware_name(record), {}).setdefault(record.method, record)
     order = list(dict.fromkeys(record.method for record in records))
     return {where: sorted(of.values(), key=lambda r: order.index(r.method)) for where, of in sorted(found.items())}

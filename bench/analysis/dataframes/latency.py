@@ -17,7 +17,7 @@ from statistics import fmean
 
 from bench.store.records import ChunkTime
 
-UNSEEN = 0.001
+STALL_TOLERANCE_SECONDS = 0.001
 """Longest wait that is no stall, s: nobody sees it, and rounding makes some."""
 
 
@@ -40,7 +40,7 @@ class Playback:
     start_delay: float | None = None
 
 
-def playback(chunks: Sequence[ChunkTime], fps: float) -> Playback:
+def simulate_playback(chunks: Sequence[ChunkTime], fps: float) -> Playback:
     """Returns how a video plays while it is made.
 
     Args:
@@ -53,10 +53,12 @@ def playback(chunks: Sequence[ChunkTime], fps: float) -> Playback:
     seconds, frames = last.seconds - first.seconds, sum(chunk.frames for chunk in chunks[1:])
     steady = frames / seconds if seconds > 0 else None
     # The latest moment at which playback may have begun for a chunk to be there when it is due.
-    begins = [chunk.seconds - due for chunk, due in zip(chunks, _due(chunks, fps), strict=True)]
+    begins = [chunk.seconds - due for chunk, due in zip(chunks, _chunk_start_times(chunks, fps), strict=True)]
     start, stalls = first.seconds, 0
     for begin in begins:
-        if begin > start + UNSEEN:  # playback waits for this chunk, and all that follows is shown later
+        if (
+            begin > start + STALL_TOLERANCE_SECONDS
+        ):  # playback waits for this chunk, and all that follows is shown later
             start, stalls = begin, stalls + 1
     return Playback(steady, steady / fps if steady else None, stalls, start - first.seconds, max(begins))
 
@@ -88,6 +90,6 @@ def prompt_latency(chunks: Sequence[ChunkTime], changes: Sequence[int], given: i
     return fmean(waits) if waits else None
 
 
-def _due(chunks: Sequence[ChunkTime], fps: float) -> list[float]:
+def _chunk_start_times(chunks: Sequence[ChunkTime], fps: float) -> list[float]:
     """Returns the second of the video at which each chunk begins."""
     return [frames / fps for frames in accumulate((chunk.frames for chunk in chunks[:-1]), initial=0)]

@@ -11,17 +11,17 @@ from bench.store.records import Record
 from metrics.aggregation.drift import DRIFTS, why_undefined
 
 
-def problems(report: Report) -> dict[tuple[str, str, str, str], list[str]]:
+def list_missing_results(report: Report) -> dict[tuple[str, str, str, str], list[str]]:
     """Returns the prompts without a result by method, what is missing ("video" or a column), status and reason."""
     found: dict[tuple[str, str, str, str], list[str]] = {}
     for record in report.results.sources.records:
         prompt = f"{record.prompt.id}, seed {record.seed}" if record.seed else record.prompt.id
-        for what, status, reason in _missing(record, report):
+        for what, status, reason in _missing_results(record, report):
             found.setdefault((record.method, what, status, reason), []).append(prompt)
     return found
 
 
-def _missing(record: Record, report: Report) -> Iterator[tuple[str, str, str]]:
+def _missing_results(record: Record, report: Report) -> Iterator[tuple[str, str, str]]:
     if record.status != "ok":
         yield "video", record.status, record.reason
         return

@@ -15,12 +15,12 @@ from bench.analysis.leaderboard.inline_code import without_backticks
 from bench.store.records import Record
 
 
-def paired_by_name(record: Record) -> Record:
+def use_name_as_prompt(record: Record) -> Record:
     """Returns a record whose text is the name of the video where nobody knows its prompt."""
     return record if record.prompt.text else replace(record, prompt=replace(record.prompt, text=record.prompt.id))
 
 
-def paired_seeds(own: Collection[int], others: Collection[int]) -> dict[int, int]:
+def match_seeds(own: Collection[int], others: Collection[int]) -> dict[int, int]:
     """Returns the seed of others that each own one stands beside, in order; nothing where any seed is shared."""
     return {} if set(own) & set(others) else dict(zip(sorted(own), sorted(others), strict=False))
 
@@ -39,15 +39,15 @@ def with_paired_seeds(records: Sequence[Record]) -> tuple[tuple[Record, ...], tu
     for prompt, rows in seeds.items():
         first = next(iter(rows.values()))
         for row in rows:
-            if row in external and (pairs := paired_seeds(rows[row], first)):
+            if row in external and (pairs := match_seeds(rows[row], first)):
                 new.setdefault(row, {})[prompt] = pairs
     titles = {record.method: without_backticks(record.title) for record in records}
-    notes = [_note(title, [*new[row].values()]) for row, title in titles.items() if row in new]
+    notes = [_describe_pairing(title, [*new[row].values()]) for row, title in titles.items() if row in new]
     paired = (replace(r, seed=new.get(r.method, {}).get(r.prompt_key, {}).get(r.seed, r.seed)) for r in records)
     return tuple(paired), tuple(notes)
 
 
-def _note(title: str, prompts: Sequence[Mapping[int, int]]) -> str:
+def _describe_pairing(title: str, prompts: Sequence[Mapping[int, int]]) -> str:
     pairs = sorted({pair for prompt in prompts for pair in prompt.items()})
     if len(pairs) > max(map(len, prompts)):
         return f"{title}: its seeds differ from prompt to prompt, and stand beside those of the other rows in order."

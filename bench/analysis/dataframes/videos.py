@@ -16,13 +16,13 @@ from typing import Any, Literal
 import pandas as pd
 
 from bench._system.console import escape_text
-from bench.analysis.dataframes.costs import COSTS, costs_of, hardware_of, holds_loading
+from bench.analysis.dataframes.costs import COSTS, hardware_name, includes_loading, video_costs
 from bench.analysis.sources import Sources
 from bench.store.records import MAX_STORED_INT, Record
 from bench.store.run_info import column_order
 from bench.store.store import Store
 
-EXTRA = "extra."
+EXTRA_PREFIX = "extra."
 """Before the name of a column that a manifest carried along."""
 
 TYPES = {
@@ -38,13 +38,13 @@ TYPES = {
 """Type of every column, in order; numbers that are undefined are NaN, unknown frames <NA>; see `seed_type`."""
 
 
-def videos_of(sources: Sources) -> pd.DataFrame:
+def build_videos_table(sources: Sources) -> pd.DataFrame:
     """Returns the frame of all videos that a report is made from, in the order of their records."""
     present = {name for record in sources.records for name in record.extra}
     order = column_order([sources.info.columns, *(tuple(record.extra) for record in sources.records)])
-    extra = [EXTRA + name for name in order if name in present]
+    extra = [EXTRA_PREFIX + name for name in order if name in present]
     table = pd.DataFrame(
-        [_row(record, *sources.places[record.key]) for record in sources.records], columns=[*TYPES, *extra]
+        [_video_row(record, *sources.places[record.key]) for record in sources.records], columns=[*TYPES, *extra]
     )
     typed = table.astype({**TYPES, "seed": seed_type(table["seed"]), **dict.fromkeys(extra, "str")})
     for name in extra:  # pandas 2 makes a text "nan" of what a row lacks
@@ -57,9 +57,9 @@ def seed_type(seeds: Iterable[int]) -> Literal["int64", "uint64"]:
     return "uint64" if max(seeds, default=0) > MAX_STORED_INT else "int64"
 
 
-def _row(record: Record, store: Store, there: Record) -> dict[str, Any]:
+def _video_row(record: Record, store: Store, there: Record) -> dict[str, Any]:
     """Returns the row of a record, which `store` keeps as `there`."""
-    costs, path = costs_of(record), store.video_path(there) if record.status == "ok" else None
+    costs, path = video_costs(record), store.video_path(there) if record.status == "ok" else None
     address = "://" in store.location and not record.source
     file = "" if path is None else escape_text(str(path)) if record.source else path.relative_to(store.path).as_posix()
     return {
@@ -75,12 +75,12 @@ def _row(record: Record, store: Store, there: Record) -> dict[str, Any]:
         "fps": record.fps or None,
         **{name: costs.get(name) for name in COSTS},
         "cold": bool(record.cost.get("cold")),
-        "with_loading": holds_loading(record),
-        "hardware": hardware_of(record) if path is not None else "",
+        "with_loading": includes_loading(record),
+        "hardware": hardware_name(record) if path is not None else "",
         "release": record.release,
         "video": f"{store.location.rstrip('/')}/{file}" if address and file else escape_text(str(path or "")),
         "file": file,
         "record": str(store.record_path(there).absolute()),
         "score_prompt": record.prompt.score_prompt,
-        **{EXTRA + name: text for name, text in record.extra.items()},
+        **{EXTRA_PREFIX + name: text for name, text in record.extra.items()},
     }

@@ -10,13 +10,13 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from bench.analysis.human_eval.bradley_terry import Strength, agreement
-from bench.analysis.human_eval.judgements import judged_strengths, kept_judgements
+from bench.analysis.human_eval.bradley_terry import Strength, pairwise_accuracy
+from bench.analysis.human_eval.judgements import fit_judgements, load_saved_judgements
 from bench.analysis.leaderboard.report import Report
 
 
 @dataclass(frozen=True)
-class Judged:
+class HumanEvaluation:
     """Strengths of the judged methods, the strongest first, and how well each metric's order agrees with theirs.
 
     Attributes:
@@ -32,30 +32,30 @@ class Judged:
     others: int
 
 
-def judged(report: Report) -> Judged | None:
+def summarize_judgements(report: Report) -> HumanEvaluation | None:
     """Returns what the judgements say that the folders keep, or None if they keep none.
 
     Of judgements about videos that the table does not show, nothing but their number.
     """
     sources = report.results.sources
     folders = dict.fromkeys(store.path for store, _ in sources.places.values())
-    found, others = kept_judgements(folders, sources.records)
+    found, others = load_saved_judgements(folders, sources.records)
     if not found and not others:
         return None
-    strengths = judged_strengths(found)
+    strengths = fit_judgements(found)
     people = {method: strength.value for method, strength in strengths.items()}
     agreements = {}
     for column in report.columns:
         if column.better != "neither":
             sign = 1.0 if column.better == "higher" else -1.0
-            compared = [row for row in report.rows if row.stands_beside(column.name)]
+            compared = [row for row in report.rows if row.is_compared_on(column.name)]
             means = {row.method: row.scores[column.name].mean for row in compared}
             known = {method: sign * mean for method, mean in means.items() if mean is not None}
-            agreements[column.name] = agreement(people, known)
-    return Judged(strengths, agreements, len(found), others)
+            agreements[column.name] = pairwise_accuracy(people, known)
+    return HumanEvaluation(strengths, agreements, len(found), others)
 
 
-def judged_lines(found: Judged, titles: Mapping[str, str]) -> list[str]:
+def format_human_evaluation(found: HumanEvaluation, titles: Mapping[str, str]) -> list[str]:
     """Returns the strengths and agreements as lines for a terminal; `titles` by name of method and of metric."""
     lines = []
     for method, strength in found.strengths.items():

@@ -24,7 +24,7 @@ FIT_STEPS = 50
 STRENGTH_RESAMPLES = 500
 """Bootstrap resamples: the ends of an interval then move by a few percent of its width."""
 
-SAME = 1e-6
+MIN_INTERVAL_WIDTH = 1e-6
 """Width below which the resamples of an interval are one strength but for rounding."""
 
 LEVEL = 0.95
@@ -74,7 +74,7 @@ def fit_strengths(won: Array) -> Array:
     return s - float(s.mean())
 
 
-def strengths(by_prompt: Mapping[str, Wins], *, seed: int = 0) -> dict[str, Strength]:
+def estimate_strengths(by_prompt: Mapping[str, Wins], *, seed: int = 0) -> dict[str, Strength]:
     """Returns the strength of every system that was judged, the strongest first, with intervals over prompts.
 
     Args:
@@ -89,12 +89,12 @@ def strengths(by_prompt: Mapping[str, Wins], *, seed: int = 0) -> dict[str, Stre
     values, games = fit_strengths(won.sum(axis=0)).tolist(), won.sum(axis=(0, 1)) + won.sum(axis=(0, 2))
     found = {}
     for system, value, low, high, count in zip(systems, values, lows, highs, games, strict=True):
-        known = len(won) >= MIN_CLUSTERS and high - low > SAME
+        known = len(won) >= MIN_CLUSTERS and high - low > MIN_INTERVAL_WIDTH
         found[system] = Strength(value, low if known else None, high if known else None, round(count))
     return dict(sorted(found.items(), key=lambda item: -item[1].value))
 
 
-def agreement(first: Mapping[str, float], second: Mapping[str, float]) -> float | None:
+def pairwise_accuracy(first: Mapping[str, float], second: Mapping[str, float]) -> float | None:
     """Returns the share of pairs that two orders agree on, a tie in one of them half; None for fewer than two systems.
 
     Args:

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Literal
 
-from bench.analysis.human_eval.bradley_terry import Strength, Wins, strengths
+from bench.analysis.human_eval.bradley_terry import Strength, Wins, estimate_strengths
 from bench.errors import ConfigError, StoreError
 from bench.inputs.tables.columns import TableSchema
 from bench.inputs.tables.reader import read_table
@@ -64,8 +64,8 @@ def read_judgements(path: Path, records: Sequence[Record]) -> list[Judgement]:
     Raises:
         ConfigError: it is no export, or all of videos that this run does not have.
     """
-    answers = _export(path)["answers"]
-    found, others = _judgements([(path, number, answer) for number, answer in enumerate(answers, 1)], records)
+    answers = _read_export(path)["answers"]
+    found, others = _parse_answers([(path, number, answer) for number, answer in enumerate(answers, 1)], records)
     if others and not found:
         raise ConfigError(
             f"{path}: all {others} answers are about videos that this run does not have; name the run of the page with "
@@ -74,7 +74,7 @@ def read_judgements(path: Path, records: Sequence[Record]) -> list[Judgement]:
     return found
 
 
-def _export(path: Path, quiet: bool = False) -> dict[str, Any]:
+def _read_export(path: Path, quiet: bool = False) -> dict[str, Any]:
     """Returns what the page exported, from whatever program saved it since; `quiet` as for `read_table`."""
     table = read_table(path, COLUMNS, quiet)
     check_format(path, table.beside, JUDGEMENT_FORMAT)
@@ -84,7 +84,7 @@ def _export(path: Path, quiet: bool = False) -> dict[str, Any]:
     return {"format": JUDGEMENT_FORMAT, **table.beside, "answers": answers}
 
 
-def keep_judgements(path: Path, run: Path) -> Path:
+def save_judgements(path: Path, run: Path) -> Path:
     """Copies an export into a run's folder under a name made from its content and returns the copy's path.
 
     The page exports all its answers every time. An export that does not say which were taken back replaces the earlier
@@ -93,7 +93,7 @@ def keep_judgements(path: Path, run: Path) -> Path:
     Raises:
         StoreError: the folder cannot be written.
     """
-    content, target = _export(path, quiet=True), _copy_of(path, run)
+    content, target = _read_export(path, quiet=True), _stored_export_path(path, run)
     try:
         target.parent.mkdir(exist_ok=True)
     except OSError as cause:
@@ -104,17 +104,17 @@ def keep_judgements(path: Path, run: Path) -> Path:
     write_json(target, content)
     if TAKEN_BACK not in content:
         for kept in list_visible(run / FOLDER, "*.json"):
-            earlier = _export(kept)
-            if kept != target and TAKEN_BACK not in earlier and _ids(content) & _ids(earlier):
+            earlier = _read_export(kept)
+            if kept != target and TAKEN_BACK not in earlier and _answer_ids(content) & _answer_ids(earlier):
                 kept.unlink()
     return target
 
 
 def remove_judgements(path: Path, run: Path) -> int:
     """Takes the answers of an export out of all that a run keeps; returns how many there were."""
-    unwanted, copy, removed = _ids(_export(path, quiet=True)), _copy_of(path, run), 0
+    unwanted, copy, removed = _answer_ids(_read_export(path, quiet=True)), _stored_export_path(path, run), 0
     for kept in list(list_visible(run / FOLDER, "*.json")):
-        export = _export(kept)
+        export = _read_export(kept)
         answers = export["answers"]
         left = [] if kept == copy else [answer for answer in answers if str(answer.get("id")) not in unwanted]
         removed += len(answers) - len(left)
@@ -125,17 +125,17 @@ def remove_judgements(path: Path, run: Path) -> int:
     return removed
 
 
-def _copy_of(path: Path, run: Path) -> Path:
+def _stored_export_path(path: Path, run: Path) -> Path:
     """Returns where a run keeps an export."""
     return run / FOLDER / f"{hashlib.sha256(path.read_bytes()).hexdigest()[:16]}.json"
 
 
-def _ids(export: Mapping[str, Any]) -> set[str]:
+def _answer_ids(export: Mapping[str, Any]) -> set[str]:
     """Returns the ids of the answers in an export; a table may have none."""
     return {str(answer["id"]) for answer in export["answers"] if answer.get("id")}
 
 
-def kept_judgements(runs: Iterable[Path], records: Sequence[Record]) -> tuple[list[Judgement], int]:
+def load_saved_judgements(runs: Iterable[Path], records: Sequence[Record]) -> tuple[list[Judgement], int]:
     """Returns the judgements that runs keep of these videos, and how many they keep of others.
 
     A table may show some of a run's rows, and a row that was made anew has other videos than were judged. The page
@@ -146,14 +146,14 @@ def kept_judgements(runs: Iterable[Path], records: Sequence[Record]) -> tuple[li
     answers: dict[str, tuple[Path, int, Any]] = {}
     taken_back: set[str] = set()
     for path in exports.values():
-        export = _export(path)
+        export = _read_export(path)
         taken_back.update(str(export.get(TAKEN_BACK, "")).split())
         for number, answer in enumerate(export["answers"], start=1):
             answers.setdefault(str(answer.get("id") or f"{path.name} {number}"), (path, number, answer))
-    return _judgements((answer for known_by, answer in answers.items() if known_by not in taken_back), records)
+    return _parse_answers((answer for known_by, answer in answers.items() if known_by not in taken_back), records)
 
 
-def judged_strengths(judgements: Sequence[Judgement]) -> dict[str, Strength]:
+def fit_judgements(judgements: Sequence[Judgement]) -> dict[str, Strength]:
     """Returns the strength of each judged method, the strongest first."""
     by_prompt: dict[str, dict[tuple[str, str], float]] = {}
     for judgement in judgements:
@@ -162,17 +162,17 @@ def judged_strengths(judgements: Sequence[Judgement]) -> dict[str, Strength]:
         for pair, won in zip(((a, b), (b, a)), _WINS[judgement.answer], strict=True):
             wins[pair] = wins.get(pair, 0.0) + won
     found: Mapping[str, Wins] = by_prompt
-    return strengths(found) if found else {}
+    return estimate_strengths(found) if found else {}
 
 
-def _judgements(answers: Iterable[tuple[Path, int, Any]], records: Sequence[Record]) -> tuple[list[Judgement], int]:
+def _parse_answers(answers: Iterable[tuple[Path, int, Any]], records: Sequence[Record]) -> tuple[list[Judgement], int]:
     """Returns the answers about these videos, and how many there are about others."""
     known = {record.key: record for record in records if record.status == "ok"}
-    found = [_judgement(path, number, answer, known) for path, number, answer in answers]
+    found = [_parse_answer(path, number, answer, known) for path, number, answer in answers]
     return [judgement for judgement in found if judgement is not None], found.count(None)
 
 
-def _judgement(path: Path, number: int, answer: Any, known: Mapping[str, Record]) -> Judgement | None:
+def _parse_answer(path: Path, number: int, answer: Any, known: Mapping[str, Record]) -> Judgement | None:
     """Returns what an answer says; None if it is about other videos than the known ones."""
     fields = [str(answer.get(name)) for name in ("a", "b", "answer")] if isinstance(answer, dict) else []
     preference = _ANSWERS.get(fields[2].lower()) if fields else None

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.results import Results
-from bench.analysis.temporal.windows import VBENCH, VIDEO, column_name, metric_of
+from bench.analysis.temporal.windows import VBENCH, VIDEO, column_metric, column_name
 from bench.errors import ConfigError
 from metrics.aggregation.drift import DRIFTS
 from metrics.api import MetricInfo
@@ -52,7 +52,7 @@ def display_title(column: MetricInfo) -> str:
         'Frozen frames, std_2s'
     """
     title, comma, reading = column.title.partition(", ")
-    return DISPLAY_TITLES.get((metric_of(column.name), title), title) + comma + reading
+    return DISPLAY_TITLES.get((column_metric(column.name), title), title) + comma + reading
 
 
 def table_columns(results: Results, reading: str) -> tuple[MetricInfo, ...]:
@@ -69,7 +69,7 @@ def table_columns(results: Results, reading: str) -> tuple[MetricInfo, ...]:
     if reading == VIDEO:
         return tuple(sorted(metrics, key=lambda m: TABLE_1.index(m.name) if m.name in TABLE_1 else len(TABLE_1)))
     if reading == VBENCH:
-        if scaled := [_on_vbenchs_scale(metric) for metric in metrics if metric.name in RANGES]:
+        if scaled := [_vbench_scaled_column(metric) for metric in metrics if metric.name in RANGES]:
             return tuple(scaled)
         raise ConfigError(f"--scale vbench: the run has none of {', '.join(RANGES)}; score it with --metrics vbench")
     if reading not in DRIFTS:
@@ -82,7 +82,7 @@ def table_columns(results: Results, reading: str) -> tuple[MetricInfo, ...]:
     )
 
 
-def _on_vbenchs_scale(metric: MetricInfo) -> MetricInfo:
+def _vbench_scaled_column(metric: MetricInfo) -> MetricInfo:
     return replace(
         metric,
         name=column_name(metric.name, VBENCH),

@@ -15,7 +15,7 @@ from bench.analysis.temporal.windows import SPANS
 from bench.execution.reference_scoring import describe_uncompared
 from metrics.reference.fidelity import IDENTICAL_PSNR
 
-FOLLOWS = 25.0
+MIN_MATCHING_PSNR = 25.0
 """PSNR in dB above which a second still shows the same: a picture moved by two pixels has some 22, H.264 leaves 39."""
 
 
@@ -30,7 +30,7 @@ def fidelity_table(results: Results) -> pd.DataFrame:
     return pd.DataFrame(rows, columns=["method", "metric", "start_seconds", "stop_seconds", "value", "videos"])
 
 
-def followed(results: Results) -> Iterator[str]:
+def describe_fidelity(results: Results) -> Iterator[str]:
     """Yields why videos are not compared with the reference row, and how long each row with a PSNR follows it."""
     if not results.info.reference:
         return
@@ -39,17 +39,17 @@ def followed(results: Results) -> Iterator[str]:
     yield from describe_uncompared(results.records, name)
     psnr = results.summary[(results.summary["metric"] == "psnr") & (results.summary["n"] > 0)]
     for method, seconds in psnr[psnr["reading"] == "second"].groupby("method", observed=True):
-        yield f"{titles[method]} {_follows(results, method, seconds, name)}."
+        yield f"{titles[method]} {_describe_divergence(results, method, seconds, name)}."
 
 
-def _follows(results: Results, method: str, seconds: pd.DataFrame, name: str) -> str:
-    """Returns how long a row follows the reference `name`: until the first second whose PSNR is below `FOLLOWS`."""
+def _describe_divergence(results: Results, method: str, seconds: pd.DataFrame, name: str) -> str:
+    """Returns how long a row follows the reference `name`: until the first second whose PSNR is below `MIN_MATCHING_PSNR`."""
     records = [r for r in results.finished(method) if "psnr" in r.scores and r.scores["psnr"].value is not None]
     if all(record.scores["psnr"].value == IDENTICAL_PSNR for record in records):
         return f"is identical to {name}"
-    parted = min(seconds["window"][seconds["mean"] < FOLLOWS], default=None)
+    parted = min(seconds["window"][seconds["mean"] < MIN_MATCHING_PSNR], default=None)
     if parted == 0:
-        return f"parts from {name} in the first second (PSNR below {FOLLOWS:g} dB)"
+        return f"parts from {name} in the first second (PSNR below {MIN_MATCHING_PSNR:g} dB)"
     lengths = [record.num_frames / record.fps for record in records]
     whole = " to ".join(dict.fromkeys(f"{round(length, 1):g}" for length in (min(lengths), max(lengths))))
-    return f"follows {name} for {f'all {whole}' if parted is None else parted} s (PSNR above {FOLLOWS:g} dB)"
+    return f"follows {name} for {f'all {whole}' if parted is None else parted} s (PSNR above {MIN_MATCHING_PSNR:g} dB)"

@@ -32,22 +32,22 @@ from metrics.decoding.sources import IRREGULAR_STEPS
 STILLNESS = "stillness"
 """Name of the metric whose part `flag` says "frozen", "loop" or nothing."""
 
-PICTURE, LOOKS = "exposure", ("luma", "saturation", "contrast")
+EXPOSURE, APPEARANCE_SERIES = "exposure", ("luma", "saturation", "contrast")
 """The metric that keeps how the frames look, and its series of that, 0..1."""
 
-SAME_LOOK = 1e-5
+FROZEN_TOLERANCE = 1e-5
 """Largest change between two frames of the same picture: any motion changes one of these series by more."""
 
-STILL_SHARE = 0.5
+MIN_STATIC_FRACTION = 0.5
 """Share of flagged videos from which a row is not ranked: standing still must not win."""
 
-CUT_TEXT = "prompt_truncated"
+PROMPT_TRUNCATED_KEY = "prompt_truncated"
 """Name of the part that says whether a metric's network took the whole prompt."""
 
 FLOW = "flow"
 """Setting that names the flow estimator of a metric which reads optical flow."""
 
-BY_NEIGHBOURS = frozenset({"flickering", "motion_smoothness"})
+ADJACENT_FRAME_METRICS = frozenset({"flickering", "motion_smoothness"})
 """Metrics without optical flow that score neighbouring frames: the less time is between these, the better."""
 
 
@@ -81,7 +81,7 @@ class FlagKind(Enum):
 # -- in what videos of one prompt and seed differ ----------------------------------------------------------------------
 
 
-def _as_long(one: tuple[int, float], other: tuple[int, float]) -> bool:
+def _is_same_length(one: tuple[int, float], other: tuple[int, float]) -> bool:
     """Returns whether two videos are of one length, each given as its number of frames and its rate.
 
     Videos of as many frames are, and so are those of different rates that last as long, to a frame.
@@ -93,9 +93,9 @@ def _as_long(one: tuple[int, float], other: tuple[int, float]) -> bool:
     return nearly_equal(seconds, other_seconds) or abs(seconds - other_seconds) <= 1 / min(rate, other_rate)
 
 
-FACTS: Mapping[str, tuple[Callable[[Record], Any], Callable[[Any, Any], bool]]] = {
+VIDEO_PROPERTIES: Mapping[str, tuple[Callable[[Record], Any], Callable[[Any, Any], bool]]] = {
     "start": (lambda record: record.start or None, eq),
-    "length": (lambda record: (record.num_frames, stated_rate(record)), _as_long),
+    "length": (lambda record: (record.num_frames, stated_rate(record)), _is_same_length),
     "size": (lambda record: (record.height, record.width), eq),
     "rate": (lambda record: stated_rate(record) or None, nearly_equal),
     "coding": (lambda record: record.lossy if record.source else bool(record.lossy), eq),
@@ -103,14 +103,14 @@ FACTS: Mapping[str, tuple[Callable[[Record], Any], Callable[[Any, Any], bool]]] 
 """In what videos may differ: the fact of a video, None where unknown, and when two are one."""
 
 
-def unlike_most(records: Sequence[Record], what: str) -> frozenset[str]:
-    """Returns the methods whose videos differ from those of most in one of `FACTS`, for some prompt and seed."""
-    fact, alike = FACTS[what]
+def find_mismatched_models(records: Sequence[Record], what: str) -> frozenset[str]:
+    """Returns the methods whose videos differ from those of most in one of `VIDEO_PROPERTIES`, for some prompt and seed."""
+    fact, alike = VIDEO_PROPERTIES[what]
     known = [(r.method, r.prompt_key, r.seed, fact(r)) for r in records if r.status == "ok"]
-    return _unlike_most([entry for entry in known if entry[-1] is not None], alike)
+    return _find_minority([entry for entry in known if entry[-1] is not None], alike)
 
 
-def _unlike_most(facts: Sequence[tuple[str, str, int, Any]], alike: Callable[[Any, Any], bool]) -> frozenset[str]:
+def _find_minority(facts: Sequence[tuple[str, str, int, Any]], alike: Callable[[Any, Any], bool]) -> frozenset[str]:
     """Returns the methods with another fact than most methods; given are method, prompt, seed and fact of videos."""
 
     def count(fact: Any, counts: Mapping[Any, int]) -> int:
@@ -132,7 +132,7 @@ def _unlike_most(facts: Sequence[tuple[str, str, int, Any]], alike: Callable[[An
 # -- in what scores of one metric differ -------------------------------------------------------------------------------
 
 
-def computed_by_flow(records: Sequence[Record], metric: str) -> bool:
+def uses_optical_flow(records: Sequence[Record], metric: str) -> bool:
     """Returns whether a metric reads optical flow, as its settings say.
 
     Flow is in pixels a frame: the same motion is another number in frames of another size or rate. And what
@@ -143,7 +143,7 @@ def computed_by_flow(records: Sequence[Record], metric: str) -> bool:
 
 def depends_on_rate(records: Sequence[Record], metric: str) -> bool:
     """Returns whether the same motion has another score by a metric where more frames show it."""
-    return metric in BY_NEIGHBOURS or computed_by_flow(records, metric)
+    return metric in ADJACENT_FRAME_METRICS or uses_optical_flow(records, metric)
 
 
 def settings_label(score: StoredScore) -> str:
@@ -161,7 +161,7 @@ def settings_labels(records: Sequence[Record], metric: str) -> list[str]:
     return sorted({settings_label(score) for score in scores if score is not None and score.status == "ok"})
 
 
-def other_settings(records: Sequence[Record], metric: str) -> frozenset[str]:
+def find_other_settings(records: Sequence[Record], metric: str) -> frozenset[str]:
     """Returns the methods whose scores by a metric were computed in another way than those of most methods.
 
     The way is the metric's version and settings, but for the device. The mean of a method whose own scores were
@@ -176,16 +176,16 @@ def other_settings(records: Sequence[Record], metric: str) -> frozenset[str]:
         said = {name: value for name, value in score.settings.items() if name not in unsaid}
         ways.setdefault(method, set()).add(settings_label(replace(score, settings=said)))
     mixed = frozenset(method for method, own in ways.items() if len(own) > 1)
-    return mixed | _unlike_most([(method, "", 0, min(own)) for method, own in ways.items() if len(own) == 1], eq)
+    return mixed | _find_minority([(method, "", 0, min(own)) for method, own in ways.items() if len(own) == 1], eq)
 
 
-def not_compared(records: Sequence[Record], metrics: Sequence[str]) -> dict[str, set[str]]:
+def find_incomparable_metrics(records: Sequence[Record], metrics: Sequence[str]) -> dict[str, set[str]]:
     """Returns the metrics on which a method is not compared with others, by method."""
     found: dict[str, set[str]] = {record.method: set() for record in records}
-    size, rate, coding = (unlike_most(records, what) for what in ("size", "rate", "coding"))
+    size, rate, coding = (find_mismatched_models(records, what) for what in ("size", "rate", "coding"))
     for metric in metrics:
-        apart = other_settings(records, metric)
-        apart |= size | coding if computed_by_flow(records, metric) else frozenset()
+        apart = find_other_settings(records, metric)
+        apart |= size | coding if uses_optical_flow(records, metric) else frozenset()
         apart |= rate if depends_on_rate(records, metric) else frozenset()
         for method in apart:
             found[method].add(metric)
@@ -284,7 +284,7 @@ MISMATCH_FLAGS: Mapping[str, FlagKind] = {
     "rate": FlagKind.OTHER_FRAME_RATE,
     "coding": FlagKind.OTHER_COMPRESSION,
 }
-"""The flag of a model whose videos differ from most others, by key of `FACTS`."""
+"""The flag of a model whose videos differ from most others, by key of `VIDEO_PROPERTIES`."""
 
 DETAILS: Mapping[FlagKind, Callable[[Record], object]] = {
     FlagKind.CONVERTED: lambda record: record.wanted or "",
@@ -303,20 +303,20 @@ DETAILS: Mapping[FlagKind, Callable[[Record], object]] = {
     FlagKind.OFFLOADED: lambda record: record.memory,
     FlagKind.OLD_RELEASE: lambda r: r.release if not r.source and r.release == UNNAMED_RELEASES[0] else "",
     FlagKind.PROMPT_TRUNCATED: lambda record: join_words(
-        [f"`{name}`" for name, s in record.scores.items() if s.parts.get(CUT_TEXT)]
+        [f"`{name}`" for name, s in record.scores.items() if s.parts.get(PROMPT_TRUNCATED_KEY)]
     ),
 }
 """What single videos have that earns their row a flag; empty or 0 for nothing."""
 
-Place = tuple[str, int]
+PairingKey = tuple[str, int]
 """Prompt and seed of a video."""
 
 
-def flags_of(
+def collect_flags(
     methods: Sequence[str], records: Sequence[Record], infos: Mapping[str, MethodInfo]
 ) -> dict[str, tuple[Flag, ...]]:
     """Returns the flags of every row by method; `infos` describe the methods that are known."""
-    unlike = {what: unlike_most(records, what) for what in FACTS}
+    unlike = {what: find_mismatched_models(records, what) for what in VIDEO_PROPERTIES}
     made: dict[str, list[Record]] = {method: [] for method in methods}
     for record in records:
         made.setdefault(record.method, []).append(record)
@@ -327,19 +327,19 @@ def flags_of(
     found = {}
     for method, own in made.items():
         finished = [record for record in own if record.status == "ok"]
-        told = dict(_of_videos(finished))
-        told |= dict(_of_places(places[method], usual, shared))
+        told = dict(_video_flags(finished))
+        told |= dict(_coverage_flags(places[method], usual, shared))
         told |= {
             MISMATCH_FLAGS[what]: _describe_formats(finished) for what, others in unlike.items() if method in others
         }
-        told |= dict(_of_method(infos.get(method), any(record.prompt.changes for record in own)))
+        told |= dict(_method_flags(infos.get(method), any(record.prompt.changes for record in own)))
         found[method] = tuple(_fill_flag(kind, told[kind]) for kind in FLAGS if kind in told)
     return found
 
 
-def still_flag(done: Sequence[Record]) -> Flag | None:
+def find_static_flag(done: Sequence[Record]) -> Flag | None:
     """Returns the flag of a row with these finished videos if some of them stand still, or repeat themselves."""
-    return next((_fill_flag(kind, told) for kind, told in _still(done)), None)
+    return next((_fill_flag(kind, told) for kind, told in _static_flags(done)), None)
 
 
 def _fill_flag(kind: FlagKind, fields: Mapping[str, object]) -> Flag:
@@ -348,7 +348,7 @@ def _fill_flag(kind: FlagKind, fields: Mapping[str, object]) -> Flag:
     return Flag(word, sentence, unranked, template.compared, kind)
 
 
-Told = Iterator[tuple[FlagKind, Mapping[str, object]]]
+FlagFields = Iterator[tuple[FlagKind, Mapping[str, object]]]
 """The kinds of a model's flags, each with the fields of its text templates."""
 
 
@@ -359,9 +359,9 @@ def _describe_formats(finished: Sequence[Record]) -> Mapping[str, object]:
     return {"sizes": sizes, "rates": rates}
 
 
-def _of_videos(done: Sequence[Record]) -> Told:
+def _video_flags(done: Sequence[Record]) -> FlagFields:
     """Yield the flags that follow from a model's finished videos alone."""
-    yield from _still(done)
+    yield from _static_flags(done)
     if len(lengths := sorted({record.num_frames for record in done})) > 1:
         yield FlagKind.MIXED_LENGTHS, {"lengths": ", ".join(map(str, lengths))}
     for kind, detail in DETAILS.items():
@@ -370,25 +370,25 @@ def _of_videos(done: Sequence[Record]) -> Told:
             yield kind, {"count": f"{len(details)}/{len(done)}", "detail": details[-1], "videos": videos}
 
 
-def standstill(record: Record) -> str | None:
+def detect_static(record: Record) -> str | None:
     """Returns "frozen" or "loop" for a video that does not go on, "" for one that does, None where nothing tells.
 
     Where the stillness metric has not looked, a video is frozen if half of its neighbouring frames or more have the
     same brightness, saturation and contrast.
     """
-    score, picture = record.scores.get(STILLNESS), record.scores.get(PICTURE)
+    score, picture = record.scores.get(STILLNESS), record.scores.get(EXPOSURE)
     if score is not None and score.status == "ok":
         return str(score.parts.get("flag") or "")
-    if picture is None or not all(picture.series.get(name) for name in LOOKS):
+    if picture is None or not all(picture.series.get(name) for name in APPEARANCE_SERIES):
         return None
-    looks = np.array([picture.series[name] for name in LOOKS], dtype=np.float64)
-    same = np.abs(np.diff(looks)).max(axis=0) <= SAME_LOOK
-    return "frozen" if len(same) and same.mean() >= STILL_SHARE else ""
+    looks = np.array([picture.series[name] for name in APPEARANCE_SERIES], dtype=np.float64)
+    same = np.abs(np.diff(looks)).max(axis=0) <= FROZEN_TOLERANCE
+    return "frozen" if len(same) and same.mean() >= MIN_STATIC_FRACTION else ""
 
 
-def _still(done: Sequence[Record]) -> Told:
+def _static_flags(done: Sequence[Record]) -> FlagFields:
     """Yields how many videos are frozen or a loop, if any is."""
-    flags = [flag for record in done if (flag := standstill(record)) is not None]
+    flags = [flag for record in done if (flag := detect_static(record)) is not None]
     found = Counter(filter(None, flags))
     if found:
         number, videos = found.total(), len(flags)
@@ -397,14 +397,14 @@ def _still(done: Sequence[Record]) -> Told:
         if number == videos:
             who = "its video" if videos == 1 else f"all {videos} videos"
         said = f"{who} {' or '.join(verbs.get(what, what) for what in sorted(found, reverse=True))}"
-        why = said if number >= STILL_SHARE * videos else ""
+        why = said if number >= MIN_STATIC_FRACTION * videos else ""
         yield (
             FlagKind.STATIC,
             {"what": found.most_common(1)[0][0], "count": f"{number}/{videos}", "said": said, "why": why},
         )
 
 
-def _of_places(own: Set[Place], usual: Set[Place], shared: Set[Place]) -> Told:
+def _coverage_flags(own: Set[PairingKey], usual: Set[PairingKey], shared: Set[PairingKey]) -> FlagFields:
     """Yields what a row with videos lacks of those that most rows have, what it has beyond, or that it is alone."""
     if own and not own & shared:
         yield FlagKind.NO_SHARED_PROMPTS, {}
@@ -414,7 +414,7 @@ def _of_places(own: Set[Place], usual: Set[Place], shared: Set[Place]) -> Told:
         yield FlagKind.MORE_VIDEOS, {"more": more, "videos": f"video{'s' * (more != 1)}"}
 
 
-def _of_method(info: MethodInfo | None, changing: bool) -> Told:
+def _method_flags(info: MethodInfo | None, changing: bool) -> FlagFields:
     """Yields whether a system reads only the first text of prompts that change, and its own remark.
 
     Floors read no text at all; of what made given videos nothing is known.

@@ -9,15 +9,15 @@ from enum import Enum, auto
 import pandas as pd
 
 from bench._system.console import join_words
-from bench.analysis.dataframes.comparisons import family
+from bench.analysis.dataframes.comparisons import holm_family_size
 from bench.analysis.leaderboard.columns import display_title
 from bench.analysis.leaderboard.flags import settings_labels
 from bench.analysis.leaderboard.inline_code import without_backticks
-from bench.analysis.leaderboard.ranking import FROZEN_WINS, MOTION
+from bench.analysis.leaderboard.ranking import MOTION_METRICS, WON_BY_FROZEN_VIDEOS
 from bench.analysis.leaderboard.rows import TableRow
 from bench.analysis.stats.intervals import ENOUGH_CLUSTERS, MIN_CLUSTERS
 from bench.analysis.stats.significance import fewest_prompts, smallest_p
-from bench.analysis.temporal.windows import metric_of, reading_of
+from bench.analysis.temporal.windows import column_metric, column_reading
 from bench.store.records import Record
 from metrics.aggregation.drift import DRIFTS
 from metrics.api import MetricInfo
@@ -26,8 +26,8 @@ OWN_START, TIED, NOT_COMPARED = "†", "≈", "≠"
 """Marks of a row that makes its own first frames, of a score without a significant difference to the best of its
 column, and of one that is not compared with those of the other rows."""
 
-FAR_MEDIAN = "the median is shown where a few videos dominate the mean"
-"""Explains the median beside some means. See `bench.analysis.stats.intervals.Summary.rests_on_few`."""
+MEDIAN_NOTE = "the median is shown where a few videos dominate the mean"
+"""Explains the median beside some means. See `bench.analysis.stats.intervals.Summary.is_skewed`."""
 
 
 class NoteKind(Enum):
@@ -53,7 +53,7 @@ class Note:
     text: str
 
 
-def brackets(rows: Sequence[TableRow], records: Sequence[Record]) -> str:
+def describe_intervals(rows: Sequence[TableRow], records: Sequence[Record]) -> str:
     """Returns what the intervals of a table are, and whether too few prompts are behind some; empty without any."""
     bracketed = [row.method for row in rows if any(score.low is not None for score in row.scores.values())]
     prompts = [len({r.prompt_key for r in records if r.method == method and r.status == "ok"}) for method in bracketed]
@@ -63,15 +63,15 @@ def brackets(rows: Sequence[TableRow], records: Sequence[Record]) -> str:
     return f"95% bootstrap confidence intervals over prompts{narrow}"
 
 
-def footnotes(
+def write_footnotes(
     rows: Sequence[TableRow], columns: Sequence[MetricInfo], comparisons: pd.DataFrame, records: Sequence[Record]
 ) -> Iterator[Note]:
     """Yield the notes under the table, in reading order."""
     rows = [replace(row, title=without_backticks(row.title)) for row in rows]
     yield from _explain_marks(rows, records)
     if len(comparisons):
-        yield Note(NoteKind.TESTS, _tests(comparisons))
-    yield from (Note(NoteKind.STATIC_VIDEOS, text) for text in _standstill(columns))
+        yield Note(NoteKind.TESTS, _explain_tests(comparisons))
+    yield from (Note(NoteKind.STATIC_VIDEOS, text) for text in _warn_of_frozen_winners(columns))
     yield from _explain_settings(rows, columns, records)
     yield from _explain_flags(rows)
 
@@ -81,16 +81,16 @@ def _explain_marks(rows: Sequence[TableRow], records: Sequence[Record]) -> Itera
         verb, auxiliary = ("makes its", "does") if len(own) == 1 else ("make their", "do")
         text = f"{OWN_START} {join_words(own)} {verb} own first frames and {auxiliary} not continue the shared ones."
         yield Note(NoteKind.OWN_START, text)
-    if meaning := brackets(rows, records):
+    if meaning := describe_intervals(rows, records):
         yield Note(NoteKind.INTERVALS, f"Brackets: {meaning}.")
     else:
         yield Note(NoteKind.NO_INTERVALS, f"Confidence intervals need {MIN_CLUSTERS} prompts with different values.")
-    if any(score.rests_on_few for row in rows for score in row.scores.values()):
-        yield Note(NoteKind.MEDIAN, f"{FAR_MEDIAN.capitalize()}: the two differ by more than half of the mean.")
+    if any(score.is_skewed for row in rows for score in row.scores.values()):
+        yield Note(NoteKind.MEDIAN, f"{MEDIAN_NOTE.capitalize()}: the two differ by more than half of the mean.")
     if excluded := [
         row.title
         for row in rows
-        if any(score.mean is not None and not row.stands_beside(column) for column, score in row.scores.items())
+        if any(score.mean is not None and not row.is_compared_on(column) for column, score in row.scores.items())
     ]:
         reason = "their prompts, video formats or settings differ"
         text = f"{NOT_COMPARED}: not compared with the other models ({join_words(excluded)}): {reason}."
@@ -101,7 +101,7 @@ def _explain_settings(
     rows: Sequence[TableRow], columns: Sequence[MetricInfo], records: Sequence[Record]
 ) -> Iterator[Note]:
     for column in columns:
-        labels = settings_labels(records, metric_of(column.name))
+        labels = settings_labels(records, column_metric(column.name))
         if len(labels) < 2:
             continue
         others = [row.title for row in rows if not row.is_comparable(column.name)]
@@ -125,8 +125,8 @@ def _explain_flags(rows: Sequence[TableRow]) -> Iterator[Note]:
         yield Note(NoteKind.FLAG, f"{subject}: {sentence}")
 
 
-def _tests(comparisons: pd.DataFrame) -> str:
-    prompts, (tests, of) = int(comparisons["prompts"].max()), family(comparisons)
+def _explain_tests(comparisons: pd.DataFrame) -> str:
+    prompts, (tests, of) = int(comparisons["prompts"].max()), holm_family_size(comparisons)
     corrected = f", Holm-corrected over the {tests} {of}" if tests > 1 else ""
     test = f"paired sign-flip test over prompts{corrected}"
     note = f"{TIED}: no significant difference from the best model in the column ({test})."
@@ -138,12 +138,20 @@ def _tests(comparisons: pd.DataFrame) -> str:
     )
 
 
-def _standstill(columns: Sequence[MetricInfo]) -> Iterator[str]:
+def _warn_of_frozen_winners(columns: Sequence[MetricInfo]) -> Iterator[str]:
     """Yields a warning about columns on which a frozen video scores best."""
-    drifts = [column for column in columns if reading_of(column.name) in DRIFTS]
-    won = [without_backticks(display_title(c)) for c in columns if metric_of(c.name) in FROZEN_WINS or c in drifts]
-    motion = [without_backticks(display_title(c)) for c in columns if metric_of(c.name) in MOTION and c not in drifts]
-    beside = join_words(motion) or f"`{MOTION[0]}` or `{MOTION[1]}`, which this table does not show"
+    drifts = [column for column in columns if column_reading(column.name) in DRIFTS]
+    won = [
+        without_backticks(display_title(c))
+        for c in columns
+        if column_metric(c.name) in WON_BY_FROZEN_VIDEOS or c in drifts
+    ]
+    motion = [
+        without_backticks(display_title(c))
+        for c in columns
+        if column_metric(c.name) in MOTION_METRICS and c not in drifts
+    ]
+    beside = join_words(motion) or f"`{MOTION_METRICS[0]}` or `{MOTION_METRICS[1]}`, which this table does not show"
     if won:
         them = "it" if len(won) == 1 else "them"
         yield f"A frozen video scores best on {join_words(won)}: read {them} beside {beside}."

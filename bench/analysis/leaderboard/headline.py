@@ -12,7 +12,7 @@ from collections.abc import Sequence
 import pandas as pd
 
 from bench._system.console import join_words
-from bench.analysis.dataframes.comparisons import significant
+from bench.analysis.dataframes.comparisons import significant_pairs
 from bench.analysis.leaderboard.columns import DEGRADATION, STABLE_TIME, display_title
 from bench.analysis.stats.significance import fewest_prompts
 from bench.analysis.temporal.stability import ModelStability, Outcome, VideoStability, is_comparable
@@ -48,7 +48,7 @@ def write_headline(
     if len(models) == 1:
         return describe_only_model(models[0])
     # A model that is unranked for frozen videos would hold up trivially. It gets a sentence of its own elsewhere.
-    lasting = [m for m in models if m.outcome is not Outcome.DEGRADES and (m.row.ranked or m.row.stands_alone)]
+    lasting = [m for m in models if m.outcome is not Outcome.DEGRADES and (m.row.ranked or m.row.is_incomparable)]
     failing = [model for model in models if model.outcome is Outcome.DEGRADES]
     sentences = (
         _describe_lasting(lasting, len(models)) if lasting else _describe_longest(failing, len(models)),
@@ -203,7 +203,7 @@ def _describe_certainty(
     by_name = {column.name: column for column in columns}
     for metric in (STABLE_TIME, DEGRADATION):
         pairs = tested[tested["metric"] == metric]
-        if len(found := significant(pairs)):
+        if len(found := significant_pairs(pairs)):
             return _describe_significant_pairs(found, len(pairs), by_name[metric], titles)
     if not any(model.onsets for model in models):
         return ""  # The other sentences name no difference.

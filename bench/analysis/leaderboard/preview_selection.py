@@ -18,10 +18,10 @@ from bench.analysis.leaderboard.report import Report
 from bench.analysis.stats.intervals import is_defined
 from bench.store.records import Record
 
-MOST = 24
+MAX_PREVIEWS = 24
 """Videos of a row that are shown."""
 
-EACH, SHARED = 2, 5
+PREVIEWS_PER_RANK, SHARED_PROMPTS = 2, 5
 """Of them, those at each end and in the middle, and those of prompts that the rows share."""
 
 T = TypeVar("T")
@@ -30,33 +30,33 @@ T = TypeVar("T")
 def sample_videos(report: Report, *, every: bool = False) -> tuple[frozenset[str], str]:
     """Returns the keys of the videos to show, and how they were chosen, in a sentence; none where all are shown.
 
-    Of a row with more than `MOST`, only videos that are there are chosen, unless there is none.
+    Of a row with more than `MAX_PREVIEWS`, only videos that are there are chosen, unless there is none.
     """
     records: Sequence[Record] = report.results.records
     counts = Counter(record.method for record in records)
-    if every or max(counts.values(), default=0) <= MOST:
+    if every or max(counts.values(), default=0) <= MAX_PREVIEWS:
         return frozenset(record.key for record in records), ""
-    if seen := report.results.sources.seen:
-        records = [record for record in records if record.key in seen or counts[record.method] <= MOST]
+    if seen := report.results.sources.viewable_keys:
+        records = [record for record in records if record.key in seen or counts[record.method] <= MAX_PREVIEWS]
     first_seeds: dict[str, int] = {}
     for record in records:
         first_seeds.setdefault(record.prompt_key, record.seed)
-    shared = dict(islice(first_seeds.items(), SHARED))
-    keys = {r.key for r in records if counts[r.method] <= MOST or shared.get(r.prompt_key) == r.seed}
+    shared = dict(islice(first_seeds.items(), SHARED_PROMPTS))
+    keys = {r.key for r in records if counts[r.method] <= MAX_PREVIEWS or shared.get(r.prompt_key) == r.seed}
     parts = [f"those of the first {len(shared)} prompts"]
     if ranking := next((column for column in report.columns if column.better != "neither"), None):
         for method in counts:
             own = [record.key for record in records if record.method == method and record.status == "ok"]
             scored = [(value, key) for key in own if is_defined(value := report.values[key].get(ranking.name))]
             ordered = [key for _, key in sorted(scored, reverse=ranking.better == "higher")]
-            keys.update(best_middle_worst(ordered, EACH))
-        parts = [*(f"the {EACH} {place}" for place in ("best", "middle", "worst")), *parts]
+            keys.update(pick_best_middle_worst(ordered, PREVIEWS_PER_RANK))
+        parts = [*(f"the {PREVIEWS_PER_RANK} {place}" for place in ("best", "middle", "worst")), *parts]
         parts[2] += f" by {without_backticks(ranking.title)}"
-    rule = f"Of a row with more than {MOST} videos the page shows {join_words(parts)}."
+    rule = f"Of a row with more than {MAX_PREVIEWS} videos the page shows {join_words(parts)}."
     return frozenset(keys), f"{rule} `python -m bench report --all-videos` shows every one."
 
 
-def best_middle_worst(ordered: Sequence[T], each: int) -> list[T]:
+def pick_best_middle_worst(ordered: Sequence[T], each: int) -> list[T]:
     """Returns so many items from the beginning, from the middle and from the end; an item may be there twice."""
     middle = max(0, (len(ordered) - each) // 2)
     return [*ordered[:each], *ordered[middle : middle + each], *ordered[-each:]]

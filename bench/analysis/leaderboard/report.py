@@ -17,23 +17,23 @@ import pandas as pd
 
 from bench._system.console import join_words, log_message
 from bench._system.garbage_collection import gc_disabled
-from bench.analysis.dataframes.comparisons import compared
+from bench.analysis.dataframes.comparisons import compare_pairs
 from bench.analysis.leaderboard import fidelity
 from bench.analysis.leaderboard import ranking as answer
 from bench.analysis.leaderboard.columns import DEGRADATION, STABILITY_METRICS, STABLE_TIME, table_columns
-from bench.analysis.leaderboard.footnotes import Note, NoteKind, footnotes
+from bench.analysis.leaderboard.footnotes import Note, NoteKind, write_footnotes
 from bench.analysis.leaderboard.headline import write_headline
-from bench.analysis.leaderboard.rows import BLOCKS, TableRow, ranked, table_rows
-from bench.analysis.protocols.protocol_table import ProtocolTable, protocol_for, protocol_table
+from bench.analysis.leaderboard.rows import BLOCKS, TableRow, ranked_methods, table_rows
+from bench.analysis.protocols.protocol_table import ProtocolTable, find_protocol, protocol_table
 from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.results import Results
-from bench.analysis.selection import with_columns
+from bench.analysis.selection import select_metrics
 from bench.analysis.sources import Sources
 from bench.analysis.temporal import breaks_summary as broken_videos
-from bench.analysis.temporal.breaks_table import cuts_notes
-from bench.analysis.temporal.derived_scores import yardsticks
+from bench.analysis.temporal.breaks_table import describe_detector_agreement
+from bench.analysis.temporal.derived_scores import describe_context
 from bench.analysis.temporal.stability import ModelStability, describe_detector, summarize_stability
-from bench.analysis.temporal.windows import VIDEO, column_name, metric_of
+from bench.analysis.temporal.windows import VIDEO, column_metric, column_name
 from bench.config.catalog import Catalog, find_plugins, is_trusted_plugin
 from bench.errors import ConfigError, PluginError
 from bench.monitoring.monitor import parse_step_name
@@ -136,9 +136,9 @@ class Report:
     @cached_property
     def summary(self) -> pd.DataFrame:
         """The frame `summary` in the order of the table."""
-        return self.in_order(self.results.summary, ["metric", "method", "reading", "window"])
+        return self.sort_like_table(self.results.summary, ["metric", "method", "reading", "window"])
 
-    def in_order(self, frame: pd.DataFrame, names: list[str]) -> pd.DataFrame:
+    def sort_like_table(self, frame: pd.DataFrame, names: list[str]) -> pd.DataFrame:
         """Returns a frame sorted by columns of it, metrics and methods as they stand in the table."""
         metrics = dict.fromkeys((*self.by_name, *frame["metric"].cat.categories))
         orders = {"metric": [*metrics], "method": [row.method for row in self.rows]}
@@ -161,11 +161,11 @@ class Report:
         """The frame `comparisons` of every metric by every definition of drift."""
         metrics = [metric for metric in self.by_name.values() if metric in self.info.metrics]
         drifts = [replace(metric, name=column_name(metric.name, drift)) for metric in metrics for drift in DRIFTS]
-        return compared(ranked(self.rows, drifts), drifts, self.results.scores, over_metrics=False)
+        return compare_pairs(ranked_methods(self.rows, drifts), drifts, self.results.scores, over_metrics=False)
 
 
 @gc_disabled()
-def short_report(results: Results, reading: str = VIDEO, sort: str = "") -> Report:
+def build_short_report(results: Results, reading: str = VIDEO, sort: str = "") -> Report:
     """Returns the table with its marks and tests, as `run` prints it.
 
     Args:
@@ -179,12 +179,12 @@ def short_report(results: Results, reading: str = VIDEO, sort: str = "") -> Repo
     columns = table_columns(results, reading)
     rows = table_rows(results, columns)
     if sort:
-        named = {metric_of(column.name): column for column in columns}
-        if metric_of(sort) not in named:
+        named = {column_metric(column.name): column for column in columns}
+        if column_metric(sort) not in named:
             raise ConfigError(f"--sort {sort}: Table 1 has {', '.join(named) or 'no metric'}")
-        rows = answer.sorted_by(rows, named[metric_of(sort)])
-    comparisons = compared(ranked(rows, columns), columns, results.scores)
-    rows = answer.marked(rows, columns, comparisons)
+        rows = answer.sort_rows(rows, named[column_metric(sort)])
+    comparisons = compare_pairs(ranked_methods(rows, columns), columns, results.scores)
+    rows = answer.mark_best(rows, columns, comparisons)
     stability = summarize_stability(results, rows) if reading == VIDEO else ()
     has_models = any(model.row.block == "systems" for model in stability)
     leads_with_stability = has_models and not _has_own_main_table(results, rows)
@@ -196,7 +196,7 @@ def short_report(results: Results, reading: str = VIDEO, sort: str = "") -> Repo
     else:
         main = [column for column in columns if column.name not in STABILITY_METRICS] if has_models else columns
         tests = comparisons[comparisons["metric"].isin([column.name for column in main])]
-        headline = tuple(answer.headline(rows, main, tests))
+        headline = tuple(answer.describe_ranking(rows, main, tests))
         findings = durations
     remarks = (*filter(None, [describe_detector(results.records) if stability else ""]), *results.notes)
     return Report(
@@ -205,9 +205,9 @@ def short_report(results: Results, reading: str = VIDEO, sort: str = "") -> Repo
         columns=columns,
         rows=tuple(rows),
         comparisons=comparisons,
-        caveats=tuple(answer.caveats(rows, columns, results.records)),
+        caveats=tuple(answer.write_caveats(rows, columns, results.records)),
         headline=headline,
-        footnotes=(*footnotes(rows, columns, comparisons, results.records), *_as_notes(remarks)),
+        footnotes=(*write_footnotes(rows, columns, comparisons, results.records), *_as_notes(remarks)),
         findings=findings,
         stability=stability,
         leads_with_stability=leads_with_stability,
@@ -220,7 +220,7 @@ def _has_own_main_table(results: Results, rows: Sequence[TableRow]) -> bool:
     names = {metric.name for metric in results.info.metrics}
     if names <= {*STABILITY_METRICS}:
         return False
-    if results.info.reference or protocol_for(results.sources) is not None:
+    if results.info.reference or find_protocol(results.sources) is not None:
         return True
     generated = {record.method for record in results.records if not record.source}
     return names >= {*TABLE_1} and any(row.published and row.method in generated for row in rows)
@@ -230,26 +230,28 @@ def _as_notes(sentences: Sequence[str]) -> tuple[Note, ...]:
     return tuple(Note(NoteKind.OTHER, sentence) for sentence in sentences)
 
 
-def whole_report(sources: Sources, options: ReportOptions) -> Report:
+def build_full_report(sources: Sources, options: ReportOptions) -> Report:
     """Returns the table that some options ask for, with breaks, fidelity and the published rows of its protocol."""
-    catalog, missing = _catalog(sources.info, options.plugins)
+    catalog, missing = _load_catalog(sources.info, options.plugins)
     for note in missing:
         log_message(f"note: {note}")
     classes = {name: plugin.cls for name, plugin in catalog.metrics.items()}
     method_infos = {name: plugin.info for name, plugin in catalog.methods.items()}
     results = everything = Results(sources, classes, method_infos)
-    protocol, printed = protocol_for(sources), dict[str, str]()
+    protocol, printed = find_protocol(sources), dict[str, str]()
     if options.metrics:
-        info, printed = with_columns(sources.info, protocol, options.metrics)
+        info, printed = select_metrics(sources.info, protocol, options.metrics)
         results = Results(replace(sources, info=info), classes, method_infos)
-    report = _arranged(short_report(results, options.drift or options.scale or VIDEO, options.sort), options)
+    report = _apply_user_order(
+        build_short_report(results, options.drift or options.scale or VIDEO, options.sort), options
+    )
     published = protocol_table(protocol, everything, report.rows, printed) if protocol else None
-    breaking = broken_videos.sentences(results, report.rows)
+    breaking = broken_videos.describe_breaks(results, report.rows)
     if report.leads_with_stability:
         headline = report.headline
-        findings = (*report.findings, *yardsticks(results.records), *breaking)
+        findings = (*report.findings, *describe_context(results.records), *breaking)
     else:
-        said = (*fidelity.followed(results), *report.headline, *yardsticks(results.records))
+        said = (*fidelity.describe_fidelity(results), *report.headline, *describe_context(results.records))
         headline = (*said[:2], *breaking[:1], *said[2:], *breaking[1:])
         findings = report.findings
     return replace(
@@ -258,18 +260,21 @@ def whole_report(sources: Sources, options: ReportOptions) -> Report:
         caveats=(*(published.caveats if published else ()), *report.caveats),
         headline=headline,
         findings=findings,
-        footnotes=(*report.footnotes, *_as_notes((*sources.notes, *missing, *cuts_notes(results.records)))),
+        footnotes=(
+            *report.footnotes,
+            *_as_notes((*sources.notes, *missing, *describe_detector_agreement(results.records))),
+        ),
     )
 
 
-def _arranged(report: Report, options: ReportOptions) -> Report:
+def _apply_user_order(report: Report, options: ReportOptions) -> Report:
     """Returns a report with the rows of every block, and the columns, in the order in which they were named."""
     rows, columns = list(report.rows), list(report.columns)
     if options.methods and not options.sort:
         rows.sort(key=lambda row: (BLOCKS.index(row.block), report.info.methods.index(row.method)))
     if options.metrics:
         names = [metric.name for metric in report.info.metrics]
-        columns.sort(key=lambda column: names.index(metric_of(column.name)))
+        columns.sort(key=lambda column: names.index(column_metric(column.name)))
     return replace(
         report,
         rows=tuple(rows),
@@ -279,7 +284,7 @@ def _arranged(report: Report, options: ReportOptions) -> Report:
     )
 
 
-def _catalog(info: RunInfo, named: Sequence[str]) -> tuple[Catalog, tuple[str, ...]]:
+def _load_catalog(info: RunInfo, named: Sequence[str]) -> tuple[Catalog, tuple[str, ...]]:
     """Returns the methods and metrics for a run's report, and a note if metrics of its plugin files are not among them.
 
     Of the files that run.json names, only those are imported that this user has named before: others may be anybody's.

@@ -17,19 +17,19 @@ from typing import NamedTuple
 import pandas as pd
 
 from bench._system.console import abbreviate
-from bench.analysis.protocols.printed_tables import numbers_of
+from bench.analysis.protocols.printed_tables import extract_numbers
 from bench.config.protocol import Protocol
 from bench.errors import ConfigError
 from metrics.aggregation.totals import totals
 
-WRONG = "does not come out"
+MISMATCH = "does not come out"
 
-ALIKE = 0.7
+MIN_HEADER_SIMILARITY = 0.7
 """Likeness (`difflib`) from which on a head means a column."""
 
 
-class Check(NamedTuple):
-    """One total of one system; it "comes out" to the last digit, "within rounding" of its columns, or is `WRONG`."""
+class TotalCheck(NamedTuple):
+    """One total of one system; it "comes out" to the last digit, "within rounding" of its columns, or is `MISMATCH`."""
 
     system: str
     total: str
@@ -39,7 +39,7 @@ class Check(NamedTuple):
     verdict: str
 
 
-def by_column(cells: pd.DataFrame, protocol: Protocol, named: Mapping[str, str]) -> tuple[pd.DataFrame, list[str]]:
+def match_columns(cells: pd.DataFrame, protocol: Protocol, named: Mapping[str, str]) -> tuple[pd.DataFrame, list[str]]:
     """Returns the numbers of a table under the names of a protocol's columns, and sentences on how heads were read.
 
     Args:
@@ -50,13 +50,15 @@ def by_column(cells: pd.DataFrame, protocol: Protocol, named: Mapping[str, str])
     Raises:
         ConfigError: `named` has a head or a column that does not exist.
     """
-    table = max(numbers_of(cells), numbers_of(cells.T), key=lambda one: len(_meant([*one], protocol, named)))
+    table = max(
+        extract_numbers(cells), extract_numbers(cells.T), key=lambda one: len(_match_headers([*one], protocol, named))
+    )
     heads = [*table]
     for head, name in named.items():
         if head not in heads or name not in protocol.columns:
             there = f"the heads are {', '.join(heads)}; the names {', '.join(protocol.columns)}"
             raise ConfigError(f"--column HEAD=NAME: there is no {name if head in heads else head!r}; {there}")
-    columns = _meant(heads, protocol, named)
+    columns = _match_headers(heads, protocol, named)
     notes = [f"Read: {'; '.join(f'{heads[place]} as {name}' for place, name in columns.items()) or 'no head'}."]
     if unread := [head for place, head in enumerate(heads) if place not in columns]:
         notes.append(f"Not read: {', '.join(unread)}; say what a head means with --column 'HEAD=NAME'.")
@@ -66,21 +68,21 @@ def by_column(cells: pd.DataFrame, protocol: Protocol, named: Mapping[str, str])
     return table.iloc[:, [*columns]].set_axis([*columns.values()], axis=1), notes
 
 
-def _meant(heads: Sequence[str], protocol: Protocol, named: Mapping[str, str]) -> dict[int, str]:
+def _match_headers(heads: Sequence[str], protocol: Protocol, named: Mapping[str, str]) -> dict[int, str]:
     """Returns the column of a protocol by the place of its head: as `named`, else the most alike, else the first."""
     found = {heads.index(head): name for head, name in named.items() if head in heads}
     pairs = [
-        (-max(_likeness(head, name), _likeness(head, column.title)), place, name)
+        (-max(_header_similarity(head, name), _header_similarity(head, column.title)), place, name)
         for name, column in protocol.columns.items()
         for place, head in enumerate(heads)
     ]
     for likeness, place, name in sorted(pairs):
-        if -likeness >= ALIKE and place not in found and name not in found.values():
+        if -likeness >= MIN_HEADER_SIMILARITY and place not in found and name not in found.values():
             found[place] = name
     return dict(sorted(found.items()))
 
 
-def _likeness(head: str, title: str) -> float:
+def _header_similarity(head: str, title: str) -> float:
     """Returns how alike a head is to a title, or a little less to how one of its words begins: "Dyn." is "Dynamic"."""
     head, title = (
         re.sub(r"[\W\d_]+|\bscores?\b", " ", text.lower()).strip() for text in (head.partition("(")[0], title)
@@ -89,7 +91,7 @@ def _likeness(head: str, title: str) -> float:
     return max(SequenceMatcher(None, head, title).ratio(), 0.9 * max(beginnings, default=0.0))
 
 
-def audit(table: pd.DataFrame, protocol: Protocol) -> Iterator[Check]:
+def audit(table: pd.DataFrame, protocol: Protocol) -> Iterator[TotalCheck]:
     """Yields a check of every printed total that can be computed again.
 
     It is computed from the totals below it, and from the columns alone, and the closer one counts: so a wrong total in
@@ -108,19 +110,19 @@ def audit(table: pd.DataFrame, protocol: Protocol) -> Iterator[Check]:
         printed = row.dropna()
         for name in (name for name in names if name in printed):
             parts = printed.drop(name), printed.drop(names, errors="ignore")
-            ways = [way for part in parts if (way := _recomputed(name, dict(part), rounding, protocol))]
+            ways = [way for part in parts if (way := _recompute_total(name, dict(part), rounding, protocol))]
             if not ways:
                 continue
             total, half = printed[name], rounding[name] + 1e-9
             fits = [(value, "comes out") for value, _, _ in ways if abs(value - total) <= half]
             fits += [(value, "within rounding") for value, low, high in ways if low - half <= total <= high + half]
-            value, verdict = fits[0] if fits else (ways[0][0], WRONG)
+            value, verdict = fits[0] if fits else (ways[0][0], MISMATCH)
             shown, again, digits = total / times[name], value / times[name], decimals[name]
             texts = f"{shown:.{digits}f}", f"{again:.{digits + 1}f}", f"{shown - again:+.{digits + 1}f}"
-            yield Check(system, name, *texts, verdict)
+            yield TotalCheck(system, name, *texts, verdict)
 
 
-def _recomputed(
+def _recompute_total(
     total: str, values: Mapping[str, float], rounding: Mapping[str, float], protocol: Protocol
 ) -> tuple[float, float, float] | None:
     """Returns a total with its lowest and highest value before its columns were rounded; None if it lacks one."""

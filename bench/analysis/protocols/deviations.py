@@ -13,8 +13,8 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 
 from bench._system.console import join_words
-from bench.analysis.dataframes.costs import hardware_of, holds_loading
-from bench.analysis.temporal.derived_scores import read_from
+from bench.analysis.dataframes.costs import hardware_name, includes_loading
+from bench.analysis.temporal.derived_scores import source_metric
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile, packaged_profiles
 from bench.config.prompt import DIMENSION_PREFIX, Prompt
@@ -28,17 +28,17 @@ from bench.store.run_info import RunInfo
 from metrics.aggregation.helios import THRESHOLDS
 from metrics.vbench.totals import DIMENSIONS
 
-NEAR = 0.02
+DURATION_RTOL = 0.02
 """How far a length in seconds may be off: 957 frames at 16 a second are called a minute."""
 
-Video = tuple[int, float, tuple[int, int]]
+VideoShape = tuple[int, float, tuple[int, int]]
 """Frames, frames per second (0 if unknown), and width and height of a video."""
 
-PLACES = ("device", "flow_weights", "weights", "long_weights", "head")
+LOCATION_SETTINGS = ("device", "flow_weights", "weights", "long_weights", "head")
 """Settings that say where a network runs or lies."""
 
 
-def deviations(
+def find_deviations(
     protocol: Protocol, info: RunInfo, records: Sequence[Record], values: Mapping[str, float]
 ) -> Iterator[str]:
     """Yields every deviation of a row of the table, as a clause.
@@ -49,25 +49,25 @@ def deviations(
         records: the finished videos of the row.
         values: its values by column of the protocol.
     """
-    yield from _prompts(protocol.asked, info, records)
-    yield from _all_videos(protocol, [(r.num_frames, stated_rate(r), (r.width, r.height)) for r in records])
+    yield from _prompt_deviations(protocol.asked, info, records)
+    yield from _all_video_deviations(protocol, [(r.num_frames, stated_rate(r), (r.width, r.height)) for r in records])
     yield from protocol.differs
-    if protocol.own_prompts and not any(names_dimensions(record.prompt) for record in records):
+    if protocol.own_prompts and not any(has_dimension_tags(record.prompt) for record in records):
         yield (
             "every dimension is the mean over all videos, where VBench takes those of its own prompts: "
             "VBench_full_info.json says which, as --prompts"
         )
-    yield from _columns(protocol, records, values)
-    yield from _speeds(protocol, records, values)
-    yield from _settings(protocol, records)
+    yield from _column_deviations(protocol, records, values)
+    yield from _speed_deviations(protocol, records, values)
+    yield from _setting_deviations(protocol, records)
 
 
-def names_dimensions(prompt: Prompt) -> bool:
+def has_dimension_tags(prompt: Prompt) -> bool:
     """Returns whether a prompt's list says for which dimensions of VBench it is."""
     return any(tag.startswith(DIMENSION_PREFIX) for tag in prompt.tags)
 
 
-def _columns(protocol: Protocol, records: Sequence[Record], values: Mapping[str, float]) -> Iterator[str]:
+def _column_deviations(protocol: Protocol, records: Sequence[Record], values: Mapping[str, float]) -> Iterator[str]:
     """Yields which columns have no value, and what stands beside those that are measured otherwise."""
     totals = {formula.name for formula in protocol.totals}
     lacking: dict[str, list[str]] = {}
@@ -76,11 +76,11 @@ def _columns(protocol: Protocol, records: Sequence[Record], values: Mapping[str,
             if column.note:
                 yield f"{column.title}: {column.note}"
         elif name not in totals:
-            lacking.setdefault(_reason(protocol, name, records), []).append(column.title)
+            lacking.setdefault(_explain_empty_column(protocol, name, records), []).append(column.title)
     yield from (f"{why}: {', '.join(titles)}" for why, titles in lacking.items())
 
 
-def _reason(protocol: Protocol, name: str, records: Sequence[Record]) -> str:
+def _explain_empty_column(protocol: Protocol, name: str, records: Sequence[Record]) -> str:
     """Returns why a column has no value."""
     column, tags = protocol.columns[name], {tag for record in records for tag in record.prompt.tags}
     if column.speed:
@@ -88,10 +88,10 @@ def _reason(protocol: Protocol, name: str, records: Sequence[Record]) -> str:
     if not column.metric:
         suite = "VBench" if name in DIMENSIONS else "Helios" if name in THRESHOLDS else ""
         return f"not offered here, but results of {suite} can be imported" if suite else "not offered here"
-    told = protocol.own_prompts and any(names_dimensions(record.prompt) for record in records)
+    told = protocol.own_prompts and any(has_dimension_tags(record.prompt) for record in records)
     if told and f"{DIMENSION_PREFIX}{name}" not in tags:
         return "without a video of its own prompts"
-    measured = read_from(column.metric)
+    measured = source_metric(column.metric)
     scores = [record.scores[measured] for record in records if measured in record.scores]
     if any(score.status == "skipped" for score in scores):
         return "not measured, for lack of weights"
@@ -101,19 +101,19 @@ def _reason(protocol: Protocol, name: str, records: Sequence[Record]) -> str:
     return f"without a value ({reasons[0]})" if reasons else "not measured"
 
 
-def _speeds(protocol: Protocol, records: Sequence[Record], values: Mapping[str, float]) -> Iterator[str]:
+def _speed_deviations(protocol: Protocol, records: Sequence[Record], values: Mapping[str, float]) -> Iterator[str]:
     """Yields in what speeds were not measured as the published ones."""
     titles = [column.title for name, column in protocol.columns.items() if column.speed and name in values]
     if not titles:
         return
-    hardware = sorted({hardware_of(record) for record in records})
+    hardware = sorted({hardware_name(record) for record in records})
     if protocol.asked.gpu and any(protocol.asked.gpu not in name for name in hardware):
         yield f"{join_words(titles)}: measured on {join_words(hardware)}, not on one {protocol.asked.gpu}"
-    if all(map(holds_loading, records)):
+    if all(map(includes_loading, records)):
         yield f"{join_words(titles)}: with the loading of the weights"
 
 
-def _prompts(asked: VideoRequirements, info: RunInfo, records: Sequence[Record]) -> Iterator[str]:
+def _prompt_deviations(asked: VideoRequirements, info: RunInfo, records: Sequence[Record]) -> Iterator[str]:
     counts = Counter(record.prompt_key for record in records)
     own = {record.prompt.text_hash: record.prompt for record in records}
     order = [prompt for prompt in info.prompts if prompt.text_hash in own]
@@ -128,33 +128,35 @@ def _prompts(asked: VideoRequirements, info: RunInfo, records: Sequence[Record])
         yield f"the prompts are not {known}"
     each = sorted(set(counts.values()))
     if asked.per_prompt and each != [asked.per_prompt]:
-        yield f"{_listed(each)} video{'s' * (each != [1])} of each prompt, not {asked.per_prompt}"
+        yield f"{_format_numbers(each)} video{'s' * (each != [1])} of each prompt, not {asked.per_prompt}"
 
 
-def _all_videos(protocol: Protocol, videos: Sequence[Video]) -> Iterator[str]:
+def _all_video_deviations(protocol: Protocol, videos: Sequence[VideoShape]) -> Iterator[str]:
     """Yields the deviations of videos from what the protocol asks for, then from those of its published rows."""
-    found = [*_videos(protocol.asked, videos)]
+    found = [*_video_deviations(protocol.asked, videos)]
     yield from found
     for rows in protocol.published:
         whose = f" as in {rows.source}" if len(protocol.published) > 1 else ""
-        yield from (f"{clause}{whose}" for clause in _videos(rows.videos, videos) if clause not in found)
+        yield from (f"{clause}{whose}" for clause in _video_deviations(rows.videos, videos) if clause not in found)
 
 
-def _videos(asked: VideoRequirements, videos: Sequence[Video]) -> Iterator[str]:
+def _video_deviations(asked: VideoRequirements, videos: Sequence[VideoShape]) -> Iterator[str]:
     """Yields the deviations of videos from what is asked of them."""
     frames = {frames for frames, _, _ in videos}
     if asked.frames and frames != set(asked.frames):
-        yield f"videos of {_listed(sorted(frames))} frames, not {_listed(asked.frames)}"
+        yield f"videos of {_format_numbers(sorted(frames))} frames, not {_format_numbers(asked.frames)}"
     seconds = sorted({round(frames / rate, 1) for frames, rate, _ in videos if rate})
-    if asked.seconds and not any(all(_near(length, wanted) for length in seconds) for wanted in asked.seconds):
-        yield f"videos of {_listed(seconds)} s, not {_listed(asked.seconds, 'or')} s"
+    if asked.seconds and not any(
+        all(_is_close_duration(length, wanted) for length in seconds) for wanted in asked.seconds
+    ):
+        yield f"videos of {_format_numbers(seconds)} s, not {_format_numbers(asked.seconds, 'or')} s"
     if seconds and seconds[0] < asked.from_seconds:
-        yield f"videos of {_listed(seconds)} s, not {asked.from_seconds:g} s or more"
+        yield f"videos of {_format_numbers(seconds)} s, not {asked.from_seconds:g} s or more"
     if seconds and asked.under_seconds and seconds[-1] >= asked.under_seconds:
-        yield f"videos of {_listed(seconds)} s, not under {asked.under_seconds:g} s"
+        yield f"videos of {_format_numbers(seconds)} s, not under {asked.under_seconds:g} s"
     rates = {rate for _, rate, _ in videos if rate}
     if asked.fps and rates - {asked.fps}:
-        yield f"{_listed(sorted(rates))} frames a second, not {asked.fps:g}"
+        yield f"{_format_numbers(sorted(rates))} frames a second, not {asked.fps:g}"
     if any(not rate for _, rate, _ in videos) and (
         asked.fps or asked.seconds or asked.from_seconds or asked.under_seconds
     ):
@@ -166,28 +168,28 @@ def _videos(asked: VideoRequirements, videos: Sequence[Video]) -> Iterator[str]:
         yield f"videos of {sizes}, not {asked.shorter_side}p"
 
 
-def _near(length: float, wanted: float) -> bool:
-    return abs(length - wanted) <= NEAR * wanted
+def _is_close_duration(length: float, wanted: float) -> bool:
+    return abs(length - wanted) <= DURATION_RTOL * wanted
 
 
-def _listed(numbers: Sequence[float], last: str = "and") -> str:
+def _format_numbers(numbers: Sequence[float], last: str = "and") -> str:
     """Returns numbers in words; of more than four the lowest and the highest."""
     shown = [f"{number:g}" for number in numbers]
     return join_words(shown, last) if len(shown) <= 4 else f"{shown[0]} to {shown[-1]}"
 
 
-def _settings(protocol: Protocol, records: Sequence[Record]) -> Iterator[str]:
+def _setting_deviations(protocol: Protocol, records: Sequence[Record]) -> Iterator[str]:
     """Yields a clause for every column by settings that are not the protocol's, such as a miniature network."""
     if protocol.name not in packaged_profiles():
         return
-    catalog, read = find_plugins(), {read_from(column.metric) for column in protocol.columns.values()}
+    catalog, read = find_plugins(), {source_metric(column.metric) for column in protocol.columns.values()}
     settings_of = metric_settings(catalog, load_profile(protocol.name))
     for name, settings in [(name, own) for name, own in settings_of.items() if name in read]:
         asked, found = resolve_key_settings(catalog.metrics[name], settings), dict[str, None]()
         for score in [record.scores[name] for record in records if name in record.scores]:
             for key, value in asked.items() if score.value is not None else ():
                 own = score.settings.get(key, value)
-                if own != value and (key not in PLACES or str(own).startswith("mini:")):
+                if own != value and (key not in LOCATION_SETTINGS or str(own).startswith("mini:")):
                     shown = str(own).partition("#")[0]  # without the fingerprint of weights
                     found[f"{key} = {shown}, not {value or 'the released one'}"] = None
         if found:

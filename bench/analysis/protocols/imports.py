@@ -29,10 +29,10 @@ from metrics.api import MetricInfo
 FOLDER = "imports"
 """Where a run keeps imported results, below its folder."""
 
-FRACTION, RATING = 1.0, 10.0
+MAX_FRACTION, MAX_RATING = 1.0, 10.0
 """Highest value of VBench's means, and of Helios' ratings."""
 
-LOWEST_OF_A_VIDEO, PERCENT = -1.0, 100.0
+MIN_VIDEO_VALUE, MAX_PERCENT = -1.0, 100.0
 """Lowest value of a single video, of which some are cosines, and the highest of its imaging quality."""
 
 
@@ -42,7 +42,7 @@ class ResultsFile:
 
     Attributes:
         file: its name.
-        full: highest value of its means, `FRACTION` or `RATING`.
+        full: highest value of its means, `MAX_FRACTION` or `MAX_RATING`.
         means: of a whole row by dimension, by the name of the model; "" where the file names none.
         videos: values of single videos by path, by dimension.
     """
@@ -54,7 +54,7 @@ class ResultsFile:
 
 
 @dataclass(frozen=True)
-class Imported:
+class ImportedResults:
     """Results placed in a run.
 
     Attributes:
@@ -77,9 +77,11 @@ def read_results(content: Mapping[str, Any], file: str) -> ResultsFile:
         ConfigError: it is none of these.
     """
     if isinstance(content.get("summary"), dict):
-        return ResultsFile(file, RATING, {"": _ratings(content["summary"])})
+        return ResultsFile(file, MAX_RATING, {"": _read_ratings(content["summary"])})
     if isinstance(content.get("models"), dict):
-        return ResultsFile(file, RATING, {name: _numbers(model) for name, model in content["models"].items()})
+        return ResultsFile(
+            file, MAX_RATING, {name: _numeric_fields(model) for name, model in content["models"].items()}
+        )
     means: dict[str, float] = {}
     videos: dict[str, dict[str, float]] = {}
     for name, entry in content.items():
@@ -98,22 +100,22 @@ def read_results(content: Mapping[str, Any], file: str) -> ResultsFile:
         videos[dimension] = {path: fmean(values) for path, values in found.items()}
     if not means:
         raise ConfigError(f"{file}: holds no results")
-    return ResultsFile(file, FRACTION, {"": means}, videos)
+    return ResultsFile(file, MAX_FRACTION, {"": means}, videos)
 
 
-def _ratings(summary: Mapping[str, Any]) -> dict[str, float]:
+def _read_ratings(summary: Mapping[str, Any]) -> dict[str, float]:
     sections = [summary[name] for name in ("non_drifting", "drifting") if isinstance(summary.get(name), dict)]
     entries = {name: entry for section in sections for name, entry in section.items() if isinstance(entry, dict)}
-    return _numbers({name: entry.get("rating") for name, entry in entries.items()})
+    return _numeric_fields({name: entry.get("rating") for name, entry in entries.items()})
 
 
-def _numbers(model: object) -> dict[str, float]:
+def _numeric_fields(model: object) -> dict[str, float]:
     """Returns the numbers of an object; one that holds something else has none of them."""
     items = model.items() if isinstance(model, dict) else ()
     return {name: float(value) for name, value in items if type(value) in (int, float)}
 
 
-def named_file(word: str) -> tuple[str, Path]:
+def parse_import_argument(word: str) -> tuple[str, Path]:
     """Returns row and file of `--import [ROW=]FILE`; the row is empty where none is named."""
     row, equals, file = word.partition("=")
     return (row, Path(file)) if equals and not Path(word).exists() else ("", Path(word))
@@ -128,16 +130,16 @@ def load_results(path: Path) -> ResultsFile:
     return read_results(content, path.name)
 
 
-def keep_results(word: str, run: Path) -> None:
+def save_results(word: str, run: Path) -> None:
     """Copies the file of `--import [ROW=]FILE` into a run's folder, where every later report finds it."""
-    row, path = named_file(word)
+    row, path = parse_import_argument(word)
     content = read_json(path)
     target = run / FOLDER / f"{hashlib.sha256(row.encode() + path.read_bytes()).hexdigest()[:16]}.json"
     target.parent.mkdir(exist_ok=True)
     write_json(target, {"file": path.name, "row": row, "results": content})
 
 
-def kept_results(run: Path) -> list[tuple[str, ResultsFile]]:
+def load_saved_results(run: Path) -> list[tuple[str, ResultsFile]]:
     """Returns what a run keeps, with the row that each file was given for."""
     found = [read_json(path) for path in sorted((run / FOLDER).glob("*.json"))]
     return [
@@ -154,9 +156,9 @@ def check_scale(results: ResultsFile, row: str) -> None:
     """
     means = [(model or row, name, value) for model, own in results.means.items() for name, value in own.items()]
     videos = [(path, name, value) for name, own in results.videos.items() for path, value in own.items()]
-    for entries, low in ((means, 0.0), (videos, LOWEST_OF_A_VIDEO)):
+    for entries, low in ((means, 0.0), (videos, MIN_VIDEO_VALUE)):
         for of, name, value in entries:
-            full = PERCENT if entries is videos and name == "imaging_quality" else results.full
+            full = MAX_PERCENT if entries is videos and name == "imaging_quality" else results.full
             if not low <= value <= full:
                 raise ConfigError(
                     f"--import {results.file}: {name} of {to_one_line(of) or 'its row'} is {value:g}, and lies between "
@@ -164,7 +166,7 @@ def check_scale(results: ResultsFile, row: str) -> None:
                 )
 
 
-def place(run: Imported, row: str, results: ResultsFile) -> Imported:
+def merge_results(run: ImportedResults, row: str, results: ResultsFile) -> ImportedResults:
     """Returns a run with further results of others; what the run has scores of itself stays.
 
     Args:
@@ -176,23 +178,26 @@ def place(run: Imported, row: str, results: ResultsFile) -> Imported:
         ConfigError: they fit no row, or several.
     """
     check_scale(results, row)
-    found = _videos(results, _of_row(run.records, row, results.file))
+    found = _match_videos(results, _finished_records(run.records, row, results.file))
     measured = {name for record in run.records for name, score in record.scores.items() if score.value is not None}
     new = {dimension: values for dimension, values in found.items() if dimension not in measured}
     records = tuple(
-        replace(record, scores={**record.scores, **_scores(record.key, new, results.file)}) for record in run.records
+        replace(record, scores={**record.scores, **_imported_scores(record.key, new, results.file)})
+        for record in run.records
     )
     means = dict(run.means)
     known = {name for record in run.records for name in (record.method, record.title)}
     for model, numbers in results.means.items():
         if len(results.means) == 1 or (row or model) in known:  # a file about many models may hold others
-            method = _method(run.records, row or model, found, results)
+            method = _identify_method(run.records, row or model, found, results)
             means[method] = {**means.get(method, {}), **numbers}
-    columns = {metric.name: metric for metric in run.info.metrics} | {name: _column(name, results) for name in new}
-    return Imported(replace(run.info, metrics=tuple(columns.values())), records, means, results.full)
+    columns = {metric.name: metric for metric in run.info.metrics} | {
+        name: _imported_column(name, results) for name in new
+    }
+    return ImportedResults(replace(run.info, metrics=tuple(columns.values())), records, means, results.full)
 
 
-def _scores(key: str, dimensions: Mapping[str, Mapping[str, float]], file: str) -> dict[str, StoredScore]:
+def _imported_scores(key: str, dimensions: Mapping[str, Mapping[str, float]], file: str) -> dict[str, StoredScore]:
     """Returns the scores of one video; VBench's dynamic degree is also the yes or no that it is."""
     return {
         dimension: StoredScore(
@@ -205,13 +210,13 @@ def _scores(key: str, dimensions: Mapping[str, Mapping[str, float]], file: str) 
     }
 
 
-def _column(dimension: str, results: ResultsFile) -> MetricInfo:
+def _imported_column(dimension: str, results: ResultsFile) -> MetricInfo:
     title = dimension.replace("_", " ").capitalize()
     about = f"{title} as {to_one_line(results.file)} says; not measured here."
     return MetricInfo(dimension, f"{title} (imported)", "imported", "higher", "1", about)
 
 
-def _of_row(records: Sequence[Record], row: str, file: str) -> list[Record]:
+def _finished_records(records: Sequence[Record], row: str, file: str) -> list[Record]:
     """Returns the finished videos of a row, or all without one."""
     own = [record for record in records if record.status == "ok" and row in ("", record.method, record.title)]
     if not own:
@@ -220,20 +225,20 @@ def _of_row(records: Sequence[Record], row: str, file: str) -> list[Record]:
     return own
 
 
-def _videos(results: ResultsFile, records: Sequence[Record]) -> dict[str, dict[str, float]]:
+def _match_videos(results: ResultsFile, records: Sequence[Record]) -> dict[str, dict[str, float]]:
     """Returns values by key of the record, by dimension.
 
     Videos are known by their name without its ending; where several rows have it, by the folders above, too.
     """
     by_name: dict[str, list[Record]] = {}
     for record in records:
-        by_name.setdefault(_parts(record.source)[0], []).append(record)
+        by_name.setdefault(_reversed_path_parts(record.source)[0], []).append(record)
     found: dict[str, dict[str, float]] = {}
     for dimension, values in results.videos.items():
         for path, value in values.items():
-            parts = _parts(path)
+            parts = _reversed_path_parts(path)
             candidates = by_name.get(parts[0], [])
-            alike = [_shared(parts, _parts(record.source)) for record in candidates]
+            alike = [_common_prefix_length(parts, _reversed_path_parts(record.source)) for record in candidates]
             best = [record for record, shared in zip(candidates, alike, strict=True) if shared == max(alike)]
             if len(best) > 1:
                 rows = " and ".join(record.method for record in best[:2])
@@ -243,20 +248,20 @@ def _videos(results: ResultsFile, records: Sequence[Record]) -> dict[str, dict[s
     return found
 
 
-def _parts(path: str) -> list[str]:
+def _reversed_path_parts(path: str) -> list[str]:
     """Returns the steps of a path from the last one up, the ending taken off."""
     steps = re.split(r"[/\\]", path.rstrip("/\\"))[::-1]
     return [re.sub(r"\.[A-Za-z0-9]{1,5}$", "", steps[0]), *steps[1:]]
 
 
-def _shared(first: Sequence[str], other: Sequence[str]) -> int:
+def _common_prefix_length(first: Sequence[str], other: Sequence[str]) -> int:
     """Returns how many steps two paths share from the end."""
     return next(
         (at for at, (a, b) in enumerate(zip(first, other, strict=False)) if a != b), min(len(first), len(other))
     )
 
 
-def _method(
+def _identify_method(
     records: Sequence[Record], name: str, found: Mapping[str, Mapping[str, float]], results: ResultsFile
 ) -> str:
     """Returns the row that means are about: the named one, that of the videos, or the only one."""

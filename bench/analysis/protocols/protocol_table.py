@@ -15,8 +15,8 @@ from dataclasses import dataclass, field
 from msgspec.structs import replace
 
 from bench.analysis.leaderboard.rows import TableRow
-from bench.analysis.protocols.deviations import deviations, names_dimensions
-from bench.analysis.protocols.imports import RATING, Imported
+from bench.analysis.protocols.deviations import find_deviations, has_dimension_tags
+from bench.analysis.protocols.imports import MAX_RATING, ImportedResults
 from bench.analysis.results import Results
 from bench.analysis.sources import Sources
 from bench.config.profile import load_profile
@@ -90,14 +90,14 @@ class ProtocolTable:
         return [*(ProtocolRow(title, own, source=source) for title, own, source in printed), *self.rows]
 
 
-def protocol_for(sources: Sources) -> Protocol | None:
+def find_protocol(sources: Sources) -> Protocol | None:
     """Returns the protocol that all runs were scored by, or that of the suite that results were imported from."""
     first, *others = settings_of_runs(sources.info)
     protocol, imported = None, sources.imported
     if all(run.get("table", {}) == first.get("table", {}) for run in others):
         protocol = read_protocol(sources.info.profile, first.get("table", {}), first.get("published", ()))
-    if imported is not None and (protocol is None or _stated(protocol, imported) == 0):
-        return get_protocol(load_profile("helios" if imported.full == RATING else "vbench"))
+    if imported is not None and (protocol is None or _import_scale(protocol, imported) == 0):
+        return get_protocol(load_profile("helios" if imported.full == MAX_RATING else "vbench"))
     return protocol
 
 
@@ -120,13 +120,13 @@ def protocol_table(
     columns = {name: replace(columns[name], title=title) for name, title in chosen.items() if name in filled} or columns
     differing: dict[str, list[str]] = {}
     for row, own in zip(shown, ours, strict=True):
-        for sentence in deviations(protocol, results.info, results.finished(row.method), own.values):
+        for sentence in find_deviations(protocol, results.info, results.finished(row.method), own.values):
             differing.setdefault(sentence, []).append(row.title)
     said = (text if len(who) == len(shown) else f"{', '.join(who)}: {text}" for text, who in differing.items())
-    return ProtocolTable(protocol, columns, _directions(protocol, results.info.metrics), ours, tuple(said))
+    return ProtocolTable(protocol, columns, _column_directions(protocol, results.info.metrics), ours, tuple(said))
 
 
-def _directions(protocol: Protocol, metrics: Sequence[MetricInfo]) -> dict[str, str]:
+def _column_directions(protocol: Protocol, metrics: Sequence[MetricInfo]) -> dict[str, str]:
     """Returns in which direction the values of columns are better, where that is known."""
     measured = {metric.name: metric.better for metric in metrics}
     higher = {formula.name for formula in protocol.totals} | {*DIMENSIONS, *THRESHOLDS}
@@ -143,21 +143,21 @@ def _directions(protocol: Protocol, metrics: Sequence[MetricInfo]) -> dict[str, 
     return found
 
 
-def _stated(protocol: Protocol, imported: Imported) -> float:
+def _import_scale(protocol: Protocol, imported: ImportedResults) -> float:
     """Returns what imported means are multiplied by to stand in a table; 0 for ratings in one of percent, say."""
-    return protocol.full / imported.full if (imported.full == RATING) == (protocol.full == RATING) else 0.0
+    return protocol.full / imported.full if (imported.full == MAX_RATING) == (protocol.full == MAX_RATING) else 0.0
 
 
 def protocol_row(protocol: Protocol, results: Results, row: TableRow) -> ProtocolRow:
     """Returns a row as the table of a protocol has it: what was measured here, and of the rest what others state."""
     columns = {
-        name: _speed(row, column.speed)
+        name: _generation_speed(row, column.speed)
         if column.speed
-        else _mean(results, column, _counted(results, row.method, name if protocol.own_prompts else ""))
+        else _column_mean(results, column, _select_videos(results, row.method, name if protocol.own_prompts else ""))
         for name, column in protocol.columns.items()
     }
     scaled: dict[str, float] = {}
-    if (imported := results.sources.imported) and (times := _stated(protocol, imported)):
+    if (imported := results.sources.imported) and (times := _import_scale(protocol, imported)):
         for name, mean in imported.means.get(row.method, {}).items():
             if name in columns and (columns[name] is None or _is_imported(results, row, protocol.columns[name])):
                 scaled[name] = times * mean
@@ -176,15 +176,15 @@ def _is_imported(results: Results, row: TableRow, column: Column) -> bool:
     return not any(score and score.value is not None and "imported" not in score.settings for score in scores)
 
 
-def _counted(results: Results, method: str, dimension: str) -> list[int]:
+def _select_videos(results: Results, method: str, dimension: str) -> list[int]:
     """Returns the positions of a row's videos, of a dimension with prompts of its own those of these."""
     prompts = {at: record.prompt for at, record in enumerate(results.records) if record.method == method}
-    if not dimension or not any(map(names_dimensions, prompts.values())):
+    if not dimension or not any(map(has_dimension_tags, prompts.values())):
         return [*prompts]
     return [at for at, prompt in prompts.items() if f"{DIMENSION_PREFIX}{dimension}" in prompt.tags]
 
 
-def _speed(row: TableRow, speed: str) -> float | None:
+def _generation_speed(row: TableRow, speed: str) -> float | None:
     """Returns how fast the videos of a row were made, as one of `bench.config.protocol.SPEEDS`."""
     if speed == "latency":
         return row.cost["seconds_to_first_chunk"]
@@ -192,7 +192,7 @@ def _speed(row: TableRow, speed: str) -> float | None:
     return 1 / seconds if seconds else None
 
 
-def _mean(results: Results, column: Column, counted: Sequence[int]) -> float | None:
+def _column_mean(results: Results, column: Column, counted: Sequence[int]) -> float | None:
     """Returns the mean of a column over some videos of a row, as the protocol prints it; None without a value."""
     if column.reading == MOVING:
         scores = (results.records[at].scores.get(column.metric) for at in counted)

@@ -15,7 +15,7 @@ TABLE_1 = ("mawe", "scuts", "clip")
 """Its columns, in order."""
 
 
-class PrintedRow(NamedTuple):
+class PublishedRow(NamedTuple):
     """A system in StreamingT2V's Table 1: its place from the top, its group, and its values by metric."""
 
     place: int = 99
@@ -23,19 +23,19 @@ class PrintedRow(NamedTuple):
     values: Mapping[str, float] = MappingProxyType({})
 
 
-def printed_row(method: str) -> PrintedRow:
+def find_published_row(method: str) -> PublishedRow:
     """Returns the row of a method, which is called after its title; one of no values for a method without one."""
-    return _table_1().get(_plain(method), PrintedRow())
+    return _load_table_1().get(_normalize_name(method), PublishedRow())
 
 
 @cache
-def _table_1() -> Mapping[str, PrintedRow]:
+def _load_table_1() -> Mapping[str, PublishedRow]:
     protocol = get_protocol(load_profile("table1"))
     assert protocol is not None
     (table,) = protocol.published
     groups = {system: group for group, systems in table.groups.items() for system in systems}
-    return {_plain(one): PrintedRow(n, groups[one], own) for n, (one, own) in enumerate(table.rows.items())}
+    return {_normalize_name(one): PublishedRow(n, groups[one], own) for n, (one, own) in enumerate(table.rows.items())}
 
 
-def _plain(name: str) -> str:
+def _normalize_name(name: str) -> str:
     return re.sub(r"[\W_]", "", name).lower()

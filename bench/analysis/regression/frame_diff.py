@@ -9,9 +9,9 @@ from pathlib import Path
 
 import numpy as np
 
-from bench.analysis.leaderboard.fidelity import FOLLOWS
+from bench.analysis.leaderboard.fidelity import MIN_MATCHING_PSNR
 from bench.analysis.regression import runs as sides
-from bench.analysis.regression.gate import Change, CompareOptions, Margin, VersionComparison, comparison_of
+from bench.analysis.regression.gate import Change, CompareOptions, Margin, VersionComparison, assemble_comparison
 from bench.analysis.regression.metric_comparison import MarginTest, MetricComparison
 from bench.analysis.regression.runs import OLD
 from bench.analysis.results import Results
@@ -34,42 +34,46 @@ def compare_videos(old: str, new: str, options: CompareOptions) -> VersionCompar
     Args:
         old: a run folder, an address, or a row of one.
         new: likewise.
-        options: its margins name the metrics; without any, PSNR has to reach `FOLLOWS`.
+        options: its margins name the metrics; without any, PSNR has to reach `MIN_MATCHING_PSNR`.
 
     Raises:
         ConfigError: a margin is not of this kind, or no videos pair.
         StoreError: a video is missing, or is not the one that was scored.
     """
-    margins = options.margins or {"psnr": Margin(FOLLOWS, relative=False)}
+    margins = options.margins or {"psnr": Margin(MIN_MATCHING_PSNR, relative=False)}
     if options.metrics or any(name not in METRICS or margin.relative for name, margin in margins.items()):
         raise ConfigError(
             f"--reference compares videos by {', '.join(METRICS)}: name each in --margin with the value that it has to "
             "reach, such as --margin psnr=30,lpips=0.1, and none in --metrics"
         )
-    if bundles := [word for word in (old, new) if sides.row_of(word)[0].endswith(".zip")]:
+    if bundles := [word for word in (old, new) if sides.split_run_argument(word)[0].endswith(".zip")]:
         raise ConfigError(
             f"--reference reads videos, and the bundle {bundles[0]} holds none: name the folder of its run"
         )
-    metrics = [_loaded(name) for name in margins]
-    versions = sides.open_sides(old, new)
+    metrics = [_load_metric(name) for name in margins]
+    versions = sides.open_versions(old, new)
     results = Results(versions)
-    pairs = [(was, now) for was, now in _pairs(versions.records) if was.status == now.status == "ok"]
-    missing = len(sides.videos(results, OLD)) + results.unmade(OLD) - len(pairs)
-    gaps = (f"videos are missing: {missing} of {sides.title(results, OLD)} have no finished pair",) if missing else ()
+    pairs = [(was, now) for was, now in _pair_videos(versions.records) if was.status == now.status == "ok"]
+    missing = len(sides.version_videos(results, OLD)) + results.count_pending(OLD) - len(pairs)
+    gaps = (
+        (f"videos are missing: {missing} of {sides.version_title(results, OLD)} have no finished pair",)
+        if missing
+        else ()
+    )
     changes, notes = [], list[str]()
     for metric, margin in zip(metrics, margins.values(), strict=True):
         scores = [
             (now, compare(metric, (now, versions.frames(now)), (was, versions.frames(was)))) for was, now in pairs
         ]
-        change = _change(metric, scores, margin.size)
+        change = _compute_change(metric, scores, margin.size)
         failures = change.failures if options.allow_missing and pairs else (*gaps, *change.failures)
         changes.append(change._replace(failures=failures, lacks=(*gaps, *change.lacks)))
-        notes += _furthest(metric.info, scores, margin.size)
-    objects = [_as_object(*row) for row in zip(metrics, margins.values(), changes, strict=True)]
-    return comparison_of(results, changes, notes, objects)
+        notes += _describe_worst_pair(metric.info, scores, margin.size)
+    objects = [_to_metric_comparison(*row) for row in zip(metrics, margins.values(), changes, strict=True)]
+    return assemble_comparison(results, changes, notes, objects)
 
 
-def _pairs(records: Sequence[Record]) -> list[tuple[Record, Record]]:
+def _pair_videos(records: Sequence[Record]) -> list[tuple[Record, Record]]:
     """Return the old and the new video of each pair.
 
     Raises:
@@ -90,7 +94,7 @@ def _pairs(records: Sequence[Record]) -> list[tuple[Record, Record]]:
     return pairs
 
 
-def _as_object(metric: Fidelity, margin: Margin, change: Change) -> MetricComparison:
+def _to_metric_comparison(metric: Fidelity, margin: Margin, change: Change) -> MetricComparison:
     """Convert a table row to an element of `VersionComparison.metrics`. Fidelity has no paired test."""
     return MetricComparison(
         metric.info,
@@ -106,16 +110,16 @@ def _as_object(metric: Fidelity, margin: Margin, change: Change) -> MetricCompar
     )
 
 
-def _change(metric: Fidelity, scores: Sequence[tuple[Record, Score]], limit: float) -> Change:
+def _compute_change(metric: Fidelity, scores: Sequence[tuple[Record, Score]], limit: float) -> Change:
     """Returns a metric's row: the old version is equal to itself, and the new one has the value of all its pairs."""
-    info, equal = metric.info, _value(metric, [[metric.equal]])
+    info, equal = metric.info, _pool_series(metric, [[metric.equal]])
     compared = [(record, score) for record, score in scores if score.value is not None]
     lacks = tuple(dict.fromkeys(f"cannot be compared: {score.reason}" for _, score in scores if score.value is None))
     row = Change(info.name, "not compared", equal, None, margin=limit, failures=lacks, lacks=lacks)
     row = row._replace(title=info.title, unit=info.unit, better=info.better)
     if not compared:
         return row
-    value = _value(metric, [score.series[metric.column] for _, score in compared])
+    value = _pool_series(metric, [score.series[metric.column] for _, score in compared])
     kept = value >= limit if info.better == "higher" else value <= limit
     return row._replace(
         verdict="worse" if not kept else "equal" if value == equal else "not worse",
@@ -127,13 +131,13 @@ def _change(metric: Fidelity, scores: Sequence[tuple[Record, Score]], limit: flo
     )
 
 
-def _value(metric: Fidelity, series: Sequence[Sequence[float | None]]) -> float:
+def _pool_series(metric: Fidelity, series: Sequence[Sequence[float | None]]) -> float:
     """Returns the value of several videos, from the means of their series."""
     means = [np.array(values, dtype=np.float64).mean() for values in series]
     return float(metric.scaled(np.array([np.mean(means)]))[0])
 
 
-def _furthest(metric: MetricInfo, scores: Sequence[tuple[Record, Score]], limit: float) -> Iterator[str]:
+def _describe_worst_pair(metric: MetricInfo, scores: Sequence[tuple[Record, Score]], limit: float) -> Iterator[str]:
     """Yields what is asked of a metric, and the pair that is furthest apart: a mean may hide it."""
     higher = metric.better == "higher"
     yield f"Frame by frame, {metric.title} over all pairs has to be {limit:g} or {'more' if higher else 'less'}."
@@ -144,7 +148,7 @@ def _furthest(metric: MetricInfo, scores: Sequence[tuple[Record, Score]], limit:
         yield f"The pair furthest apart has {value:.4g}: {name}."
 
 
-def _loaded(name: str) -> Fidelity:
+def _load_metric(name: str) -> Fidelity:
     """Returns a metric with its network: weights that are missing show before any video is read."""
     settings = {"weights": ""} if name == "lpips" else {}
     metric: Fidelity = construct(METRICS[name], with_local_weights(name, settings, ""), name)

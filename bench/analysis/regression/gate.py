@@ -17,8 +17,8 @@ import numpy as np
 import pandas as pd
 
 from bench._system.console import split_commas
-from bench.analysis.dataframes.comparisons import by_place, compared, prompts_of
-from bench.analysis.leaderboard.flags import still_flag
+from bench.analysis.dataframes.comparisons import compare_pairs, paired_values, prompt_codes
+from bench.analysis.leaderboard.flags import find_static_flag
 from bench.analysis.regression import runs as sides
 from bench.analysis.regression.added_metrics import ADDED_METRICS, describe_too_few_prompts, drop_unscored, is_added
 from bench.analysis.regression.metric_comparison import Margin, MarginTest, MetricComparison, Verdict
@@ -27,24 +27,24 @@ from bench.analysis.results import Results
 from bench.analysis.sources import Sources
 from bench.analysis.stats.intervals import (
     DECIBELS,
-    DECIBELS_PER_SHARE,
+    DECIBELS_PER_RELATIVE_ERROR,
     Array,
     bootstrap_intervals,
     cluster_codes,
-    errors_of,
-    level_of,
+    db_to_mse,
     mean_defined,
+    mse_to_db,
 )
 from bench.analysis.stats.significance import (
-    SIGNIFICANT,
+    SIGNIFICANCE_LEVEL,
     PairedTest,
+    detectable_difference,
     fewest_prompts,
+    mean_per_prompt,
     paired_tests,
-    per_prompt,
     prompts_needed,
-    smallest_change,
 )
-from bench.analysis.temporal.derived_scores import BLUR, NOISE, PICTURE
+from bench.analysis.temporal.derived_scores import BLUR, EXPOSURE, NOISE
 from bench.errors import ConfigError
 from metrics.api import BESIDE, MetricInfo
 
@@ -57,20 +57,20 @@ __all__ = [
     "Verdict",
     "VersionComparison",
     "compare_versions",
-    "margins_of",
+    "parse_margins",
 ]
 
-SEEN = {PICTURE: 0.4, NOISE.name: 0.25, BLUR.name: 0.1}
+MIN_VISIBLE_LOSS = {EXPOSURE: 0.4, NOISE.name: 0.25, BLUR.name: 0.1}
 """Smallest loss that counts, in the metric's unit: nobody sees less, and coding a video again may cost as much."""
 
-SEEN_IF_BUILT_IN = {"degradation": 0.2, "stagnation": 5.0, "stable_time": 0.5}
-"""Like `SEEN`, but not for plugins of these names. Smaller losses are below what these metrics can resolve."""
+MIN_RESOLVABLE_LOSS = {"degradation": 0.2, "stagnation": 5.0, "stable_time": 0.5}
+"""Like `MIN_VISIBLE_LOSS`, but not for plugins of these names. Smaller losses are below what these metrics can resolve."""
 
-NO_GAIN = frozenset({NOISE.name, BLUR.name})
+NO_GAIN_METRICS = frozenset({NOISE.name, BLUR.name})
 """Faults of which less is no gain by itself: compression takes noise out, too."""
 
 
-def margins_of(text: str, option: str = "--margin") -> dict[str, Margin]:
+def parse_margins(text: str, option: str = "--margin") -> dict[str, Margin]:
     """Returns the margins in a text such as "mawe=5%,clip=0.5" by metric.
 
     Raises:
@@ -175,7 +175,7 @@ class VersionComparison:
     @property
     def rows(self) -> list[Any]:
         """The rows of the table as named tuples, with None where there is no value."""
-        return [row._replace(failures=tuple(row.failures)) for row in _rows(self.table)]
+        return [row._replace(failures=tuple(row.failures)) for row in _to_named_tuples(self.table)]
 
     @property
     def failures(self) -> dict[str, tuple[str, ...]]:
@@ -194,12 +194,12 @@ def compare_versions(versions: Sources, options: CompareOptions) -> VersionCompa
     Raises:
         ConfigError: no video pairs, or a metric is unknown or ranks nothing.
     """
-    results = Results(sides.with_derived(versions))
-    sides.pairs(results)  # raises if the versions have no video in common
-    selected, notes = drop_unscored(results, chosen_metrics(results, options), options.named)
+    results = Results(sides.add_derived_metrics(versions))
+    sides.pair_videos(results)  # raises if the versions have no video in common
+    selected, notes = drop_unscored(results, choose_metrics(results, options), options.named)
     if not selected:
         raise ConfigError(" ".join(("The two versions have no ranking metric in common.", *notes)))
-    standstill = _standstill(results)
+    standstill = _describe_static_videos(results)
     comparisons = _compare_metrics(results, selected, options, still=bool(standstill))
     if _is_undecidable(comparisons):
         fewer = _compare_decidable_subset(results, selected, options, still=bool(standstill))
@@ -211,7 +211,7 @@ def compare_versions(versions: Sources, options: CompareOptions) -> VersionCompa
             comparisons = fewer
     if standstill:
         notes.append(standstill)
-    return comparison_of(results, [_table_row(one) for one in comparisons], notes, comparisons)
+    return assemble_comparison(results, [_table_row(one) for one in comparisons], notes, comparisons)
 
 
 def _compare_decidable_subset(
@@ -257,12 +257,14 @@ def _compare_metrics(
     results: Results, metrics: Sequence[MetricInfo], options: CompareOptions, *, still: bool
 ) -> list[MetricComparison]:
     """Test metrics as one Holm family, and decide on which of them the gate fails."""
-    paired = [*chain(*zip(*sides.pairs(results), strict=True))]
-    obstacles = {metric.name: sides.obstacle(paired, metric.name) for metric in metrics}
-    tested = compared({name: () if why else (NEW, OLD) for name, why in obstacles.items()}, metrics, results.scores)
+    paired = [*chain(*zip(*sides.pair_videos(results), strict=True))]
+    obstacles = {metric.name: sides.why_incomparable(paired, metric.name) for metric in metrics}
+    tested = compare_pairs(
+        {name: () if why else (NEW, OLD) for name, why in obstacles.items()}, metrics, results.scores
+    )
     tests = {
         row.metric: PairedTest(row.difference, row.low, row.high, row.p, row.prompts, row.exact, row.std, row.p_holm)
-        for row in _rows(tested)
+        for row in _to_named_tuples(tested)
     }
     num_tests = max(1, sum(test.n > 0 for test in tests.values()))
     tolerate_missing = options.allow_missing and bool(tested["prompts"].any())
@@ -281,19 +283,19 @@ def _compare_metric(
     results: Results, metric: MetricInfo, test: PairedTest, num_tests: int, margin: Margin | None, *, still: bool
 ) -> MetricComparison:
     """Complete the paired test of one metric with means, verdict and margin test."""
-    values = by_place(results.scores, metric.name, sides.SIDES)
-    prompts = prompts_of(results.scores)
+    values = paired_values(results.scores, metric.name, sides.SIDES)
+    prompts = prompt_codes(results.scores)
     old, new = np.where(np.isfinite(values).all(axis=0) & (test.n > 0), values, np.nan)
     comparison = MetricComparison(
         metric,
-        old=_mean(metric, old, prompts),
-        new=_mean(metric, new, prompts),
+        old=_mean_over_prompts(metric, old, prompts),
+        new=_mean_over_prompts(metric, new, prompts),
         videos=int(np.isfinite(old).sum()),
         test=test if metric.unit == DECIBELS else _with_fallback_interval(test, new - old, prompts),
         p=test.p_holm,
-        smallest=_smallest(metric, test, num_tests),
-        missing=sides.gaps(results, metric.name),
-        verdict=_verdict(metric, test, still),
+        smallest=_detectable_difference(metric, test, num_tests),
+        missing=sides.describe_missing_scores(results, metric.name),
+        verdict=_decide_verdict(metric, test, still),
     )
     if margin and (limit := margin.of(comparison.old or 0.0)):  # a percentage of a mean of 0 is no margin
         margin_test, failure = _test_margin(metric, old, new, prompts, margin, limit)
@@ -310,7 +312,7 @@ def _with_fallback_interval(test: PairedTest, differences: Array, prompts: Seque
     """Add a bootstrap interval to a test that has no sign-flip interval. See `Change.interval`."""
     if test.low is not None or not test.n:
         return test
-    (means,) = per_prompt(differences[None], cluster_codes(prompts))
+    (means,) = mean_per_prompt(differences[None], cluster_codes(prompts))
     ((low, high),) = bootstrap_intervals(means[np.isfinite(means)][None], np.arange(test.n))
     return replace(test, low=low, high=high, bootstrapped=True)
 
@@ -343,27 +345,27 @@ def _table_row(comparison: MetricComparison) -> Change:
     )
 
 
-def comparison_of(
+def assemble_comparison(
     results: Results, changes: Sequence[Change], notes: Sequence[str], metrics: Sequence[MetricComparison] = ()
 ) -> VersionComparison:
     """Assemble the comparison of two versions from its table rows, and count the videos behind it."""
-    pairs = sides.pairs(results)
+    pairs = sides.pair_videos(results)
     table = pd.DataFrame(changes)
     table["failures"] = [list(change.failures) for change in changes]
     return VersionComparison(
-        sides.title(results, OLD),
-        sides.title(results, NEW),
+        sides.version_title(results, OLD),
+        sides.version_title(results, NEW),
         table,
         pairs=len(pairs),
         prompts=len({old.prompt_key for old, _ in pairs}),
-        only_old=len(sides.videos(results, OLD)) - len(pairs),
-        only_new=len(sides.videos(results, NEW)) - len(pairs),
+        only_old=len(sides.version_videos(results, OLD)) - len(pairs),
+        only_new=len(sides.version_videos(results, NEW)) - len(pairs),
         notes=tuple(dict.fromkeys((*results.sources.notes, *results.notes, *notes))),
         metrics=tuple(metrics),
     )
 
 
-def chosen_metrics(results: Results, options: CompareOptions) -> list[MetricInfo]:
+def choose_metrics(results: Results, options: CompareOptions) -> list[MetricInfo]:
     """Returns the metrics to compare.
 
     By default these are all that rank in the old run, so that none gets lost on the way, but those that are undefined
@@ -374,7 +376,7 @@ def chosen_metrics(results: Results, options: CompareOptions) -> list[MetricInfo
     ranking = [
         name
         for name, metric in known.items()
-        if metric.better != "neither" and not sides.undefined_throughout(results, name)
+        if metric.better != "neither" and not sides.is_always_undefined(results, name)
         if metric.reads != BESIDE or name in scored
     ]
     chosen = list(dict.fromkeys((*(options.metrics or ranking), *options.margins)))
@@ -384,55 +386,55 @@ def chosen_metrics(results: Results, options: CompareOptions) -> list[MetricInfo
         if known[name].better == "neither":
             raise ConfigError(f"{name} is a diagnosis that ranks nothing: neither direction is worse")
     if not chosen:
-        old = sides.title(results, OLD)
+        old = sides.version_title(results, OLD)
         raise ConfigError(
             f"{old} has no metric that ranks and has a value, so nothing can be worse; score it with some"
         )
     return [known[name] for name in chosen]
 
 
-def _rows(table: pd.DataFrame) -> list[Any]:
+def _to_named_tuples(table: pd.DataFrame) -> list[Any]:
     return list(table.astype(object).where(table.notna(), None).itertuples(index=False))
 
 
-def _standstill(results: Results) -> str:
+def _describe_static_videos(results: Results) -> str:
     """Returns a note if the new version is better in nothing, since so many of its videos stand still."""
-    flag = still_flag(results.finished(NEW))
+    flag = find_static_flag(results.finished(NEW))
     if flag is None or not flag.unranked:
         return ""
-    new = sides.title(results, NEW)
+    new = sides.version_title(results, NEW)
     return f"{new}: {flag.unranked}. It counts as better in nothing: a picture that stands still has few faults."
 
 
-def _verdict(metric: MetricInfo, test: PairedTest, still: bool) -> Verdict:
+def _decide_verdict(metric: MetricInfo, test: PairedTest, still: bool) -> Verdict:
     """Returns the new version in words; `still` says that its videos stand still."""
     if test.difference is None:
         return "not compared"
     if not test.difference and not test.std:
         return "equal"
-    if test.p_holm is None or test.p_holm >= SIGNIFICANT:
+    if test.p_holm is None or test.p_holm >= SIGNIFICANCE_LEVEL:
         return "no difference shown"
     loss = test.difference if metric.better == "lower" else -test.difference
     if loss > 0:
-        thresholds = SEEN_IF_BUILT_IN if is_added(metric) else SEEN
+        thresholds = MIN_RESOLVABLE_LOSS if is_added(metric) else MIN_VISIBLE_LOSS
         return "worse" if loss >= thresholds.get(metric.name, 0.0) else "not worse"
-    return "not worse" if still or metric.name in NO_GAIN else "better"
+    return "not worse" if still or metric.name in NO_GAIN_METRICS else "better"
 
 
-def _mean(metric: MetricInfo, values: Array, prompts: Sequence[int]) -> float | None:
+def _mean_over_prompts(metric: MetricInfo, values: Array, prompts: Sequence[int]) -> float | None:
     """Returns the mean over prompts of one value per video; in decibels, that of the errors behind them."""
     is_level = metric.unit == DECIBELS
-    (means,) = per_prompt((errors_of(values) if is_level else values)[None], cluster_codes(prompts))
+    (means,) = mean_per_prompt((db_to_mse(values) if is_level else values)[None], cluster_codes(prompts))
     mean = mean_defined(means.tolist())
-    return level_of(mean) if is_level else mean
+    return mse_to_db(mean) if is_level else mean
 
 
-def _smallest(metric: MetricInfo, test: PairedTest, number: int) -> float | None:
+def _detectable_difference(metric: MetricInfo, test: PairedTest, number: int) -> float | None:
     """Returns the smallest difference that a test would probably show; in decibels, that of so much more error."""
-    smallest = smallest_change(test.std, test.n, number)
+    smallest = detectable_difference(test.std, test.n, number)
     if smallest is None or metric.unit != DECIBELS:
         return smallest
-    return 10 * math.log10(1 + smallest / DECIBELS_PER_SHARE)
+    return 10 * math.log10(1 + smallest / DECIBELS_PER_RELATIVE_ERROR)
 
 
 def _test_margin(
@@ -456,7 +458,7 @@ def _test_margin(
         failure = f"worse by {excess.difference + limit:.3g}, and the margin allows less than {allowed}"
         return MarginTest(margin, limit, shown=False, prompts=None), failure
     needed = prompts_needed(excess.difference, excess.std, 1)
-    if excess.p < SIGNIFICANT:
+    if excess.p < SIGNIFICANCE_LEVEL:
         return MarginTest(margin, limit, shown=True, prompts=needed), ""
     failure = f"a loss of {allowed} or more is not ruled out"
     if needed is not None:

@@ -12,7 +12,7 @@ Verdict = Literal["worse", "better", "not worse", "equal", "no difference shown"
 """The result for the new version on one metric.
 
 "equal" means that every pair of scores is identical. "not worse" means that the difference is significant, but the loss
-is too small to see or the improvement does not count (see `bench.analysis.regression.gate.NO_GAIN`).
+is too small to see or the improvement does not count (see `bench.analysis.regression.gate.NO_GAIN_METRICS`).
 """
 
 

@@ -9,21 +9,21 @@ from dataclasses import dataclass
 import numpy as np
 import pandas as pd
 
-from bench.analysis.regression.gate import CompareOptions, Margin, chosen_metrics
-from bench.analysis.regression.runs import with_derived
+from bench.analysis.regression.gate import CompareOptions, Margin, choose_metrics
+from bench.analysis.regression.runs import add_derived_metrics
 from bench.analysis.results import Results
 from bench.analysis.sources import Sources
-from bench.analysis.stats.intervals import DECIBELS, DECIBELS_PER_SHARE, errors_of
+from bench.analysis.stats.intervals import DECIBELS, DECIBELS_PER_RELATIVE_ERROR, db_to_mse
 from bench.analysis.stats.significance import prompts_needed
 from bench.analysis.temporal.windows import VIDEO
 from metrics.api import MetricInfo
 
-LOSSES = (Margin(5.0, relative=True), Margin(10.0, relative=True), Margin(20.0, relative=True))
+DEFAULT_LOSSES = (Margin(5.0, relative=True), Margin(10.0, relative=True), Margin(20.0, relative=True))
 """Sizes of a loss that are asked about where nobody names one."""
 
 
 @dataclass(frozen=True)
-class Power:
+class PowerAnalysis:
     """Numbers of prompts that losses on one metric take.
 
     Attributes:
@@ -39,7 +39,7 @@ class Power:
     several_seeds: bool
 
 
-def power_of(old: Sources, options: CompareOptions) -> list[Power]:
+def analyze_power(old: Sources, options: CompareOptions) -> list[PowerAnalysis]:
     """Returns how many prompts a loss takes to be shown four times out of five, metric by metric.
 
     Equal versions differ as two seeds of one do. Where the old version has one video of each prompt, the spread between
@@ -47,17 +47,17 @@ def power_of(old: Sources, options: CompareOptions) -> list[Power]:
 
     Args:
         old: the version that is there, as `sides.open_sides` gives it.
-        options: its margins are sizes of a loss, by the metrics that are asked about; empty for all and `LOSSES`.
+        options: its margins are sizes of a loss, by the metrics that are asked about; empty for all and `DEFAULT_LOSSES`.
 
     Raises:
         ConfigError: a metric is unknown or ranks nothing.
     """
-    results, margins, found = Results(with_derived(old)), options.margins, []
-    metrics, videos = chosen_metrics(results, options), results.scores[results.scores["reading"] == VIDEO].dropna()
+    results, margins, found = Results(add_derived_metrics(old)), options.margins, []
+    metrics, videos = choose_metrics(results, options), results.scores[results.scores["reading"] == VIDEO].dropna()
     for metric in (one for one in metrics if not margins or one.name in margins):
         own = videos[videos["metric"] == metric.name]
         values = own["value"].to_numpy()
-        by_prompt = pd.Series(errors_of(values) if metric.unit == DECIBELS else values).groupby(
+        by_prompt = pd.Series(db_to_mse(values) if metric.unit == DECIBELS else values).groupby(
             own["prompt"].to_numpy()
         )
         means, several = by_prompt.mean(), by_prompt.var().dropna()
@@ -66,8 +66,8 @@ def power_of(old: Sources, options: CompareOptions) -> list[Power]:
         variance = several.mean() if len(several) else means.var() if len(means) > 1 else 0.0
         mean, spread = float(means.mean()), math.sqrt(2 * variance)
         if metric.unit == DECIBELS:
-            mean, spread = float(-10 * np.log10(mean)), DECIBELS_PER_SHARE * spread / mean
-        sizes = [margins[metric.name]] if margins else LOSSES
+            mean, spread = float(-10 * np.log10(mean)), DECIBELS_PER_RELATIVE_ERROR * spread / mean
+        sizes = [margins[metric.name]] if margins else DEFAULT_LOSSES
         prompts = {size: prompts_needed(size.of(mean), spread, len(metrics)) for size in sizes}
-        found.append(Power(metric, mean, prompts, len(several) > 0))
+        found.append(PowerAnalysis(metric, mean, prompts, len(several) > 0))
     return found

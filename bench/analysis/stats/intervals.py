@@ -39,13 +39,13 @@ ENOUGH_CLUSTERS = 10
 DECIBELS = "dB"
 """Unit of metrics on a logarithmic scale: 10 dB more are a tenth of the error."""
 
-DECIBELS_PER_SHARE = 10 / math.log(10)
+DECIBELS_PER_RELATIVE_ERROR = 10 / math.log(10)
 """Decibels that an error changes by if it changes by a small share of itself, per that share."""
 
-FAR = 0.5
+MEDIAN_GAP = 0.5
 """Share of a mean from which on the median lies far from it."""
 
-BLOCK = 500
+MATMUL_BLOCK = 500
 """Resamples or sign patterns that are multiplied at once: all of them as floats would fill the memory."""
 
 
@@ -73,14 +73,14 @@ class Summary:
     undefined: int
 
     @property
-    def rests_on_few(self) -> bool:
-        """Whether a few videos decide the mean: the median lies more than `FAR` of it away.
+    def is_skewed(self) -> bool:
+        """Whether a few videos decide the mean: the median lies more than `MEDIAN_GAP` of it away.
 
         A median of 0 says nothing here: most videos have none of what is counted, such as cuts.
         """
         if not self.mean or not self.median:
             return False
-        return abs(self.mean - self.median) > FAR * abs(self.mean)
+        return abs(self.mean - self.median) > MEDIAN_GAP * abs(self.mean)
 
 
 NO_SUMMARY = Summary(None, None, None, None, None, 0, 0)
@@ -92,7 +92,7 @@ def is_defined(value: float | None) -> TypeGuard[float]:
     return value is not None and math.isfinite(value)
 
 
-def summarise(values: Sequence[float | None], clusters: Sequence[Hashable], *, seed: int = 0) -> Summary:
+def summarize(values: Sequence[float | None], clusters: Sequence[Hashable], *, seed: int = 0) -> Summary:
     """Returns the summary of one value per video.
 
     Args:
@@ -103,10 +103,10 @@ def summarise(values: Sequence[float | None], clusters: Sequence[Hashable], *, s
     Raises:
         ValueError: as many values as clusters are needed.
     """
-    return summarise_rows(np.array([values], dtype=np.float64), clusters, seed=seed)[0]
+    return summarize_rows(np.array([values], dtype=np.float64), clusters, seed=seed)[0]
 
 
-def summarise_rows(
+def summarize_rows(
     values: Array, clusters: Sequence[Hashable], *, seed: int = 0, intervals: bool = True
 ) -> list[Summary]:
     """Returns one summary per row of a table whose columns are videos.
@@ -124,7 +124,7 @@ def summarise_rows(
         raise ValueError(f"{values.shape[1]} values of {len(clusters)} videos")
     codes = cluster_codes(clusters)
     found: dict[int, Summary] = {}
-    for rows, defined in rows_by_gaps(np.isfinite(values)):
+    for rows, defined in group_rows_by_mask(np.isfinite(values)):
         x, n = np.ascontiguousarray(values[rows][:, defined]), int(defined.sum())
         if not n:
             found |= dict.fromkeys(rows.tolist(), Summary(None, None, None, None, None, 0, len(codes)))
@@ -140,21 +140,21 @@ def summarise_rows(
     return [found[row] for row in range(len(values))]
 
 
-def errors_of(levels: Array) -> Array:
+def db_to_mse(levels: Array) -> Array:
     """Returns what decibels stand for: errors as a share of the largest one."""
     errors: Array = 10 ** (-levels / 10)
     return errors
 
 
-def level_of(error: float | None) -> float | None:
+def mse_to_db(error: float | None) -> float | None:
     """Returns an error in decibels."""
     return None if error is None else float(-10 * np.log10(error))
 
 
-def summarise_levels(levels: Array, clusters: Sequence[Hashable], *, intervals: bool = True) -> list[Summary]:
+def summarize_decibels(levels: Array, clusters: Sequence[Hashable], *, intervals: bool = True) -> list[Summary]:
     """Returns one summary per row of a table in dB: that of the errors behind the decibels, its spread to first order.
 
-    So one video without any error does not hide those that have some. Arguments as for `summarise_rows`.
+    So one video without any error does not hide those that have some. Arguments as for `summarize_rows`.
 
     Example: errors of 0.1 and 0.001 of the range.
         >>> round(summarise_levels(np.array([[10.0, 30.0]]), "ab")[0].mean, 2)
@@ -163,17 +163,19 @@ def summarise_levels(levels: Array, clusters: Sequence[Hashable], *, intervals: 
     return [
         replace(
             errors,
-            mean=level_of(errors.mean),
-            median=level_of(errors.median),
-            std=None if errors.std is None or not errors.mean else DECIBELS_PER_SHARE * errors.std / errors.mean,
-            low=level_of(errors.high),
-            high=level_of(errors.low),
+            mean=mse_to_db(errors.mean),
+            median=mse_to_db(errors.median),
+            std=None
+            if errors.std is None or not errors.mean
+            else DECIBELS_PER_RELATIVE_ERROR * errors.std / errors.mean,
+            low=mse_to_db(errors.high),
+            high=mse_to_db(errors.low),
         )
-        for errors in summarise_rows(errors_of(levels), clusters, intervals=intervals)
+        for errors in summarize_rows(db_to_mse(levels), clusters, intervals=intervals)
     ]
 
 
-def rows_by_gaps(defined: NDArray[np.bool_]) -> Iterator[tuple[NDArray[np.int64], NDArray[np.bool_]]]:
+def group_rows_by_mask(defined: NDArray[np.bool_]) -> Iterator[tuple[NDArray[np.int64], NDArray[np.bool_]]]:
     """Yields the rows of a table that are defined in the same columns, with these columns."""
     groups: dict[bytes, list[int]] = {}
     for row, columns in enumerate(defined):
@@ -209,13 +211,13 @@ def bootstrap_intervals(
     if len(counts) < MIN_CLUSTERS:
         return [(None, None)] * len(values)
     sums = np.array([np.bincount(codes, weights=row) for row in values])
-    drawn = products(_resample_counts(len(counts), seed), np.vstack([sums, counts]).T)
+    drawn = blocked_matmul(_resample_counts(len(counts), seed), np.vstack([sums, counts]).T)
     replicates = np.sort(np.ascontiguousarray((drawn[:, :-1] / drawn[:, -1:]).T), axis=1)
     jackknife = (sums.sum(axis=1, keepdims=True) - sums) / (counts.sum() - counts)
-    return [_bca(*row, level) for row in zip(replicates, values, jackknife, strict=True)]
+    return [_bca_interval(*row, level) for row in zip(replicates, values, jackknife, strict=True)]
 
 
-def _bca(replicates: Array, values: Array, jackknife: Array, level: float) -> Interval:
+def _bca_interval(replicates: Array, values: Array, jackknife: Array, level: float) -> Interval:
     """Returns the interval from the sorted means of the resamples; none where they are all the same."""
     mean = values.mean()
     # The same resample summed in another order differs in the last bits; that is a tie, and half a tie counts.
@@ -233,21 +235,23 @@ def _bca(replicates: Array, values: Array, jackknife: Array, level: float) -> In
     return float(low), float(high)
 
 
-def products(weights: NDArray[Any], columns: Array) -> Array:
+def blocked_matmul(weights: NDArray[Any], columns: Array) -> Array:
     """Returns `weights @ columns` of small whole numbers [r, k] and floats [k, n]."""
-    blocks = range(0, len(weights), BLOCK)
-    return np.concatenate([weights[first : first + BLOCK].astype(np.float64) @ columns for first in blocks])
+    blocks = range(0, len(weights), MATMUL_BLOCK)
+    return np.concatenate([weights[first : first + MATMUL_BLOCK].astype(np.float64) @ columns for first in blocks])
 
 
 @lru_cache(maxsize=4)
 def _resample_counts(k: int, seed: int) -> NDArray[np.uint16]:
     """Returns how often each resample draws each of k clusters, [RESAMPLES, k]."""
     rng = np.random.default_rng(seed)
-    offsets = k * np.arange(BLOCK)[:, None]
+    offsets = k * np.arange(MATMUL_BLOCK)[:, None]
     counts = np.empty((RESAMPLES, k), dtype=np.uint16)
-    for first in range(0, RESAMPLES, BLOCK):
-        drawn = rng.integers(0, k, size=(BLOCK, k)) + offsets
-        counts[first : first + BLOCK] = np.bincount(drawn.ravel(), minlength=BLOCK * k).reshape(BLOCK, k)
+    for first in range(0, RESAMPLES, MATMUL_BLOCK):
+        drawn = rng.integers(0, k, size=(MATMUL_BLOCK, k)) + offsets
+        counts[first : first + MATMUL_BLOCK] = np.bincount(drawn.ravel(), minlength=MATMUL_BLOCK * k).reshape(
+            MATMUL_BLOCK, k
+        )
     return counts
 
 

@@ -22,18 +22,18 @@ import numpy as np
 from numpy.typing import NDArray
 
 from bench.analysis.stats.intervals import (
-    BLOCK,
-    DECIBELS_PER_SHARE,
+    DECIBELS_PER_RELATIVE_ERROR,
+    MATMUL_BLOCK,
     Array,
     Interval,
+    blocked_matmul,
     cluster_codes,
-    errors_of,
-    level_of,
-    products,
-    rows_by_gaps,
+    db_to_mse,
+    group_rows_by_mask,
+    mse_to_db,
 )
 
-SIGNIFICANT = 0.05
+SIGNIFICANCE_LEVEL = 0.05
 """Level of the corrected tests."""
 
 POWER = 0.8
@@ -42,7 +42,7 @@ POWER = 0.8
 EXACT_UP_TO = 14
 """Most prompts for which all 2^n sign flips are tried (16,384); beyond, they are drawn at random."""
 
-FLIPS = 20000
+MIN_FLIPS = 20000
 """Fewest random sign flips of a Monte-Carlo test: standard error 0.0015 at p = 0.05."""
 
 FLIPS_PER_TEST = 40
@@ -51,10 +51,10 @@ FLIPS_PER_TEST = 40
 ROUNDING = 1e-9
 """Share of the spread below which a mean difference is the rounding of a sum: equal scores."""
 
-NO_ERROR = 1e-20
+MIN_MSE = 1e-20
 """The error that stands for none, that of identical videos: 200 dB."""
 
-AT_ONCE = 50
+TESTS_PER_BATCH = 50
 """Tests whose flips are in memory together."""
 
 
@@ -105,22 +105,22 @@ def paired_tests(
     rows = np.flatnonzero(levels)
     if len(rows):
         first, second = first.copy(), second.copy()
-        first[rows], second[rows] = errors_of(first[rows]), errors_of(second[rows])
-    found = _tests(first, second, prompts)
+        first[rows], second[rows] = db_to_mse(first[rows]), db_to_mse(second[rows])
+    found = _run_tests(first, second, prompts)
     for row in rows:
-        found[row] = _in_decibels(found[row], first[row], second[row], prompts)
+        found[row] = _convert_to_decibels(found[row], first[row], second[row], prompts)
     return found
 
 
-def _tests(first: Array, second: Array, prompts: Sequence[Hashable]) -> list[PairedTest]:
+def _run_tests(first: Array, second: Array, prompts: Sequence[Hashable]) -> list[PairedTest]:
     with np.errstate(invalid="ignore"):
-        differences = per_prompt(first - second, cluster_codes(prompts))
+        differences = mean_per_prompt(first - second, cluster_codes(prompts))
     known = np.isfinite(differences)
     tests = int(known.any(axis=1).sum())
     groups = [
         (row, np.ascontiguousarray(differences[row][:, defined]))
-        for rows, defined in rows_by_gaps(known)
-        for row in np.array_split(rows, -(-len(rows) // AT_ONCE))
+        for rows, defined in group_rows_by_mask(known)
+        for row in np.array_split(rows, -(-len(rows) // TESTS_PER_BATCH))
         if defined.any()
     ]
     found = [PairedTest(None, None, None, None, 0, exact=True)] * len(first)
@@ -131,14 +131,14 @@ def _tests(first: Array, second: Array, prompts: Sequence[Hashable]) -> list[Pai
             mean = 0.0 if std is not None and abs(mean) <= ROUNDING * std else mean
             found[row] = PairedTest(mean, None, None, p, x.shape[1], exact, std)
     corrected = holm([test.p for test in found])
-    levels = _levels([test.p for test in found])
+    levels = _holm_levels([test.p for test in found])
     for rows, x in groups:
-        for row, (low, high) in zip(rows, _not_ruled_out(x, levels[rows], tests), strict=True):
+        for row, (low, high) in zip(rows, _invert_test(x, levels[rows], tests), strict=True):
             found[row] = replace(found[row], low=low, high=high, p_holm=corrected[row])
     return found
 
 
-def _in_decibels(test: PairedTest, first: Array, second: Array, prompts: Sequence[Hashable]) -> PairedTest:
+def _convert_to_decibels(test: PairedTest, first: Array, second: Array, prompts: Sequence[Hashable]) -> PairedTest:
     """Returns the test of two rows of errors, [videos] each, its numbers in decibels; the spread to first order.
 
     Decibels are a ratio, so against a row without any error there is neither an interval nor a spread.
@@ -146,19 +146,19 @@ def _in_decibels(test: PairedTest, first: Array, second: Array, prompts: Sequenc
     if test.difference is None:
         return test
     both = np.where(np.isfinite(first) & np.isfinite(second), [first, second], np.nan)
-    own, usual = np.nanmean(per_prompt(both, cluster_codes(prompts)), axis=1).tolist()
-    test = replace(test, difference=level_of(own / usual) if test.difference else 0.0)
-    if min(own, usual) < 2 * NO_ERROR:
+    own, usual = np.nanmean(mean_per_prompt(both, cluster_codes(prompts)), axis=1).tolist()
+    test = replace(test, difference=mse_to_db(own / usual) if test.difference else 0.0)
+    if min(own, usual) < 2 * MIN_MSE:
         return replace(test, low=None, high=None, std=None)
 
     def level(difference: float | None) -> float | None:
-        return None if difference is None else level_of(max(usual + difference, NO_ERROR) / usual)
+        return None if difference is None else mse_to_db(max(usual + difference, MIN_MSE) / usual)
 
-    std = None if test.std is None else DECIBELS_PER_SHARE * test.std / usual
+    std = None if test.std is None else DECIBELS_PER_RELATIVE_ERROR * test.std / usual
     return replace(test, low=level(test.high), high=level(test.low), std=std)
 
 
-def per_prompt(values: Array, codes: NDArray[np.int64]) -> Array:
+def mean_per_prompt(values: Array, codes: NDArray[np.int64]) -> Array:
     """Returns the mean of each row on each prompt, [rows, prompts]; NaN where no value of any seed is defined.
 
     Args:
@@ -184,8 +184,8 @@ def sign_flip_p(differences: Array, tests: int = 1) -> tuple[list[float], bool]:
     Source: Fisher (1935), The Design of Experiments, section 21; Monte-Carlo form with (b + 1) / (m + 1):
     Phipson and Smyth (2010), Permutation p-values should never be zero.
     """
-    signs, exact = _signs(differences.shape[1], tests)
-    flipped = np.abs(products(signs, differences.T))
+    signs, exact = _sign_patterns(differences.shape[1], tests)
+    flipped = np.abs(blocked_matmul(signs, differences.T))
     observed = np.abs(differences.sum(axis=1))
     # Sums of the same numbers in another order differ in the last bits; those are ties, not smaller values.
     extreme = np.sum(flipped >= observed - 1e-9 * np.abs(differences).sum(axis=1), axis=0)
@@ -193,7 +193,7 @@ def sign_flip_p(differences: Array, tests: int = 1) -> tuple[list[float], bool]:
     return p_values.tolist(), exact
 
 
-def _not_ruled_out(differences: Array, levels: Array, tests: int) -> list[Interval]:
+def _invert_test(differences: Array, levels: Array, tests: int) -> list[Interval]:
     """Returns the lowest and the highest mean difference that the flips of `sign_flip_p` do not reject at a level.
 
     Flipping the signs of some prompts gives a sum as extreme as the observed one if their mean, or that of the others,
@@ -201,18 +201,20 @@ def _not_ruled_out(differences: Array, levels: Array, tests: int) -> list[Interv
 
     Source: Hartigan (1969), Using subsample values as typical values, JASA 64(328).
     """
-    signs, exact = _signs(differences.shape[1], tests)
+    signs, exact = _sign_patterns(differences.shape[1], tests)
     means, prompts = differences.mean(axis=1, keepdims=True), signs.shape[1]
     kept = (prompts + signs.sum(axis=1, dtype=np.int64)) / 2
     some = (kept > 0) & (kept < prompts)  # keeping all, or flipping all, is always as extreme
     if not some.any():
         return [(None, None)] * len(differences)
-    excess = np.ascontiguousarray(products(signs[some], (differences - means).T).T) / 2
+    excess = np.ascontiguousarray(blocked_matmul(signs[some], (differences - means).T).T) / 2
     of_kept, of_flipped = excess / kept[some], -excess / (prompts - kept[some])
     patterns = len(signs) if exact else len(signs) + 1
     rejected = np.ceil(levels * patterns).astype(int) - 1 - (patterns - int(some.sum()))
     ends: list[Interval] = []
-    lows, highs = (_smallest(of(of_kept, of_flipped), rejected) for of in (np.minimum, lambda a, b: -np.maximum(a, b)))
+    lows, highs = (
+        _order_statistics(of(of_kept, of_flipped), rejected) for of in (np.minimum, lambda a, b: -np.maximum(a, b))
+    )
     for row, (mean, number) in enumerate(zip(means[:, 0].tolist(), rejected.tolist(), strict=True)):
         low, high = mean + float(lows[row]), mean - float(highs[row])
         told = number >= 0 and high - low > ROUNDING * float(np.abs(differences[row]).max())
@@ -220,7 +222,7 @@ def _not_ruled_out(differences: Array, levels: Array, tests: int) -> list[Interv
     return ends
 
 
-def _smallest(values: Array, places: NDArray[np.int64]) -> Array:
+def _order_statistics(values: Array, places: NDArray[np.int64]) -> Array:
     """Returns of each row the value that so many others lie below."""
     places = np.maximum(places, 0)
     last = int(places.max())
@@ -230,17 +232,17 @@ def _smallest(values: Array, places: NDArray[np.int64]) -> Array:
 
 
 @lru_cache(maxsize=4)
-def _signs(n: int, tests: int) -> tuple[NDArray[np.int8], bool]:
+def _sign_patterns(n: int, tests: int) -> tuple[NDArray[np.int8], bool]:
     """Returns patterns of n signs, [patterns, n], and whether they are all 2^n; else drawn ones, always the same."""
     if n <= EXACT_UP_TO:
         return (1 - 2 * ((np.arange(2**n)[:, None] >> np.arange(n)) & 1)).astype(np.int8), True
-    rng, flips = np.random.default_rng(0), _flips(tests)
-    sizes = [min(BLOCK, flips - first) for first in range(0, flips, BLOCK)]
+    rng, flips = np.random.default_rng(0), _count_flips(tests)
+    sizes = [min(MATMUL_BLOCK, flips - first) for first in range(0, flips, MATMUL_BLOCK)]
     return np.concatenate([(1 - 2 * rng.integers(0, 2, size=(size, n))).astype(np.int8) for size in sizes]), False
 
 
-def _flips(tests: int) -> int:
-    return max(FLIPS, FLIPS_PER_TEST * tests)
+def _count_flips(tests: int) -> int:
+    return max(MIN_FLIPS, FLIPS_PER_TEST * tests)
 
 
 def holm(p_values: Sequence[float | None]) -> list[float | None]:
@@ -257,13 +259,13 @@ def holm(p_values: Sequence[float | None]) -> list[float | None]:
     return adjusted
 
 
-def _levels(p_values: Sequence[float | None]) -> Array:
+def _holm_levels(p_values: Sequence[float | None]) -> Array:
     """Returns the level at which Holm's procedure judges each p-value; from the first that fails on, it stays."""
     order = sorted((p, index) for index, p in enumerate(p_values) if p is not None)
     levels, share = np.ones(len(p_values)), 0.0
     fails = False
     for rank, (p, index) in enumerate(order):
-        share = share if fails else SIGNIFICANT / (len(order) - rank)
+        share = share if fails else SIGNIFICANCE_LEVEL / (len(order) - rank)
         fails = fails or p >= share
         levels[index] = share
     return levels
@@ -274,12 +276,12 @@ def smallest_p(prompts: int, tests: int = 1) -> float:
 
     2 of 2^n patterns where all are tried, and 1 of the drawn ones and the observed one beyond.
     """
-    return min(1.0, 2.0 ** (1 - prompts)) if prompts <= EXACT_UP_TO else 1 / (_flips(tests) + 1)
+    return min(1.0, 2.0 ** (1 - prompts)) if prompts <= EXACT_UP_TO else 1 / (_count_flips(tests) + 1)
 
 
 def fewest_prompts(tests: int) -> int:
     """Returns the number of prompts below which no corrected p can be significant, whatever the differences."""
-    return math.ceil(1 + math.log2(tests / SIGNIFICANT))
+    return math.ceil(1 + math.log2(tests / SIGNIFICANCE_LEVEL))
 
 
 def prompts_needed(difference: float, std: float | None, tests: int) -> int | None:
@@ -299,11 +301,11 @@ def prompts_needed(difference: float, std: float | None, tests: int) -> int | No
     """
     if std is None or not difference:
         return None
-    z = NormalDist().inv_cdf(1 - SIGNIFICANT / tests / 2) + NormalDist().inv_cdf(POWER)
+    z = NormalDist().inv_cdf(1 - SIGNIFICANCE_LEVEL / tests / 2) + NormalDist().inv_cdf(POWER)
     return max(fewest_prompts(tests), math.ceil((z * std / difference) ** 2))
 
 
-def smallest_change(std: float | None, prompts: int, tests: int) -> float | None:
+def detectable_difference(std: float | None, prompts: int, tests: int) -> float | None:
     """Returns the smallest mean difference that so many prompts would probably show; None where they show none at all.
 
     The sample size of a paired t-test, solved for the difference: (z_{1 - a/2} + z_{power}) * std / sqrt(n - z^2 / 2).
@@ -311,7 +313,7 @@ def smallest_change(std: float | None, prompts: int, tests: int) -> float | None
 
     Source: Guenther (1981), Sample size formulas for normal theory t tests, The American Statistician 35(4).
     """
-    edge = NormalDist().inv_cdf(1 - SIGNIFICANT / tests / 2)
+    edge = NormalDist().inv_cdf(1 - SIGNIFICANCE_LEVEL / tests / 2)
     spare = prompts - edge**2 / 2
     if not std or spare <= 0 or prompts < fewest_prompts(tests):
         return None

@@ -30,12 +30,12 @@ from bench.analysis.temporal.onset_breaks import (
     has_degradation,
 )
 from bench.analysis.temporal.subject_change import find_subject_change
-from bench.analysis.temporal.trends import TEXT_GAUGE, find_trend
+from bench.analysis.temporal.trends import PROMPT_DRIFT_RULE, find_trend
 from metrics.stability.variants import ScoreLike
 
-__all__ = ["DETECTORS", "DRIFTS", "GAUGES", "KINDS", "USUAL", "Break", "Kind", "breaks_of", "find_breaks"]
+__all__ = ["CUT_DETECTORS", "DRIFTS", "GAUGES", "JUMP_UNIT", "KINDS", "Break", "Kind", "breaks_of", "find_breaks"]
 
-DETECTORS = ("scuts", "tcuts")
+CUT_DETECTORS = ("scuts", "tcuts")
 """Names of the metrics that find cuts."""
 
 KINDS: Mapping[Kind, str] = MappingProxyType(
@@ -84,29 +84,29 @@ class Break:
 DRIFTS: frozenset[Kind] = frozenset({"colour", "exposure", "sharpness", "noise", "structure", "text", "identity"})
 """Kinds of breaks that go on once they have begun."""
 
-USUAL = "× the usual difference"
+JUMP_UNIT = "× the usual difference"
 """Unit of a cut: how much more the picture changes than around it."""
 
-JUMP = 2.0
+MIN_JUMP_RATIO = 2.0
 """Least difference of two frames that is a jump, as a multiple of the usual difference around it: the hue of a detector
 of cuts may wrap while hardly any pixel moves."""
 
-ALONE = 1.5
+ISOLATED_JUMP_RATIO = 1.5
 """The same as a multiple of the largest difference around it, where no detector sees a cut: a quick movement lasts for
 several frames, a jump for one."""
 
-CODED = 5.0
+KEYFRAME_MARGIN = 5.0
 """Grey levels by which such a jump exceeds all differences around it, too: a key frame of a coded video may renew the
 picture by less."""
 
-LOOP_JUMP = 1.5
+MIN_LOOP_JUMP_RATIO = 1.5
 """Least multiple of the usual difference where the video is back at its beginning: a quick swing passes it, too, but
 smoothly."""
 
 SEAM_CONTRAST = 1.5
 """Contrast of a declared seam that shows; see `metrics.seams`."""
 
-FLOOR = 1.0
+NOISE_FLOOR = 1.0
 """Grey levels added to both sides of such a ratio: below it nothing is visible."""
 
 FLASH_CORRELATION = 0.9
@@ -121,13 +121,13 @@ FLASH_LUMA = 0.04
 FROZEN_SECONDS = 0.4
 """Shortest standstill that counts."""
 
-RETURNED = 0.5
+MIN_RETURN_FRACTION = 0.5
 """Share of the largest distance from the first frame that a jump back to the beginning takes back at once."""
 
-NEAR = 0.25
+MAX_REMAINING_FRACTION = 0.25
 """Share of that distance up to which it is back."""
 
-LEAST_WAY = 5.0
+MIN_DEPARTURE = 5.0
 """Grey levels of root mean square difference below which a video has not left its beginning."""
 
 
@@ -142,9 +142,9 @@ def find_breaks(scores: Mapping[str, ScoreLike], fps: float, seams: Sequence[int
     series = {name: score.series for name, score in scores.items()}
     if not has_degradation(scores):
         return breaks_of(series, fps, seams)
-    jumps = list(_jumps(series, seams))
-    found = [*jumps, *_freezes(series, fps), *find_degradation(scores[DEGRADATION])]
-    if text := find_trend(TEXT_GAUGE, series, fps, sorted(jump.frame for jump in jumps)):
+    jumps = list(_find_jumps(series, seams))
+    found = [*jumps, *_find_freezes(series, fps), *find_degradation(scores[DEGRADATION])]
+    if text := find_trend(PROMPT_DRIFT_RULE, series, fps, sorted(jump.frame for jump in jumps)):
         found.append(text)
     found += find_subject_change(series)
     last_frozen = max((one.frame + one.size for one in found if one.kind == "freeze"), default=0)
@@ -164,9 +164,9 @@ def breaks_of(series: SeriesByMetric, fps: float, seams: Sequence[int] = ()) -> 
         fps: The frame rate, or 0 if it is unknown.
         seams: The declared first frames of chunks.
     """
-    jumps = list(_jumps(series, seams))
+    jumps = list(_find_jumps(series, seams))
     drifts = find_drifts(series, fps, sorted(jump.frame for jump in jumps))
-    return _to_breaks([*jumps, *_freezes(series, fps), *drifts], fps)
+    return _to_breaks([*jumps, *_find_freezes(series, fps), *drifts], fps)
 
 
 def _to_breaks(findings: Sequence[Finding], fps: float) -> list[Break]:
@@ -177,39 +177,46 @@ def _to_breaks(findings: Sequence[Finding], fps: float) -> list[Break]:
     return sorted(breaks, key=lambda one: (-one.certainty, one.frame))
 
 
-def _jumps(series: SeriesByMetric, seams: Sequence[int]) -> Iterator[Finding]:
+def _find_jumps(series: SeriesByMetric, seams: Sequence[int]) -> Iterator[Finding]:
     """Yields every jump between two frames: back to the beginning, at a seam, or to another picture.
 
     Where nobody measured how much the picture changes, the detectors' cuts are taken as they are.
     """
-    found = {int(cut): name for name in DETECTORS for cut in series.get(name, {}).get("cuts", ()) if cut is not None}
+    found = {
+        int(cut): name for name in CUT_DETECTORS for cut in series.get(name, {}).get("cuts", ()) if cut is not None
+    }
     difference = read_series(series, "stillness", "difference")
     if difference is None:
         difference = read_series(series, "flickering", "difference")
     if difference is None:
         yield from (Finding(cut, "cut", 1.0, name, 1.0, "cut") for cut, name in found.items() if cut - 1 not in found)
         return
-    around = _around(difference)
-    ratios, largest = (difference + FLOOR) / (_medians(around) + FLOOR), np.fmax.reduce(around, axis=1)
-    alone = difference >= np.maximum(ALONE * largest, largest + CODED)
+    around = _neighborhoods(difference)
+    ratios, largest = (
+        (difference + NOISE_FLOOR) / (_row_nanmedians(around) + NOISE_FLOOR),
+        np.fmax.reduce(around, axis=1),
+    )
+    alone = difference >= np.maximum(ISOLATED_JUMP_RATIO * largest, largest + KEYFRAME_MARGIN)
     is_tonal = _find_tonal_changes(series, len(difference))
     flashes = _find_flashes(difference, around, is_tonal)
-    back = _returns(read_series(series, "collapse", "distance"))
+    back = _find_returns(read_series(series, "collapse", "distance"))
     declared = series.get("seams", {})
     contrasts = dict(zip(declared.get("seam", ()), declared.get("contrast", ()), strict=True))
     for frame, ratio in enumerate(ratios.tolist(), start=1):
         contrast = contrasts.get(frame) or 0.0
-        if frame in back and ratio >= LOOP_JUMP:
-            yield Finding(frame, "loop", back[frame] / RETURNED, "collapse", 100 * back[frame], "% of the way back")
+        if frame in back and ratio >= MIN_LOOP_JUMP_RATIO:
+            yield Finding(
+                frame, "loop", back[frame] / MIN_RETURN_FRACTION, "collapse", 100 * back[frame], "% of the way back"
+            )
         elif contrast >= SEAM_CONTRAST:
             yield Finding(frame, "seam", contrast / SEAM_CONTRAST, "seams", contrast, "× inside of chunks")
         elif frame - 1 in flashes and is_tonal[frame - 1]:
             continue  # the flash fades
-        elif ratio >= JUMP and frame in flashes and frame not in seams:
-            yield Finding(frame, "flash", ratio / JUMP, "stillness", ratio, USUAL)
-        elif ratio >= JUMP and (alone[frame - 1] or _is_seen(frame, found, ratios)):
+        elif ratio >= MIN_JUMP_RATIO and frame in flashes and frame not in seams:
+            yield Finding(frame, "flash", ratio / MIN_JUMP_RATIO, "stillness", ratio, JUMP_UNIT)
+        elif ratio >= MIN_JUMP_RATIO and (alone[frame - 1] or _is_detected_cut(frame, found, ratios)):
             kind: Kind = "seam" if frame in seams else "flash" if is_tonal[frame - 1] else "cut"
-            yield Finding(frame, kind, ratio / JUMP, "stillness", ratio, USUAL)
+            yield Finding(frame, kind, ratio / MIN_JUMP_RATIO, "stillness", ratio, JUMP_UNIT)
 
 
 def _find_tonal_changes(series: SeriesByMetric, num_pairs: int) -> NDArray[np.bool_]:
@@ -234,17 +241,17 @@ def _find_flashes(difference: Array, around: Array, is_tonal: NDArray[np.bool_])
     The next frame pair is not part of the surroundings, because a flash that lasts one frame has a second jump there.
     """
     largest = np.fmax.reduce(np.delete(around, NEIGHBORHOOD + 1, axis=1), axis=1)
-    stands_out = difference >= np.maximum(ALONE * largest, largest + CODED)
+    stands_out = difference >= np.maximum(ISOLATED_JUMP_RATIO * largest, largest + KEYFRAME_MARGIN)
     return {int(pair) + 1 for pair in np.flatnonzero(stands_out & is_tonal)}
 
 
-def _is_seen(frame: int, cuts: Collection[int], ratios: Array) -> bool:
+def _is_detected_cut(frame: int, cuts: Collection[int], ratios: Array) -> bool:
     """Returns whether detectors see a cut at a frame, or next to it where the picture changes less."""
     near = any(abs(cut - frame) <= 1 for cut in cuts)
     return near and ratios[frame - 1] == ratios[max(0, frame - 3) : frame + 2].max()
 
 
-def _around(difference: Array) -> Array:
+def _neighborhoods(difference: Array) -> Array:
     """Return a window of differences around each frame pair, with NaN for the pair itself and beyond the ends."""
     padded = np.pad(difference, NEIGHBORHOOD, constant_values=np.nan)
     around = np.lib.stride_tricks.sliding_window_view(padded, 2 * NEIGHBORHOOD + 1).copy()
@@ -252,7 +259,7 @@ def _around(difference: Array) -> Array:
     return around
 
 
-def _medians(rows: Array) -> Array:
+def _row_nanmedians(rows: Array) -> Array:
     """Returns the median of the defined values of each row, as `np.nanmedian` does in ten times the time."""
     ordered, known = np.sort(rows, axis=1), np.count_nonzero(~np.isnan(rows), axis=1)
     places = np.stack([(known - 1) // 2, known // 2], axis=1)  # undefined values stand last
@@ -260,17 +267,17 @@ def _medians(rows: Array) -> Array:
     return medians
 
 
-def _returns(distance: Array | None) -> dict[int, float]:
+def _find_returns(distance: Array | None) -> dict[int, float]:
     """Returns the frames at which a video jumps back to its first frame, each with the share of the way it goes."""
     if distance is None or len(distance) < 2:
         return {}
-    farthest = np.maximum(np.maximum.accumulate(np.nan_to_num(distance))[:-1], LEAST_WAY)
+    farthest = np.maximum(np.maximum.accumulate(np.nan_to_num(distance))[:-1], MIN_DEPARTURE)
     falls = (distance[:-1] - distance[1:]) / farthest
-    home = distance[1:] <= NEAR * farthest
-    return {int(pair) + 1: float(falls[pair]) for pair in np.flatnonzero((falls >= RETURNED) & home)}
+    home = distance[1:] <= MAX_REMAINING_FRACTION * farthest
+    return {int(pair) + 1: float(falls[pair]) for pair in np.flatnonzero((falls >= MIN_RETURN_FRACTION) & home)}
 
 
-def _freezes(series: SeriesByMetric, fps: float) -> Iterator[Finding]:
+def _find_freezes(series: SeriesByMetric, fps: float) -> Iterator[Finding]:
     """Yields the beginning of every standstill of a video that moved before."""
     frozen = read_series(series, "stillness", "frozen")
     if frozen is None:

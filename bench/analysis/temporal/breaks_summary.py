@@ -15,19 +15,19 @@ from types import MappingProxyType
 import numpy as np
 
 from bench._system.console import join_words
-from bench.analysis.leaderboard.ranking import SYSTEMS_NAMED
+from bench.analysis.leaderboard.ranking import MAX_NAMED_MODELS
 from bench.analysis.leaderboard.rows import TableRow
 from bench.analysis.results import Results
-from bench.analysis.temporal.breaks import DETECTORS, DRIFTS
+from bench.analysis.temporal.breaks import CUT_DETECTORS, DRIFTS
 from bench.analysis.temporal.breaks_table import first_breaks
 
-MISSED = "missed cut"
+MISSED_CUT = "missed cut"
 """Stands for a cut of a video in which the detector that counts them for the table sees none."""
 
 VERBS: Mapping[str, tuple[str, str]] = MappingProxyType(
     {
         "cut": ("has cuts", "have cuts"),
-        MISSED: ("has cuts that {} misses", "have cuts that {} misses"),
+        MISSED_CUT: ("has cuts that {} misses", "have cuts that {} misses"),
         "seam": ("jumps at seams", "jump at seams"),
         "loop": ("loops", "loop"),
         "freeze": ("freezes", "freeze"),
@@ -44,40 +44,40 @@ VERBS: Mapping[str, tuple[str, str]] = MappingProxyType(
 )
 """What one video does, and what several do, by kind of break."""
 
-COMMON = 0.25
+MIN_REPORTED_FRACTION = 0.25
 """Share of a row's videos in which a kind of break occurs that the answer names."""
 
 
-def sentences(results: Results, rows: Sequence[TableRow]) -> tuple[str, ...]:
+def describe_breaks(results: Results, rows: Sequence[TableRow]) -> tuple[str, ...]:
     """Returns what most systems do, then a sentence for each of those that break most often in other ways.
 
     Such as "9 of 11 models jump at seams in most videos.", and "B: 12 of 24 videos have cuts.". Systems of which
     the same is true share their sentence: the top of the page has room for one, and would blame the first alone.
     """
     titles = {metric.name: metric.title for metric in results.info.metrics}
-    detector, title = next(((name, titles[name]) for name in DETECTORS if name in titles), ("", ""))
+    detector, title = next(((name, titles[name]) for name in CUT_DETECTORS if name in titles), ("", ""))
     systems = {row.method: row for row in rows if row.block == "systems" and row.ok}
     first: dict[str, dict[str, dict[int, float]]] = {method: {} for method in systems}
     for one in first_breaks(results.breaks[results.breaks["method"].isin(systems)]).itertuples():
         counted = results.records[one.video].scores.get(detector)
-        kind = MISSED if one.kind == "cut" and counted and counted.value == 0 else one.kind
+        kind = MISSED_CUT if one.kind == "cut" and counted and counted.value == 0 else one.kind
         first[one.method].setdefault(kind, {})[one.video] = one.seconds
     usual = Counter(kind for method, own in first.items() for kind in own if 2 * len(own[kind]) > systems[method].ok)
     shared = [kind for kind, count in usual.items() if count > max(2, len(systems) / 2)]
     said: dict[tuple[float, str], list[str]] = {}
     for method, own in first.items():
         videos = systems[method].ok
-        common = [kind for kind in own if kind not in shared and len(own[kind]) >= COMMON * videos]
+        common = [kind for kind in own if kind not in shared and len(own[kind]) >= MIN_REPORTED_FRACTION * videos]
         if common := sorted(common, key=lambda kind: -len(own[kind])):
-            text = join_words(_clauses({kind: own[kind] for kind in common}, videos)).format(title)
+            text = join_words(_count_clauses({kind: own[kind] for kind in common}, videos)).format(title)
             said.setdefault((len(own[common[0]]) / videos, text), []).append(systems[method].title)
     together = (f"{usual[kind]} of {len(systems)} models {VERBS[kind][1].format(title)}" for kind in shared)
-    worst = sorted(said.items(), key=lambda item: -item[0][0])[:SYSTEMS_NAMED]
+    worst = sorted(said.items(), key=lambda item: -item[0][0])[:MAX_NAMED_MODELS]
     single = (f"{join_words(who)}{', each' if len(who) > 1 else ''}: {text}." for (_, text), who in worst)
     return (*(f"{clause} in most of their videos." for clause in together), *single)
 
 
-def _clauses(first: Mapping[str, Mapping[int, float]], videos: int) -> list[str]:
+def _count_clauses(first: Mapping[str, Mapping[int, float]], videos: int) -> list[str]:
     """Returns how many videos of a row do what, from the first second of each kind of break by video."""
     clauses: list[str] = []
     named: set[int] = set()
@@ -89,12 +89,12 @@ def _clauses(first: Mapping[str, Mapping[int, float]], videos: int) -> list[str]
             who = "one video"
         if clauses:
             who = "another" if len(seconds) == 1 and named.isdisjoint(seconds) else who.split(" video")[0]
-        clauses.append(f"{who} {_what(kind, [*seconds.values()])}")
+        clauses.append(f"{who} {_format_predicate(kind, [*seconds.values()])}")
         named.update(seconds)
     return clauses
 
 
-def _what(kind: str, first: Sequence[float]) -> str:
+def _format_predicate(kind: str, first: Sequence[float]) -> str:
     """Returns what videos do; drifts with the time after which they do in most of them."""
     verb = VERBS[kind][len(first) > 1]
     begin = float(np.median(first))

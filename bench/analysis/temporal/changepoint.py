@@ -16,36 +16,36 @@ from numpy.typing import NDArray
 
 from bench.analysis.stats.intervals import Array
 
-PERSISTENCE = 0.9
+AR1_COEFFICIENT = 0.9
 """Share of what moving objects and cameras do to a series that is still there in the next frame."""
 
-LASTING = (1.0, 0.5)
+SUSTAINED_RAMPS = (1.0, 0.5)
 """Shares of the way from its bend to the end after which a line may become level again."""
 
-ENDING = (1.0, 0.8, 0.6, 0.4, 0.2)
+SATURATING_RAMPS = (1.0, 0.8, 0.6, 0.4, 0.2)
 """The same for what soon changes no further, as a picture that is blurred completely."""
 
-SHORTEST = 4
+MIN_RAMP_POINTS = 4
 """Frames that a line goes on at least."""
 
-MOST_POINTS = 400
+MAX_POINTS = 400
 """Points of a series to which lines are fitted; of longer videos, each is the mean of neighbouring frames."""
 
 
-def bent_line(values: Array, lengths: tuple[float, ...] = LASTING) -> tuple[int, float, float]:
+def fit_ramp(values: Array, lengths: tuple[float, ...] = SUSTAINED_RAMPS) -> tuple[int, float, float]:
     """Returns where a line that is level up to some frame bends, its change from there, and the variance it explains.
 
     It may become level again before the end. What moves in the picture lifts many values in a row, so that line fits
     best which follows them from frame to frame: generalised least squares with errors of first order.
     """
-    every = 1 + (len(values) - 1) // MOST_POINTS
+    every = 1 + (len(values) - 1) // MAX_POINTS
     points = values[: len(values) // every * every].reshape(-1, every).mean(axis=1)
     centred = points - points.mean()
     spread = float(centred @ centred)
     if not spread:
         return 0, 0.0, 0.0
-    lines = _bent_lines(len(points), lengths)
-    slopes = lines.news @ _news(points) / lines.sizes
+    lines = _candidate_ramps(len(points), lengths)
+    slopes = lines.news @ _ar1_innovations(points) / lines.sizes
     best = int((slopes**2 * lines.sizes).argmax())
     line = lines.values[best] - lines.values[best].mean()
     explained = float(line @ centred) ** 2 / float(line @ line) / spread
@@ -53,7 +53,7 @@ def bent_line(values: Array, lengths: tuple[float, ...] = LASTING) -> tuple[int,
     return every * int(lines.bends[best]), round(change, 9), round(explained, 9)
 
 
-class _BentLines(NamedTuple):
+class _Ramps(NamedTuple):
     """Lines of slope 1 on trial: where they bend, their values, what is new in each value, and its sum of squares."""
 
     bends: NDArray[np.int64]
@@ -63,34 +63,34 @@ class _BentLines(NamedTuple):
 
 
 @lru_cache(maxsize=4)
-def _bent_lines(num_points: int, lengths: tuple[float, ...]) -> _BentLines:
-    bends = np.arange(num_points - SHORTEST)
+def _candidate_ramps(num_points: int, lengths: tuple[float, ...]) -> _Ramps:
+    bends = np.arange(num_points - MIN_RAMP_POINTS)
     rising = np.maximum(0, np.arange(num_points) - bends[:, None] + 1).astype(np.float64)
     values = np.concatenate(
-        [np.minimum(rising, np.maximum(SHORTEST, share * (num_points - bends[:, None]))) for share in lengths]
+        [np.minimum(rising, np.maximum(MIN_RAMP_POINTS, share * (num_points - bends[:, None]))) for share in lengths]
     )
-    level = _news(np.ones(num_points))
-    news = _news(values)
+    level = _ar1_innovations(np.ones(num_points))
+    news = _ar1_innovations(values)
     news -= np.outer(news @ level, level) / (level @ level)  # every line may begin at any level
-    return _BentLines(np.tile(bends, len(lengths)), values, news, (news**2).sum(axis=1))
+    return _Ramps(np.tile(bends, len(lengths)), values, news, (news**2).sum(axis=1))
 
 
-def _news(values: Array) -> Array:
+def _ar1_innovations(values: Array) -> Array:
     """Returns by how much each value differs from what the one before lets expect, along the last axis."""
     news = values.copy()
-    news[..., 1:] -= PERSISTENCE * values[..., :-1]
-    news[..., 0] *= math.sqrt(1 - PERSISTENCE**2)
+    news[..., 1:] -= AR1_COEFFICIENT * values[..., :-1]
+    news[..., 0] *= math.sqrt(1 - AR1_COEFFICIENT**2)
     return news
 
 
-def change_from(bend: int, values: Array) -> float:
+def fit_change(bend: int, values: Array) -> float:
     """Returns the change of the line that bends at a frame and lies closest to the values."""
     ramp = np.maximum(0, np.arange(len(values)) - bend + 1.0)
     ramp -= ramp.mean()
     return float(ramp @ values / (ramp @ ramp)) * (len(values) - bend)
 
 
-def explained_by_a_step(values: Array) -> float:
+def step_r_squared(values: Array) -> float:
     """Returns the largest share of the variance that two levels explain, one up to some frame and one from it on."""
     centred = values - values.mean()
     before = np.arange(1, len(values))

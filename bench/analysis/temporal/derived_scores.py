@@ -20,10 +20,10 @@ from bench.store.run_info import RunInfo
 from metrics.api import MetricInfo, mean_or_none
 from metrics.vbench.long import moving_clips
 
-SHORT = "dynamic_degree"
+DYNAMIC_DEGREE = "dynamic_degree"
 """The metric whose series tells which clips move."""
 
-LONG = MetricInfo(
+DYNAMIC_DEGREE_LONG = MetricInfo(
     "dynamic_degree_long",
     "Dynamic (long)",
     "share of clips",
@@ -34,7 +34,7 @@ LONG = MetricInfo(
 """The column that VBench-Long's dynamic degree is."""
 
 
-PICTURE = "exposure"
+EXPOSURE = "exposure"
 """The metric whose series tell how noisy and how sharp the frames are."""
 
 NOISE = MetricInfo(
@@ -42,8 +42,8 @@ NOISE = MetricInfo(
 )
 BLUR = MetricInfo("blur", "Blur", "pixels", "lower", "1", "How wide the edges are.")
 
-PICTURE_SERIES = {NOISE: "noise", BLUR: "edge_width"}
-"""Columns that are means of a series of `PICTURE`."""
+EXPOSURE_SERIES = {NOISE: "noise", BLUR: "edge_width"}
+"""Columns that are means of a series of `EXPOSURE`."""
 
 
 BREAKS = MetricInfo(
@@ -54,20 +54,20 @@ BREAKS = MetricInfo(
     "1",
     "How many cuts, loops, standstills and drifts a video has.",
 )
-BREAKS_FROM = ("scuts", "stillness", "exposure", "collapse")
+BREAK_METRICS = ("scuts", "stillness", "exposure", "collapse")
 """Metrics whose series show breaks, and need neither weights nor optical flow."""
 
 
-YARDSTICKS = {
+CONTEXT_FIGURES = {
     "color_drift": ("neighbours", 1.0, "Colours kept from one frame to the next, which is the noise of that column"),
     "motion_drift": ("first_moves", 100.0, "Videos that move at first, as only these can lose their motion"),
 }
 """By metric: the part of its scores without which it misleads, its factor to percent, and what it is."""
 
 
-def yardsticks(records: Sequence[Record]) -> Iterator[str]:
-    """Yields a sentence with the mean of every row for each metric of `YARDSTICKS` that has values."""
-    for metric, (part, factor, words) in YARDSTICKS.items():
+def describe_context(records: Sequence[Record]) -> Iterator[str]:
+    """Yields a sentence with the mean of every row for each metric of `CONTEXT_FIGURES` that has values."""
+    for metric, (part, factor, words) in CONTEXT_FIGURES.items():
         by_row = defaultdict[str, list[float]](list)
         for record in records:
             if metric in record.scores and isinstance(value := record.scores[metric].parts.get(part), int | float):
@@ -76,30 +76,36 @@ def yardsticks(records: Sequence[Record]) -> Iterator[str]:
             yield f"{words}: {', '.join(f'{title} {fmean(own):.0f} %' for title, own in by_row.items())}."
 
 
-def read_from(metric: str) -> str:
+def source_metric(metric: str) -> str:
     """Returns the metric whose scores a column is read from: itself, unless the column is derived."""
-    return SHORT if metric == LONG.name else metric
+    return DYNAMIC_DEGREE if metric == DYNAMIC_DEGREE_LONG.name else metric
 
 
 def with_long_dynamics(info: RunInfo, records: Sequence[Record]) -> tuple[RunInfo, tuple[Record, ...]]:
     """Returns a run with VBench-Long's dynamic degree behind VBench's; as it is where no video has several clips."""
     names = [metric.name for metric in info.metrics]
-    found = tuple(_with_share(record) for record in records)
-    if SHORT not in names or LONG.name in names or all(LONG.name not in record.scores for record in found):
+    found = tuple(_add_moving_fraction(record) for record in records)
+    if (
+        DYNAMIC_DEGREE not in names
+        or DYNAMIC_DEGREE_LONG.name in names
+        or all(DYNAMIC_DEGREE_LONG.name not in record.scores for record in found)
+    ):
         return info, tuple(records)
-    place = names.index(SHORT) + 1
-    return replace(info, metrics=(*info.metrics[:place], LONG, *info.metrics[place:])), found
+    place = names.index(DYNAMIC_DEGREE) + 1
+    return replace(info, metrics=(*info.metrics[:place], DYNAMIC_DEGREE_LONG, *info.metrics[place:])), found
 
 
-def _with_share(record: Record) -> Record:
-    score, rate = record.scores.get(SHORT), stated_rate(record)
+def _add_moving_fraction(record: Record) -> Record:
+    score, rate = record.scores.get(DYNAMIC_DEGREE), stated_rate(record)
     if record.status != "ok" or score is None or not score.series or not rate:
         return record
     moving, clips = moving_clips(score.series, record.num_frames, rate)
     if clips < 2:
         return record
-    share = StoredScore(moving / clips, {"moving": moving, "clips": clips}, {}, LONG.version, settings=score.settings)
-    return replace(record, scores={**record.scores, LONG.name: share})
+    share = StoredScore(
+        moving / clips, {"moving": moving, "clips": clips}, {}, DYNAMIC_DEGREE_LONG.version, settings=score.settings
+    )
+    return replace(record, scores={**record.scores, DYNAMIC_DEGREE_LONG.name: share})
 
 
 def can_detect_flashes(records: Sequence[Record]) -> bool:
@@ -112,13 +118,13 @@ def shared_break_metrics(records: Sequence[Record]) -> tuple[str, ...]:
     """Return the metrics from which the breaks of all finished videos can be counted by the same rules."""
     finished = [record.scores for record in records if record.status == "ok"]
     if not all(map(has_degradation, finished)):
-        return BREAKS_FROM
+        return BREAK_METRICS
     if not all(STAGNATION in scores and scores[STAGNATION].value is not None for scores in finished):
-        return (*BREAKS_FROM, DEGRADATION)
-    return (*BREAKS_FROM, DEGRADATION, STAGNATION)
+        return (*BREAK_METRICS, DEGRADATION)
+    return (*BREAK_METRICS, DEGRADATION, STAGNATION)
 
 
-def with_breaks(record: Record, metrics: Sequence[str] = BREAKS_FROM, *, flashes: bool = True) -> Record:
+def with_breaks(record: Record, metrics: Sequence[str] = BREAK_METRICS, *, flashes: bool = True) -> Record:
     """Add the number of breaks that `metrics` show as a score. Return the record unchanged if one has no series.
 
     With `flashes=False`, jumps are found as in records that lack the series for flashes.
@@ -135,20 +141,20 @@ def with_breaks(record: Record, metrics: Sequence[str] = BREAKS_FROM, *, flashes
         dict(Counter[str](one.kind for one in found)),
         {},
         BREAKS.version,
-        profile=record.scores[PICTURE].profile,
+        profile=record.scores[EXPOSURE].profile,
     )
     return replace(record, scores={**record.scores, BREAKS.name: count})
 
 
 def with_noise_and_blur(record: Record) -> Record:
-    """Returns a video with scores for noise and blur; as it is where `PICTURE` keeps no series for them."""
-    score = record.scores.get(PICTURE)
-    if score is None or any(not score.series.get(name) for name in PICTURE_SERIES.values()):
+    """Returns a video with scores for noise and blur; as it is where `EXPOSURE` keeps no series for them."""
+    score = record.scores.get(EXPOSURE)
+    if score is None or any(not score.series.get(name) for name in EXPOSURE_SERIES.values()):
         return record
     means = {
         metric.name: StoredScore(
             mean_or_none(score.series[name]), version=metric.version, settings=score.settings, profile=score.profile
         )
-        for metric, name in PICTURE_SERIES.items()
+        for metric, name in EXPOSURE_SERIES.items()
     }
     return replace(record, scores={**record.scores, **means})

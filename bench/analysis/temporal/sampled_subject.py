@@ -29,7 +29,7 @@ class CroppedSubjectConsistency(SubjectConsistency):
 
 
 @dataclass
-class SubjectAtAGlance:
+class SubsampledSubjectConsistency:
     """Run a subject consistency metric on a few frames, and interpolate its series to all frames."""
 
     metric: Metric

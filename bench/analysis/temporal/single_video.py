@@ -11,7 +11,7 @@ from importlib.util import find_spec
 from pathlib import Path
 
 from bench.analysis.temporal.breaks import Break, find_breaks
-from bench.analysis.temporal.sampled_subject import CroppedSubjectConsistency, SubjectAtAGlance
+from bench.analysis.temporal.sampled_subject import CroppedSubjectConsistency, SubsampledSubjectConsistency
 from bench.analysis.temporal.subject_change import SUBJECT
 from generators.weights import MissingWeightsError, resolve_weights
 from metrics.api import AssumedFps, Metric
@@ -21,7 +21,7 @@ from metrics.files import ScoredFile, score_file
 from metrics.motion.stillness import Stillness
 from metrics.registry import resolve_metrics
 
-MEASURED = ("scuts", "exposure", "collapse")
+WEIGHT_FREE_METRICS = ("scuts", "exposure", "collapse")
 """Metrics without weights whose series show breaks, beside `stillness` without its flow."""
 
 STABILITY = ("degradation", "stagnation", "stable_time")
@@ -31,7 +31,7 @@ SUBJECT_WEIGHTS = "hub:facebook/dinov2-small"
 """A small network for it: VBench's takes four times as long."""
 
 
-def scored_breaks(
+def score_and_find_breaks(
     video: Path,
     prompt: str = "",
     seams: Sequence[int] = (),
@@ -55,28 +55,28 @@ def scored_breaks(
         SettingError: there is no such profile.
     """
     names = [
-        *MEASURED,
+        *WEIGHT_FREE_METRICS,
         *STABILITY,
         *(["tcuts"] if networks and transnet_version() != "missing" else []),
         *(["clip"] if prompt else []),
     ]
     metrics = resolve_metrics([Stillness(flow=""), *names], profile)
     if networks:
-        metrics[SUBJECT] = _subject(profile)
+        metrics[SUBJECT] = _load_subject_metric(profile)
     scored = score_file(video, metrics, prompt, seams, num_frames)
     rate = 0.0 if isinstance(scored.probe.fps, AssumedFps) else scored.probe.fps
     return scored, find_breaks(scored.scores, rate, seams)
 
 
-def _subject(profile: str) -> Metric | WeightsError:
+def _load_subject_metric(profile: str) -> Metric | WeightsError:
     """Returns subject consistency at a glance, with the network of a profile or a small one."""
     if profile:
         metric = resolve_metrics([SUBJECT], profile)[SUBJECT]
-        return metric if isinstance(metric, WeightsError) else SubjectAtAGlance(metric)
+        return metric if isinstance(metric, WeightsError) else SubsampledSubjectConsistency(metric)
     try:
         with explain_missing_packages(SUBJECT):
             if find_spec("torch") is None:  # weights that are fetched for the light installation are in vain
                 raise ModuleNotFoundError(name="torch")
-        return SubjectAtAGlance(CroppedSubjectConsistency(str(resolve_weights(SUBJECT_WEIGHTS))))
+        return SubsampledSubjectConsistency(CroppedSubjectConsistency(str(resolve_weights(SUBJECT_WEIGHTS))))
     except (MissingWeightsError, WeightsError) as missing:
         return WeightsError(str(missing))

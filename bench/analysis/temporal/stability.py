@@ -198,7 +198,7 @@ def describe_detector(records: Sequence[Record]) -> str:
 
 def is_comparable(row: TableRow) -> bool:
     """Return whether a model's stable time may be compared with that of the other models."""
-    return row.stands_beside(STABLE_TIME) and row.stands_beside(DEGRADATION)
+    return row.is_compared_on(STABLE_TIME) and row.is_compared_on(DEGRADATION)
 
 
 def _rank_key(model: ModelStability) -> tuple[int, bool, float, float]:

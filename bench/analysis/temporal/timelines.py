@@ -7,7 +7,7 @@ import math
 import numpy as np
 import pandas as pd
 
-from bench.analysis.dataframes.summary import PARTS, summarised
+from bench.analysis.dataframes.summary import STATISTIC_COLUMNS, summarize_scores
 from bench.analysis.leaderboard.columns import STABLE_TIME
 from bench.analysis.results import Results
 
@@ -17,7 +17,7 @@ MAX_WINDOWS = 40
 WINDOW_SECONDS = (0.5, 1.0, 2.0, 5.0, 10.0, 30.0)
 """Round window lengths. Videos too long for the last one get whole minutes."""
 
-COLUMNS = ("metric", "method", "start_seconds", "stop_seconds", *PARTS)
+COLUMNS = ("metric", "method", "start_seconds", "stop_seconds", *STATISTIC_COLUMNS)
 
 
 def choose_window_seconds(length: float) -> float:
@@ -49,6 +49,6 @@ def summarize_time_windows(results: Results) -> pd.DataFrame:
     per_video = groups["value"].mean().reset_index()
     # Sliding windows are too many for confidence intervals, but time windows are few, as segments are.
     reading = pd.Categorical(["segment"] * len(per_video), dtype=scores["reading"].dtype)
-    summary = summarised(per_video.assign(reading=reading, start=0, stop=0), results.info.metrics)
+    summary = summarize_scores(per_video.assign(reading=reading, start=0, stop=0), results.info.metrics)
     timed = summary.assign(start_seconds=summary["window"] * width, stop_seconds=(summary["window"] + 1) * width)
     return timed[[*COLUMNS]]

@@ -10,7 +10,7 @@ import numpy as np
 import pandas as pd
 
 from bench.analysis.stats.intervals import Array
-from bench.analysis.temporal.changepoint import ENDING, LASTING, bent_line, change_from, explained_by_a_step
+from bench.analysis.temporal.changepoint import SATURATING_RAMPS, SUSTAINED_RAMPS, fit_change, fit_ramp, step_r_squared
 from bench.analysis.temporal.findings import ASSUMED_FPS, NEIGHBORHOOD, Finding, Kind, SeriesByMetric, read_series
 
 MIN_FRAMES = 24
@@ -30,7 +30,7 @@ STEADY_SECONDS = 5.0
 
 
 @dataclass(frozen=True)
-class Gauge:
+class DriftRule:
     """A series in which a trend indicates a break.
 
     Attributes:
@@ -64,27 +64,29 @@ class Gauge:
     within_scene: bool = False
 
 
-TEXT_GAUGE = Gauge("text", "clip", "cosine", 10.0, 100, "CLIP points", worse=-1)
+PROMPT_DRIFT_RULE = DriftRule("text", "clip", "cosine", 10.0, 100, "CLIP points", worse=-1)
 """The similarity of each frame to the prompt."""
 
 
-def find_trend(gauge: Gauge, series: SeriesByMetric, fps: float, jumps: Sequence[int]) -> Finding | None:
+def find_trend(gauge: DriftRule, series: SeriesByMetric, fps: float, jumps: Sequence[int]) -> Finding | None:
     """Return where the series of a gauge starts to drift, or None if it does not."""
     stored = read_series(series, gauge.metric, gauge.series)
     if stored is None or len(stored) < MIN_FRAMES or not np.isfinite(stored).all():
         return None
     values = np.log2(stored) if gauge.relative else gauge.scale * stored
     level = _suppress_jumps(values, jumps)
-    onset, change, explained = bent_line(level, ENDING if gauge.saturates or len(jumps) >= MANY_JUMPS else LASTING)
+    onset, change, explained = fit_ramp(
+        level, SATURATING_RAMPS if gauge.saturates or len(jumps) >= MANY_JUMPS else SUSTAINED_RAMPS
+    )
     threshold = gauge.least * max(1.0, STEADY_SECONDS * (fps or ASSUMED_FPS) / len(values))
     if abs(change) < threshold or explained < MIN_EXPLAINED or change * gauge.worse < 0:
         return None
     if is_reset_by_jumps(onset, change, values, jumps) or (gauge.within_scene and is_near_jump(onset, jumps)):
         return None
-    if gauge.gradual and explained < explained_by_a_step(level):
+    if gauge.gradual and explained < step_r_squared(level):
         return None
     mean = read_series(series, gauge.metric, gauge.mean)
-    if mean is not None and change_from(onset, _suppress_jumps(gauge.scale * mean, jumps)) / change < MIN_CONFIRMED:
+    if mean is not None and fit_change(onset, _suppress_jumps(gauge.scale * mean, jumps)) / change < MIN_CONFIRMED:
         return None
     return Finding(onset, gauge.kind, abs(change) / threshold, gauge.metric, change, gauge.unit)
 
@@ -99,7 +101,7 @@ def is_reset_by_jumps(onset: int, change: float, values: Array, jumps: Sequence[
 
     If every chunk loses a little and the next chunk starts afresh, removing the steps makes these losses add up.
     """
-    return len(jumps) > 1 and change_from(onset, values) / change < MIN_CONFIRMED
+    return len(jumps) > 1 and fit_change(onset, values) / change < MIN_CONFIRMED
 
 
 def remove_steps(values: Array, jumps: Sequence[int]) -> Array:

@@ -37,10 +37,10 @@ from metrics.aggregation.drift import (
 from metrics.api import Metric, Series, SupportsBatchedWindows
 from metrics.per_frame import WindowedMetric
 
-LOCAL_FRAMES = 16
+SLIDING_FRAMES = 16
 """Length of the sliding window in frames: one chunk of most methods."""
 
-LOCAL_STEP = 4
+SLIDING_STEP = 4
 """Step of the sliding window in frames."""
 
 VIDEO, VBENCH = "video", "vbench"
@@ -64,12 +64,12 @@ def column_name(metric: str, reading: str) -> str:
     return metric if reading == VIDEO else f"{metric}@{reading}"
 
 
-def metric_of(column: str) -> str:
+def column_metric(column: str) -> str:
     """Returns the metric that a column of the table shows."""
     return column.partition("@")[0]
 
 
-def reading_of(column: str) -> str:
+def column_reading(column: str) -> str:
     """Returns the reading that a column of the table shows."""
     return column.partition("@")[2] or VIDEO
 
@@ -102,7 +102,7 @@ Reading = tuple[str, Sequence[Window], Array]
 """Name, windows, and the values [windows, videos]; NaN where undefined."""
 
 
-def layout_of(record: Record, shared: int) -> Layout:
+def video_layout(record: Record, shared: int) -> Layout:
     """Returns the layout of a video.
 
     Its segments begin where its text changes; with one text, every ten seconds, as papers with changing prompts do.
@@ -139,7 +139,7 @@ def _published_lengths(num_frames: int) -> tuple[int, ...]:
     return tuple(sorted({max(2, round(n * num_frames / longest)) for n in PREFIX_LENGTHS}))
 
 
-def with_settings_of(score: StoredScore, cls: type[Any]) -> Metric:
+def restore_metric(score: StoredScore, cls: type[Any]) -> Metric:
     """Returns a metric with the settings that a score was computed with; nothing is loaded.
 
     Stored settings may say more than the class has fields for (fingerprints); the rest keeps its default.
@@ -205,10 +205,10 @@ def _offers_windows(metric: Metric) -> bool:
     return "windows" in vars(owner)
 
 
-def readings(reader: WindowReader, videos: int, layout: Layout, prefixes: Sequence[int]) -> Iterator[Reading]:
+def read_windows(reader: WindowReader, videos: int, layout: Layout, prefixes: Sequence[int]) -> Iterator[Reading]:
     """Yields every reading of the videos of one layout.
 
-    "prefix": the first n frames; "sliding": windows of `LOCAL_FRAMES`; "own": all but the shared first chunk; "first",
+    "prefix": the first n frames; "sliding": windows of `SLIDING_FRAMES`; "own": all but the shared first chunk; "first",
     "last" and "change": both ends and their difference; "slope": per 100 frames, through the sliding windows;
     "segment"; and each definition of `metrics.aggregation.drift.DRIFTS` by its name.
 
@@ -223,13 +223,13 @@ def readings(reader: WindowReader, videos: int, layout: Layout, prefixes: Sequen
     heads = [Window(number, 0, stop) for number, stop in enumerate(prefixes)]
     missing = np.full(videos, np.nan)
     yield "prefix", heads, np.array([reader.values(0, w.stop) if w.stop <= frames else missing for w in heads])
-    starts = range(0, frames - LOCAL_FRAMES + 1, LOCAL_STEP)
-    sliding = [Window(number, start, start + LOCAL_FRAMES) for number, start in enumerate(starts)]
+    starts = range(0, frames - SLIDING_FRAMES + 1, SLIDING_STEP)
+    sliding = [Window(number, start, start + SLIDING_FRAMES) for number, start in enumerate(starts)]
     local = np.array([reader.values(w.start, w.stop) for w in sliding]).reshape(len(sliding), videos)
     yield "sliding", sliding, local
     yield "own", [Window(0, layout.shared, frames)], reader.values(layout.shared, frames)[None]
-    yield from _ends(reader, layout, missing)
-    yield "slope", whole, _slopes(np.array(starts) + LOCAL_FRAMES / 2, local)[None]
+    yield from _read_ends(reader, layout, missing)
+    yield "slope", whole, _fit_slopes(np.array(starts) + SLIDING_FRAMES / 2, local)[None]
     edges = [*layout.segments, frames]
     parts = [Window(number, *edges[number : number + 2]) for number in range(len(layout.segments))]
     yield "segment", parts, np.array([reader.values(w.start, w.stop) for w in parts]).reshape(len(parts), videos)
@@ -246,7 +246,7 @@ def first_seconds(reader: WindowReader, frames: int, fps: float) -> Iterator[Rea
             yield name, windows, np.array([reader.values(w.start, w.stop) for w in windows])
 
 
-def _ends(reader: WindowReader, layout: Layout, missing: Array) -> Iterator[Reading]:
+def _read_ends(reader: WindowReader, layout: Layout, missing: Array) -> Iterator[Reading]:
     """Yields the first and the last 5 s and their change, undefined where the video is shorter.
 
     A video with a value at one end only has none at either: it would move one mean and look like a change.
@@ -261,7 +261,7 @@ def _ends(reader: WindowReader, layout: Layout, missing: Array) -> Iterator[Read
     yield "change", [Window(0, 0, layout.num_frames)], change[None]
 
 
-def _slopes(middles: Array, local: Array) -> Array:
+def _fit_slopes(middles: Array, local: Array) -> Array:
     """Returns the Theil-Sen slope of each video per 100 frames; NaN with fewer than two values."""
     slopes = []
     for values in local.T:

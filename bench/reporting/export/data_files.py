@@ -14,15 +14,15 @@ import numpy as np
 import pandas as pd
 
 from bench._system.garbage_collection import gc_disabled
-from bench.analysis.dataframes.costs import COSTS, costs_of
-from bench.analysis.dataframes.summary import PARTS, summaries
+from bench.analysis.dataframes.costs import COSTS, video_costs
+from bench.analysis.dataframes.summary import STATISTIC_COLUMNS, index_summaries
 from bench.analysis.leaderboard.flags import settings_labels
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.results import Results
 from bench.analysis.scores import settings_hash
 from bench.analysis.stats.intervals import NO_SUMMARY
-from bench.analysis.temporal.breaks_table import FIELDS, cuts_of
-from bench.analysis.temporal.windows import column_name, metric_of
+from bench.analysis.temporal.breaks_table import FIELDS, merge_cuts
+from bench.analysis.temporal.windows import column_metric, column_name
 from bench.config.prompt import Prompt
 from bench.store.records import Record
 from metrics.aggregation.drift import DRIFTS
@@ -31,7 +31,7 @@ from metrics.api import MetricInfo
 PARQUET_BATCH_VIDEOS = 1000
 """Videos whose numbers are written together: as Python objects they take a hundred times the memory of the file."""
 
-SUMMARY_COLUMNS = {name: name for name in PARTS}
+SUMMARY_COLUMNS = {name: name for name in STATISTIC_COLUMNS}
 
 SUMMARY_FILES: Mapping[str, tuple[Collection[str], Mapping[str, str]]] = {
     "curves.csv": (["prefix"], {"metric": "metric", "method": "method", "stop": "frames", **SUMMARY_COLUMNS}),
@@ -91,7 +91,7 @@ def tabulate_results(report: Report) -> pd.DataFrame:
     `METRIC_compared` is false where the score may not stand beside those of the other rows; `METRIC_own_mean` are the
     means without the shared first chunk, `METRIC_own_n` the videos behind them.
     """
-    own, lines = summaries(report.summary, ["own"]), []
+    own, lines = index_summaries(report.summary, ["own"]), []
     for row in report.rows:
         names = ("method", "title", "block", "group", "own_start", "planned", "ok", "failed", "skipped", "pending")
         line = {name: getattr(row, name) for name in (*names, "ranked")}
@@ -103,7 +103,7 @@ def tabulate_results(report: Report) -> pd.DataFrame:
                 "own_n": without.n,
                 "mark": row.marks.get(name, ""),
                 "tied": name in row.tied,
-                "compared": row.stands_beside(name),
+                "compared": row.is_compared_on(name),
                 "published": row.published.get(name),
             }
             line |= {f"{name}_{part}": value for part, value in parts.items()}
@@ -124,20 +124,20 @@ def tabulate_mean_scores(report: Report) -> pd.DataFrame:
     `frames` is "all", or "own" for the video without the shared first chunk; `compared` is false where the score may
     not stand beside those of the other rows; `settings` are those the row's scores were computed with.
     """
-    info, own, lines = report.info, summaries(report.summary, ["own"]), []
+    info, own, lines = report.info, index_summaries(report.summary, ["own"]), []
     for row in report.rows:
         made = report.results.finished(row.method)
         run = {"run": info.name, "profile": row.profile or info.profile, "prompt_set": info.prompt_set}
         run |= {name: getattr(row, name) for name in ("method", "title", "block", "group")}
         for column in report.columns:
             about: dict[str, object] = {"metric": column.name, "unit": column.unit, "better": column.better}
-            about["compared"] = row.stands_beside(column.name)
-            about["settings"] = " | ".join(settings_labels(made, metric_of(column.name)))
+            about["compared"] = row.is_compared_on(column.name)
+            about["settings"] = " | ".join(settings_labels(made, column_metric(column.name)))
             without = own.get((column_name(column.name, "own"), row.method, 0))
             for frames, summary in (("all", row.scores[column.name]), ("own", without)):
                 if summary is not None:
                     lines.append({**run, **about, "frames": frames, **dataclasses.asdict(summary)})
-    return pd.DataFrame(lines, columns=[*SCORE_ID_COLUMNS, *PARTS], dtype=object)
+    return pd.DataFrame(lines, columns=[*SCORE_ID_COLUMNS, *STATISTIC_COLUMNS], dtype=object)
 
 
 def tabulate_training(report: Report) -> pd.DataFrame:
@@ -167,7 +167,7 @@ def join_video_columns(results: Results, found: pd.DataFrame, columns: Sequence[
 
 def tabulate_cuts(results: Results) -> pd.DataFrame:
     """Returns every cut of every video, with who sees it; `frame` is the first one after the cut."""
-    rows = [(video, *cut) for video, record in enumerate(results.records) for cut in cuts_of(record)]
+    rows = [(video, *cut) for video, record in enumerate(results.records) for cut in merge_cuts(record)]
     found = pd.DataFrame(rows, columns=["video", "frame", "seen_by"])
     return join_video_columns(results, found, ["method", "prompt", "seed", "frame", "seen_by", *VIDEO_ID_COLUMNS])
 
@@ -210,7 +210,7 @@ def tabulate_segments(report: Report) -> pd.DataFrame:
     """Returns the score of every segment of every video, in table order; segments are numbered from 1."""
     results = report.results
     found = results.scores[results.scores["reading"] == "segment"]
-    found = report.in_order(found, ["metric", "method", "video", "window"])
+    found = report.sort_like_table(found, ["metric", "method", "video", "window"])
     prompts = [results.sources.records[video].prompt for video in found["video"]]
     texts = [get_segment_prompt(prompt, number) for prompt, number in zip(prompts, found["window"], strict=True)]
     names = ["metric", "method", "prompt", "seed", "segment", "start", "stop", "text", "value"]
@@ -281,7 +281,7 @@ def _iter_parquet_rows(record: Record, report: Report, where: str) -> Iterator[d
         return
     columns: Mapping[str, MetricInfo] = report.by_name
     for name, value in report.values[record.key].items():
-        score, column = record.scores[metric_of(name)], columns.get(name)
+        score, column = record.scores[column_metric(name)], columns.get(name)
         made = {
             **video,
             "metric": name,
@@ -297,4 +297,6 @@ def _iter_parquet_rows(record: Record, report: Report, where: str) -> Iterator[d
         yield from (
             {**made, "name": part, "value": float(v)} for part, v in parts.items() if isinstance(v, int | float)
         )
-    yield from ({**video, "metric": "cost", "name": name, "value": value} for name, value in costs_of(record).items())
+    yield from (
+        {**video, "metric": "cost", "name": name, "value": value} for name, value in video_costs(record).items()
+    )

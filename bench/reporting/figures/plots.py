@@ -22,12 +22,12 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from bench._system.console import to_one_line
-from bench.analysis.dataframes.costs import watched
+from bench.analysis.dataframes.costs import timed_records_by_hardware
 from bench.analysis.leaderboard.columns import STABILITY_METRICS, STABLE_TIME
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.rows import TableRow
 from bench.analysis.protocols.table_1 import TABLE_1
-from bench.analysis.temporal.windows import LOCAL_FRAMES, LOCAL_STEP
+from bench.analysis.temporal.windows import SLIDING_FRAMES, SLIDING_STEP
 from bench.reporting.folder import ReportFolder
 from bench.reporting.tables.formatting import format_header, is_identical
 from bench.store.records import Record
@@ -134,7 +134,7 @@ def draw_figures(report: Report, folder: ReportFolder) -> dict[str, SavedFigure]
             )
         for profiles in _select_curves(report, "seam").values():
             save(_draw_seam_contrast(report, profiles), "seams", "Contrast at each seam, a line per model", "seams.csv")
-        for number, (hardware, videos) in enumerate(watched(report.results.records).items(), 1):
+        for number, (hardware, videos) in enumerate(timed_records_by_hardware(report.results.records).items(), 1):
             text = f"Seconds of video that are ready against time, a line per model, on {hardware}"
             save(_draw_generation_progress(report, videos), f"live-{number}", text, "chunks.csv")
     return found
@@ -265,8 +265,8 @@ def _draw_timeline_panel(figure: Figure, axes: Axes, report: Report, column: Met
     labels = []
     for place, (method, line) in enumerate(lines.items()):
         starts = line["start"].to_numpy()
-        centres = starts + LOCAL_FRAMES / 2
-        edges = np.concatenate([starts[:1], centres[1:] - LOCAL_STEP / 2, [starts[-1] + LOCAL_FRAMES]])
+        centres = starts + SLIDING_FRAMES / 2
+        edges = np.concatenate([starts[:1], centres[1:] - SLIDING_STEP / 2, [starts[-1] + SLIDING_FRAMES]])
         strip = line[["mean"]].to_numpy().T
         mesh = axes.pcolormesh(edges, [place - 0.36, place + 0.30], strip, cmap=colours, norm=norm, rasterized=True)
         own = report.results.finished(method)
@@ -274,12 +274,12 @@ def _draw_timeline_panel(figure: Figure, axes: Axes, report: Report, column: Met
         if shared := max(map(report.results.shared_frames, own), default=0):
             axes.broken_barh([(0, shared)], (place - 0.36, 0.66), **FIRST_CHUNK_STYLE)
         labels.append(format_legend_label(_find_row(report, method), line["n"]))
-    axes.set_xlim(0, max(line["start"].max() for line in lines.values()) + LOCAL_FRAMES)
+    axes.set_xlim(0, max(line["start"].max() for line in lines.values()) + SLIDING_FRAMES)
     axes.set_ylim(len(lines) - 0.4, -0.6)
     axes.set_yticks(range(len(lines)), labels)
     axes.tick_params(axis="y", length=0)
     axes.spines[["left", "bottom"]].set_visible(False)
-    axes.set_title(f"{escape_label(format_header(column))}, windows of {LOCAL_FRAMES} frames")
+    axes.set_title(f"{escape_label(format_header(column))}, windows of {SLIDING_FRAMES} frames")
     figure.colorbar(mesh, ax=axes, pad=0.01, aspect=12).outline.set_visible(False)
 
 

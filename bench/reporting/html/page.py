@@ -13,16 +13,16 @@ from importlib import resources
 
 from markupsafe import Markup, escape
 
-from bench.analysis.dataframes.comparisons import significant
-from bench.analysis.dataframes.problems import problems
-from bench.analysis.human_eval.agreement import judged
+from bench.analysis.dataframes.comparisons import significant_pairs
+from bench.analysis.dataframes.problems import list_missing_results
+from bench.analysis.human_eval.agreement import summarize_judgements
 from bench.analysis.leaderboard.columns import STABLE_TIME
-from bench.analysis.leaderboard.footnotes import FAR_MEDIAN, NOT_COMPARED, OWN_START, TIED, brackets
+from bench.analysis.leaderboard.footnotes import MEDIAN_NOTE, NOT_COMPARED, OWN_START, TIED, describe_intervals
 from bench.analysis.leaderboard.headline import count_videos, describe_outcome, format_length, name_kinds
 from bench.analysis.leaderboard.inline_code import split_code
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.temporal.breaks import KINDS
-from bench.analysis.temporal.breaks_table import kinds_of_breaks
+from bench.analysis.temporal.breaks_table import summarize_break_kinds
 from bench.reporting.definitions import definitions
 from bench.reporting.figures.plots import SavedFigure, get_method_style
 from bench.reporting.figures.survival_chart import choose_ticks, trace_survival
@@ -97,10 +97,10 @@ def render_page(
         lengths=_describe_lengths(report),
         videos_of={row.method: [r for r in stored if r.method == row.method and r.key in shown] for row in report.rows},
         rule=rule,
-        judged=judged(report),
-        problems=[*problems(report).items()],
-        differences=[*significant(report.comparisons).sort_values("p_holm", kind="stable").itertuples()],
-        broken=[*kinds_of_breaks(results.breaks).itertuples()],
+        judged=summarize_judgements(report),
+        problems=[*list_missing_results(report).items()],
+        differences=[*significant_pairs(report.comparisons).sort_values("p_holm", kind="stable").itertuples()],
+        broken=[*summarize_break_kinds(results.breaks).itertuples()],
         protocol=None if report.protocol is None else protocol.build_template_context(report.protocol),
         settings={name: value for name, value in report.info.settings.items() if name not in ("table", "published")},
         definitions=definitions(),
@@ -117,8 +117,8 @@ def render_page(
         not_compared=NOT_COMPARED,
         own_start=OWN_START,
         tied=TIED,
-        brackets=brackets(report.rows, results.records),
-        far_median=FAR_MEDIAN if any(s.rests_on_few for row in report.rows for s in row.scores.values()) else "",
+        brackets=describe_intervals(report.rows, results.records),
+        far_median=MEDIAN_NOTE if any(s.is_skewed for row in report.rows for s in row.scores.values()) else "",
     )
 
 

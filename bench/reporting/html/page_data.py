@@ -14,7 +14,7 @@ from typing import Any
 
 from bench.analysis.leaderboard.columns import STABLE_TIME
 from bench.analysis.leaderboard.report import Report
-from bench.analysis.temporal.windows import LOCAL_FRAMES
+from bench.analysis.temporal.windows import SLIDING_FRAMES
 from bench.config.prompt import Prompt
 from bench.reporting.figures.plots import get_method_style
 from bench.reporting.html.filmstrips import index_prompts
@@ -94,7 +94,7 @@ def _build_curves(report: Report, keys: Collection[str]) -> dict[str, dict[str, 
     for video, metric, start, value in zip(*columns, strict=True):
         points = lines.setdefault(report.results.records[video].key, {}).setdefault(metric, [])
         gap = math.isnan(value) or is_identical(value, report.by_name[metric].unit)
-        points.append([start + LOCAL_FRAMES // 2, _round_significant(None if gap else value)])
+        points.append([start + SLIDING_FRAMES // 2, _round_significant(None if gap else value)])
     return {
         video: {metric: points[:: -(-len(points) // MAX_CURVE_POINTS)] for metric, points in own.items()}
         for video, own in lines.items()

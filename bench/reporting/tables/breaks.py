@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from bench.analysis.leaderboard.columns import DEGRADATION
-from bench.analysis.temporal.breaks import DRIFTS, GAUGES, KINDS, USUAL, Break
+from bench.analysis.temporal.breaks import DRIFTS, GAUGES, JUMP_UNIT, KINDS, Break
 from bench.reporting.terminal.text_table import format_text_table
 
 
@@ -45,7 +45,7 @@ def describe_skipped_checks(lacking: Mapping[str, str]) -> list[str]:
 
 def describe_evidence(one: Break) -> str:
     """Return the evidence for a break: the metric that shows it, and by how much."""
-    if one.unit == USUAL:
+    if one.unit == JUMP_UNIT:
         return f"this frame changes {one.size:.2g} times as much as usual"
     if one.metric == DEGRADATION:
         return f"degradation {one.size:.1f} of 3"

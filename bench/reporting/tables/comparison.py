@@ -14,8 +14,8 @@ from xml.etree import ElementTree
 
 from bench._system.console import escape_text, join_words
 from bench.analysis.regression.gate import Verdict, VersionComparison
-from bench.analysis.regression.power import Power
-from bench.analysis.stats.significance import SIGNIFICANT
+from bench.analysis.regression.power import PowerAnalysis
+from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
 from bench.reporting.tables.formatting import ARROWS, format_header, format_value
 from bench.reporting.templates import escape_markdown
 from bench.reporting.terminal.text_table import format_text_table
@@ -123,7 +123,7 @@ def list_comparison_notes(found: VersionComparison, gate: bool = False) -> list[
     tests = sum(row.p_holm is not None for row in found.rows)
     pairs = f"{_format_count(found.pairs, 'pair')} of videos of {_format_count(found.prompts, 'prompt')}"
     corrected = f"; p is corrected for {tests} metrics (Holm)" if tests > 1 else ""
-    level = f"; worse and better mean p < {SIGNIFICANT:g}" if tests else ""
+    level = f"; worse and better mean p < {SIGNIFICANCE_LEVEL:g}" if tests else ""
     lines = [f"{_format_title(found)}: {pairs}{corrected}{level}."]
     if found.only_old or found.only_new:
         lines.append(f"Without a partner: {found.only_old} of {found.old}, {found.only_new} of {found.new}.")
@@ -137,7 +137,7 @@ def list_comparison_notes(found: VersionComparison, gate: bool = False) -> list[
     return [*lines, *(f"{start}{', '.join(titles)}: {reason}." for (start, reason), titles in reasons.items())]
 
 
-def format_power_table(old: str, found: Sequence[Power]) -> str:
+def format_power_table(old: str, found: Sequence[PowerAnalysis]) -> str:
     """Returns how many prompts losses of some sizes take, for a terminal, before there is a new version."""
     sizes = list(dict.fromkeys(size for one in found for size in one.prompts))
     rows = [("metric", old, *(f"a loss of {size}" for size in sizes))]

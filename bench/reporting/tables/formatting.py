@@ -111,14 +111,14 @@ def format_mean(summary: Summary, videos: int, unit: str = "", mark: str = "", s
     known = summary.low is not None and summary.high is not None
     ends = f"[{format_value(summary.low, unit)}, {format_value(summary.high, unit)}]" if known else ""
     count = "" if summary.n in (0, videos) else f"{summary.n} of {videos}"
-    median = format_value(summary.median, unit) if summary.rests_on_few else ""
+    median = format_value(summary.median, unit) if summary.is_skewed else ""
     return FormattedScore(format_value(summary.mean, unit), mark, sign, ends, median, count)
 
 
 def format_score(row: TableRow, column: MetricInfo) -> FormattedScore:
     """Returns the score of a row in a column of Table 1."""
     summary, sign = row.scores[column.name], TIED if column.name in row.tied else ""
-    if summary.mean is not None and not row.stands_beside(column.name):
+    if summary.mean is not None and not row.is_compared_on(column.name):
         sign = NOT_COMPARED
     return format_mean(summary, row.ok, column.unit, row.marks.get(column.name, ""), sign)
 

@@ -13,7 +13,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from bench._system.console import escape_text, to_one_line
-from bench.analysis.dataframes.costs import LIVE_COSTS, MAKING_COSTS, UNKNOWN_HARDWARE
+from bench.analysis.dataframes.costs import GENERATION_COSTS, LIVE_COSTS, UNKNOWN_HARDWARE
 from bench.analysis.leaderboard.footnotes import NOT_COMPARED, OWN_START, TIED, NoteKind
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.leaderboard.rows import TableRow
@@ -147,7 +147,7 @@ def _build_first_seconds_tables(report: Report) -> Iterator[TexTable]:
 
 def format_costs_latex(report: Report) -> str:
     """Returns the costs, and the speed at which videos can be watched while they are made."""
-    making = _build_cost_tables(report, MAKING_COSTS, "Cost: means over videos, memory the largest of any video.")
+    making = _build_cost_tables(report, GENERATION_COSTS, "Cost: means over videos, memory the largest of any video.")
     return render_tex_tables(
         [*making, *_build_cost_tables(report, LIVE_COSTS, "Watched while it is made: means over videos.")]
     )

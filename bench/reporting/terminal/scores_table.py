@@ -16,8 +16,8 @@ from textwrap import shorten
 from typing import Any
 
 from bench._system.console import join_words
-from bench.analysis.dataframes.summary import summaries, summarised
-from bench.analysis.scores import scores_of
+from bench.analysis.dataframes.summary import index_summaries, summarize_scores
+from bench.analysis.scores import build_scores_table
 from bench.analysis.stats.intervals import NO_SUMMARY, is_defined
 from bench.analysis.temporal.windows import VIDEO
 from bench.config.provenance import current_release
@@ -97,8 +97,8 @@ def list_failed_videos(records: Sequence[Record], metrics: Sequence[MetricInfo])
 
 def summarize_models(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> list[dict[str, Any]]:
     """Returns one entry per row, as `score --json` writes it: counts of videos, and mean and gaps by metric."""
-    summary = summarised(scores_of(records, metrics, {}, lambda record: 0)[0], metrics, intervals=False)
-    of_row = summaries(summary, [VIDEO])
+    summary = summarize_scores(build_scores_table(records, metrics, {}, lambda record: 0)[0], metrics, intervals=False)
+    of_row = index_summaries(summary, [VIDEO])
     names, entries = [metric.name for metric in metrics], []
     for method in dict.fromkeys(record.method for record in records):
         own = [record for record in records if record.method == method]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from bench.analysis.leaderboard.headline import describe_outcome, name_kinds
-from bench.analysis.leaderboard.report import Report, short_report
+from bench.analysis.leaderboard.report import Report, build_short_report
 from bench.analysis.leaderboard.rows import TableRow
 from bench.analysis.results import Results
 from bench.analysis.sources import gather
@@ -25,7 +25,7 @@ MAX_TERMINAL_COLUMNS = 8
 
 def format_run_summary(store: Store) -> str:
     """Return the table of everything in a results folder."""
-    return format_summary(short_report(Results(gather([store]))))
+    return format_summary(build_short_report(Results(gather([store]))))
 
 
 def format_summary(report: Report) -> str:
@@ -91,7 +91,7 @@ def _write_notes(report: Report, columns: Sequence[MetricInfo]) -> list[str]:
             parts.append("own first frames")
         if row.unranked and row.ok:
             parts.append(f"not ranked: {row.unranked}")
-        elif titles := [c.title for c in columns if row.scores[c.name].n and not row.stands_beside(c.name)]:
+        elif titles := [c.title for c in columns if row.scores[c.name].n and not row.is_compared_on(c.name)]:
             parts.append(f"not compared on {', '.join(titles)}")
         notes.append("; ".join(filter(None, parts)))
     return notes

@@ -16,7 +16,7 @@ from PIL import Image
 
 import bench
 from bench import report, run, score
-from bench.analysis.temporal.derived_scores import yardsticks
+from bench.analysis.temporal.derived_scores import describe_context
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.execution.reference_scoring import compare
@@ -205,7 +205,7 @@ def test_drifts_of_colour_and_motion_are_told_with_their_yardsticks(rows: Path, 
     assert "which is the noise of that column: bf16 100 %." in (report(rows / "out").parent / "table1.txt").read_text()
     video = Record("key", "row", "Row", Prompt("p", "a fox"), 0, "ok")
     moved = [StoredScore(100.0, {"first_moves": moves}) for moves in (True, False, False, False)]
-    (sentence,) = yardsticks([replace(video, scores={"motion_drift": one}) for one in moved])
+    (sentence,) = describe_context([replace(video, scores={"motion_drift": one}) for one in moved])
     assert sentence.endswith("lose their motion: Row 25 %.")
 
 

@@ -6,8 +6,8 @@ from collections import Counter
 import pandas as pd
 import pytest
 
-from bench.analysis.protocols.audit import WRONG, audit, by_column
-from bench.analysis.protocols.printed_tables import printed_cells, read_cells
+from bench.analysis.protocols.audit import MISMATCH, audit, match_columns
+from bench.analysis.protocols.printed_tables import parse_cells, read_cells
 from bench.cli import main
 from bench.config.protocol import packaged_protocols
 from bench.errors import ConfigError
@@ -52,16 +52,16 @@ FORMS = {
 
 
 def checked(cells, profile="vbench", **named):
-    return [*audit(by_column(pd.DataFrame(cells), PROTOCOLS[profile], named)[0], PROTOCOLS[profile])]
+    return [*audit(match_columns(pd.DataFrame(cells), PROTOCOLS[profile], named)[0], PROTOCOLS[profile])]
 
 
 def wrong_in(cells, profile="vbench"):
-    return [check for check in checked(cells, profile) if check.verdict == WRONG]
+    return [check for check in checked(cells, profile) if check.verdict == MISMATCH]
 
 
 @pytest.mark.parametrize("form", FORMS)
 def test_a_table_in_any_form_is_read_alike(form):
-    found = checked(printed_cells(FORMS[form]))
+    found = checked(parse_cells(FORMS[form]))
     assert [(check.system, check.total, check.verdict) for check in found] == [
         ("LTX-Video", "total", "comes out"),
         ("Ours", "total", "comes out"),
@@ -71,7 +71,7 @@ def test_a_table_in_any_form_is_read_alike(form):
 @pytest.mark.parametrize("form", FORMS)
 def test_a_slip_is_found_in_any_form(form):
     slipped = FORMS[form].replace("84.31", "84.13").replace("84,31", "84,13").replace("0.8431", "0.8413")
-    assert [check.system for check in wrong_in(printed_cells(slipped))] == ["Ours"]
+    assert [check.system for check in wrong_in(parse_cells(slipped))] == ["Ours"]
 
 
 SIX = ["Subject", "Background Cons.", "Motion Smooth.", "Dyn.", "Aesthetic (LAION)", "Image Quality"]
@@ -82,7 +82,7 @@ def test_heads_in_other_words_and_columns_missing():
     assert [check.verdict for check in checked(cells, "vbench-long")] == ["comes out"]
     without = [[*row[:3], *row[4:]] for row in cells]
     assert checked(without, "vbench-long") == []
-    notes = by_column(pd.DataFrame(without), PROTOCOLS["vbench-long"], {})[1]
+    notes = match_columns(pd.DataFrame(without), PROTOCOLS["vbench-long"], {})[1]
     assert notes[-1] == "Not checked: total, the table lacks motion_smoothness."
 
 
@@ -103,9 +103,9 @@ def test_three_totals_of_reward_forcing_do_not_come_out_however_authors_write_th
     rows = protocol.published[0].rows
     names = list(protocol.columns)[:8]
     lines = [",".join([name, *(marked.format(f"{row[column]:.2f}") for column in names)]) for name, row in rows.items()]
-    found = checked(printed_cells("\n".join([HEADS[heads], *lines])), protocol.name)
+    found = checked(parse_cells("\n".join([HEADS[heads], *lines])), protocol.name)
     assert len(found) == len(rows)
-    wrong = [check.system.partition(" (")[0] for check in found if check.verdict == WRONG]
+    wrong = [check.system.partition(" (")[0] for check in found if check.verdict == MISMATCH]
     assert wrong == ["CausVid", "LongLive", "Reward Forcing"]
 
 

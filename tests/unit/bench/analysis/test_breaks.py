@@ -11,7 +11,7 @@ import pytest
 from huggingface_hub import constants
 
 from bench.analysis.temporal.breaks import Break, breaks_of
-from bench.analysis.temporal.single_video import scored_breaks
+from bench.analysis.temporal.single_video import score_and_find_breaks
 from bench.reporting import write_report
 from bench.store.ffv1 import VideoWriter
 from bench.store.records import StoredScore
@@ -207,11 +207,11 @@ def test_a_report_lists_breaks_with_links_and_says_them_in_its_answer(tmp_path: 
 def test_another_subject_is_found_at_a_few_glances(tmp_path: Path) -> None:
     with VideoWriter(tmp_path / "clip.mkv", 16.0) as video:
         video.write(frames_of(Fault("identity", 1.0, at=16)))
-    scored, _ = scored_breaks(tmp_path / "clip.mkv", profile="mini")
+    scored, _ = score_and_find_breaks(tmp_path / "clip.mkv", profile="mini")
     # The toy encoder's distances stay below the threshold for DINOv2, so only the earlier rule detects the change.
     assert "identity" in kinds(breaks_of({name: score.series for name, score in scored.scores.items()}, 16.0))
     assert len(scored.scores["subject_consistency"].series["first"]) == 63
-    assert "identity" not in kinds(scored_breaks(tmp_path / "clip.mkv", networks=False)[1])
+    assert "identity" not in kinds(score_and_find_breaks(tmp_path / "clip.mkv", networks=False)[1])
 
 
 def test_the_command_prints_the_breaks_of_a_file(

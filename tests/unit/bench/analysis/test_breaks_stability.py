@@ -9,8 +9,8 @@ import pytest
 from bench import compare
 from bench.analysis.temporal.breaks import find_breaks
 from bench.analysis.temporal.onset_breaks import BREAK_KINDS
-from bench.analysis.temporal.sampled_subject import MAX_SAMPLES, SubjectAtAGlance
-from bench.analysis.temporal.single_video import scored_breaks
+from bench.analysis.temporal.sampled_subject import MAX_SAMPLES, SubsampledSubjectConsistency
+from bench.analysis.temporal.single_video import score_and_find_breaks
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from bench.validation.breaks import found_in
@@ -101,7 +101,7 @@ def test_another_scene_is_still_a_cut():
 
 
 def test_the_flash_in_a_real_video_is_not_a_cut():
-    _, breaks = scored_breaks(handed("real", "videos", "memrope", "longlive", "freckles.mp4"), networks=False)
+    _, breaks = score_and_find_breaks(handed("real", "videos", "memrope", "longlive", "freckles.mp4"), networks=False)
     assert [event for event in events(breaks) if event[0] in ("cut", "flash")] == [("flash", 477)]
 
 
@@ -139,7 +139,7 @@ def test_the_subject_network_sees_few_frames_however_the_video_is_chunked(num_fr
     seen = []
     for chunk in (7, num_frames):
         network = FrameNumbers()
-        accumulator = SubjectAtAGlance(network).begin("", 10.0)
+        accumulator = SubsampledSubjectConsistency(network).begin("", 10.0)
         for start in range(0, num_frames, chunk):
             accumulator.update(frames[start : start + chunk])
         assert accumulator.compute().series["first"] == list(range(2, num_frames + 1))

@@ -14,9 +14,9 @@ import pytest
 
 from bench import compare
 from bench.analysis.regression.gate import CompareOptions
-from bench.analysis.regression.power import LOSSES, power_of
-from bench.analysis.regression.runs import NO_BREAKS, open_sides
-from bench.analysis.stats.significance import paired_tests, smallest_change
+from bench.analysis.regression.power import DEFAULT_LOSSES, analyze_power
+from bench.analysis.regression.runs import NO_BREAKS_NOTE, open_versions
+from bench.analysis.stats.significance import detectable_difference, paired_tests
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError
 from bench.reporting.tables.comparison import (
@@ -213,8 +213,8 @@ def test_a_share_of_nothing_is_no_margin_and_fails_no_equal_run(tmp_path: Path) 
 def test_how_many_prompts_a_loss_takes_is_said_before_there_is_a_new_version(
     old: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    (found,) = power_of(open_sides(str(old)), CompareOptions())
-    few, many = found.prompts[LOSSES[-1]], found.prompts[LOSSES[0]]
+    (found,) = analyze_power(open_versions(str(old)), CompareOptions())
+    few, many = found.prompts[DEFAULT_LOSSES[-1]], found.prompts[DEFAULT_LOSSES[0]]
     assert few is not None
     assert many is not None
     assert few < many
@@ -366,7 +366,7 @@ def test_noise_and_blur_are_compared_without_a_metric_of_their_own(tmp_path: Pat
     found = compare(*runs)
     assert {one.metric: one.verdict for one in found.rows if one.verdict != "equal"} == {metric: "worse"}
     assert not found.passed
-    assert found.notes == (NO_BREAKS,)
+    assert found.notes == (NO_BREAKS_NOTE,)
     back = {one.metric: one.verdict for one in compare(*reversed(runs)).rows if one.verdict != "equal"}
     assert back == {metric: "not worse"}, "compression takes noise out, too"
 
@@ -383,8 +383,8 @@ def test_what_prompts_could_have_shown_they_show_four_times_out_of_five() -> Non
     rng = np.random.default_rng(0)
     prompts, times, tests = 16, 300, 4
     noise = rng.normal(0, 1, (times, prompts))
-    size = smallest_change(1.0, prompts, tests)
+    size = detectable_difference(1.0, prompts, tests)
     assert size is not None
     found = paired_tests(noise + size, np.zeros_like(noise), range(prompts))
     assert 0.72 < np.mean([test.p is not None and test.p < 0.05 / tests for test in found]) < 0.88
-    assert smallest_change(1.0, 7, tests) is None
+    assert detectable_difference(1.0, 7, tests) is None

@@ -11,8 +11,8 @@ import numpy as np
 import pytest
 
 from bench import score
-from bench.analysis.dataframes.costs import LIVE_COSTS, costs_of, hardware_of, watched
-from bench.analysis.dataframes.latency import Playback, playback, prompt_latency
+from bench.analysis.dataframes.costs import LIVE_COSTS, hardware_name, timed_records_by_hardware, video_costs
+from bench.analysis.dataframes.latency import Playback, prompt_latency, simulate_playback
 from bench.config.prompt import Prompt
 from bench.errors import ConfigError, CorruptFileError
 from bench.execution.cost import CostMeter
@@ -46,7 +46,7 @@ def made(method: str = "svd", **changes: object) -> Record:
     ],
 )
 def test_playback_of_scripted_clocks(ready: tuple[float, ...], expected: Playback) -> None:
-    found, wanted = asdict(playback(chunks(*ready), fps=8.0)), asdict(expected)
+    found, wanted = asdict(simulate_playback(chunks(*ready), fps=8.0)), asdict(expected)
     assert found == {name: None if value is None else pytest.approx(value) for name, value in wanted.items()}
 
 
@@ -57,7 +57,7 @@ def test_the_start_delay_is_the_smallest_without_a_stall() -> None:
         ready = np.cumsum(random.exponential(1.0, 6))
         frames = random.integers(1, 20, 6)
         times = tuple(ChunkTime(float(s), int(n)) for s, n in zip(ready, frames, strict=True))
-        found = playback(times, fps=10.0)
+        found = simulate_playback(times, fps=10.0)
         assert found.start_delay is not None
         frame_ready = np.repeat(ready, frames)
         shown = np.arange(len(frame_ready)) / 10.0
@@ -86,7 +86,7 @@ def test_the_wait_for_a_new_text(changes: tuple[int, ...], given: int, expected:
 def test_only_methods_that_follow_a_text_have_a_wait_for_it() -> None:
     scenes = Prompt("p", "a fox", changes=(TextChange(8, "a boat"),))
     own = made(prompt=scenes, chunks=chunks(2.0, 3.0, 5.0))
-    found = [costs_of(record)["prompt_latency"] for record in (own, replace(own, follows_prompts=True))]
+    found = [video_costs(record)["prompt_latency"] for record in (own, replace(own, follows_prompts=True))]
     assert found == [None, 1.0]
 
 
@@ -114,7 +114,7 @@ def test_records_keep_chunk_times_and_earlier_ones_say_unknown(tmp_path: Path) -
         name: value for name, value in json.loads(path.read_text()).items() if name not in ("chunks", "checksum")
     }
     path.write_text(json.dumps(earlier))
-    assert costs_of(read_record(path)) == dict.fromkeys(LIVE_COSTS)
+    assert video_costs(read_record(path)) == dict.fromkeys(LIVE_COSTS)
     path.write_text(json.dumps({**earlier, "chunks": [{"seconds": 2, "frames": 8}, {"seconds": 1, "frames": 8}]}))
     with pytest.raises(CorruptFileError, match="do not ascend"):
         read_record(path)
@@ -126,13 +126,13 @@ def test_hardware_is_named_and_never_mixed() -> None:
     same = made("c", machine={"device": "cuda:0 (NVIDIA L4)", "node": "m"}, chunks=chunks(1.0))
     given = made("d", source="/x.mp4", machine={"device": "cpu"}, chunks=chunks(1.0))
     untimed = made("e", machine={"device": "cpu"})
-    found = watched([gpu, other, same, given, untimed])
+    found = timed_records_by_hardware([gpu, other, same, given, untimed])
     assert {where: [r.method for r in of] for where, of in found.items()} == {
         "AMD EPYC": ["b"],
         "NVIDIA L4": ["a", "c"],
         "unknown hardware": ["d"],
     }
-    assert hardware_of(made(machine={"device": "cpu", "node": "n"})) == "processor of n"
+    assert hardware_name(made(machine={"device": "cpu", "node": "n"})) == "processor of n"
 
 
 # -- times that people bring -------------------------------------------------------------------------------------------

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import Path
 
-from bench.analysis.dataframes.seeds import paired_seeds, with_paired_seeds
+from bench.analysis.dataframes.seeds import match_seeds, with_paired_seeds
 from bench.analysis.scores import load_scores
 from bench.analysis.sources import gather
 from bench.store.records import Record
@@ -62,4 +62,4 @@ def test_files_and_programs_see_the_seeds_that_people_gave(tmp_path: Path) -> No
 
 
 def test_seeds_without_a_counterpart_stay() -> None:
-    assert paired_seeds({5, 6, 7}, {0}) == {5: 0}
+    assert match_seeds({5, 6, 7}, {0}) == {5: 0}

@@ -10,9 +10,9 @@ from typing import Any
 
 import pytest
 
-from bench.analysis.leaderboard.report import ReportOptions, whole_report
-from bench.analysis.protocols.deviations import _all_videos, _settings, _videos
-from bench.analysis.protocols.imports import keep_results, load_results
+from bench.analysis.leaderboard.report import ReportOptions, build_full_report
+from bench.analysis.protocols.deviations import _all_video_deviations, _setting_deviations, _video_deviations
+from bench.analysis.protocols.imports import load_results, save_results
 from bench.analysis.protocols.protocol_table import ProtocolTable
 from bench.analysis.sources import gather
 from bench.config.catalog import find_plugins
@@ -61,7 +61,7 @@ def scored(
 
 
 def table(store: Store, *imports: str) -> ProtocolTable:
-    found = whole_report(gather([store], imports=imports), ReportOptions()).protocol
+    found = build_full_report(gather([store], imports=imports), ReportOptions()).protocol
     assert found is not None
     return found
 
@@ -110,9 +110,9 @@ def test_scores_by_the_settings_of_the_protocol_are_no_deviation(tmp_path: Path)
     settings = metric_settings(catalog, profile)
     own = {name: StoredScore(1.0, settings=score_settings(catalog.metrics[name], settings[name])) for name in settings}
     protocol = packaged_protocols()["longlive-interactive"]
-    assert not [*_settings(protocol, [replace(record("ours", PROMPTS[0], 0.0), scores=own)])]
+    assert not [*_setting_deviations(protocol, [replace(record("ours", PROMPTS[0], 0.0), scores=own)])]
     own["clip"] = replace(own["clip"], settings={"weights": "mini:clip_score#12"})
-    (differs,) = _settings(protocol, [replace(record("ours", PROMPTS[0], 0.0), scores=own)])
+    (differs,) = _setting_deviations(protocol, [replace(record("ours", PROMPTS[0], 0.0), scores=own)])
     assert differs == "clip was computed with weights = mini:clip_score, not the released one"
 
 
@@ -147,7 +147,7 @@ def test_dimensions_of_vbench_are_means_over_their_own_prompts(tmp_path: Path) -
     ],
 )
 def test_lengths_that_a_protocol_asks_for(asked: VideoRequirements, lengths: tuple[int, ...], differs: str) -> None:
-    assert "".join(_videos(asked, [(frames, 8.0, (16, 16)) for frames in lengths])) == differs
+    assert "".join(_video_deviations(asked, [(frames, 8.0, (16, 16)) for frames in lengths])) == differs
 
 
 def test_videos_unlike_those_of_the_published_rows_deviate(tmp_path: Path) -> None:
@@ -160,7 +160,7 @@ def test_of_several_published_tables_the_one_with_other_videos_is_named() -> Non
     rows = [{"source": "A", "videos": {"fps": 8.0}}, {"source": "B", "videos": {"fps": 16.0, "size": [480, 832]}}]
     protocol = read_protocol("mine", {"title": "Mine"}, rows)
     assert protocol is not None
-    assert [*_all_videos(protocol, [(24, 8.0, (480, 832))])] == ["8 frames a second, not 16 as in B"]
+    assert [*_all_video_deviations(protocol, [(24, 8.0, (480, 832))])] == ["8 frames a second, not 16 as in B"]
     with pytest.raises(ConfigError, match="unknown key 'numbers'"):
         read_protocol("mine", {"title": "Mine"}, [{"videos": {"numbers": 3}}])
 
@@ -224,7 +224,7 @@ def test_rows_and_columns_stand_as_they_were_chosen(tmp_path: Path) -> None:
     store = scored(tmp_path / "a", "reward-forcing-60s", rows=("ours", "base"))
     methods = "LongLive,base,ours=Ours (1.3B)"
     sources = gather([store], methods=methods)
-    report = whole_report(sources, ReportOptions(methods=methods, metrics="drift,aesthetic_quality=Beauty"))
+    report = build_full_report(sources, ReportOptions(methods=methods, metrics="drift,aesthetic_quality=Beauty"))
     assert [row.title for row in report.rows] == ["Base", "Ours (1.3B)"]
     assert [column.title for column in report.columns] == ["imaging_quality", "Beauty"]
     found = report.protocol
@@ -233,7 +233,7 @@ def test_rows_and_columns_stand_as_they_were_chosen(tmp_path: Path) -> None:
     assert [column.title for column in found.columns.values()] == ["Drift", "Beauty"]
     assert "No Total of Base and Ours (1.3B), for lack of " in format_protocol_text(found)
     with pytest.raises(ConfigError, match="--metrics beauty: there are total, subject_consistency"):
-        whole_report(sources, ReportOptions(metrics="beauty"))
+        build_full_report(sources, ReportOptions(metrics="beauty"))
     with pytest.raises(ConfigError, match="--methods LongLive: names no row of the run; there are ours, base"):
         gather([store], methods="LongLive")
 
@@ -292,15 +292,15 @@ def test_results_off_their_scale_are_refused_by_name(tmp_path: Path) -> None:
     off = vbench_results(tmp_path / "x.json", {"color": 0.5, "overall_consistency": 320.0})
     with pytest.raises(ConfigError, match="overall_consistency of ours is 320, and lies between 0 and 1"):
         gather([store], imports=[f"ours={off}"])
-    keep_results(str(off), store.path)  # as earlier releases did
+    save_results(str(off), store.path)  # as earlier releases did
     assert any("is 320" in note for note in gather([store]).notes)
 
 
 def test_kept_results_are_shown_by_later_reports(tmp_path: Path) -> None:
     store = scored(tmp_path / "a")
-    keep_results(str(vbench_results(tmp_path / "x.json", {"color": 0.5})), store.path)
+    save_results(str(vbench_results(tmp_path / "x.json", {"color": 0.5})), store.path)
     assert "color" in gather([store]).records[0].scores
-    keep_results(str(vbench_results(tmp_path / "y.json", {"scene": 0.5}, "other")), store.path)
+    save_results(str(vbench_results(tmp_path / "y.json", {"scene": 0.5}, "other")), store.path)
     assert any("Imported results are not shown" in note for note in gather([store]).notes)
 
 

@@ -10,12 +10,12 @@ from hypothesis import strategies as st
 from bench.analysis.stats.intervals import (
     MIN_CLUSTERS,
     _resample_counts,
+    blocked_matmul,
     bootstrap_intervals,
     cluster_codes,
     mean_defined,
-    products,
-    summarise,
-    summarise_rows,
+    summarize,
+    summarize_rows,
 )
 from bench.analysis.stats.significance import EXACT_UP_TO, holm, paired_tests, sign_flip_p
 
@@ -32,25 +32,25 @@ def sign_flips(differences):
 
 
 def test_undefined_values_are_left_out_and_counted() -> None:
-    summary = summarise([1.0, None, 3.0, float("nan"), float("inf")], list("abcde"))
+    summary = summarize([1.0, None, 3.0, float("nan"), float("inf")], list("abcde"))
     assert (summary.mean, summary.median, summary.n, summary.undefined) == (2.0, 2.0, 2, 3)
 
 
 def test_no_defined_value_gives_no_mean() -> None:
-    summary = summarise([None, None], ["a", "b"])
+    summary = summarize([None, None], ["a", "b"])
     assert (summary.mean, summary.low, summary.n, summary.undefined) == (None, None, 0, 2)
     assert mean_defined([None]) is None
 
 
 def test_values_and_clusters_must_pair_up() -> None:
     with pytest.raises(ValueError, match="2 values of 1 videos"):
-        summarise([1.0, 2.0], ["a"])
+        summarize([1.0, 2.0], ["a"])
 
 
 @example([0.0, 0.0, 1.3146280467501637e-110])
 @given(st.lists(finite, min_size=1, max_size=20))
 def test_mean_is_plain_and_interval_stays_inside_the_data(values: list[float]) -> None:
-    summary = summarise(values, range(len(values)))
+    summary = summarize(values, range(len(values)))
     assert summary.mean == pytest.approx(np.mean(values), rel=1e-12, abs=1e-9)
     if len(values) < MIN_CLUSTERS:
         assert summary.low is None
@@ -182,9 +182,9 @@ def test_rows_are_summarised_as_if_alone() -> None:
     rng = np.random.default_rng(3)
     table, prompts = rng.normal(size=(6, 20)), [f"p{i // 2}" for i in range(20)]
     table[1, 4] = table[2, 4] = table[3] = np.nan
-    together = summarise_rows(table, prompts)
+    together = summarize_rows(table, prompts)
     for row, found in zip(table, together, strict=True):
-        alone = summarise(row.tolist(), prompts)
+        alone = summarize(row.tolist(), prompts)
         assert (found.mean, found.median, found.std, found.n) == (alone.mean, alone.median, alone.std, alone.n)
         assert (found.low, found.high) == pytest.approx((alone.low, alone.high)) if found.n else alone.low is None
     assert [found.undefined for found in together] == [0, 1, 1, 20, 0, 0]
@@ -195,4 +195,4 @@ def test_resamples_drawn_in_blocks_are_those_drawn_at_once() -> None:
     draws = np.random.default_rng(0).integers(0, 40, size=(4000, 40))
     counts = np.array([np.bincount(draw, minlength=40) for draw in draws])
     assert (_resample_counts(40, 0) == counts).all()
-    assert products(counts, values[:, None])[:, 0] == pytest.approx(values[draws].sum(axis=1))
+    assert blocked_matmul(counts, values[:, None])[:, 0] == pytest.approx(values[draws].sum(axis=1))

@@ -12,7 +12,7 @@ import numpy as np
 import pytest
 
 from baselines.autoregressive import continue_video
-from bench.analysis.leaderboard.flags import flags_of
+from bench.analysis.leaderboard.flags import collect_flags
 from bench.config.catalog import find_plugins, strip_description
 from bench.config.profile import Profile, load_profile
 from bench.config.prompt import Prompt
@@ -220,7 +220,7 @@ def test_a_row_says_that_its_system_cannot_switch_and_that_it_was_not_run_here()
 
     def words(info: MethodInfo, prompt: Prompt) -> list[str]:
         video = Record("k", "m", "M", prompt, 0, "ok", num_frames=4, fps=8.0)
-        return [flag.word for flag in flags_of(["m"], [video], {"m": info})["m"]]
+        return [flag.word for flag in collect_flags(["m"], [video], {"m": info})["m"]]
 
     stamp = MethodInfo("m", "M", "", "", continues_start=True, note="not run here")
     assert words(stamp, changing) == ["first text only", "not run here"]

@@ -11,7 +11,7 @@ import pytest
 
 from baselines.opensora.method import OpenSora
 from baselines.opensora_plan.method import OpenSoraPlan
-from bench.analysis.protocols.table_1 import printed_row
+from bench.analysis.protocols.table_1 import find_published_row
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.config.settings import construct, resolve_settings, shared_settings
@@ -49,7 +49,7 @@ def _empty_hub(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
 
 def test_every_system_of_table_1_has_a_section() -> None:
     ours = {"naive", "freenoise_animatediff", "streaming_t2v_refined", UNRELEASED}
-    assert {method for method in METHODS if printed_row(method).values} == {*METHODS} - ours
+    assert {method for method in METHODS if find_published_row(method).values} == {*METHODS} - ours
 
 
 @pytest.mark.parametrize("method", METHODS)

@@ -11,7 +11,7 @@ from typing import Any
 import numpy as np
 import pytest
 
-from bench.analysis.leaderboard.flags import other_settings
+from bench.analysis.leaderboard.flags import find_other_settings
 from bench.config.catalog import Catalog, Plugin, find_plugins
 from bench.config.prompt import Prompt
 from bench.execution.scorer import Scorer
@@ -140,7 +140,7 @@ def test_scores_by_another_version_of_the_detector_are_stale_and_not_compared(
     old, also_old, new = scored("a", "0.7.1"), scored("b", "0.7.1"), scored("c", "0.7.2")
     wanted, cell = TaskPlanner(catalog, metrics), Cell("k", "a", old.prompt, 0, "")
     assert [list(wanted.stale(cell, record)) for record in (old, also_old, new)] == [["scuts"], ["scuts"], []]
-    assert other_settings([old, also_old, new], "scuts") == {"c"}
+    assert find_other_settings([old, also_old, new], "scuts") == {"c"}
 
 
 def test_tcuts_say_which_package_holds_their_network() -> None:

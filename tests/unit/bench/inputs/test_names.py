@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from PIL import Image
 
-from bench.analysis.human_eval.judgements import keep_judgements, kept_judgements
+from bench.analysis.human_eval.judgements import load_saved_judgements, save_judgements
 from bench.analysis.sources import gather
 from bench.config.profile import load_profile
 from bench.config.prompt import Prompt
@@ -110,7 +110,7 @@ def test_files_that_systems_leave_are_no_part_of_a_run(tmp_path: Path, name: str
     (tmp_path / "judgements").mkdir()
     (tmp_path / "judgements" / name.format("0123456789abcdef.json")).write_bytes(b"\0\5\x16\7")
     assert verify(store).sentence() == before
-    assert kept_judgements([tmp_path], store.records()) == ([], 0)
+    assert load_saved_judgements([tmp_path], store.records()) == ([], 0)
     assert store.unlisted_records() == []
 
 
@@ -141,7 +141,7 @@ def test_judgements_for_a_run_that_cannot_be_written_are_one_sentence(tmp_path: 
     (tmp_path / "judge.json").write_text('{"format": "longvideo-bench judgements 1", "answers": []}')
     (tmp_path / "judgements").touch()
     with pytest.raises(StoreError, match=r"judgements cannot be kept there \(.*\); copy the run"):
-        keep_judgements(tmp_path / "judge.json", tmp_path)
+        save_judgements(tmp_path / "judge.json", tmp_path)
 
 
 def test_a_gif_without_delays_states_no_rate(tmp_path: Path) -> None:

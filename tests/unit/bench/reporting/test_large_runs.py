@@ -12,7 +12,7 @@ from click.testing import CliRunner
 
 import bench.store.records
 from bench import load
-from bench.analysis.leaderboard.preview_selection import MOST, best_middle_worst
+from bench.analysis.leaderboard.preview_selection import MAX_PREVIEWS, pick_best_middle_worst
 from bench.analysis.leaderboard.report import ReportOptions
 from bench.cli import cli
 from bench.config.prompt import Prompt
@@ -37,7 +37,7 @@ def long_run(folder: Path, prompts: int) -> Store:
 
 @pytest.fixture(scope="module")
 def store(tmp_path_factory: pytest.TempPathFactory) -> Store:
-    return long_run(tmp_path_factory.mktemp("scale"), 2 * MOST)
+    return long_run(tmp_path_factory.mktemp("scale"), 2 * MAX_PREVIEWS)
 
 
 @pytest.fixture(scope="module")
@@ -46,8 +46,8 @@ def page(store: Store) -> Path:
 
 
 def test_the_best_the_middle_and_the_worst_are_taken() -> None:
-    assert best_middle_worst(list(range(100)), 2) == [0, 1, 49, 50, 98, 99]
-    assert set(best_middle_worst([1, 2, 3], 2)) == {1, 2, 3}
+    assert pick_best_middle_worst(list(range(100)), 2) == [0, 1, 49, 50, 98, 99]
+    assert set(pick_best_middle_worst([1, 2, 3], 2)) == {1, 2, 3}
 
 
 def test_a_long_row_shows_some_of_its_videos_and_says_which(page: Path) -> None:
@@ -55,16 +55,16 @@ def test_a_long_row_shows_some_of_its_videos_and_says_which(page: Path) -> None:
     assert "the 2 best, the 2 middle, the 2 worst by Wobble and those of the first 5 prompts" in text
     shown = re.findall(r'"key":"first-(p\d+)-24"', text)
     assert {"p000", "p023", "p047"} <= set(shown)  # the later the worse
-    assert 6 <= len(shown) <= MOST
+    assert 6 <= len(shown) <= MAX_PREVIEWS
 
 
 def test_all_videos_are_shown_where_they_are_asked_for(store: Store, tmp_path: Path) -> None:
     page = write_report(store, folder=tmp_path / "all", options=ReportOptions(all_videos=True))
-    assert page.read_text().count('"key":"first-') == 2 * MOST
+    assert page.read_text().count('"key":"first-') == 2 * MAX_PREVIEWS
 
 
 def test_a_page_does_not_grow_with_its_videos(page: Path, tmp_path: Path) -> None:
-    longer = write_report(long_run(tmp_path, 6 * MOST))
+    longer = write_report(long_run(tmp_path, 6 * MAX_PREVIEWS))
     assert longer.stat().st_size < 1.2 * page.stat().st_size
 
 
@@ -90,5 +90,5 @@ def test_every_record_is_read_once(
         result = CliRunner().invoke(cli, [command, *files, "--out", str(store.path)])
         assert result.exit_code == 0, result.output
     records = Counter({path: count for path, count in opened.items() if path.parent.parent.name == "cells"})
-    assert len(records) == 4 * MOST
+    assert len(records) == 4 * MAX_PREVIEWS
     assert set(records.values()) == {1}
