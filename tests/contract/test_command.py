@@ -1,4 +1,4 @@
-"""Programs as methods: a toy for each shape of interface, one of them in a virtual environment of its own."""
+"""Tests of the adapter for external programs, with one toy program per kind of interface."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from generators.weights import MissingWeightsError
 
 ROOT = Path(__file__).resolve().parents[2]
 
-FLAGS = """
+FLAGS_PROGRAM = """
 import argparse, sys
 sys.path.insert(0, {root!r})
 from pathlib import Path
@@ -47,7 +47,7 @@ else:
     write_clip(Path(a.out), np.full((a.frames, a.height, a.width, 3), level, np.uint8), a.fps)
 """
 
-BARE = """
+STDLIB_ONLY_PROGRAM = """
 import json, struct, sys, zlib
 from pathlib import Path
 try:
@@ -68,7 +68,7 @@ for t in range(config["frames"]):
     (folder / ("frame_%d.png" % t)).write_bytes(data)
 """
 
-IMAGE = """
+IMAGE_PROGRAM = """
 import sys
 sys.path.insert(0, {root!r})
 from pathlib import Path
@@ -80,17 +80,17 @@ for t in range(int(sys.argv[3])):
 """
 
 
-def program(folder: Path, source: str) -> str:
+def write_program(folder: Path, source: str) -> str:
     file = folder / "program.py"
     file.write_text(source.format(root=str(ROOT)) if "{root!r}" in source else source)
     return str(file)
 
 
-def request_(num_frames: int = 30, prompt: str = "a red ball", **options: Any) -> Request:
+def make_request(num_frames: int = 30, prompt: str = "a red ball", **options: Any) -> Request:
     return Request(prompt, 3, num_frames, 32, 48, 8.0, **options)
 
 
-def ramp(count: int = 16) -> InitialChunk:
+def ramp_chunk(count: int = 16) -> InitialChunk:
     frames = np.broadcast_to(
         np.arange(100, 100 + count, dtype=np.uint8)[:, None, None, None], (count, 32, 48, 3)
     ).copy()
@@ -98,13 +98,13 @@ def ramp(count: int = 16) -> InitialChunk:
 
 
 def run(method: Command, request: Request | None = None) -> Frames:
-    return np.concatenate(list(method.generate(request or request_(), ramp())))
+    return np.concatenate(list(method.generate(request or make_request(), ramp_chunk())))
 
 
-def flags(folder: Path, **settings: Any) -> Command:
+def flags_command(folder: Path, **settings: Any) -> Command:
     argv = [
         sys.executable,
-        program(folder, FLAGS),
+        write_program(folder, FLAGS_PROGRAM),
         "--prompt",
         "{prompt}",
         "--out",
@@ -116,63 +116,65 @@ def flags(folder: Path, **settings: Any) -> Command:
     return Command(argv=argv + (["--video", "{start_video}"] if settings.get("takes") == "video" else []), **settings)
 
 
-def test_flags_and_text_alone(tmp_path: Path) -> None:
-    evil = 'a "ball"; touch {out} $(touch x) && {seed}'
-    method = flags(tmp_path, logs=str(tmp_path / "logs"))
-    video = run(method, request_(prompt=evil, changes=(TextChange(20, "not read"),)))
+def test_text_to_video_program_receives_the_prompt_verbatim(tmp_path: Path) -> None:
+    shell_like_prompt = 'a "ball"; touch {out} $(touch x) && {seed}'
+    method = flags_command(tmp_path, logs=str(tmp_path / "logs"))
+    video = run(method, make_request(prompt=shell_like_prompt, changes=(TextChange(20, "not read"),)))
     assert video.shape == (30, 32, 48, 3)
-    np.testing.assert_array_equal(video, run(method, request_(prompt=evil)))
-    assert (video != run(method, request_(prompt=evil + "!"))).any()
-    assert f"prompt: {evil}\n" in {file.read_text() for file in (tmp_path / "logs").iterdir()}
+    np.testing.assert_array_equal(video, run(method, make_request(prompt=shell_like_prompt)))
+    assert (video != run(method, make_request(prompt=shell_like_prompt + "!"))).any()
+    assert f"prompt: {shell_like_prompt}\n" in {file.read_text() for file in (tmp_path / "logs").iterdir()}
 
 
-def test_a_video_goes_in_without_loss_and_what_it_repeats_is_dropped(tmp_path: Path) -> None:
-    method = flags(tmp_path, takes="video", context_frames=9, drop="context")
-    chunks = list(method.generate(request_(30, changes=(TextChange(20, "night"),)), ramp()))
+def test_conditioning_video_is_lossless_and_repeated_frames_are_dropped(tmp_path: Path) -> None:
+    method = flags_command(tmp_path, takes="video", context_frames=9, drop="context")
+    chunks = list(method.generate(make_request(30, changes=(TextChange(20, "night"),)), ramp_chunk()))
     assert [len(chunk) for chunk in chunks] == [4, 7, 3]
     assert [isinstance(chunk, TimedFrames) and chunk.times is None for chunk in chunks] == [False, False, True]
     assert np.unique(chunks[0]).tolist() == [115 // 2]
     assert np.unique(chunks[1]).tolist() == [115 // 4]
 
 
-def test_calls_of_a_fixed_length(tmp_path: Path) -> None:
-    chunks = list(flags(tmp_path, takes="video", context_frames=4, num_frames=9).generate(request_(30), ramp()))
+def test_fixed_num_frames_gives_several_calls(tmp_path: Path) -> None:
+    chunks = list(
+        flags_command(tmp_path, takes="video", context_frames=4, num_frames=9).generate(make_request(30), ramp_chunk())
+    )
     assert [len(chunk) for chunk in chunks] == [5, 5, 4]
     times = [chunk.times for chunk in chunks if isinstance(chunk, TimedFrames)]
-    assert [found is not None and found.cold for found in times] == [True] * 3, "every call loads the program"
+    assert [timing is not None and timing.cold for timing in times] == [True] * 3, "every call loads the program"
 
 
-def test_an_image_goes_in_and_a_folder_comes_back(tmp_path: Path) -> None:
-    argv = [sys.executable, program(tmp_path, IMAGE), "{start_image}", "{out_dir}/frames", "{num_frames}"]
+def test_image_input_and_image_folder_output(tmp_path: Path) -> None:
+    argv = [sys.executable, write_program(tmp_path, IMAGE_PROGRAM), "{start_image}", "{out_dir}/frames", "{num_frames}"]
     video = run(Command(argv=argv, takes="image", result="out/frames"))
     np.testing.assert_array_equal(video[:, 0, 0, 0], 115 - np.arange(1, 15))
 
 
-def test_another_environment_and_a_configuration_file(tmp_path: Path) -> None:
+def test_program_in_another_virtual_environment_reads_a_config_file(tmp_path: Path) -> None:
     venv.create(tmp_path / "venv", with_pip=False)
     template = '{"prompt": {json:prompt}, "frames": {num_frames}, "size": [{height}, {width}], "out": {json:out_dir}}'
     method = Command(
-        argv=[str(tmp_path / "venv" / "bin" / "python"), program(tmp_path, BARE), "{file:c.json}"],
+        argv=[str(tmp_path / "venv" / "bin" / "python"), write_program(tmp_path, STDLIB_ONLY_PROGRAM), "{file:c.json}"],
         files={"c.json": template}, result="{out_dir}/frames", frame_step=4,
     )  # fmt: skip
-    video = run(method, request_(30, 'say "hello"'))
+    video = run(method, make_request(30, 'say "hello"'))
     np.testing.assert_array_equal(video[:, 0, 0, 0], np.arange(30))  # frame_10 comes after frame_9
     assert set(video[:, :, :, 1].flat) == {len('say "hello"')}
 
 
-def test_native_size_and_latents(tmp_path: Path) -> None:
-    write = "from pathlib import Path; import sys; sys.path.insert(0, {root!r}); import numpy as np\n"
-    write += "from generators.video_files import write_clip\n"
-    write += "latents, height, width = map(int, sys.argv[1:4])\n"
-    write += "write_clip(Path(sys.argv[4]), np.full((4 * latents - 3, height, width, 3), 9, np.uint8), 16)\n"
-    argv = [sys.executable, program(tmp_path, write), "{latents}", "{height}", "{width}", "{out}"]
+def test_native_resolution_and_length_in_latents(tmp_path: Path) -> None:
+    source_code = "from pathlib import Path; import sys; sys.path.insert(0, {root!r}); import numpy as np\n"
+    source_code += "from generators.video_files import write_clip\n"
+    source_code += "latents, height, width = map(int, sys.argv[1:4])\n"
+    source_code += "write_clip(Path(sys.argv[4]), np.full((4 * latents - 3, height, width, 3), 9, np.uint8), 16)\n"
+    argv = [sys.executable, write_program(tmp_path, source_code), "{latents}", "{height}", "{width}", "{out}"]
     method = Command(argv=argv, unit="latents", block=3, height=64, width=64)
-    assert method._write_inputs(tmp_path, "a", request_(), ramp().frames[:0], 0, 30)["latents"] == "9"
+    assert method._write_inputs(tmp_path, "a", make_request(), ramp_chunk().frames[:0], 0, 30)["latents"] == "9"
     assert run(method).shape == (30, 32, 48, 3)
 
 
 @pytest.mark.parametrize(
-    ("source", "settings", "sentence"),
+    ("source", "settings", "message"),
     [
         ("import sys; print('no weights at x'); sys.exit(3)", {}, "exit code 3; last output: no weights at x"),
         ("pass", {}, r"no output matches result = out\.mp4; files in the working folder"),
@@ -180,33 +182,33 @@ def test_native_size_and_latents(tmp_path: Path) -> None:
         ("import os; os.mkdir('f')", {"result": "f"}, "holds no pictures to read as frames"),
     ],
 )
-def test_failures_say_what_the_program_said(
-    tmp_path: Path, source: str, settings: dict[str, Any], sentence: str
+def test_errors_describe_the_failure_and_quote_the_output(
+    tmp_path: Path, source: str, settings: dict[str, Any], message: str
 ) -> None:
-    with pytest.raises(ValueError, match=sentence):
-        run(Command(argv=[sys.executable, program(tmp_path, source)], **settings))
+    with pytest.raises(ValueError, match=message):
+        run(Command(argv=[sys.executable, write_program(tmp_path, source)], **settings))
 
 
-def test_too_few_frames_are_a_failure(tmp_path: Path) -> None:
-    method = flags(tmp_path, drop=5)
+def test_too_few_frames_raise_an_error(tmp_path: Path) -> None:
+    method = flags_command(tmp_path, drop=5)
     method.argv[method.argv.index("{num_frames}")] = "20"
     with pytest.raises(ValueError, match=r"generated 20 frames, .* first 5 .* repeats, but 30 new .* drop = 0 if all"):
         run(method)
 
 
-def test_a_timeout_ends_the_whole_group(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_timeout_kills_the_whole_process_group(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("baselines.adapters.program.process_group.GRACE_SECONDS", 0.5)
     source = f"trap '' TERM; sleep 600 & echo $! > {tmp_path / 'pid'}; echo waiting; wait"  # a shell starts at once
     with pytest.raises(ValueError, match="timed out after 5 s; last output: waiting"):
         run(Command(argv=["sh", "-c", source], timeout=5))
     pid = int((tmp_path / "pid").read_text())
     deadline = time.monotonic() + 120
-    while _alive(pid) and time.monotonic() < deadline:
+    while is_alive(pid) and time.monotonic() < deadline:
         time.sleep(0.05)
-    assert not _alive(pid)
+    assert not is_alive(pid)
 
 
-def _alive(pid: int) -> bool:
+def is_alive(pid: int) -> bool:
     try:
         os.kill(pid, 0)
     except ProcessLookupError:
@@ -215,7 +217,7 @@ def _alive(pid: int) -> bool:
 
 
 @pytest.mark.parametrize(
-    ("settings", "sentence"),
+    ("settings", "message"),
     [
         ({}, "argv is missing"),
         ({"argv": ["a", "{promt}"]}, r"unknown placeholder \{promt\}; available: prompt"),
@@ -227,31 +229,31 @@ def _alive(pid: int) -> bool:
         ({"argv": ["a"], "timeout": 0}, "timeout"),
     ],
 )
-def test_settings_are_checked(settings: dict[str, Any], sentence: str) -> None:
-    with pytest.raises(ValueError, match=sentence):
+def test_invalid_settings_are_rejected(settings: dict[str, Any], message: str) -> None:
+    with pytest.raises(ValueError, match=message):
         Command(**settings)
 
 
-def test_what_is_not_here_is_said(tmp_path: Path) -> None:
+def test_missing_folder_or_program_is_reported(tmp_path: Path) -> None:
     with pytest.raises(MissingWeightsError, match="clone the program there"):
         run(Command(argv=["x"], cwd=str(tmp_path / "nowhere")))
     with pytest.raises(ValueError, match="cannot be started"):
         run(Command(argv=[str(tmp_path / "nothing")]))
 
 
-def test_a_section_is_marked_by_what_it_takes() -> None:
+def test_method_info_depends_on_the_conditioning_type() -> None:
     sections = {name: {"class": "command", "argv": ["x"], "takes": name} for name in ("nothing", "video")}
     methods = find_plugins().with_sections(sections).methods
     assert {name: methods[name].info.continues_start for name in sections} == {"nothing": False, "video": True}
     assert {name: methods[name].info.follows_prompts for name in sections} == {"nothing": False, "video": True}
 
 
-def test_a_placeholder_in_a_prompt_stays_text() -> None:
+def test_placeholders_inside_a_prompt_are_not_expanded() -> None:
     assert fill_placeholders("{prompt} {seed}", {"prompt": "{seed}", "seed": "3"}) == "{seed} 3"
     assert json.loads(fill_placeholders("{json:prompt}", {"prompt": 'a\n"b"'})) == 'a\n"b"'
 
 
-def test_clips_are_written_without_loss(tmp_path: Path) -> None:
+def test_clips_are_written_losslessly(tmp_path: Path) -> None:
     noise = np.random.default_rng(0).integers(0, 256, (3, 16, 32, 3)).astype(np.uint8)
     write_clip(tmp_path / "a.mp4", noise, 7.5)
     np.testing.assert_array_equal(np.stack(list(read_output_frames(tmp_path / "a.mp4"))), noise)

@@ -1,4 +1,4 @@
-"""Every adapter end to end over random tiny networks, saved and loaded in the layout of the released checkpoints."""
+"""End-to-end tests of the baselines on tiny random models, stored in the layout of the pretrained checkpoints."""
 
 from __future__ import annotations
 
@@ -171,7 +171,7 @@ def animatediff(tmp_path_factory: pytest.TempPathFactory) -> Path:
         **channels, **attention, down_block_types=["CrossAttnDownBlockMotion", "DownBlockMotion"],
         motion_num_attention_heads=4, concat_conditioning_mask=True, use_simplified_condition_embedding=True,
     )  # fmt: skip
-    for network in (adapter, control):  # their output layers begin at zero, which would hide them
+    for network in (adapter, control):  # Zero-initialized output layers would hide their effect.
         for name, parameter in network.named_parameters():
             if "proj_out" in name or "controlnet_" in name:
                 torch.nn.init.normal_(parameter, std=0.1)
@@ -186,7 +186,7 @@ def animatediff(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(scope="module")
 def videocrafter(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A folder of VideoCrafter2's network, its autoencoder and its text tower."""
+    """A folder with VideoCrafter2's UNet, autoencoder and text encoder."""
     import torch
 
     from baselines.networks.videocrafter import VideoCrafterUNet
@@ -203,18 +203,18 @@ def videocrafter(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder
 
 
-def start(height: int = SIZE, width: int = SIZE, frames: int = 16) -> InitialChunk:
+def first_chunk(height: int = SIZE, width: int = SIZE, frames: int = 16) -> InitialChunk:
     noise = np.random.default_rng(0).integers(0, 256, (frames, 4, 4, 3)).astype(np.uint8)
     video = noise.repeat(height // 4, axis=1).repeat(width // 4, axis=2)
     return InitialChunk(video, video)
 
 
-def request_(prompt: str = "a red circle", seed: int = 0, num_frames: int = 26, size: int = SIZE) -> Request:
+def make_request(prompt: str = "a red circle", seed: int = 0, num_frames: int = 26, size: int = SIZE) -> Request:
     return Request(prompt, seed, num_frames, size, size, 8.0)
 
 
-def run(method: Any, request: Request, begin: InitialChunk) -> np.ndarray:
-    chunks = list(method.generate(request, begin))
+def run(method: Any, request: Request, start_chunk: InitialChunk) -> np.ndarray:
+    chunks = list(method.generate(request, start_chunk))
     for chunk in chunks:
         assert chunk.dtype == np.uint8
         assert chunk.shape[1:] == (request.height, request.width, 3)
@@ -222,23 +222,25 @@ def run(method: Any, request: Request, begin: InitialChunk) -> np.ndarray:
     return np.concatenate(chunks)
 
 
-def assert_contract(method: Any, again: Any, begin: InitialChunk, *, reads_prompt: bool, reads_start: bool) -> None:
-    """Checks counts, determinism and what the frames depend on; `again` is a second instance with equal settings."""
-    request = request_(num_frames=22)  # two chunks of most, the second one cut
-    video = run(method, request, begin)
-    assert len(video) == request.num_frames - len(begin.frames) * method.info.continues_start
+def assert_contract(
+    method: Any, second: Any, start_chunk: InitialChunk, *, reads_prompt: bool, reads_start: bool
+) -> None:
+    """Check frame counts, determinism and which inputs affect the video. `second` has the same settings as `method`."""
+    request = make_request(num_frames=22)  # Two chunks for most methods; the second is truncated.
+    video = run(method, request, start_chunk)
+    assert len(video) == request.num_frames - len(start_chunk.frames) * method.info.continues_start
     assert video.std() > 0
-    np.testing.assert_array_equal(video, run(again, request, begin))
-    np.testing.assert_array_equal(video, run(method, request, begin))
-    assert (video != run(method, replace(request, seed=1), begin)).any()
-    other = InitialChunk(255 - begin.frames, 255 - begin.base)
+    np.testing.assert_array_equal(video, run(second, request, start_chunk))
+    np.testing.assert_array_equal(video, run(method, request, start_chunk))
+    assert (video != run(method, replace(request, seed=1), start_chunk)).any()
+    other = InitialChunk(255 - start_chunk.frames, 255 - start_chunk.base)
     assert (video != run(method, request, other)).any() == reads_start
-    with pytest.MonkeyPatch.context() as patch:  # so that only the text can make a difference
+    with pytest.MonkeyPatch.context() as patch:  # Make the noise independent of the prompt.
         for module in ("autoregressive", "freenoise.method", "freenoise.animatediff"):
             patch.setattr(f"baselines.{module}.chunk_seed", lambda seed, prompt, chunk: chunk)
         patch.setattr("generators.first_chunk.chunk_seed", lambda seed, prompt, chunk: chunk)
         same_noise = [
-            run(method, replace(request, prompt=prompt), begin) for prompt in ("a red circle", "a blue square")
+            run(method, replace(request, prompt=prompt), start_chunk) for prompt in ("a red circle", "a blue square")
         ]
     assert (same_noise[0] != same_noise[1]).any() == reads_prompt
 
@@ -249,42 +251,42 @@ def naive(folder: Path, **settings: Any) -> Naive:
     )
 
 
-def test_first_chunk_is_fixed_by_prompt_and_seed(text_to_video: Path) -> None:
+def test_first_chunk_is_determined_by_prompt_and_seed(text_to_video: Path) -> None:
     model = FirstChunk(
         weights=str(text_to_video), base_height=SIZE, base_width=SIZE, num_frames=4, num_inference_steps=2
     )
-    drawn = model.draw(request_(size=48))
-    assert drawn.base.shape == (4, SIZE, SIZE, 3)
-    assert drawn.frames.shape == (4, 48, 48, 3)
-    assert drawn.base.dtype == drawn.frames.dtype == np.uint8
-    np.testing.assert_array_equal(drawn.base, model.draw(request_(num_frames=99)).base)
-    assert (drawn.base != model.draw(request_(seed=1)).base).any()
-    assert (drawn.base != model.draw(request_("a blue square")).base).any()
+    chunk = model.draw(make_request(size=48))
+    assert chunk.base.shape == (4, SIZE, SIZE, 3)
+    assert chunk.frames.shape == (4, 48, 48, 3)
+    assert chunk.base.dtype == chunk.frames.dtype == np.uint8
+    np.testing.assert_array_equal(chunk.base, model.draw(make_request(num_frames=99)).base)
+    assert (chunk.base != model.draw(make_request(seed=1)).base).any()
+    assert (chunk.base != model.draw(make_request("a blue square")).base).any()
 
 
-def test_first_chunk_solver_matters(text_to_video: Path) -> None:
+def test_first_chunk_depends_on_the_scheduler(text_to_video: Path) -> None:
     settings = {"weights": str(text_to_video), "base_height": SIZE, "base_width": SIZE, "num_frames": 4}
-    solvers = ["", "DDIMScheduler", "DPMSolverMultistepScheduler"]
-    bases = [FirstChunk(**settings, scheduler=s, num_inference_steps=3).draw(request_()).base for s in solvers]
-    np.testing.assert_array_equal(bases[0], bases[1])  # the folder's own solver is DDIM
+    schedulers = ["", "DDIMScheduler", "DPMSolverMultistepScheduler"]
+    bases = [FirstChunk(**settings, scheduler=s, num_inference_steps=3).draw(make_request()).base for s in schedulers]
+    np.testing.assert_array_equal(bases[0], bases[1])  # The folder's scheduler is DDIM.
     assert (bases[0] != bases[2]).any()
     with pytest.raises(ValueError, match="scheduler"):
-        FirstChunk(**settings, scheduler="Nobody").draw(request_())
+        FirstChunk(**settings, scheduler="Nobody").draw(make_request())
 
 
-def test_first_chunk_says_what_is_missing(text_to_video: Path, tmp_path: Path) -> None:
+def test_first_chunk_reports_missing_weights(text_to_video: Path, tmp_path: Path) -> None:
     with pytest.raises(MissingWeightsError, match="mini:nobody"):
-        FirstChunk(weights="mini:nobody").draw(request_())
+        FirstChunk(weights="mini:nobody").draw(make_request())
     with pytest.raises(MissingWeightsError, match=r"model_index\.json"):
-        FirstChunk(weights=str(tmp_path)).draw(request_())
+        FirstChunk(weights=str(tmp_path)).draw(make_request())
     refined = FirstChunk(
         weights=str(text_to_video), base_height=SIZE, base_width=SIZE, num_frames=4, refiner="mini:none"
     )
     with pytest.raises(MissingWeightsError, match="mini:none"):
-        refined.draw(request_())
+        refined.draw(make_request())
 
 
-def test_first_chunk_is_refined_where_a_refiner_is_set(text_to_video: Path, tmp_path: Path) -> None:
+def test_first_chunk_is_refined_if_a_refiner_is_set(text_to_video: Path, tmp_path: Path) -> None:
     import torch
     from diffusers import UNet3DConditionModel
 
@@ -296,29 +298,29 @@ def test_first_chunk_is_refined_where_a_refiner_is_set(text_to_video: Path, tmp_
     ).save_pretrained(tmp_path / "unet")  # fmt: skip
     small: dict[str, Any] = {"base_height": 16, "base_width": 16, "num_frames": 4, "num_inference_steps": 2}
     refiner = {"refiner": str(tmp_path), "refiner_steps": 3, "canvas_height": 32, "canvas_width": 48}
-    plain, refined, again = (
-        FirstChunk(weights=str(text_to_video), **small, **settings).draw(request_())
+    reference, refined, second = (
+        FirstChunk(weights=str(text_to_video), **small, **settings).draw(make_request())
         for settings in ({}, refiner, refiner)
     )
-    np.testing.assert_array_equal(plain.base, refined.base)
+    np.testing.assert_array_equal(reference.base, refined.base)
     assert refined.frames.shape == (4, SIZE, SIZE, 3)
-    assert (refined.frames != plain.frames).any()
-    np.testing.assert_array_equal(refined.frames, again.frames)
+    assert (refined.frames != reference.frames).any()
+    np.testing.assert_array_equal(refined.frames, second.frames)
 
 
 def test_naive(text_to_video: Path) -> None:
-    assert_contract(naive(text_to_video), naive(text_to_video), start(), reads_prompt=True, reads_start=False)
+    assert_contract(naive(text_to_video), naive(text_to_video), first_chunk(), reads_prompt=True, reads_start=False)
 
 
-def test_naive_batches_change_rounding_at_most(text_to_video: Path) -> None:
-    one = run(naive(text_to_video), request_(), start())
-    three = run(naive(text_to_video, batch=3), request_(), start())
+def test_naive_batch_size_only_affects_rounding(text_to_video: Path) -> None:
+    one = run(naive(text_to_video), make_request(), first_chunk())
+    three = run(naive(text_to_video, batch=3), make_request(), first_chunk())
     assert len(one) == len(three) == 10
     assert np.abs(one.astype(int) - three.astype(int)).max() <= 1
 
 
 def svd(folder: Path, **settings: Any) -> Svd:
-    """SVD with two steps; what is no setting of the adapter is an argument of the pipeline."""
+    """Return SVD with two steps. Keywords that are not adapter settings become pipeline arguments."""
     arguments = {
         name: settings.pop(name)
         for name in ("motion_bucket_id", "noise_aug_strength", "max_guidance_scale")
@@ -329,13 +331,13 @@ def svd(folder: Path, **settings: Any) -> Svd:
 
 
 def test_svd(stable_video: Path) -> None:
-    assert_contract(svd(stable_video), svd(stable_video), start(), reads_prompt=False, reads_start=True)
+    assert_contract(svd(stable_video), svd(stable_video), first_chunk(), reads_prompt=False, reads_start=True)
 
 
 @pytest.mark.parametrize(
     "settings", [{}, {"width": 2 * SIZE, "pad": "every_chunk"}, {"width": 2 * SIZE, "unpad": False}]
 )
-def test_svd_is_its_pipeline_called_chunk_by_chunk(stable_video: Path, settings: dict[str, Any]) -> None:
+def test_svd_matches_its_pipeline_called_chunk_by_chunk(stable_video: Path, settings: dict[str, Any]) -> None:
     import torch
     from diffusers import StableVideoDiffusionPipeline
     from PIL import Image
@@ -343,7 +345,7 @@ def test_svd_is_its_pipeline_called_chunk_by_chunk(stable_video: Path, settings:
     pipeline = StableVideoDiffusionPipeline.from_pretrained(stable_video)
     pipeline.set_progress_bar_config(disable=True)
     width, crop = settings.get("width", SIZE), settings.get("unpad", True)
-    last, expected = letterbox(start().frames[-1:], SIZE, width), []
+    last, expected = letterbox(first_chunk().frames[-1:], SIZE, width), []
     for chunk in (1, 2, 3):
         video = pipeline(
             Image.fromarray(last[0]), height=SIZE, width=width, num_frames=5, num_inference_steps=2, fps=7,
@@ -355,17 +357,17 @@ def test_svd_is_its_pipeline_called_chunk_by_chunk(stable_video: Path, settings:
         last = zero_padding(new[-1:], SIZE, SIZE) if settings.get("pad") == "every_chunk" else new[-1:]
         expected.append(unletterbox(new, SIZE, SIZE, crop=crop))
     np.testing.assert_array_equal(
-        run(svd(stable_video, **settings), request_(), start()), np.concatenate(expected)[:10]
+        run(svd(stable_video, **settings), make_request(), first_chunk()), np.concatenate(expected)[:10]
     )
 
 
-def test_svd_settings_reach_the_network(stable_video: Path) -> None:
-    plain = run(svd(stable_video), request_(), start())
+def test_svd_settings_change_the_video(stable_video: Path) -> None:
+    reference = run(svd(stable_video), make_request(), first_chunk())
     for change in [{"motion_bucket_id": 20}, {"fps": 25.0}, {"noise_aug_strength": 0.5}, {"max_guidance_scale": 9.0}]:
-        assert (plain != run(svd(stable_video, **change), request_(), start())).any(), change
+        assert (reference != run(svd(stable_video, **change), make_request(), first_chunk())).any(), change
 
 
-def test_settings_are_checked() -> None:
+def test_invalid_settings_are_rejected() -> None:
     with pytest.raises(ValueError, match="dtype"):
         Svd(dtype="int8")
     with pytest.raises(ValueError, match="offload"):
@@ -378,11 +380,16 @@ def test_settings_are_checked() -> None:
     with pytest.raises(ValueError, match="blending"):
         StreamingT2V(blending="papr")
     with pytest.raises(ValueError, match="68 x 68 pixels: set a height and width that are multiples of 8"):
-        next(Seine(height=68, width=68).generate(request_(), start()))
+        next(Seine(height=68, width=68).generate(make_request(), first_chunk()))
 
 
 def test_half_precision_runs(text_to_video: Path) -> None:
-    assert run(naive(text_to_video, dtype="bfloat16", vae_slicing=True, vae_tiling=True), request_(), start()).std() > 0
+    assert (
+        run(
+            naive(text_to_video, dtype="bfloat16", vae_slicing=True, vae_tiling=True), make_request(), first_chunk()
+        ).std()
+        > 0
+    )
 
 
 def i2vgen_xl(folder: Path, **settings: Any) -> I2vgenXl:
@@ -390,108 +397,116 @@ def i2vgen_xl(folder: Path, **settings: Any) -> I2vgenXl:
 
 
 def test_i2vgen_xl(i2vgen: Path) -> None:
-    assert_contract(i2vgen_xl(i2vgen), i2vgen_xl(i2vgen), start(), reads_prompt=True, reads_start=True)
+    assert_contract(i2vgen_xl(i2vgen), i2vgen_xl(i2vgen), first_chunk(), reads_prompt=True, reads_start=True)
 
 
-def test_i2vgen_xl_counts_the_image_branch_twice(i2vgen: Path) -> None:
-    twice = run(i2vgen_xl(i2vgen), request_(), start())
-    once = run(i2vgen_xl(i2vgen, double_image_latents=False), request_(), start())
+def test_i2vgen_xl_doubles_the_image_latents(i2vgen: Path) -> None:
+    twice = run(i2vgen_xl(i2vgen), make_request(), first_chunk())
+    once = run(i2vgen_xl(i2vgen, double_image_latents=False), make_request(), first_chunk())
     assert (twice != once).any()
 
 
-def test_what_fills_a_short_text_up_reaches_the_network(i2vgen: Path, videocrafter: Path) -> None:
-    for build, folder in ((i2vgen_xl, i2vgen), (free_videocrafter, videocrafter)):
-        zero, own = (run(build(folder, **fill), request_(), start()) for fill in ({}, {"text_fill": "tokenizer"}))
-        assert (zero != own).any()
+def test_prompt_padding_token_changes_the_video(i2vgen: Path, videocrafter: Path) -> None:
+    for build, folder in ((i2vgen_xl, i2vgen), (freenoise_videocrafter, videocrafter)):
+        zero, tokenizer_fill = (
+            run(build(folder, **fill), make_request(), first_chunk()) for fill in ({}, {"text_fill": "tokenizer"})
+        )
+        assert (zero != tokenizer_fill).any()
         with pytest.raises(ValueError, match="text_fill"):
             build(folder, text_fill="end")
 
 
-def test_i2vgen_xl_leaves_global_noise_alone(i2vgen: Path) -> None:
+def test_i2vgen_xl_preserves_the_global_random_state(i2vgen: Path) -> None:
     import torch
 
     torch.manual_seed(5)
     expected = torch.rand(3)
     torch.manual_seed(5)
-    run(i2vgen_xl(i2vgen), request_(), start())
+    run(i2vgen_xl(i2vgen), make_request(), first_chunk())
     assert torch.equal(torch.rand(3), expected)
 
 
 def sparsectrl(folder: Path, **settings: Any) -> SparseCtrl:
-    places = {"weights": "base", "motion_adapter": "motion_adapter", "controlnet": "controlnet"}
+    locations = {"weights": "base", "motion_adapter": "motion_adapter", "controlnet": "controlnet"}
     sizes: dict[str, Any] = {"num_frames": 6, "height": SIZE, "width": SIZE, "num_inference_steps": 2}
     settings = {"adapter_lora": "", **sizes, **settings}
-    return SparseCtrl(**{name: str(folder / place) for name, place in places.items()}, **settings)
+    return SparseCtrl(**{name: str(folder / location) for name, location in locations.items()}, **settings)
 
 
 def test_sparsectrl(animatediff: Path) -> None:
     methods = [sparsectrl(animatediff) for _ in range(2)]
-    assert_contract(methods[0], methods[1], start(), reads_prompt=True, reads_start=True)
+    assert_contract(methods[0], methods[1], first_chunk(), reads_prompt=True, reads_start=True)
 
 
-@pytest.mark.parametrize("given", [1, 4])
-def test_sparsectrl_adds_what_it_was_not_given(animatediff: Path, given: int) -> None:
-    chunks = list(sparsectrl(animatediff, conditioning_frames=given).generate(request_(num_frames=25), start()))
-    assert [len(chunk) for chunk in chunks] == ([5, 4] if given == 1 else [2, 2, 2, 2, 1])
+@pytest.mark.parametrize("num_conditioning", [1, 4])
+def test_sparsectrl_yields_only_new_frames(animatediff: Path, num_conditioning: int) -> None:
+    chunks = list(
+        sparsectrl(animatediff, conditioning_frames=num_conditioning).generate(
+            make_request(num_frames=25), first_chunk()
+        )
+    )
+    assert [len(chunk) for chunk in chunks] == ([5, 4] if num_conditioning == 1 else [2, 2, 2, 2, 1])
 
 
 def test_sparsectrl_reads_every_conditioning_frame(animatediff: Path) -> None:
-    begin = start()
-    plain = run(sparsectrl(animatediff), request_(num_frames=18), begin)
+    start_chunk = first_chunk()
+    reference = run(sparsectrl(animatediff), make_request(num_frames=18), start_chunk)
     for back in (1, 4, 5):
-        frames = begin.frames.copy()
+        frames = start_chunk.frames.copy()
         frames[-back] = 255 - frames[-back]
-        changed = run(sparsectrl(animatediff), request_(num_frames=18), InitialChunk(frames, frames))
-        assert (plain != changed).any() == (back <= 4), back
+        changed = run(sparsectrl(animatediff), make_request(num_frames=18), InitialChunk(frames, frames))
+        assert (reference != changed).any() == (back <= 4), back
 
 
 def test_sparsectrl_adapter_lora(animatediff: Path, tmp_path: Path) -> None:
     import torch
 
     block = "down_blocks.0.attentions.0.transformer_blocks.0.attn1.processor"
-    halves = {"down": torch.ones(2, 8), "up": torch.ones(8, 2)}
+    matrices = {"down": torch.ones(2, 8), "up": torch.ones(8, 2)}
     tensors = {
-        f"module.{block}.{layer}_lora.{half}.weight": t for layer in ("to_v", "to_out") for half, t in halves.items()
+        f"module.{block}.{layer}_lora.{direction}.weight": t
+        for layer in ("to_v", "to_out")
+        for direction, t in matrices.items()
     }
     torch.save({"state_dict": tensors, "global_step": 7}, tmp_path / "adapter.ckpt")
     videos = [
-        run(sparsectrl(animatediff, adapter_lora=lora, adapter_lora_scale=scale), request_(), start())
+        run(sparsectrl(animatediff, adapter_lora=lora, adapter_lora_scale=scale), make_request(), first_chunk())
         for lora, scale in [("", 1.0), (str(tmp_path / "adapter.ckpt"), 0.0), (str(tmp_path / "adapter.ckpt"), 1.0)]
     ]
     np.testing.assert_array_equal(videos[0], videos[1])
     assert (videos[0] != videos[2]).any()
     with pytest.raises(MissingWeightsError, match="not a file"):
-        run(sparsectrl(animatediff, adapter_lora=str(tmp_path)), request_(), start())
+        run(sparsectrl(animatediff, adapter_lora=str(tmp_path)), make_request(), first_chunk())
 
 
-def free_animatediff(folder: Path, **settings: Any) -> FreeNoiseAnimateDiff:
+def freenoise_animatediff(folder: Path, **settings: Any) -> FreeNoiseAnimateDiff:
     settings = {"context_length": 8, "context_stride": 2, "num_inference_steps": 2, **settings}
-    places = {"weights": str(folder / "base"), "motion_adapter": str(folder / "motion_adapter")}
-    return FreeNoiseAnimateDiff(**places, height=SIZE, width=SIZE, **settings)
+    locations = {"weights": str(folder / "base"), "motion_adapter": str(folder / "motion_adapter")}
+    return FreeNoiseAnimateDiff(**locations, height=SIZE, width=SIZE, **settings)
 
 
-def free_videocrafter(folder: Path, **settings: Any) -> FreeNoise:
+def freenoise_videocrafter(folder: Path, **settings: Any) -> FreeNoise:
     settings = {"context_length": 8, "context_stride": 2, "num_inference_steps": 2, **settings}
-    places = {"weights": str(folder), "encoders": str(folder), "variant": ""}
-    return FreeNoise(**places, height=SIZE, width=SIZE, **settings)
+    locations = {"weights": str(folder), "encoders": str(folder), "variant": ""}
+    return FreeNoise(**locations, height=SIZE, width=SIZE, **settings)
 
 
 @pytest.mark.parametrize("shared_start", ["none", "noised"])
 def test_freenoise_animatediff(animatediff: Path, shared_start: str) -> None:
-    methods = [free_animatediff(animatediff, shared_start=shared_start) for _ in range(2)]
-    assert_contract(methods[0], methods[1], start(), reads_prompt=True, reads_start=shared_start == "noised")
+    methods = [freenoise_animatediff(animatediff, shared_start=shared_start) for _ in range(2)]
+    assert_contract(methods[0], methods[1], first_chunk(), reads_prompt=True, reads_start=shared_start == "noised")
 
 
 @pytest.mark.parametrize("shared_start", ["none", "noised"])
 def test_freenoise(videocrafter: Path, shared_start: str) -> None:
-    methods = [free_videocrafter(videocrafter, shared_start=shared_start) for _ in range(2)]
-    assert_contract(methods[0], methods[1], start(), reads_prompt=True, reads_start=shared_start == "noised")
+    methods = [freenoise_videocrafter(videocrafter, shared_start=shared_start) for _ in range(2)]
+    assert_contract(methods[0], methods[1], first_chunk(), reads_prompt=True, reads_start=shared_start == "noised")
 
 
-def test_freenoise_makes_any_number_of_frames_without_seams(videocrafter: Path, animatediff: Path) -> None:
-    for method in (free_videocrafter(videocrafter), free_animatediff(animatediff)):
+def test_freenoise_generates_any_length_as_one_chunk(videocrafter: Path, animatediff: Path) -> None:
+    for method in (freenoise_videocrafter(videocrafter), freenoise_animatediff(animatediff)):
         for num_frames in (5, 8, 11):
-            chunks = list(method.generate(request_(num_frames=num_frames), start()))
+            chunks = list(method.generate(make_request(num_frames=num_frames), first_chunk()))
             assert [len(chunk) for chunk in chunks] == [num_frames]
 
 
@@ -507,24 +522,24 @@ def test_freenoise_noise_comes_from_one_window() -> None:
         assert any(torch.equal(noise[:, :, t], first[:, :, k]) for k in range(8))
 
 
-def test_freenoise_refuses_a_short_start(videocrafter: Path) -> None:
+def test_freenoise_rejects_a_short_first_chunk_and_invalid_options(videocrafter: Path) -> None:
     with pytest.raises(ValueError, match="shared_start"):
-        run(free_videocrafter(videocrafter, shared_start="noised"), request_(), start(frames=4))
-    for bad in ({"shared_start": "maybe"}, {"schedule": "any"}):
-        with pytest.raises(ValueError, match=next(iter(bad))):
-            free_videocrafter(videocrafter, **bad)
+        run(freenoise_videocrafter(videocrafter, shared_start="noised"), make_request(), first_chunk(frames=4))
+    for invalid in ({"shared_start": "maybe"}, {"schedule": "any"}):
+        with pytest.raises(ValueError, match=next(iter(invalid))):
+            freenoise_videocrafter(videocrafter, **invalid)
 
 
-def test_freenoise_schedule_matters(videocrafter: Path) -> None:
+def test_freenoise_depends_on_the_schedule(videocrafter: Path) -> None:
     uniform, trailing = (
-        run(free_videocrafter(videocrafter, schedule=schedule), request_(), start())
+        run(freenoise_videocrafter(videocrafter, schedule=schedule), make_request(), first_chunk())
         for schedule in ("uniform", "trailing")
     )
     assert (uniform != trailing).any()
 
 
 def test_freenoise_decodes_in_chunks(animatediff: Path, videocrafter: Path) -> None:
-    for make, folder in ((free_animatediff, animatediff), (free_videocrafter, videocrafter)):
-        whole = run(make(folder), request_(), start())
-        chunked = run(make(folder, decode_chunk_size=3), request_(), start())
+    for make, folder in ((freenoise_animatediff, animatediff), (freenoise_videocrafter, videocrafter)):
+        whole = run(make(folder), make_request(), first_chunk())
+        chunked = run(make(folder, decode_chunk_size=3), make_request(), first_chunk())
         assert np.abs(whole.astype(int) - chunked.astype(int)).max() <= 1

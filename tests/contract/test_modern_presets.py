@@ -1,4 +1,4 @@
-"""Every preset of the profile `modern`: settings, weights, precision; `tests/mock_hub` makes a video of each."""
+"""Settings, weights and precision of every preset in the `modern` profile. `tests/mock_hub` generates their videos."""
 
 from __future__ import annotations
 
@@ -62,67 +62,67 @@ TINY: dict[str, tuple[str, dict[str, Any]]] = {
     "wan22_i2v_a14b": ("wan22_a14b_i2v", SHORT),
     "wan22_ti2v_5b": ("wan22_ti2v_5b", SHORT),
 }
-"""The tiny parts of every preset, and the arguments that tiny parts need beside those of its section."""
+"""For each preset, the name of its tiny pipeline and the extra arguments that the tiny models need."""
 
 
-def scaled(name: str, folder: Path) -> dict[str, Any]:
-    """Returns the settings of a preset for its tiny parts: its own section, with places, sizes and steps replaced."""
+def tiny_settings(name: str, folder: Path) -> dict[str, Any]:
+    """Return a preset's settings with the weights, resolution and steps replaced to fit its tiny pipeline."""
     table, extra = TINY[name]
     section = strip_description(SECTIONS[name])
-    own = resolve_settings(DiffusersVideo, section, {}, name)
-    facts = construct(DiffusersVideo, own | {"device": "cuda"}, name).facts
+    preset = resolve_settings(DiffusersVideo, section, {}, name)
+    spec = construct(DiffusersVideo, preset | {"device": "cuda"}, name).facts
     tiny_modern.save(table, folder)
-    steps = {"num_inference_steps": 2} if "num_inference_steps" in own["arguments"] else {}
-    least = max(facts.context_frames + 12, facts.least_frames)
-    frames = nearest_valid_counts(least, facts.frame_step)[1] if own["num_frames"] else 0
-    return own | {
+    steps = {"num_inference_steps": 2} if "num_inference_steps" in preset["arguments"] else {}
+    min_frames = max(spec.context_frames + 12, spec.least_frames)
+    frames = nearest_valid_counts(min_frames, spec.frame_step)[1] if preset["num_frames"] else 0
+    return preset | {
         "weights": str(folder), "revision": "", "device": "cpu", "dtype": "float32", "offload": "none", "height": 64,
-        "width": 64, "compile": False, "num_frames": 33 if "SkyReels" in own["pipeline"] else frames,
-        "parts": {part: str(folder / part) for part in own["parts"]},
-        "arguments": own["arguments"] | steps | extra,
+        "width": 64, "compile": False, "num_frames": 33 if "SkyReels" in preset["pipeline"] else frames,
+        "parts": {part: str(folder / part) for part in preset["parts"]},
+        "arguments": preset["arguments"] | steps | extra,
     }  # fmt: skip
 
 
 @pytest.mark.parametrize("name", PIPELINES)
-def test_a_preset_calls_its_pipeline_with_what_it_takes(name: str) -> None:
+def test_preset_arguments_are_valid_for_the_pipeline(name: str) -> None:
     settings = resolve_settings(DiffusersVideo, strip_description(SECTIONS[name]), {"device": "cuda"}, name)
-    made = construct(DiffusersVideo, settings, name)
-    assert set(made.arguments) <= check_arguments(made.pipeline, made.facts, made.arguments, False)
+    adapter = construct(DiffusersVideo, settings, name)
+    assert set(adapter.arguments) <= check_arguments(adapter.pipeline, adapter.facts, adapter.arguments, False)
 
 
-def test_wans_encoders_of_pictures_are_precise(tmp_path: Path) -> None:
-    own = resolve_settings(DiffusersVideo, strip_description(SECTIONS["wan21_i2v_14b"]), {}, "wan21_i2v_14b")
-    precision = {name: own[name] for name in ("dtype", "part_dtypes")}
-    made = construct(DiffusersVideo, scaled("wan21_i2v_14b", tmp_path) | precision, "wan21_i2v_14b")
-    assert [part.dtype for part in (made._pipeline.vae, made._pipeline.image_encoder)] == [torch.float32] * 2
-    assert made._pipeline.text_encoder.dtype == torch.bfloat16
+def test_wan_image_encoders_stay_in_float32(tmp_path: Path) -> None:
+    preset = resolve_settings(DiffusersVideo, strip_description(SECTIONS["wan21_i2v_14b"]), {}, "wan21_i2v_14b")
+    precision = {name: preset[name] for name in ("dtype", "part_dtypes")}
+    adapter = construct(DiffusersVideo, tiny_settings("wan21_i2v_14b", tmp_path) | precision, "wan21_i2v_14b")
+    assert [part.dtype for part in (adapter._pipeline.vae, adapter._pipeline.image_encoder)] == [torch.float32] * 2
+    assert adapter._pipeline.text_encoder.dtype == torch.bfloat16
 
 
 def test_a_pipeline_with_a_safety_checker_can_be_offloaded(tmp_path: Path) -> None:
-    made = construct(DiffusersVideo, scaled("cosmos2_2b", tmp_path) | {"device": "cuda", "offload": "model"}, "cosmos")
+    adapter = construct(
+        DiffusersVideo, tiny_settings("cosmos2_2b", tmp_path) | {"device": "cuda", "offload": "model"}, "cosmos"
+    )
     with tiny_modern.permissive(diffusers.Cosmos2VideoToWorldPipeline):
-        assert made._pipeline.device == torch.device("cpu")
-        assert made._pipeline._execution_device == torch.device("cuda:0")
+        assert adapter._pipeline.device == torch.device("cpu")
+        assert adapter._pipeline._execution_device == torch.device("cuda:0")
 
 
-def test_attention_that_would_fill_the_gpu_with_its_matrix_is_compiled(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_memory_hungry_attention_is_compiled(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     compiled = []
     monkeypatch.setattr(diffusers.ModelMixin, "compile_repeated_blocks", lambda network: compiled.append(type(network)))
-    settings = scaled("anyflow_far_14b", tmp_path) | {"compile": SECTIONS["anyflow_far_14b"]["compile"]}
+    settings = tiny_settings("anyflow_far_14b", tmp_path) | {"compile": SECTIONS["anyflow_far_14b"]["compile"]}
     assert construct(DiffusersVideo, settings, "anyflow")._pipeline
     assert compiled == [diffusers.AnyFlowFARTransformer3DModel]
     with pytest.raises(ValueError, match="no network of StableVideoDiffusionPipeline can be compiled"):
         compile_blocks(diffusers.StableVideoDiffusionPipeline(*[None] * 5))
 
 
-def test_ltx_2_is_called_as_its_weights_want_and_not_as_those_of_its_successor() -> None:
+def test_ltx_2_preset_overrides_the_defaults_of_its_successor() -> None:
     arguments = SECTIONS["ltx2_19b"]["arguments"]
     assert (arguments["spatio_temporal_guidance_blocks"], arguments["use_cross_timestep"]) == ([29], False)
 
 
-def test_every_preset_is_tried_and_says_what_it_is() -> None:
+def test_every_preset_is_tested_and_described() -> None:
     assert set(TINY) == set(PIPELINES)
     methods = find_plugins().with_sections(PROFILE.methods)
     assert set(methods.choose_methods("modern")) == set(PIPELINES)
@@ -136,12 +136,12 @@ def test_every_preset_is_tried_and_says_what_it_is() -> None:
 
 
 @pytest.mark.parametrize("name", PIPELINES)
-def test_a_presets_weights_are_in_the_table(name: str) -> None:
-    own = {location.removeprefix("hub:") for location in list_weight_locations({name: SECTIONS[name]}).values()}
-    repositories = {"/".join(location.split("/")[:2]) for location in own}
-    read = [entry for entry in required_weights(name) if not entry.read_by]
-    assert repositories == {entry.repository for entry in read}
-    assert {entry.revision for entry in read} == {SECTIONS[name].get("revision", "main")}
+def test_preset_weights_are_in_the_weights_table(name: str) -> None:
+    locations = {location.removeprefix("hub:") for location in list_weight_locations({name: SECTIONS[name]}).values()}
+    repositories = {"/".join(location.split("/")[:2]) for location in locations}
+    model_weights = [entry for entry in required_weights(name) if not entry.read_by]
+    assert repositories == {entry.repository for entry in model_weights}
+    assert {entry.revision for entry in model_weights} == {SECTIONS[name].get("revision", "main")}
 
 
 SELF_FORCING = """
@@ -159,7 +159,7 @@ if latents > 21 and config["model_kwargs"].get("local_attn_size", -1) == -1:
 Path("told").write_text(Path(told["--data_path"]).read_text())
 write_clip(Path(told["--output_folder"]) / "0-0_ema.mp4", np.full((4 * latents - 3, 32, 48, 3), 90, np.uint8), 16)
 """
-"""Stands for the program of Self-Forcing: its cache holds 21 latents, and rolls on only where it is told to."""
+"""A fake of Self-Forcing's script. Its cache holds 21 latents, and only rolls over if the configuration says so."""
 
 NOVA = """
 from types import SimpleNamespace
@@ -175,33 +175,33 @@ class NOVAPipeline:
         kept = (max_latent_length - 1) // 4 * 16 + 1
         return SimpleNamespace(frames=np.full((1, kept, 32, 48, 3), len(prompt), np.uint8))
 """
-"""Stands for NOVA's package, which loses the tail of latents that are not 4k + 1."""
+"""A fake of NOVA's package, which drops trailing latents unless their number is 4k + 1."""
 
 
-def video_of_program(name: str, clone: Path, prompt: str = "a red ball") -> Any:
-    """Returns a video of 240 frames by a section, whose program lies in a folder."""
-    own = resolve_settings(Command, strip_description(SECTIONS[name]), {}, name)
-    argv = [sys.executable, *own["argv"][1:]]
-    made = construct(Command, own | {"cwd": str(clone), "argv": argv, "height": 32, "width": 48}, name)
+def run_program_preset(name: str, clone: Path, prompt: str = "a red ball") -> Any:
+    """Generate a 240-frame video with a program preset whose repository is in `clone`."""
+    preset = resolve_settings(Command, strip_description(SECTIONS[name]), {}, name)
+    argv = [sys.executable, *preset["argv"][1:]]
+    adapter = construct(Command, preset | {"cwd": str(clone), "argv": argv, "height": 32, "width": 48}, name)
     start = sample_first_chunk(VideoSettings(240, 32, 48, 16.0))
-    return np.concatenate(list(made.generate(Request(prompt, 0, 240, 32, 48, 16.0), start)))
+    return np.concatenate(list(adapter.generate(Request(prompt, 0, 240, 32, 48, 16.0), start)))
 
 
 @pytest.mark.parametrize("name", ["self_forcing", "deep_forcing", "infinity_rope"])
-def test_programs_on_self_forcing_make_more_than_its_cache_holds(name: str, tmp_path: Path) -> None:
+def test_self_forcing_presets_generate_past_the_cache_length(name: str, tmp_path: Path) -> None:
     (tmp_path / "inference.py").write_text(SELF_FORCING.format(root=str(Path(__file__).parents[2])))
     for config in ("self_forcing_dmd.yaml", "self_forcing_dmd/self_forcing_dmd_sink10.yaml"):
         (tmp_path / "configs" / config).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / "configs" / config).write_text(SECTIONS["self_forcing"]["files"]["long.yaml"])
     prompt = "a red ball; it rolls | away" if name == "infinity_rope" else "a red ball"
-    assert video_of_program(name, tmp_path, prompt).shape == (240, 32, 48, 3)
+    assert run_program_preset(name, tmp_path, prompt).shape == (240, 32, 48, 3)
     assert (tmp_path / "told").read_text().strip() == prompt.replace(";", ",").replace("|", ",")
 
 
-def test_nova_is_asked_for_latents_that_it_makes(tmp_path: Path) -> None:
+def test_nova_is_asked_for_a_supported_number_of_latents(tmp_path: Path) -> None:
     (tmp_path / "diffnext").mkdir()
     (tmp_path / "diffnext/pipelines.py").write_text(NOVA)
-    frames = video_of_program("nova", tmp_path)
+    frames = run_program_preset("nova", tmp_path)
     assert frames.shape == (240, 32, 48, 3)
     assert frames[0, 0, 0, 0] == len("a red ball")
 

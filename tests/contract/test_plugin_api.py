@@ -1,4 +1,4 @@
-"""The door for plugins: `check`, the document that teaches it, and our own methods and metrics through it."""
+"""Tests of the plugin API: the `check` command, the examples in the guide, and the registration of built-ins."""
 
 from __future__ import annotations
 
@@ -16,15 +16,15 @@ from bench.execution.check import check_plugins
 
 ROOT = Path(__file__).resolve().parents[2]
 
-HEAD = """
+IMPORTS = """
 from dataclasses import dataclass
 import numpy as np
 from generators.api import method
 from metrics.api import Score, metric
 """
 
-METHOD = (
-    HEAD
+METHOD_TEMPLATE = (
+    IMPORTS
     + """
 @method(name="{name}", title="T", paper="", licence="none", continues_start=True)
 @dataclass
@@ -36,8 +36,8 @@ class Candidate:
 """
 )
 
-METRIC = (
-    HEAD
+METRIC_TEMPLATE = (
+    IMPORTS
     + """
 @metric(name="m", title="M", unit="u", better="lower", version="1")
 @dataclass
@@ -57,10 +57,10 @@ class State:
 """
 )
 
-GOOD = "yield np.repeat(start.frames[-1:], missing, axis=0)"
+VALID_BODY = "yield np.repeat(start.frames[-1:], missing, axis=0)"
 
 
-def failures(tmp_path: Path, source: str) -> dict[str, str]:
+def failed_checks(tmp_path: Path, source: str) -> dict[str, str]:
     file = tmp_path / "candidate.py"
     file.write_text(source)
     return {
@@ -68,16 +68,18 @@ def failures(tmp_path: Path, source: str) -> dict[str, str]:
     }
 
 
-def test_the_document_shows_a_method_and_a_metric_that_work(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_example_method_and_metric_in_the_guide_pass_all_checks(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     text = (ROOT / "docs" / "adding-a-method.md").read_text(encoding="utf-8")
     _, method, metric = re.findall(r"```python\n(.*?)```", text, flags=re.DOTALL)
     for name, source, checks in (("drift", method, 6), ("brightness", metric, 7)):
         assert len(source.splitlines()) <= 40
         file = tmp_path / f"{name}.py"
         file.write_text(source)
-        with pytest.raises(SystemExit) as ended:
+        with pytest.raises(SystemExit) as exit_info:
             main(["check", str(file)])
-        assert ended.value.code == 0
+        assert exit_info.value.code == 0
         out, err = capsys.readouterr()
         assert f"{checks} of {checks} checks passed" in out
         assert (out + err).count("its title is not empty") == 1
@@ -85,7 +87,7 @@ def test_the_document_shows_a_method_and_a_metric_that_work(tmp_path: Path, caps
         assert name in catalog.choose_methods("all") or name in catalog.choose_metrics(["all"])
 
 
-def test_the_document_shows_a_program_that_stays_loaded(
+def test_example_persistent_program_in_the_guide_passes_all_checks(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     text = (ROOT / "docs" / "adding-a-method.md").read_text(encoding="utf-8")
@@ -95,14 +97,14 @@ def test_the_document_shows_a_program_that_stays_loaded(
     monkeypatch.chdir(tmp_path)
     Path("serve.py").write_text(program)
     Path("served.toml").write_text(profile.replace('"python"', f'"{sys.executable}"'))
-    with pytest.raises(SystemExit) as ended:
+    with pytest.raises(SystemExit) as exit_info:
         main(["check", "served.toml", "--size", "32"])
-    assert ended.value.code == 0, capsys.readouterr().out
+    assert exit_info.value.code == 0, capsys.readouterr().out
     assert "6 of 6 checks passed" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize(
-    ("body", "check", "words"),
+    ("body", "check", "expected_text"),
     [
         ("yield start.frames[:missing].astype(float)", "it yields uint8", "float64"),
         ("yield start.frames[:1]", "it yields uint8", "short"),
@@ -115,29 +117,35 @@ def test_the_document_shows_a_program_that_stays_loaded(
             "the same",
             "seed",
         ),
-        (f"start.frames[0] = 0; {GOOD}", "it leaves the shared", "changed"),
-        (f"import os; os.chdir('/'); {GOOD}", "it leaves the process", "the working directory"),
-        (f"import torch; torch.set_default_dtype(torch.float64); {GOOD}", "it leaves the process", "default dtype"),
+        (f"start.frames[0] = 0; {VALID_BODY}", "it leaves the shared", "changed"),
+        (f"import os; os.chdir('/'); {VALID_BODY}", "it leaves the process", "the working directory"),
+        (
+            f"import torch; torch.set_default_dtype(torch.float64); {VALID_BODY}",
+            "it leaves the process",
+            "default dtype",
+        ),
         ("import sys; sys.exit(0)", "it yields uint8", "SystemExit"),
     ],
 )
-def test_check_finds_what_is_wrong_with_a_method(tmp_path: Path, body: str, check: str, words: str) -> None:
-    found = failures(tmp_path, METHOD.format(name="c", body=body))
-    assert any(sentence.startswith(check) and words in detail for sentence, detail in found.items()), found
+def test_check_detects_a_faulty_method(tmp_path: Path, body: str, check: str, expected_text: str) -> None:
+    failed = failed_checks(tmp_path, METHOD_TEMPLATE.format(name="c", body=body))
+    assert any(check_name.startswith(check) and expected_text in detail for check_name, detail in failed.items()), (
+        failed
+    )
 
 
 @pytest.mark.parametrize(
     "name", ["../../evil", "Bad-Name", "", "a" * 65, "é", "all", "ablations", "first_chunk", "a/b", "a\\n"]
 )
-def test_names_that_are_paths_or_words_are_refused(tmp_path: Path, name: str) -> None:
+def test_invalid_and_reserved_names_are_rejected(tmp_path: Path, name: str) -> None:
     file = tmp_path / "candidate.py"
-    file.write_text(METHOD.format(name=name, body=GOOD))
+    file.write_text(METHOD_TEMPLATE.format(name=name, body=VALID_BODY))
     with pytest.raises(PluginError, match=r"candidate\.py"):
         find_plugins([str(file)])
 
 
 @pytest.mark.parametrize(
-    ("stamp", "words"),
+    ("info", "expected_text"),
     [
         ('MethodInfo("../../evil", "T", "", "", True)', "name '../../evil'"),
         ('MethodInfo("c", 3, "", "", True)', "title: Expected 'str', got 'int'"),
@@ -149,13 +157,13 @@ def test_names_that_are_paths_or_words_are_refused(tmp_path: Path, name: str) ->
         ('MetricInfo("c", "T", "u", "lower", 1)', "version: Expected 'str', got 'int'"),
     ],
 )
-def test_stamps_put_on_by_hand_are_checked_too(tmp_path: Path, stamp: str, words: str) -> None:
+def test_info_attached_without_the_decorator_is_validated(tmp_path: Path, info: str, expected_text: str) -> None:
     file = tmp_path / "candidate.py"
-    head = "from generators.api import MethodInfo\nfrom metrics.api import MetricInfo\n"
-    file.write_text(f"{head}class C:\n    info = {stamp}\n    def generate(self): ...\n")
-    with pytest.raises(PluginError) as refused:
+    imports = "from generators.api import MethodInfo\nfrom metrics.api import MetricInfo\n"
+    file.write_text(f"{imports}class C:\n    info = {info}\n    def generate(self): ...\n")
+    with pytest.raises(PluginError) as error:
         find_plugins([str(file)])
-    assert words in str(refused.value)
+    assert expected_text in str(error.value)
 
 
 @pytest.mark.parametrize(
@@ -168,76 +176,82 @@ def test_stamps_put_on_by_hand_are_checked_too(tmp_path: Path, stamp: str, words
         ("pass", "None", "None", "a video of one frame"),
     ],
 )
-def test_check_finds_what_is_wrong_with_a_metric(
-    tmp_path: Path, update: str, value: str, window: str, check: str
-) -> None:
-    found = failures(tmp_path, METRIC.format(update=update, value=value, window=window))
-    assert any(sentence.startswith(check) for sentence in found), found
+def test_check_detects_a_faulty_metric(tmp_path: Path, update: str, value: str, window: str, check: str) -> None:
+    failed = failed_checks(tmp_path, METRIC_TEMPLATE.format(update=update, value=value, window=window))
+    assert any(check_name.startswith(check) for check_name in failed), failed
 
 
-def test_check_ends_with_the_code_of_plugin_errors(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_check_exits_with_the_plugin_error_code(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     file = tmp_path / "candidate.py"
-    file.write_text(METHOD.format(name="c", body="yield start.frames[:1]"))
-    with pytest.raises(SystemExit) as ended:
+    file.write_text(METHOD_TEMPLATE.format(name="c", body="yield start.frames[:1]"))
+    with pytest.raises(SystemExit) as exit_info:
         main(["check", str(file)])
-    assert ended.value.code == 3
-    said = capsys.readouterr().out
-    assert "FAIL c: it yields uint8 frames" in said
-    assert "FAIL c: it leaves the shared first chunk as it is: the same" in said
+    assert exit_info.value.code == 3
+    output = capsys.readouterr().out
+    assert "FAIL c: it yields uint8 frames" in output
+    assert "FAIL c: it leaves the shared first chunk as it is: the same" in output
 
 
-def test_check_says_once_that_a_class_cannot_be_constructed(tmp_path: Path) -> None:
-    found = failures(tmp_path, METHOD.format(name="c", body=GOOD).replace("level: int = 3", "level: int"))
-    assert len(found) == 1
-    assert "c raised" not in "".join(found.values())
+def test_check_reports_a_construction_failure_once(tmp_path: Path) -> None:
+    failed = failed_checks(
+        tmp_path, METHOD_TEMPLATE.format(name="c", body=VALID_BODY).replace("level: int = 3", "level: int")
+    )
+    assert len(failed) == 1
+    assert "c raised" not in "".join(failed.values())
 
 
 @pytest.mark.parametrize("name", ["drift", "table1", "fidelity", "all"])
 def test_a_metric_takes_precedence_over_a_group_of_the_same_name(tmp_path: Path, name: str) -> None:
     file = tmp_path / "candidate.py"
-    file.write_text(METRIC.format(update="pass", value="1.0", window="1.0").replace('name="m"', f'name="{name}"'))
+    file.write_text(
+        METRIC_TEMPLATE.format(update="pass", value="1.0", window="1.0").replace('name="m"', f'name="{name}"')
+    )
     assert find_plugins([str(file)]).choose_metrics([name]) == [name]
 
 
-def test_two_classes_of_one_name_are_refused(tmp_path: Path) -> None:
+def test_duplicate_names_are_rejected(tmp_path: Path) -> None:
     file = tmp_path / "candidate.py"
-    one = METHOD.format(name="c", body=GOOD)
-    file.write_text(one + "\n".join(one.splitlines()[6:]).replace("class Candidate", "class Other"))
+    source_code = METHOD_TEMPLATE.format(name="c", body=VALID_BODY)
+    file.write_text(source_code + "\n".join(source_code.splitlines()[6:]).replace("class Candidate", "class Other"))
     with pytest.raises(PluginError, match="the name 'c' is taken"):
         find_plugins([str(file)])
 
 
-def test_check_refuses_a_name_that_is_taken(tmp_path: Path) -> None:
+def test_check_rejects_the_name_of_a_built_in(tmp_path: Path) -> None:
     with pytest.raises(PluginError, match=r"the name 'naive' is taken by baselines\.naive:Naive"):
-        failures(tmp_path, METHOD.format(name="naive", body=GOOD))
+        failed_checks(tmp_path, METHOD_TEMPLATE.format(name="naive", body=VALID_BODY))
 
 
-@pytest.mark.parametrize(("source", "function"), [(METHOD, "generate"), (METRIC, "begin"), (METRIC, "window")])
-def test_a_class_without_what_its_contract_asks_for_is_refused(tmp_path: Path, source: str, function: str) -> None:
+@pytest.mark.parametrize(
+    ("source", "function"), [(METHOD_TEMPLATE, "generate"), (METRIC_TEMPLATE, "begin"), (METRIC_TEMPLATE, "window")]
+)
+def test_class_without_a_required_method_is_rejected(tmp_path: Path, source: str, function: str) -> None:
     file = tmp_path / "candidate.py"
-    written = source.format(name="c", body=GOOD, update="pass", value="1.0", window="1.0")
-    file.write_text(written.replace(f"def {function}(", f"def {function}d("))
+    source_code = source.format(name="c", body=VALID_BODY, update="pass", value="1.0", window="1.0")
+    file.write_text(source_code.replace(f"def {function}(", f"def {function}d("))
     with pytest.raises(PluginError, match=f"class Candidate has no `{function}`"):
         find_plugins([str(file)])
 
 
 @pytest.mark.parametrize(
     ("broken", "line"),
-    [("x = (\n", 1), ("\nimport json\njson.loads('')\n", 3), (METHOD.format(name="A", body=GOOD), 7)],
+    [("x = (\n", 1), ("\nimport json\njson.loads('')\n", 3), (METHOD_TEMPLATE.format(name="A", body=VALID_BODY), 7)],
 )
-def test_an_error_names_the_authors_own_line(tmp_path: Path, broken: str, line: int) -> None:
+def test_error_points_to_the_line_in_the_plugin_file(tmp_path: Path, broken: str, line: int) -> None:
     file = tmp_path / "candidate.py"
     file.write_text(broken)
     with pytest.raises(PluginError, match=rf"\(candidate\.py, line {line}\)"):
         find_plugins([str(file)])
 
 
-def test_a_sound_metric_passes(tmp_path: Path) -> None:
+def test_valid_metric_passes(tmp_path: Path) -> None:
     update = "self.values += [float(f.mean()) for f in frames]"
-    assert not failures(tmp_path, METRIC.format(update=update, value="sum(self.values)", window="sum(series['v'])"))
+    assert not failed_checks(
+        tmp_path, METRIC_TEMPLATE.format(update=update, value="sum(self.values)", window="sum(series['v'])")
+    )
 
 
-def test_ours_come_through_the_same_door() -> None:
+def test_built_ins_are_registered_through_the_plugin_api() -> None:
     catalog = find_plugins()
     assert {"still", "pan", "naive", "svd"} <= set(catalog.choose_methods("all"))
     assert {"mawe", "scuts", "clip"} <= catalog.metrics.keys()

@@ -1,4 +1,4 @@
-"""Programs that stay loaded: a toy that does what its prompt says, and its times."""
+"""Tests of persistent programs (`serve = true`), with a toy program whose behavior is selected by its prompt."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from generators.api import ChunkTiming, InitialChunk, Request, TextChange, Timed
 from tests.conftest import REPOSITORY
 from tests.support.tiny_grid import BRIGHTNESS, arguments, call, lay_out, lay_starts
 
-TOY = """
+TOY_PROGRAM = """
 import json, os, sys, time
 print("{ loading", flush=True)
 time.sleep(float(sys.argv[1]))
@@ -70,13 +70,13 @@ time.sleep(600 * ("stays" in sys.argv))
 """
 
 
-def toy(folder: Path, *words: str, loads: float = 0.0, **settings: Any) -> Command:
-    (folder / "toy.py").write_text(TOY)
-    argv = [sys.executable, "-S", str(folder / "toy.py"), str(loads), *words]
+def toy_command(folder: Path, *words: str, loading_seconds: float = 0.0, **settings: Any) -> Command:
+    (folder / "toy.py").write_text(TOY_PROGRAM)
+    argv = [sys.executable, "-S", str(folder / "toy.py"), str(loading_seconds), *words]
     return Command(argv=argv, serve=True, result="out", **settings)
 
 
-def made(method: Command, prompt: str = "a fox", num_frames: int = 20, **changes: Any) -> list[TimedFrames]:
+def generate(method: Command, prompt: str = "a fox", num_frames: int = 20, **changes: Any) -> list[TimedFrames]:
     first = np.full((4, 16, 24, 3), 9, np.uint8)
     request = Request(prompt, 3, num_frames, 16, 24, 8.0, **changes)
     chunks = list(method.generate(request, InitialChunk(first, first)))
@@ -84,26 +84,26 @@ def made(method: Command, prompt: str = "a fox", num_frames: int = 20, **changes
     return chunks  # type: ignore[return-value]
 
 
-def video(chunks: list[TimedFrames]) -> int:
-    """Returns which video of its program this is; its frames are whole and in order."""
+def video_number(chunks: list[TimedFrames]) -> int:
+    """Check that the frames are complete and in order, and return the program's count of videos so far."""
     frames = np.concatenate(chunks)
     np.testing.assert_array_equal(frames[:, 0, 0, 1], np.arange(20))
     return int(frames[0, 0, 0, 0])
 
 
-def gone(pid: int, seconds: float = 60) -> bool:
-    until = time.monotonic() + seconds
+def wait_for_exit(pid: int, seconds: float = 60) -> bool:
+    deadline = time.monotonic() + seconds
     while psutil.pid_exists(pid) and psutil.Process(pid).status() != psutil.STATUS_ZOMBIE:
-        if time.monotonic() > until:
+        if time.monotonic() > deadline:
             return False
         time.sleep(0.02)
     return True
 
 
-def test_it_is_loaded_once_and_ends_with_the_method(tmp_path: Path) -> None:
-    method = toy(tmp_path, loads=0.5)
-    first, second, third = made(method), made(method, "garbage"), made(method)
-    assert [video(chunks) for chunks in (first, second, third)] == [1, 2, 3]
+def test_program_is_loaded_once_and_exits_with_the_method(tmp_path: Path) -> None:
+    method = toy_command(tmp_path, loading_seconds=0.5)
+    first, second, third = generate(method), generate(method, "garbage"), generate(method)
+    assert [video_number(chunks) for chunks in (first, second, third)] == [1, 2, 3]
     assert [len(chunk) for chunk in first] == [8, 8, 4]
     assert first[0].times.loading_seconds >= 0.5
     assert second[0].times.loading_seconds is None
@@ -114,9 +114,9 @@ def test_it_is_loaded_once_and_ends_with_the_method(tmp_path: Path) -> None:
     assert (tmp_path / "bye").exists()
 
 
-def test_loading_that_it_does_not_announce_counts_in_the_first_video(tmp_path: Path) -> None:
-    method = toy(tmp_path, "mute", loads=0.3)
-    first, second = made(method)[0], made(method)[0]
+def test_loading_counts_toward_the_first_video_without_a_ready_message(tmp_path: Path) -> None:
+    method = toy_command(tmp_path, "mute", loading_seconds=0.3)
+    first, second = generate(method)[0], generate(method)[0]
     assert (first.times.cold, first.times.loading_seconds, second.times.cold) == (True, None, False)
     assert first.times.seconds > 0.3
 
@@ -133,43 +133,43 @@ def test_loading_that_it_does_not_announce_counts_in_the_first_video(tmp_path: P
         ("more", "reported 20 frames, but its output has 21", 3),
     ],
 )
-def test_a_failure_is_that_of_its_video(tmp_path: Path, prompt: str, problem: str, next_video: int) -> None:
-    method = toy(tmp_path, timeout=1.0 if prompt in ("hang", "spam") else 60.0)
-    assert video(made(method)) == 1
+def test_failure_affects_only_its_own_video(tmp_path: Path, prompt: str, problem: str, next_video: int) -> None:
+    method = toy_command(tmp_path, timeout=1.0 if prompt in ("hang", "spam") else 60.0)
+    assert video_number(generate(method)) == 1
     with pytest.raises(ValueError, match=problem):
-        made(method, prompt)
+        generate(method, prompt)
     method.timeout = 60.0
-    assert video(made(method)) == next_video
+    assert video_number(generate(method)) == next_video
 
 
-def test_one_that_ends_after_each_video_is_started_anew(tmp_path: Path) -> None:
-    method = toy(tmp_path)
-    assert [video(made(method, "once")) for _ in range(3)] == [1, 1, 1]
+def test_program_that_exits_after_each_video_is_restarted(tmp_path: Path) -> None:
+    method = toy_command(tmp_path)
+    assert [video_number(generate(method, "once")) for _ in range(3)] == [1, 1, 1]
 
 
-def test_one_that_reads_nothing_says_so(tmp_path: Path) -> None:
+def test_program_that_reads_no_request_is_reported(tmp_path: Path) -> None:
     method = Command(argv=["sh", "-c", "echo usage: x; exit 2"], serve=True)
     with pytest.raises(ValueError, match="exit code 2 before it read a request; last output: usage: x"):
-        made(method)
+        generate(method)
 
 
-def test_one_that_does_not_load_in_time_is_ended(tmp_path: Path) -> None:
+def test_loading_times_out(tmp_path: Path) -> None:
     with pytest.raises(ValueError, match=r"timed out after 0\.3 s without printing .*ready"):
-        made(toy(tmp_path, loads=600, timeout=0.3))
+        generate(toy_command(tmp_path, loading_seconds=600, timeout=0.3))
 
 
-def test_one_that_does_not_end_is_ended(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_program_that_does_not_exit_is_killed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("baselines.adapters.program.process_group.GRACE_SECONDS", 0.2)
-    method = toy(tmp_path, "stays")
-    made(method)
+    method = toy_command(tmp_path, "stays")
+    generate(method)
     (child,) = [child for child in psutil.Process().children() if str(tmp_path / "toy.py") in child.cmdline()]
     del method
-    assert gone(child.pid)
+    assert wait_for_exit(child.pid)
 
 
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGINT])
-def test_none_is_left_behind_by_a_worker_that_ends(tmp_path: Path, number: int) -> None:
-    toy(tmp_path)
+def test_no_process_outlives_a_killed_worker(tmp_path: Path, number: int) -> None:
+    toy_command(tmp_path)
     code = f"""
 from baselines.adapters.program.command import Command
 from generators.api import Request
@@ -186,11 +186,11 @@ list(method.generate(Request("hang", 0, 9, 16, 24, 8.0), sample_first_chunk(Vide
     children = psutil.Process(worker.pid).children()
     worker.send_signal(number)
     worker.wait()
-    assert len(children) == 2, "the program and its guard"
-    assert all(gone(child.pid) for child in children)
+    assert len(children) == 2, "the program and its watchdog"
+    assert all(wait_for_exit(child.pid) for child in children)
 
 
-CLONE = {
+FAKE_CLONE = {
     "omegaconf.py": """
 class OmegaConf:
     load = staticmethod(lambda file: {file: open(file).read()})
@@ -214,14 +214,14 @@ class CausalInferencePipeline(torch.nn.Module):
 """,
     "configs/default_config.yaml": "",
 }
-"""As much of Self-Forcing's repository as the driver uses."""
+"""A fake of the parts of Self-Forcing's repository that the driver script uses."""
 
 
-def test_the_driver_of_the_document_keeps_self_forcing_loaded(tmp_path: Path) -> None:
+def test_driver_script_in_the_guide_keeps_self_forcing_loaded(tmp_path: Path) -> None:
     text = (REPOSITORY / "docs/modern-systems.md").read_text("utf-8").partition("## Programs")[2]
     driver, profile = re.findall(r"```(?:python|toml)\n(.*?)```", text, re.DOTALL)[:2]
     clone = tmp_path / "clone"
-    for name, content in {**CLONE, "serve_forcing.py": driver}.items():
+    for name, content in {**FAKE_CLONE, "serve_forcing.py": driver}.items():
         (clone / name).parent.mkdir(parents=True, exist_ok=True)
         (clone / name).write_text(content)
     weights = {"_fsdp_wrapped_module.weight": torch.full((1, 1), 0.5), "bias": torch.zeros(1)}
@@ -232,29 +232,36 @@ def test_the_driver_of_the_document_keeps_self_forcing_loaded(tmp_path: Path) ->
     )
     section = load_profile(str(tmp_path / "loaded.toml")).methods["self_forcing"]
     method = Command(**strip_description(section) | {"cwd": str(clone), "logs": str(tmp_path)})
-    again, other, first = made(method, "ab"), made(method, "abcd"), made(method, "ab")
+    again, other, first = generate(method, "ab"), generate(method, "abcd"), generate(method, "ab")
     assert np.array_equal(again[0], first[0])
     assert again[0].mean() < other[0].mean()
     assert sum(map(len, first)) == 20
     assert len(list(tmp_path.glob("*.log"))) == 1, "it was started once"
 
 
-def test_texts_that_change_reach_a_program_that_follows_them(tmp_path: Path) -> None:
+def test_prompt_changes_are_sent_to_a_program_that_follows_them(tmp_path: Path) -> None:
     changes = (TextChange(2, "a boat"), TextChange(12, "a storm"))
-    made(toy(tmp_path, follows_prompts=True), changes=changes)
-    made(toy(tmp_path, follows_prompts=True, takes="video"), num_frames=20, changes=changes)
-    made(toy(tmp_path), changes=changes)
-    alone, shown, first_only = map(json.loads, (tmp_path / "requests").read_text().splitlines())
-    assert [alone["prompt"], *alone["changes"]] == ["a fox", {"at": 2, "text": "a boat"}, {"at": 12, "text": "a storm"}]
-    assert [shown["prompt"], *shown["changes"]] == ["a boat", {"at": 12, "text": "a storm"}]  # 4 frames are given
+    generate(toy_command(tmp_path, follows_prompts=True), changes=changes)
+    generate(toy_command(tmp_path, follows_prompts=True, takes="video"), num_frames=20, changes=changes)
+    generate(toy_command(tmp_path), changes=changes)
+    text_only, conditioned, first_only = map(json.loads, (tmp_path / "requests").read_text().splitlines())
+    assert [text_only["prompt"], *text_only["changes"]] == [
+        "a fox",
+        {"at": 2, "text": "a boat"},
+        {"at": 12, "text": "a storm"},
+    ]
+    assert [conditioned["prompt"], *conditioned["changes"]] == [
+        "a boat",
+        {"at": 12, "text": "a storm"},
+    ]  # 4 frames are given
     assert [first_only["prompt"], *first_only["changes"]] == ["a fox"]
-    assert "start_video" in shown
-    assert "start_video" not in alone
+    assert "start_video" in conditioned
+    assert "start_video" not in text_only
     sections = {
         name: {"class": "command", "argv": ["x"], "serve": True, "follows_prompts": name == "b"} for name in "ab"
     }
-    known = find_plugins().with_sections(sections).methods
-    assert [known[name].info.follows_prompts for name in "ab"] == [False, True]
+    methods = find_plugins().with_sections(sections).methods
+    assert [methods[name].info.follows_prompts for name in "ab"] == [False, True]
 
 
 @pytest.mark.parametrize(
@@ -266,7 +273,7 @@ def test_texts_that_change_reach_a_program_that_follows_them(tmp_path: Path) -> 
         ({"argv": ["x"], "follows_prompts": True, "serve": True, "num_frames": 81}, "in one call"),
     ],
 )
-def test_settings_that_cannot_work_are_refused(settings: dict[str, Any], problem: str) -> None:
+def test_incompatible_settings_are_rejected(settings: dict[str, Any], problem: str) -> None:
     with pytest.raises(ValueError, match=problem):
         Command(**settings)
 
@@ -278,13 +285,13 @@ def test_videos_of_earlier_releases_keep_their_keys() -> None:
     assert "serve" in drop_added_defaults(Command, {**settings, "serve": True})
 
 
-def test_answers_are_found_among_prints() -> None:
+def test_messages_are_parsed_after_other_output() -> None:
     assert parse_message(b'{"a": {"done": true}}') == {}
     assert parse_message(b'cfg {a} 50 %{"done": true}\r') == {"done": True}
     assert parse_message(b"{" * 10**6) == {}
 
 
-def test_costs_are_those_that_the_program_had() -> None:
+def test_costs_use_the_timing_of_the_program() -> None:
     meter = CostMeter()
     meter.begin(counts=True)
     for times in (ChunkTiming(2.0, loading_seconds=60.0), ChunkTiming(1.0)):
@@ -297,11 +304,11 @@ def test_costs_are_those_that_the_program_had() -> None:
     assert (cost["peak_rss_mb"], cost["gflops_per_frame"]) == (None, None)
 
 
-def test_a_run_with_workers_goes_on_after_a_crash_and_leaves_nothing_behind(
+def test_parallel_run_continues_after_a_crash_and_leaves_no_process(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    toy(tmp_path)
+    toy_command(tmp_path)
     lay_out(tmp_path, BRIGHTNESS)
     Path("p.txt").write_text("a fox\ncrash now\na whole boat\n")
     section = {"class": "command", "serve": True, "argv": [sys.executable, "-S", str(tmp_path / "toy.py"), "0"]}

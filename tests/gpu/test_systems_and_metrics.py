@@ -22,8 +22,8 @@ from metrics.api import Metric, StyledPrompt
 from metrics.features.amt import AmtS
 from metrics.scoring import VideoScorer
 from metrics.vbench.smoothness import MotionSmoothness
-from tests.contract.test_methods_registered import quick_profile, settings_of, video_of
-from tests.contract.test_modern_presets import SECTIONS, TINY, scaled
+from tests.contract.test_methods_registered import generate_video, method_settings, quick_profile
+from tests.contract.test_modern_presets import SECTIONS, TINY, tiny_settings
 from tests.support import tiny_modern
 from tests.support.fake_cuda import some_gpu
 from tests.support.small_metrics import RAFT, small_metrics
@@ -49,12 +49,12 @@ ABLATIONS = find_plugins().choose_methods("ablations")
 def test_a_system_of_table_1(name: str) -> None:
     plugin = find_plugins().methods[REFINED.get(name, name)]
     profile = quick_profile(plugin)
-    settings = settings_of(plugin, profile) | {"device": "cuda", "dtype": "float16"} | SMALL.get(name, {})
+    settings = method_settings(plugin, profile) | {"device": "cuda", "dtype": "float16"} | SMALL.get(name, {})
     settings |= {key: value for key, value in PAPER.get(name, {}).items() if key.endswith("dtype")}
     if "offload" in settings and not name.startswith("streaming_t2v"):
         settings["offload"] = "model"
     with some_gpu():
-        video = video_of(construct(plugin.cls, settings, name), profile, seed=0)
+        video = generate_video(construct(plugin.cls, settings, name), profile, seed=0)
     assert video.std() > 0
 
 
@@ -63,7 +63,7 @@ def test_a_system_of_today(name: str, tmp_path: Path, monkeypatch: pytest.Monkey
     # AnyFlow's attention goes through torch's compiler, which cannot read what is pretended.
     monkeypatch.setattr("torch.nn.attention.flex_attention._FLEX_ATTENTION_DISABLE_COMPILE_DEBUG", True)
     own = resolve_settings(DiffusersVideo, strip_description(SECTIONS[name]), {}, name)
-    settings = scaled(name, tmp_path) | {"device": "cuda", "dtype": own["dtype"], "offload": own["offload"]}
+    settings = tiny_settings(name, tmp_path) | {"device": "cuda", "dtype": own["dtype"], "offload": own["offload"]}
     settings["compile"] = own["compile"] and torch.cuda.is_available()
     method = construct(DiffusersVideo, settings, name)
     request, start = Request("a red ball", 0, 20, 64, 64, 10.0), sample_first_chunk(VideoSettings(20, 64, 64, 10.0))

@@ -1,4 +1,4 @@
-"""diffusers' I2VGen-XL network with the image branch counted twice computes what VGen computes."""
+"""With doubled image latents, diffusers' I2VGen-XL UNet matches the official VGen implementation."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from baselines.i2vgen_xl.network import double_image_latents
 from generators.components.lvdm_keys import convert_lvdm_keys
 from tests.parity.goldens import Golden, attention_levels, block_types, captured, relative
 
-_OWN_PARTS = {
+_I2VGEN_PREFIXES = {
     "context_embedding.": "context_embedding.",
     "fps_embedding.": "fps_embedding.",
     "local_image_concat.": "image_latents_proj_in.",
@@ -27,20 +27,20 @@ _ENCODER_QKV = "local_temporal_encoder.layers.0.0.fn.to_qkv.weight"
 
 
 def convert_vgen_keys(state_dict: Mapping[str, Tensor]) -> dict[str, Tensor]:
-    """The tensors of VGen's `i2vgen_xl` checkpoint under the names of `I2VGenXLUNet`; none is left out.
+    """Rename all tensors of VGen's `i2vgen_xl` checkpoint to the keys of `I2VGenXLUNet`.
 
     Args:
-        state_dict: the entry `state_dict` of the released `.pth` file.
+        state_dict: The `state_dict` entry of the official `.pth` file.
 
     Raises:
-        ValueError: names that are not of this network.
+        ValueError: If a key does not belong to this model.
     """
     converted: dict[str, Tensor] = {}
     shared: dict[str, Tensor] = {}
     for key, tensor in state_dict.items():
-        own = next((prefix for prefix in _OWN_PARTS if key.startswith(prefix)), None)
-        if own is not None:
-            converted[_OWN_PARTS[own] + key[len(own) :]] = tensor
+        matched_prefix = next((prefix for prefix in _I2VGEN_PREFIXES if key.startswith(prefix)), None)
+        if matched_prefix is not None:
+            converted[_I2VGEN_PREFIXES[matched_prefix] + key[len(matched_prefix) :]] = tensor
         elif key == _ENCODER_QKV:
             for name, rows in zip(("to_q", "to_k", "to_v"), tensor.chunk(3), strict=True):
                 converted[f"image_latents_temporal_encoder.attn1.{name}.weight"] = rows
@@ -61,7 +61,7 @@ def test_i2vgen_xl() -> None:
         attention_head_dim=sizes["head_dim"],
     ).eval()
     unet.load_state_dict(convert_vgen_keys(golden.weights()))
-    watched = {
+    modules = {
         "mid.image_concat_stack": unet.image_latents_proj_in,
         "mid.image_temporal_encoder": unet.image_latents_temporal_encoder,
         "mid.image_local_tokens_map": unet.image_latents_context_embedding,
@@ -70,20 +70,20 @@ def test_i2vgen_xl() -> None:
         "mid.time_embedding_mlp_out": unet.time_embedding,
         "mid.middle_block_last_resblock": unet.mid_block,
     }
-    seen = captured(watched)
+    outputs = captured(modules)
     frames = io["x"].shape[2]
     planes = torch.arange(1, frames) / (frames - 1)
-    later = planes[None, None, :, None, None].expand(*io["x"].shape[:2], -1, *io["x"].shape[3:])
-    image_latents = torch.cat([io["local_image"][:, :, None], later], dim=2)
+    position_planes = planes[None, None, :, None, None].expand(*io["x"].shape[:2], -1, *io["x"].shape[3:])
+    image_latents = torch.cat([io["local_image"][:, :, None], position_planes], dim=2)
 
     def run() -> Tensor:
         return unet(io["x"], io["t"], io["fps"], image_latents, io["image"], io["y"], return_dict=False)[0]
 
     handle = double_image_latents(unet)
-    seen["out"] = run()
-    assert seen.keys() == io.keys() - {"x", "t", "y", "image", "local_image", "fps"}
-    for name, ours in seen.items():
+    outputs["out"] = run()
+    assert outputs.keys() == io.keys() - {"x", "t", "y", "image", "local_image", "fps"}
+    for name, ours in outputs.items():
         golden.check(name, ours)
     handle.remove()
-    once = golden.config["sensitivity_rel_l2"]["image_branch_added_only_once"]
-    assert relative(run(), io["out"]) == pytest.approx(once, rel=0.01)
+    error_without_doubling = golden.config["sensitivity_rel_l2"]["image_branch_added_only_once"]
+    assert relative(run(), io["out"]) == pytest.approx(error_without_doubling, rel=0.01)

@@ -1,4 +1,4 @@
-"""VideoCrafter2, FreeNoise and DynamiCrafter compute what their originals compute."""
+"""VideoCrafter2, FreeNoise and DynamiCrafter match the outputs of their official implementations."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def lvdm_arguments(constructor: dict[str, object]) -> dict[str, object]:
     }
 
 
-def videocrafter(golden: Golden) -> VideoCrafterUNet:
+def load_videocrafter(golden: Golden) -> VideoCrafterUNet:
     network = VideoCrafterUNet(**lvdm_arguments(golden.constructor)).eval()
     network.load_state_dict(convert_videocrafter_keys(golden.weights()))
     return network
@@ -32,39 +32,39 @@ def videocrafter(golden: Golden) -> VideoCrafterUNet:
 @torch.no_grad()
 def test_videocrafter2() -> None:
     golden = Golden("videocrafter2_unet")
-    network = videocrafter(golden)
-    unet, attends = network.unet, lvdm_arguments(golden.constructor)["attention_levels"]
+    network = load_videocrafter(golden)
+    unet, has_attention = network.unet, lvdm_arguments(golden.constructor)["attention_levels"]
     finest, coarsest = unet.down_blocks[0], unet.up_blocks[0]
-    seen = captured(
+    outputs = captured(
         {
             "mid.time_and_fps_embedding_mlp_out": unet.time_embedding.time,
             "mid.initial_temporal_transformer": unet.transformer_in,
-            "mid.input_block_1": (finest.temp_attentions if attends[0] else finest.temp_convs)[0],
+            "mid.input_block_1": (finest.temp_attentions if has_attention[0] else finest.temp_convs)[0],
             "mid.middle_block": unet.mid_block,
-            "mid.output_block_0": (coarsest.temp_attentions if attends[-1] else coarsest.temp_convs)[0],
+            "mid.output_block_0": (coarsest.temp_attentions if has_attention[-1] else coarsest.temp_convs)[0],
         }
     )
     io = golden.io
-    seen["out"] = network(io["x"], io["timesteps"], io["context"], io["fps"])
+    outputs["out"] = network(io["x"], io["timesteps"], io["context"], io["fps"])
     for name in sorted(golden.io.keys() - {"x", "timesteps", "context", "fps"}):
-        golden.check(name, seen[name])
+        golden.check(name, outputs[name])
 
 
 @torch.no_grad()
 def test_freenoise_windows() -> None:
     golden = Golden("freenoise")
-    network = videocrafter(Golden("videocrafter2_unet"))
+    network = load_videocrafter(Golden("videocrafter2_unet"))
     io = golden.io
     golden.check("out_without_windows", network(io["x"], io["timesteps"], io["context"], io["fps"]))
     enable_windowed_attention(network, golden.config["window"], golden.config["stride"])
-    seen = captured(
+    outputs = captured(
         {
             "mid.initial_temporal_transformer": network.unet.transformer_in,
             "mid.middle_block": network.unet.mid_block,
         }
     )
-    seen["out"] = network(io["x"], io["timesteps"], io["context"], io["fps"])
-    for name, ours in seen.items():
+    outputs["out"] = network(io["x"], io["timesteps"], io["context"], io["fps"])
+    for name, ours in outputs.items():
         golden.check(name, ours)
 
 
@@ -82,7 +82,7 @@ def test_dynamicrafter() -> None:
         **lvdm_arguments(golden.constructor), default_fps=golden.constructor["default_fs"]
     ).eval()
     network.load_state_dict(convert_videocrafter_keys(golden.weights()))
-    seen = captured(
+    outputs = captured(
         {
             "mid.time_and_fps_embedding_mlp_out": network.unet.time_embedding.time,
             "mid.middle_block": network.unet.mid_block,
@@ -91,7 +91,7 @@ def test_dynamicrafter() -> None:
     io = golden.io
     text, image = io["context"].tensor_split([77], dim=1)
     out = network(io["x"], io["timesteps"], text, image, io["fs"])
-    for name, ours in {**seen, "out": out}.items():
+    for name, ours in {**outputs, "out": out}.items():
         golden.check(name, ours)
     shared = network(io["x"], io["timesteps"], text, image[:, :16], io["fs"])
     golden.check("out_shared_image_tokens", shared)
@@ -114,7 +114,7 @@ def test_dynamicrafter_resampler() -> None:
     ).eval()
     network.load_state_dict(convert_resampler_keys(golden.weights()))
     projection = network.projection
-    seen = captured({"mid.proj_in": projection.proj_in, "mid.layer0_attention": projection.layers[0].attn})
+    outputs = captured({"mid.proj_in": projection.proj_in, "mid.layer0_attention": projection.layers[0].attn})
     golden.check("image_tokens", network(golden.io["clip_tokens"]))
-    for name, ours in seen.items():
+    for name, ours in outputs.items():
         golden.check(name, ours)

@@ -1,4 +1,4 @@
-"""Open-Sora 1.2 against outputs of the original networks: transformer, temporal autoencoder, sampling loop."""
+"""Open-Sora 1.2 matches the official implementation: transformer, temporal autoencoder and sampling loop."""
 
 from __future__ import annotations
 
@@ -40,23 +40,23 @@ def run_transformer(network: STDiT3, io: dict[str, Tensor], x_mask: Tensor | Non
 
 def test_stdit3_output_and_intermediates(transformer: STDiT3) -> None:
     golden = Golden("opensora12_stdit3")
-    seen = captured(
+    outputs = captured(
         {
             "mid.t_embedder": transformer.t_embedder,
             "mid.spatial_block_0": transformer.spatial_blocks[0],
             "mid.temporal_block_0": transformer.temporal_blocks[0],
         }
     )
-    seen["out"] = run_transformer(transformer, golden.io, None)
-    for name, ours in seen.items():
+    outputs["out"] = run_transformer(transformer, golden.io, None)
+    for name, ours in outputs.items():
         golden.check(name, ours)
 
 
-def test_stdit3_with_given_frames(transformer: STDiT3) -> None:
+def test_stdit3_with_conditioning_frames(transformer: STDiT3) -> None:
     golden = Golden("opensora12_stdit3")
-    live = golden.io["x_mask"]
-    ours = run_transformer(transformer, golden.io, live).transpose(1, 2)[live]
-    assert_near(ours, golden.io["out_x_mask"].transpose(1, 2)[live], golden.limit)
+    active = golden.io["x_mask"]
+    ours = run_transformer(transformer, golden.io, active).transpose(1, 2)[active]
+    assert_near(ours, golden.io["out_x_mask"].transpose(1, 2)[active], golden.limit)
 
 
 def test_temporal_vae_of_every_length() -> None:
@@ -86,14 +86,14 @@ def test_timestep_transform() -> None:
         assert_near(ours, recorded[f"transform_{size}"], golden.limit, size)
 
 
-def toy_network(io: dict[str, Tensor], seen: list[tuple[Tensor, Tensor, Tensor | None]]):
-    """The network written in words in the golden folder's config.json."""
+def toy_network(io: dict[str, Tensor], calls: list[tuple[Tensor, Tensor, Tensor | None]]):
+    """Return the toy model that the golden folder's config.json describes. It appends its inputs to `calls`."""
     text = torch.cat([io["y_cond"], io["y_null"]]).mean(dim=(1, 2, 3))[:, None, None, None, None]
 
-    def network(z: Tensor, t: Tensor, live: Tensor | None) -> Tensor:
+    def network(z: Tensor, t: Tensor, active: Tensor | None) -> Tensor:
         half = z.shape[0] // 2
-        seen.append((z[:half], t[:half], None if live is None else live[:half]))
-        flags = torch.ones(z.shape[0], z.shape[2]) if live is None else live.float()
+        calls.append((z[:half], t[:half], None if active is None else active[:half]))
+        flags = torch.ones(z.shape[0], z.shape[2]) if active is None else active.float()
         wave = torch.cos(t / 400)[:, None, None, None, None]
         v = torch.tanh(0.6 * z + 3 * text) * wave - 0.3 * z * flags[:, None, :, None, None]
         v = v + 0.5 * z.mean(dim=2, keepdim=True)
@@ -114,13 +114,13 @@ def test_masked_rectified_flow() -> None:
     golden = Golden("opensora12_rflow_loop", travels=True)
     io = golden.io
     noises = iter(io["step_noise"])
-    seen: list = []
-    velocity = guided_velocity(toy_network(io, seen), golden.constructor["cfg_scale"])
+    calls: list = []
+    velocity = guided_velocity(toy_network(io, calls), golden.constructor["cfg_scale"])
     result = sample(velocity, io["z"], io["mask"], schedule(golden), lambda _z: next(noises))
     golden.check("result", result)
-    golden.check("timesteps", torch.stack([t for _, t, _ in seen]))
-    golden.check("z_in", torch.stack([z for z, _, _ in seen]))
-    assert torch.equal(torch.stack([live for _, _, live in seen]).float(), io["x_mask"])
+    golden.check("timesteps", torch.stack([t for _, t, _ in calls]))
+    golden.check("z_in", torch.stack([z for z, _, _ in calls]))
+    assert torch.equal(torch.stack([active for _, _, active in calls]).float(), io["x_mask"])
     assert next(noises, None) is None, "one full draw per step, also where no frame needs it"
 
 

@@ -1,4 +1,4 @@
-"""OpenSoraPlan 1.2 against outputs of the original networks: inpainting transformer, mask fold, causal autoencoder."""
+"""OpenSoraPlan 1.2 matches the official implementation: inpainting transformer, mask folding and autoencoder."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def test_inpaint_output_and_intermediates(inpaint: InpaintTransformer) -> None:
     golden = Golden("opensoraplan12_inpaint")
     io = golden.io
     batch, _, frames = io["latents"].shape[:3]
-    seen = captured(
+    outputs = captured(
         {
             "mid.pos_embed_mask_projected": inpaint.pos_embed_mask[1],
             "mid.pos_embed_masked_video_projected": inpaint.pos_embed_masked_video[1],
@@ -37,9 +37,9 @@ def test_inpaint_output_and_intermediates(inpaint: InpaintTransformer) -> None:
     )
     x = torch.cat([io["latents"], io["masked_video_latents"], io["folded_mask"]], dim=1)
     with torch.no_grad():
-        seen["out"] = inpaint(x, io["timestep"], io["encoder_hidden_states"], io["encoder_attention_mask"])
-    assert len(seen) == 5
-    for name, ours in seen.items():
+        outputs["out"] = inpaint(x, io["timestep"], io["encoder_hidden_states"], io["encoder_attention_mask"])
+    assert len(outputs) == 5
+    for name, ours in outputs.items():
         by_sample = ours.unflatten(0, (batch, frames)).flatten(1, 2) if "projected" in name else ours
         golden.check(name, by_sample)
 
@@ -81,7 +81,7 @@ def causal_vae(golden: Golden, attention: str | None = None) -> CausalVAE:
 def test_causal_vae_of_every_length() -> None:
     golden = Golden("opensoraplan12_causal_vae")
     vae = causal_vae(golden)
-    lengths = matches(golden.io, r"frames(\d+)\.x$")
+    lengths = find_numbers(golden.io, r"frames(\d+)\.x$")
     assert lengths
     for frames in lengths:
         with torch.no_grad():
@@ -95,23 +95,23 @@ def test_causal_vae_of_every_length() -> None:
 def test_causal_vae_intermediates() -> None:
     golden = Golden("opensoraplan12_causal_vae")
     vae = causal_vae(golden)
-    (frames,) = matches(golden.io, r"frames(\d+)\.mid\.decoder_mid_attention$")
-    levels = matches(golden.io, rf"frames{frames}\.mid\.encoder_down_(\d+)$")
+    (frames,) = find_numbers(golden.io, r"frames(\d+)\.mid\.decoder_mid_attention$")
+    levels = find_numbers(golden.io, rf"frames{frames}\.mid\.encoder_down_(\d+)$")
     assert levels
-    watched = {f"frames{frames}.mid.encoder_down_{level}": vae.encoder.down[level].downsample for level in levels}
-    seen = captured(watched | {f"frames{frames}.mid.decoder_mid_attention": vae.decoder.mid.attn_1})
+    modules = {f"frames{frames}.mid.encoder_down_{level}": vae.encoder.down[level].downsample for level in levels}
+    outputs = captured(modules | {f"frames{frames}.mid.decoder_mid_attention": vae.decoder.mid.attn_1})
     with torch.no_grad():
         vae.encode(golden.io[f"frames{frames}.x"])
         vae.decode(golden.io[f"frames{frames}.z"])
-    assert len(seen) == len(levels) + 1
-    for name, ours in seen.items():
+    assert len(outputs) == len(levels) + 1
+    for name, ours in outputs.items():
         golden.check(name, ours)
 
 
-def test_causal_vae_with_the_older_attention() -> None:
+def test_causal_vae_with_the_legacy_attention() -> None:
     golden = Golden("opensoraplan12_causal_vae")
     vae = causal_vae(golden, "AttnBlock3D")
-    lengths = matches(golden.io, r"frames(\d+)\.AttnBlock3D\.mean$")
+    lengths = find_numbers(golden.io, r"frames(\d+)\.AttnBlock3D\.mean$")
     assert lengths
     for frames in lengths:
         with torch.no_grad():
@@ -119,6 +119,6 @@ def test_causal_vae_with_the_older_attention() -> None:
             golden.check(f"frames{frames}.AttnBlock3D.decoded", vae.decode(golden.io[f"frames{frames}.z"]))
 
 
-def matches(names: dict[str, Tensor], pattern: str) -> list[int]:
-    """Returns the numbers that a pattern finds in names."""
+def find_numbers(names: dict[str, Tensor], pattern: str) -> list[int]:
+    """Return the distinct integers that the pattern's first group captures in `names`, sorted."""
     return sorted({int(match[1]) for match in map(re.compile(pattern).match, names) if match})

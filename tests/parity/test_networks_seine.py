@@ -1,4 +1,4 @@
-"""SEINE's network computes what the original computes."""
+"""SEINE's UNet matches the outputs of the official implementation."""
 
 from __future__ import annotations
 
@@ -23,18 +23,18 @@ def test_seine() -> None:
         num_frames=frames,
     ).eval()
     network.load_state_dict(convert_seine_keys(golden.weights()))
-    entrance = network.unet.down_blocks[0].attentions[0]
-    over_time = entrance.transformer_blocks[0].attn_temp
-    watched = {
+    first_transformer = network.unet.down_blocks[0].attentions[0]
+    temporal_attention = first_transformer.transformer_blocks[0].attn_temp
+    modules = {
         "mid.time_embedding": network.unet.time_embedding,
-        "mid.down0_relative_bias": over_time.time_rel_pos_bias,
-        "mid.down0_temporal_attention0": over_time,
-        "mid.down0_attention0": entrance,
+        "mid.down0_relative_bias": temporal_attention.time_rel_pos_bias,
+        "mid.down0_temporal_attention0": temporal_attention,
+        "mid.down0_attention0": first_transformer,
     }
-    seen = captured(watched)
-    seen["out"] = network(io["sample"], io["timestep"], io["encoder_hidden_states"])
-    assert seen.keys() == io.keys() - {"sample", "timestep", "encoder_hidden_states"}
-    seen["mid.time_embedding"] = seen["mid.time_embedding"][::frames]  # ours repeats it for every frame
-    seen["mid.down0_attention0"] = seen["mid.down0_attention0"].unflatten(0, (-1, frames)).transpose(1, 2)
-    for name, ours in seen.items():
+    outputs = captured(modules)
+    outputs["out"] = network(io["sample"], io["timestep"], io["encoder_hidden_states"])
+    assert outputs.keys() == io.keys() - {"sample", "timestep", "encoder_hidden_states"}
+    outputs["mid.time_embedding"] = outputs["mid.time_embedding"][::frames]  # ours repeats it for every frame
+    outputs["mid.down0_attention0"] = outputs["mid.down0_attention0"].unflatten(0, (-1, frames)).transpose(1, 2)
+    for name, ours in outputs.items():
         golden.check(name, ours)

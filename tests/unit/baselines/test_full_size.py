@@ -1,6 +1,6 @@
-"""The released configurations, built without memory on the meta device: as many numbers as the published files hold.
+"""The pretrained configurations, built on the meta device, have as many parameters as the published checkpoints.
 
-Names and shapes of released tensors are compared in test_networks_lvdm_seine.py, test_networks_opensora_parts.py and
+The names and shapes of the tensors are compared in test_lvdm_seine_checkpoints.py, test_opensora_networks.py and
 parity/test_streaming_golden_checkpoint.py.
 """
 
@@ -39,14 +39,14 @@ SPARSE = {"cross_attention_dim": 768, "concat_conditioning_mask": True, "use_sim
 IMAGE_BLOCKS = {"down_block_types": ("DownEncoderBlock2D",) * 4, "up_block_types": ("UpDecoderBlock2D",) * 4}
 
 
-def numbers(build: Callable[[], nn.Module]) -> int:
-    """Returns how many parameters a network has."""
+def count_parameters(build: Callable[[], nn.Module]) -> int:
+    """Return the number of parameters of the model that `build` creates."""
     with torch.device("meta"):
         return sum(parameter.numel() for parameter in build().parameters())
 
 
-def encoder(kind: str, **sizes: object) -> Callable[[], nn.Module]:
-    """Returns what builds an encoder of transformers, such as "CLIPText"."""
+def encoder_builder(kind: str, **sizes: object) -> Callable[[], nn.Module]:
+    """Return a function that builds a transformers encoder of a kind such as "CLIPText"."""
     suffix = {"CLIPText": "Model", "CLIPVision": "ModelWithProjection"}.get(kind, "EncoderModel")
     return lambda: getattr(transformers, kind + suffix)(getattr(transformers, kind + "Config")(**sizes))
 
@@ -57,20 +57,24 @@ T5 = {"d_model": 4096, "d_ff": 10240, "num_layers": 24, "num_heads": 64, "feed_f
 
 
 @pytest.mark.parametrize(
-    ("build", "width", "megabytes"),
+    ("build", "bytes_per_parameter", "megabytes"),
     [
         pytest.param(lambda: diffusers.UNet3DConditionModel(**HEADS), 2, 2820, id="ModelScope"),
         pytest.param(refiner_module, 4, 5645.5, id="MS-Vid2Vid-XL"),
-        pytest.param(encoder("CLIPText", **LARGE_TEXT, num_hidden_layers=23), 2, 681, id="ModelScope text encoder"),
-        pytest.param(encoder("CLIPText", **LARGE_TEXT, num_hidden_layers=24), 2, 710, id="I2VGen-XL text encoder"),
         pytest.param(
-            encoder("CLIPText", hidden_size=768, intermediate_size=3072, num_attention_heads=12),
+            encoder_builder("CLIPText", **LARGE_TEXT, num_hidden_layers=23), 2, 681, id="ModelScope text encoder"
+        ),
+        pytest.param(
+            encoder_builder("CLIPText", **LARGE_TEXT, num_hidden_layers=24), 2, 710, id="I2VGen-XL text encoder"
+        ),
+        pytest.param(
+            encoder_builder("CLIPText", hidden_size=768, intermediate_size=3072, num_attention_heads=12),
             4,
             492,
             id="SD text encoder",
         ),
         pytest.param(
-            encoder("CLIPVision", **LARGE_IMAGE, num_hidden_layers=32, projection_dim=1024),
+            encoder_builder("CLIPVision", **LARGE_IMAGE, num_hidden_layers=32, projection_dim=1024),
             2,
             1260,
             id="SVD image encoder",
@@ -80,7 +84,7 @@ T5 = {"d_model": 4096, "d_ff": 10240, "num_layers": 24, "num_heads": 64, "feed_f
         pytest.param(lambda: diffusers.SparseControlNetModel(**SPARSE), 2, 994, id="SparseCtrl"),
         pytest.param(lambda: STDiT3(STDiT3Config()), 4, 4840, id="OpenSora"),
         pytest.param(lambda: OpenSoraVAE.from_json({}), 4, 1573.4, id="OpenSora autoencoder"),
-        pytest.param(encoder("T5", **T5, vocab_size=32128), 4, 19050, id="T5-XXL"),
+        pytest.param(encoder_builder("T5", **T5, vocab_size=32128), 4, 19050, id="T5-XXL"),
         pytest.param(lambda: InpaintTransformer(), 2, 5570, id="OpenSoraPlan"),
         pytest.param(lambda: CausalVAE(CausalVAEConfig()), 4, 957, id="OpenSoraPlan autoencoder"),
         pytest.param(lambda: open_clip.CLIP(**open_clip.get_model_config("ViT-B-32-quickgelu")), 4, 605, id="CLIP"),
@@ -90,21 +94,23 @@ T5 = {"d_model": 4096, "d_ff": 10240, "num_layers": 24, "num_heads": 64, "feed_f
         pytest.param(lambda: VisionTransformer(768, 12, 12, 16, 14, 3072), 4, 343, id="DINO"),
     ],
 )
-def test_a_published_file_holds_the_network(build: Callable[[], nn.Module], width: int, megabytes: float) -> None:
-    """`width` is the bytes of a number; sizes are those that the repositories' pages print."""
-    assert numbers(build) * width / 1e6 == pytest.approx(megabytes, rel=0.006)
+def test_model_size_matches_the_published_file(
+    build: Callable[[], nn.Module], bytes_per_parameter: int, megabytes: float
+) -> None:
+    """The file sizes are those shown on the repositories' pages."""
+    assert count_parameters(build) * bytes_per_parameter / 1e6 == pytest.approx(megabytes, rel=0.006)
 
 
-def test_raft_has_as_many_numbers_as_its_publisher_says() -> None:
-    released = [get_weight(entry.repository) for entry in weights_table() if entry.known_as == "raft_large"]
-    assert {numbers(raft_large)} == {weights.meta["num_params"] for weights in released}
+def test_raft_parameter_count_matches_torchvision() -> None:
+    pretrained = [get_weight(entry.repository) for entry in weights_table() if entry.known_as == "raft_large"]
+    assert {count_parameters(raft_large)} == {weights.meta["num_params"] for weights in pretrained}
 
 
 WAN_SMALL = {"num_attention_heads": 12, "ffn_dim": 8960, "num_layers": 30}
 COSMOS = {"in_channels": 17, "extra_pos_embed_type": None}
 COSMOS_2B = COSMOS | {"num_attention_heads": 16}
 KANDINSKY = {"in_visual_dim": 16, "out_visual_dim": 16, "visual_cond": True}
-TODAY = {
+MODERN_DENOISERS = {
     "wan21_i2v_14b": ("WanTransformer3DModel", {"in_channels": 36, "image_dim": 1280, "added_kv_proj_dim": 5120}),
     "wan22_i2v_a14b": ("WanTransformer3DModel", {"in_channels": 36}),
     "wan22_ti2v_5b": (
@@ -154,18 +160,18 @@ TODAY = {
         COSMOS_2B | {"use_crossattn_projection": True, "crossattn_proj_in_channels": 100352},
     ),
 }
-"""The denoisers of the profile `modern`; what is not set is the class's default, which is a released one.
+"""The denoisers of the `modern` profile. Unset arguments use the class defaults, which match a pretrained model.
 
-Source: for Kandinsky kandinskylab/kandinsky-5, configs/k5_*_i2v_5s_sft_sd.yaml, for Cosmos diffusers,
+Source: for Kandinsky, kandinskylab/kandinsky-5, configs/k5_*_i2v_5s_sft_sd.yaml; for Cosmos, diffusers,
 scripts/convert_cosmos_to_diffusers.py.
 """
 
 
-@pytest.mark.parametrize("name", TODAY)
-def test_the_table_of_weights_counts_todays_denoisers(name: str) -> None:
-    network, settings = TODAY[name]
+@pytest.mark.parametrize("name", MODERN_DENOISERS)
+def test_weights_table_has_the_parameter_counts_of_modern_denoisers(name: str) -> None:
+    network, settings = MODERN_DENOISERS[name]
     (listed,) = [entry for entry in weights_table() if name in entry.methods and "transformer" in entry.parameters]
-    billions = numbers(lambda: getattr(diffusers, network)(**settings)) / 1e9
+    billions = count_parameters(lambda: getattr(diffusers, network)(**settings)) / 1e9
     assert billions == pytest.approx(listed.parameters["transformer"], rel=0.025)
 
 
@@ -187,7 +193,7 @@ def test_parameter_counts(network: str, settings: dict[str, object], millions: f
     assert sum(parameter.numel() for parameter in built.parameters()) / 1e6 == pytest.approx(millions, abs=0.05)
 
 
-def test_streaming_t2v_has_the_parts_of_the_paper_at_their_sizes() -> None:
+def test_streaming_t2v_component_sizes_match_the_paper() -> None:
     with torch.device("meta"):
         network = StreamingNetwork(NetworkConfig())
     millions = {row.part: row.parameters / 1e6 for row in parameter_table(network)}

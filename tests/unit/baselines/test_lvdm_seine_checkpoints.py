@@ -1,4 +1,4 @@
-"""Released checkpoints fit the networks of SEINE, VideoCrafter2, DynamiCrafter and I2VGen-XL by name and by size."""
+"""The models of SEINE, VideoCrafter2, DynamiCrafter and I2VGen-XL: checkpoint keys, sizes and attention behavior."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from tests.conftest import handed
 TINY = {"block_out_channels": (32, 64), "attention_levels": (True, False), "layers_per_block": 1}
 
 
-def full_size(build: Callable[[], nn.Module]) -> nn.Module:
+def build_on_meta(build: Callable[[], nn.Module]) -> nn.Module:
     with torch.device("meta"):
         return build()
 
@@ -37,13 +37,13 @@ def full_size(build: Callable[[], nn.Module]) -> nn.Module:
         (lambda: I2VGenXLUNet(cross_attention_dim=1024), 1420.5),
     ],
 )
-def test_parameters_of_the_released_size(build: Callable[[], nn.Module], millions: float) -> None:
-    count = sum(parameter.numel() for parameter in full_size(build).parameters())
+def test_pretrained_parameter_counts(build: Callable[[], nn.Module], millions: float) -> None:
+    count = sum(parameter.numel() for parameter in build_on_meta(build).parameters())
     assert round(count / 1e6, 1) == millions
 
 
 @pytest.mark.parametrize(
-    ("build", "convert", "listed"),
+    ("build", "convert", "keys_file"),
     [
         (SeineUNet, convert_seine_keys, "keys_seine_unet"),
         (VideoCrafterUNet, convert_videocrafter_keys, "keys_videocrafter2_unet"),
@@ -51,22 +51,22 @@ def test_parameters_of_the_released_size(build: Callable[[], nn.Module], million
         (Resampler, convert_resampler_keys, "keys_dynamicrafter_resampler"),
     ],
 )
-def test_every_released_tensor_has_its_place(
-    build: Callable[[], nn.Module], convert: Callable[[dict[str, Tensor]], dict[str, Tensor]], listed: str
+def test_official_checkpoint_keys_and_shapes_match(
+    build: Callable[[], nn.Module], convert: Callable[[dict[str, Tensor]], dict[str, Tensor]], keys_file: str
 ) -> None:
-    shapes = json.loads((handed("reference", "keys") / f"{listed}.json").read_text())
-    released = {key: torch.empty(shape, device="meta") for key, shape in shapes.items()}
-    converted = {key: tensor.shape for key, tensor in convert(released).items()}
-    assert converted == {key: tensor.shape for key, tensor in full_size(build).state_dict().items()}
+    shapes = json.loads((handed("reference", "keys") / f"{keys_file}.json").read_text())
+    official = {key: torch.empty(shape, device="meta") for key, shape in shapes.items()}
+    converted = {key: tensor.shape for key, tensor in convert(official).items()}
+    assert converted == {key: tensor.shape for key, tensor in build_on_meta(build).state_dict().items()}
 
 
-def test_resampler_names_what_it_does_not_know() -> None:
+def test_resampler_conversion_reports_unknown_keys() -> None:
     with pytest.raises(ValueError, match=r"layers\.0\.0\.gate\.weight"):
         convert_resampler_keys({"layers.0.0.gate.weight": torch.zeros(1)})
 
 
 @torch.no_grad()
-def test_seine_frames_see_each_other_and_clips_do_not() -> None:
+def test_seine_mixes_frames_within_a_clip_but_not_across_clips() -> None:
     torch.manual_seed(0)
     network = SeineUNet(**TINY, cross_attention_dim=8, num_attention_heads=2, norm_num_groups=4, num_frames=4).eval()
     clips, text = torch.randn(2, 9, 4, 8, 8), torch.randn(2, 77, 8)
@@ -80,14 +80,14 @@ def test_seine_frames_see_each_other_and_clips_do_not() -> None:
 
 
 @torch.no_grad()
-def test_seine_runs_layer_by_layer() -> None:
-    """As the harness runs it after a second out-of-memory: between its turns a layer has no storage."""
+def test_seine_supports_sequential_offloading() -> None:
+    """The harness offloads layer by layer after a second out-of-memory error; idle layers then have no storage."""
     torch.manual_seed(0)
     network = SeineUNet(**TINY, cross_attention_dim=8, num_attention_heads=2, norm_num_groups=4, num_frames=4).eval()
     inputs = (torch.randn(1, 9, 4, 8, 8), torch.tensor([5]), torch.randn(1, 77, 8))
-    whole = network(*inputs)
+    reference = network(*inputs)
     cpu_offload(network, torch.device("cpu"))
-    assert torch.equal(network(*inputs), whole)
+    assert torch.equal(network(*inputs), reference)
 
 
 @torch.no_grad()
@@ -104,18 +104,18 @@ def test_dynamicrafter_frames_read_their_own_image_tokens() -> None:
 
 
 @torch.no_grad()
-def test_one_window_is_ordinary_attention() -> None:
+def test_single_window_equals_ordinary_attention() -> None:
     torch.manual_seed(0)
     network = VideoCrafterUNet(**TINY, cross_attention_dim=8, head_channels=8).eval()
     inputs = torch.randn(1, 4, 4, 8, 8), torch.tensor([7]), torch.randn(1, 77, 8), torch.tensor([16])
-    sanitized = network(*inputs)
+    reference = network(*inputs)
     enable_windowed_attention(network, window=4, stride=2)
-    torch.testing.assert_close(network(*inputs), sanitized)
+    torch.testing.assert_close(network(*inputs), reference)
     with pytest.raises(ValueError, match="needs 4 frames plus a multiple of 2, got 7: use 8"):
         network(torch.randn(1, 4, 7, 8, 8), *inputs[1:])
 
 
-def test_rescheduled_noise_is_the_first_window_in_another_order() -> None:
+def test_rescheduled_noise_permutes_the_first_window() -> None:
     order = shuffled_indices(240, 16, 4, torch.Generator().manual_seed(1))
     assert torch.equal(order, shuffled_indices(240, 16, 4, torch.Generator().manual_seed(1)))
     assert order.sort().values.flatten().tolist() == list(range(224))
@@ -125,7 +125,7 @@ def test_rescheduled_noise_is_the_first_window_in_another_order() -> None:
     assert torch.equal(rescheduled.view(15, 16).sort().values, torch.arange(16.0).repeat(15, 1))
 
 
-def test_networks_come_back_from_disk(tmp_path: Path) -> None:
+def test_save_and_load_round_trip(tmp_path: Path) -> None:
     network = DynamiCrafterUNet(**TINY, cross_attention_dim=8, head_channels=8)
     network.save_pretrained(tmp_path)
     loaded = DynamiCrafterUNet.from_pretrained(tmp_path, use_safetensors=True, torch_dtype=torch.float16)

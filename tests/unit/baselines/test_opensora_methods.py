@@ -1,4 +1,4 @@
-"""OpenSora and OpenSoraPlan end to end over random tiny networks, stored in the layout of the released ones."""
+"""End-to-end tests of OpenSora and OpenSoraPlan on tiny random models, stored in the official layout."""
 
 from __future__ import annotations
 
@@ -28,8 +28,8 @@ SIZE = 16
 TEXT_WIDTH = 16
 
 
-def randomised(network: torch.nn.Module, seed: int) -> torch.nn.Module:
-    """Every parameter drawn at random, also those that start at zero, so that every input reaches the output."""
+def randomize_weights(network: torch.nn.Module, seed: int) -> torch.nn.Module:
+    """Randomize all weight matrices, including zero-initialized ones, so that every input affects the output."""
     generator = torch.Generator().manual_seed(seed)
     for parameter in network.parameters():
         if parameter.ndim > 1:
@@ -38,7 +38,7 @@ def randomised(network: torch.nn.Module, seed: int) -> torch.nn.Module:
     return network
 
 
-def store(folder: Path, config: dict[str, Any], network: torch.nn.Module, name: str = "model.safetensors") -> None:
+def save_model(folder: Path, config: dict[str, Any], network: torch.nn.Module, name: str = "model.safetensors") -> None:
     folder.mkdir(parents=True)
     (folder / "config.json").write_text(json.dumps(config))
     save_file({key: value.contiguous() for key, value in network.state_dict().items()}, folder / name)
@@ -59,44 +59,44 @@ def text_folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
         encoder = T5EncoderModel(
             T5Config(vocab_size=64, d_model=TEXT_WIDTH, d_kv=8, d_ff=32, num_layers=1, num_heads=2)
         )
-        randomised(encoder, 1)
+        randomize_weights(encoder, 1)
         encoder.save_pretrained(folder)
     return folder
 
 
 @pytest.fixture(scope="module")
 def opensora_folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Folders `transformer` and `vae`, as the two released repositories."""
+    """A folder with `transformer/` and `vae/`, laid out like the two official repositories."""
     folder = tmp_path_factory.mktemp("opensora")
     config = {
         "depth": 1, "hidden_size": 24, "num_heads": 2, "caption_channels": TEXT_WIDTH, "model_max_length": 40,
         "qk_norm": True, "model_type": "STDiT3",
     }  # fmt: skip
-    store(folder / "transformer", config, randomised(STDiT3(STDiT3Config.from_json(config)), 2))
+    save_model(folder / "transformer", config, randomize_weights(STDiT3(STDiT3Config.from_json(config)), 2))
     vae_config = {
         "vae_2d": {"block_out_channels": [4, 4, 4, 4], "layers_per_block": 1, "norm_num_groups": 2},
         "vae_temporal": {"filters": 4, "num_res_blocks": 1, "channel_multipliers": [1, 1, 1, 1], "num_groups": 2},
     }
-    store(folder / "vae", vae_config, randomised(OpenSoraVAE.from_json(vae_config), 3))
+    save_model(folder / "vae", vae_config, randomize_weights(OpenSoraVAE.from_json(vae_config), 3))
     return folder
 
 
 @pytest.fixture(scope="module")
 def plan_folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Folders `93x480p_i2v` and `vae`, as the released repository."""
+    """A folder with `93x480p_i2v/` and `vae/`, laid out like the official repository."""
     folder = tmp_path_factory.mktemp("plan")
     config = {
         "num_layers": 1, "num_attention_heads": 2, "attention_head_dim": 12, "cross_attention_dim": 24,
         "caption_channels": TEXT_WIDTH, "use_rope": True,
     }  # fmt: skip
-    network = randomised(InpaintTransformer.from_json(config), 4)
-    store(folder / "93x480p_i2v", config, network, "diffusion_pytorch_model.safetensors")
+    network = randomize_weights(InpaintTransformer.from_json(config), 4)
+    save_model(folder / "93x480p_i2v", config, network, "diffusion_pytorch_model.safetensors")
     vae_config = {"hidden_size": 4, "hidden_size_mult": [1, 1, 1, 1], "num_res_blocks": 1, "norm_groups": 2}
-    vae = randomised(CausalVAE(CausalVAEConfig.from_json(vae_config)), 5)
-    store(folder / "vae", vae_config, vae)
+    vae = randomize_weights(CausalVAE(CausalVAEConfig.from_json(vae_config)), 5)
+    save_model(folder / "vae", vae_config, vae)
     (folder / "vae" / "model.safetensors").unlink()
-    averaged = {f"module.{name}": value for name, value in vae.state_dict().items()}
-    torch.save({"ema_state_dict": averaged}, folder / "vae" / "checkpoint.ckpt")
+    ema_state = {f"module.{name}": value for name, value in vae.state_dict().items()}
+    torch.save({"ema_state_dict": ema_state}, folder / "vae" / "checkpoint.ckpt")
     return folder
 
 
@@ -108,7 +108,7 @@ def opensora(folder: Path, text: Path, **changes: Any) -> OpenSora:
     return OpenSora(**(settings | changes))
 
 
-def plan(folder: Path, text: Path, **changes: Any) -> OpenSoraPlan:
+def opensora_plan(folder: Path, text: Path, **changes: Any) -> OpenSoraPlan:
     settings = {
         "weights": str(folder), "text_encoder": str(text), "num_frames": 9, "height": SIZE, "width": SIZE,
         "num_inference_steps": 4, "max_text_tokens": 64, "dtype": "float32", "text_dtype": "float32",
@@ -116,74 +116,74 @@ def plan(folder: Path, text: Path, **changes: Any) -> OpenSoraPlan:
     return OpenSoraPlan(**(settings | changes))
 
 
-def start(size: int = SIZE, seed: int = 0) -> InitialChunk:
+def first_chunk(size: int = SIZE, seed: int = 0) -> InitialChunk:
     noise = np.random.default_rng(seed).integers(0, 256, (16, 4, 4, 3)).astype(np.uint8)
     frames = noise.repeat(size // 4, axis=1).repeat(size // 4, axis=2)
     return InitialChunk(frames, frames)
 
 
-def request_(prompt: str = "a red circle", seed: int = 0, num_frames: int = 40, size: int = SIZE) -> Request:
+def make_request(prompt: str = "a red circle", seed: int = 0, num_frames: int = 40, size: int = SIZE) -> Request:
     return Request(prompt, seed, num_frames, size, size, 8.0)
 
 
-def run(method: Any, request: Request, begin: InitialChunk) -> list[np.ndarray]:
-    chunks = list(method.generate(request, begin))
+def run(method: Any, request: Request, start_chunk: InitialChunk) -> list[np.ndarray]:
+    chunks = list(method.generate(request, start_chunk))
     assert all(chunk.dtype == np.uint8 for chunk in chunks)
     assert all(chunk.shape[1:] == (request.height, request.width, 3) for chunk in chunks)
     return chunks
 
 
-def assert_contract(method: Any, again: Any, seams: list[int]) -> None:
-    chunks = run(method, request_(), start())
-    assert [len(chunk) for chunk in chunks] == seams
+def assert_contract(method: Any, second: Any, chunk_lengths: list[int]) -> None:
+    chunks = run(method, make_request(), first_chunk())
+    assert [len(chunk) for chunk in chunks] == chunk_lengths
     video = np.concatenate(chunks)
     assert video.std() > 1
-    np.testing.assert_array_equal(video, np.concatenate(run(again, request_(), start())))
-    np.testing.assert_array_equal(video, np.concatenate(run(method, request_(), start())))
+    np.testing.assert_array_equal(video, np.concatenate(run(second, make_request(), first_chunk())))
+    np.testing.assert_array_equal(video, np.concatenate(run(method, make_request(), first_chunk())))
     for other in (
-        run(method, request_(seed=1), start()),
-        run(method, request_("a blue square"), start()),
-        run(method, request_(), start(seed=1)),
+        run(method, make_request(seed=1), first_chunk()),
+        run(method, make_request("a blue square"), first_chunk()),
+        run(method, make_request(), first_chunk(seed=1)),
     ):
         assert (video != np.concatenate(other)).any()
 
 
 def test_opensora(opensora_folder: Path, text_folder: Path) -> None:
-    ours, again = (opensora(opensora_folder, text_folder) for _ in range(2))
-    assert_contract(ours, again, seams=[17, 7])
+    method, second = (opensora(opensora_folder, text_folder) for _ in range(2))
+    assert_contract(method, second, chunk_lengths=[17, 7])
 
 
 def test_opensora_plan(plan_folder: Path, text_folder: Path) -> None:
-    ours, again = (plan(plan_folder, text_folder) for _ in range(2))
-    assert_contract(ours, again, seams=[8, 8, 8])
+    method, second = (opensora_plan(plan_folder, text_folder) for _ in range(2))
+    assert_contract(method, second, chunk_lengths=[8, 8, 8])
 
 
-def test_paper_chunks() -> None:
-    """240 frames: 7 chunks of OpenSora, 3 of OpenSoraPlan, cut by 14 and 52. Source: the recipe sheet's table."""
+def test_default_chunk_counts_for_240_frames() -> None:
+    """240 frames take 7 OpenSora chunks or 3 OpenSoraPlan chunks, with 14 and 52 surplus frames."""
     assert (OpenSora().num_frames, OpenSora().conditioning_frames) == (51, 17)
     assert (OpenSoraPlan().num_frames, OpenSoraPlan().conditioning_frames) == (93, 1)
-    for method, chunks, cut in ((OpenSora(), 7, 14), (OpenSoraPlan(), 3, 52)):
+    for method, chunks, surplus in ((OpenSora(), 7, 14), (OpenSoraPlan(), 3, 52)):
         new = method.num_frames - method.conditioning_frames
-        assert (-(-224 // new), -224 % new) == (chunks, cut)
+        assert (-(-224 // new), -224 % new) == (chunks, surplus)
 
 
 def test_opensora_repeats_the_first_frame_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    seen: list[np.ndarray] = []
+    conditioning_calls: list[np.ndarray] = []
 
-    def begin(self: OpenSora, prompt: str) -> Any:
+    def fake_begin(self: OpenSora, prompt: str) -> Any:
         def extend(conditioning: np.ndarray, seed: int) -> np.ndarray:
-            seen.append(conditioning)
-            new = np.full((17, SIZE, SIZE, 3), len(seen), np.uint8)
+            conditioning_calls.append(conditioning)
+            new = np.full((17, SIZE, SIZE, 3), len(conditioning_calls), np.uint8)
             return np.concatenate([conditioning, new + np.arange(17, dtype=np.uint8)[:, None, None, None]])
 
         return extend
 
-    monkeypatch.setattr(OpenSora, "begin", begin)
-    chunks = run(OpenSora(num_frames=34), request_(num_frames=60), start())
+    monkeypatch.setattr(OpenSora, "begin", fake_begin)
+    chunks = run(OpenSora(num_frames=34), make_request(num_frames=60), first_chunk())
     assert [len(chunk) for chunk in chunks] == [17, 17, 10]
-    first = start().frames
-    np.testing.assert_array_equal(seen[0], np.concatenate([first[:1], first]))
-    np.testing.assert_array_equal(seen[1], chunks[0])
+    first = first_chunk().frames
+    np.testing.assert_array_equal(conditioning_calls[0], np.concatenate([first[:1], first]))
+    np.testing.assert_array_equal(conditioning_calls[1], chunks[0])
 
 
 @pytest.mark.parametrize(
@@ -193,10 +193,10 @@ def test_opensora_repeats_the_first_frame_once(monkeypatch: pytest.MonkeyPatch) 
         {"num_inference_steps": 3}, {"height": 24, "width": 24},
     ],
 )  # fmt: skip
-def test_opensora_settings_reach_the_network(opensora_folder: Path, text_folder: Path, change: dict[str, Any]) -> None:
-    sanitized = np.concatenate(run(opensora(opensora_folder, text_folder), request_(num_frames=20), start()))
-    changed = run(opensora(opensora_folder, text_folder, **change), request_(num_frames=20), start())
-    assert (sanitized != np.concatenate(changed)).any()
+def test_opensora_settings_change_the_video(opensora_folder: Path, text_folder: Path, change: dict[str, Any]) -> None:
+    reference = np.concatenate(run(opensora(opensora_folder, text_folder), make_request(num_frames=20), first_chunk()))
+    changed = run(opensora(opensora_folder, text_folder, **change), make_request(num_frames=20), first_chunk())
+    assert (reference != np.concatenate(changed)).any()
 
 
 @pytest.mark.parametrize(
@@ -206,15 +206,17 @@ def test_opensora_settings_reach_the_network(opensora_folder: Path, text_folder:
         {"width": 32},
     ],
 )  # fmt: skip
-def test_opensora_plan_settings_reach_the_network(plan_folder: Path, text_folder: Path, change: dict[str, Any]) -> None:
-    sanitized = np.concatenate(run(plan(plan_folder, text_folder), request_(num_frames=20), start()))
-    changed = run(plan(plan_folder, text_folder, **change), request_(num_frames=20), start())
-    assert (sanitized != np.concatenate(changed)).any()
+def test_opensora_plan_settings_change_the_video(plan_folder: Path, text_folder: Path, change: dict[str, Any]) -> None:
+    reference = np.concatenate(run(opensora_plan(plan_folder, text_folder), make_request(num_frames=20), first_chunk()))
+    changed = run(opensora_plan(plan_folder, text_folder, **change), make_request(num_frames=20), first_chunk())
+    assert (reference != np.concatenate(changed)).any()
 
 
 def test_opensora_plan_pads_and_unpads(plan_folder: Path, text_folder: Path) -> None:
     videos = [
-        np.concatenate(run(plan(plan_folder, text_folder, width=32, pad=pad, unpad=unpad), request_(), start()))
+        np.concatenate(
+            run(opensora_plan(plan_folder, text_folder, width=32, pad=pad, unpad=unpad), make_request(), first_chunk())
+        )
         for pad, unpad in (("once", True), ("every_chunk", True), ("once", False))
     ]
     np.testing.assert_array_equal(videos[0][:8], videos[1][:8])
@@ -224,8 +226,8 @@ def test_opensora_plan_pads_and_unpads(plan_folder: Path, text_folder: Path) -> 
 
 def test_half_precision(opensora_folder: Path, plan_folder: Path, text_folder: Path) -> None:
     half = {"dtype": "bfloat16", "text_dtype": "bfloat16"}
-    for method in (opensora(opensora_folder, text_folder, **half), plan(plan_folder, text_folder, **half)):
-        assert np.concatenate(run(method, request_(num_frames=18), start())).std() > 1
+    for method in (opensora(opensora_folder, text_folder, **half), opensora_plan(plan_folder, text_folder, **half)):
+        assert np.concatenate(run(method, make_request(num_frames=18), first_chunk())).std() > 1
 
 
 @pytest.mark.parametrize(
@@ -236,32 +238,35 @@ def test_half_precision(opensora_folder: Path, plan_folder: Path, text_folder: P
         (lambda: OpenSora(num_frames=50), "multiple of 17"),
         (lambda: OpenSora(num_frames=17), "multiple of 17"),
         (lambda: OpenSora(height=100), "multiples of 8"),
-        (lambda: list(OpenSora().generate(request_(size=20), start(20))), "multiples of 8"),
+        (lambda: list(OpenSora().generate(make_request(size=20), first_chunk(20))), "multiples of 8"),
         (lambda: OpenSoraPlan(text_dtype="int8"), "text_dtype"),
         (lambda: OpenSoraPlan(num_frames=92), "num_frames"),
         (lambda: OpenSoraPlan(width=648), "multiples of 16"),
         (lambda: OpenSoraPlan(num_inference_steps=3), "num_inference_steps"),
         (lambda: OpenSoraPlan(prompt_template="no place"), "prompt_template"),
-        (lambda: list(OpenSoraPlan(height=0, width=0).generate(request_(size=24), start(24))), "multiples of 16"),
+        (
+            lambda: list(OpenSoraPlan(height=0, width=0).generate(make_request(size=24), first_chunk(24))),
+            "multiples of 16",
+        ),
     ],
 )
-def test_settings_are_checked(build: Any, match: str) -> None:
+def test_invalid_settings_are_rejected(build: Any, match: str) -> None:
     with pytest.raises(ValueError, match=match):
         build()
 
 
-def test_missing_weights_are_named(tmp_path: Path, text_folder: Path) -> None:
+def test_missing_weights_are_reported(tmp_path: Path, text_folder: Path) -> None:
     with pytest.raises(MissingWeightsError, match="nowhere"):
-        run(OpenSora(weights=str(tmp_path / "nowhere")), request_(), start())
+        run(OpenSora(weights=str(tmp_path / "nowhere")), make_request(), first_chunk())
     with pytest.raises(MissingWeightsError, match="93x480p_i2v must contain safetensors"):
-        run(plan(tmp_path, text_folder), request_(), start())
+        run(opensora_plan(tmp_path, text_folder), make_request(), first_chunk())
     (tmp_path / "93x480p_i2v").mkdir()
     save_file({}, tmp_path / "93x480p_i2v" / "model.safetensors")
     with pytest.raises(MissingWeightsError, match=r"93x480p_i2v.*config\.json"):
-        run(plan(tmp_path, text_folder), request_(), start())
+        run(opensora_plan(tmp_path, text_folder), make_request(), first_chunk())
 
 
-def test_texts_are_padded_and_kept_in_memory(text_folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_text_embeddings_are_padded_and_cached(text_folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     method = OpenSoraPlan(text_encoder=str(text_folder), max_text_tokens=8, text_dtype="float32")
     short, long = method.embed("ab", "abcdefghijklmnop")
     assert short.tokens.shape == long.tokens.shape == (1, 8, TEXT_WIDTH)

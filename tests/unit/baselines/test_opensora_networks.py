@@ -1,4 +1,4 @@
-"""Open-Sora 1.2 and OpenSoraPlan 1.2: every released tensor has its place, sizes are the released ones, limits hold."""
+"""The models of Open-Sora 1.2 and OpenSoraPlan 1.2: checkpoint keys, sizes, sampling, tiling and input checks."""
 
 from __future__ import annotations
 
@@ -34,46 +34,50 @@ from generators.weights import MissingWeightsError
 from tests.conftest import handed
 
 
-def shapes(network: torch.nn.Module) -> dict[str, list[int]]:
+def tensor_shapes(network: torch.nn.Module) -> dict[str, list[int]]:
     return {name: list(value.shape) for name, value in network.state_dict().items()}
 
 
-def parameters(network: torch.nn.Module) -> float:
-    """Millions of trained values."""
+def million_parameters(network: torch.nn.Module) -> float:
+    """Return the number of parameters in millions."""
     return sum(p.numel() for p in network.parameters()) / 1e6
 
 
-def test_every_released_tensor_has_its_place() -> None:
+def test_official_checkpoint_keys_and_shapes_match() -> None:
     with torch.device("meta"):
         stdit3 = STDiT3(STDiT3Config(depth=2, hidden_size=96, num_heads=4, caption_channels=24, model_max_length=10))
         temporal = TemporalVAE(TemporalVAEConfig())
         inpaint = InpaintTransformer(num_layers=1)
-    assert shapes(stdit3) == json.loads((handed("reference", "keys") / "keys_opensora12_stdit3_tiny.json").read_text())
-    assert shapes(temporal) == json.loads(
+    assert tensor_shapes(stdit3) == json.loads(
+        (handed("reference", "keys") / "keys_opensora12_stdit3_tiny.json").read_text()
+    )
+    assert tensor_shapes(temporal) == json.loads(
         (handed("reference", "keys") / "keys_opensora12_vae_temporal.json").read_text()
     )
-    assert shapes(inpaint) == json.loads((handed("reference", "keys") / "keys_osp12_inpaint_1layer.json").read_text())
+    assert tensor_shapes(inpaint) == json.loads(
+        (handed("reference", "keys") / "keys_osp12_inpaint_1layer.json").read_text()
+    )
 
 
-def test_released_sizes() -> None:
+def test_pretrained_parameter_counts() -> None:
     with torch.device("meta"):
         stdit3, inpaint = STDiT3(STDiT3Config()), InpaintTransformer()
         vae = OpenSoraVAE.from_json({})
-    assert parameters(stdit3) == pytest.approx(1207.6, abs=0.05)
-    assert parameters(inpaint) == pytest.approx(2782.6, abs=0.05)
-    assert parameters(vae.temporal_vae) == pytest.approx(309.7, abs=0.05)
-    assert parameters(vae.spatial_vae) == pytest.approx(83.7, abs=0.05)
+    assert million_parameters(stdit3) == pytest.approx(1207.6, abs=0.05)
+    assert million_parameters(inpaint) == pytest.approx(2782.6, abs=0.05)
+    assert million_parameters(vae.temporal_vae) == pytest.approx(309.7, abs=0.05)
+    assert million_parameters(vae.spatial_vae) == pytest.approx(83.7, abs=0.05)
 
 
 @torch.no_grad()
-def test_released_sizes_run_at_the_paper_s_resolution() -> None:
+def test_pretrained_configurations_run_at_the_resolution_of_the_paper() -> None:
     with torch.device("meta"):
         stdit3, inpaint = STDiT3(STDiT3Config(depth=1)), InpaintTransformer(num_layers=1)
         vae = CausalVAE(CausalVAEConfig())
         two = torch.ones(2)
-        live = torch.ones(2, 15, dtype=torch.bool)
+        active = torch.ones(2, 15, dtype=torch.bool)
         velocity = stdit3(
-            torch.ones(2, 4, 15, 90, 90), two, torch.ones(2, 1, 300, 4096), torch.ones(2, 300), two, 720, 720, live
+            torch.ones(2, 4, 15, 90, 90), two, torch.ones(2, 1, 300, 4096), torch.ones(2, 300), two, 720, 720, active
         )
         noise = inpaint(torch.ones(2, 12, 24, 60, 80), two, torch.ones(2, 1, 512, 4096), torch.ones(2, 512))
         mean, _ = vae.encode(torch.ones(1, 3, 93, 480, 640), Tiling())
@@ -90,7 +94,7 @@ def tiny_stdit3() -> STDiT3:
     return STDiT3(config).eval()
 
 
-def test_repeats_of_rotary_frequencies_are_the_only_tensors_left_out(tmp_path: Path) -> None:
+def test_loading_is_strict_except_for_duplicate_rotary_frequencies(tmp_path: Path) -> None:
     network = tiny_stdit3()
     state = dict(network.state_dict())
 
@@ -107,32 +111,32 @@ def test_repeats_of_rotary_frequencies_are_the_only_tensors_left_out(tmp_path: P
         load({name: value for name, value in state.items() if name != "final_layer.linear.bias"})
 
 
-def test_stdit3_reads_text_only_where_the_mask_keeps_it_and_every_condition() -> None:
+def test_stdit3_ignores_text_padding_and_uses_every_condition() -> None:
     network = tiny_stdit3()
     x, y = torch.randn(1, 4, 3, 4, 4), torch.randn(1, 1, 4, 8)
-    keep = torch.tensor([[1.0, 1.0, 0.0, 0.0]])
-    known = {"x": x, "timestep": torch.tensor([500.0]), "y": y, "mask": keep, "fps": torch.tensor([24.0])}
+    text_mask = torch.tensor([[1.0, 1.0, 0.0, 0.0]])
+    inputs = {"x": x, "timestep": torch.tensor([500.0]), "y": y, "mask": text_mask, "fps": torch.tensor([24.0])}
 
     def run(**changes: object) -> Tensor:
         with torch.no_grad():
-            return network(**({"height": 32, "width": 32} | known | changes))  # type: ignore[arg-type]
+            return network(**({"height": 32, "width": 32} | inputs | changes))  # type: ignore[arg-type]
 
-    sanitized = run()
+    reference = run()
     padding, token = y.clone(), y.clone()
     padding[:, :, 2:] = 9.0
     token[:, :, 0] = 9.0
-    assert torch.equal(sanitized, run(y=padding))
+    assert torch.equal(reference, run(y=padding))
     for change in (
         {"y": token}, {"fps": torch.tensor([8.0])}, {"height": 64}, {"timestep": torch.tensor([100.0])},
         {"x_mask": torch.tensor([[False, True, True]])},
     ):  # fmt: skip
-        assert not torch.allclose(sanitized, run(**change), atol=1e-5), change
+        assert not torch.allclose(reference, run(**change), atol=1e-5), change
 
 
 @given(frames=st.integers(1, 60))
-def test_latent_frames_is_what_the_autoencoder_makes(frames: int) -> None:
-    stretches = [17] * (frames // 17) + ([frames % 17] if frames % 17 else [])
-    assert latent_frames(frames) == sum(math.ceil(stretch / 4) for stretch in stretches)
+def test_latent_frame_count(frames: int) -> None:
+    segments = [17] * (frames // 17) + ([frames % 17] if frames % 17 else [])
+    assert latent_frames(frames) == sum(math.ceil(segment / 4) for segment in segments)
 
 
 @pytest.fixture(scope="module")
@@ -145,7 +149,7 @@ def vae() -> OpenSoraVAE:
 
 
 @torch.no_grad()
-def test_opensora_vae_works_stretch_by_stretch(vae: OpenSoraVAE) -> None:
+def test_opensora_vae_encodes_segments_independently(vae: OpenSoraVAE) -> None:
     video = torch.rand(1, 3, 35, 16, 16) * 2 - 1
     latents = vae.encode(video)
     assert latents.shape == (1, 4, latent_frames(35), 2, 2)
@@ -157,12 +161,12 @@ def test_opensora_vae_works_stretch_by_stretch(vae: OpenSoraVAE) -> None:
 
 
 @torch.no_grad()
-def test_sixteen_frames_are_not_seventeen(vae: OpenSoraVAE) -> None:
+def test_latents_of_16_and_17_frames_are_not_aligned(vae: OpenSoraVAE) -> None:
     video = torch.rand(1, 3, 17, 16, 16) * 2 - 1
     assert not torch.allclose(vae.encode(video)[:, :, 1:], vae.encode(video[:, :, 1:]), atol=1e-3)
 
 
-def test_opensora_vae_reads_its_released_file(vae: OpenSoraVAE) -> None:
+def test_opensora_vae_loads_the_official_format(vae: OpenSoraVAE) -> None:
     config = {
         "vae_2d": {"type": "VideoAutoencoderKL", "block_out_channels": [4, 4, 4, 4], "layers_per_block": 1,
                    "norm_num_groups": 2},
@@ -184,34 +188,34 @@ def test_opensora_vae_reads_its_released_file(vae: OpenSoraVAE) -> None:
 @given(
     steps=st.integers(1, 40), height=st.integers(64, 1280), width=st.integers(64, 1280), stretches=st.integers(1, 12)
 )
-def test_timesteps_fall_from_pure_noise(steps: int, height: int, width: int, stretches: int) -> None:
-    t = sampling_timesteps(steps, height=height, width=width, num_frames=17 * stretches)
+def test_timesteps_descend_from_pure_noise(steps: int, height: int, width: int, segments: int) -> None:
+    t = sampling_timesteps(steps, height=height, width=width, num_frames=17 * segments)
     assert t[0] == pytest.approx(1000.0, rel=1e-5)
-    assert t[0] <= 1000.0, "a frame to be made must count as live from the first step"
+    assert t[0] <= 1000.0, "generated frames must be active from the first step"
     assert bool((t.diff() < 0).all())
     assert t[-1] > 0
 
 
-def test_timesteps_need_a_stretch() -> None:
+def test_timestep_transform_needs_a_full_segment() -> None:
     with pytest.raises(ValueError, match="17"):
         transform_timesteps(torch.tensor([500.0]), 64, 64, 16)
 
 
-def test_given_frames_never_move_and_guidance_mixes() -> None:
+def test_conditioning_frames_stay_fixed_and_guidance_is_applied() -> None:
     z, mask = torch.randn(2, 4, 5, 2, 2), torch.tensor([[0.0, 0.0, 1.0, 1.0, 1.0], [0.0, 1.0, 1.0, 1.0, 1.0]])
     steps = sampling_timesteps(4, height=64, width=64, num_frames=17)
-    out = sample(lambda z, t, live: torch.ones_like(z), z, mask, steps, torch.randn_like)
-    given_frames = (mask == 0)[:, None, :, None, None].expand_as(z)
-    assert torch.equal(out[given_frames], z[given_frames])
-    torch.testing.assert_close(out[~given_frames], z[~given_frames] + float(steps[0]) / 1000)
-    velocity = guided_velocity(lambda z, t, live: torch.cat([z[:1], 0 * z[1:]]).repeat(1, 2, 1, 1, 1), 7.0)
+    out = sample(lambda z, t, active: torch.ones_like(z), z, mask, steps, torch.randn_like)
+    is_conditioning = (mask == 0)[:, None, :, None, None].expand_as(z)
+    assert torch.equal(out[is_conditioning], z[is_conditioning])
+    torch.testing.assert_close(out[~is_conditioning], z[~is_conditioning] + float(steps[0]) / 1000)
+    velocity = guided_velocity(lambda z, t, active: torch.cat([z[:1], 0 * z[1:]]).repeat(1, 2, 1, 1, 1), 7.0)
     torch.testing.assert_close(velocity(z[:1], steps[:1], None), 7.0 * z[:1])
 
 
 @given(latents=st.integers(1, 6), where=st.data())
-def test_mask_fold_moves_planes_and_loses_none(latents: int, where: st.DataObject) -> None:
+def test_mask_fold_moves_planes_and_loses_none(latents: int, data: st.DataObject) -> None:
     frames = 4 * (latents - 1) + 1
-    frame = where.draw(st.integers(0, frames - 1))
+    frame = data.draw(st.integers(0, frames - 1))
     folded = fold_mask(inpainting_mask(frames, (frame,), 2, 2))
     assert folded.shape == (1, 4, latents, 2, 2)
     planes = range(4) if frame == 0 else [frame + 3]
@@ -226,7 +230,7 @@ def test_mask_fold_needs_whole_latents() -> None:
         fold_mask(torch.ones(1, 1, 8, 2, 2))
 
 
-def test_inpaint_starts_without_knowing_what_is_given() -> None:
+def test_untrained_inpainting_transformer_ignores_the_condition() -> None:
     torch.manual_seed(0)
     network = InpaintTransformer(
         num_layers=1, num_attention_heads=2, attention_head_dim=12, cross_attention_dim=24, caption_channels=8
@@ -261,13 +265,13 @@ def tiny_causal_config(**changes: object) -> CausalVAEConfig:
 
 
 @torch.no_grad()
-def test_causal_vae_sees_no_later_frame() -> None:
+def test_causal_vae_does_not_depend_on_later_frames() -> None:
     torch.manual_seed(0)
     vae = CausalVAE(tiny_causal_config()).eval()
     video = torch.rand(1, 3, 9, 16, 16)
     other = video.clone()
     other[:, :, 5:] = 0.0
-    # Group norms see the whole clip, so compare the convolutions alone: take the norms out.
+    # Group norms use statistics of the whole clip, so disable them to test the convolutions alone.
     for module in vae.modules():
         if isinstance(module, torch.nn.GroupNorm):
             module.forward = lambda x: x  # type: ignore[method-assign]
@@ -276,7 +280,7 @@ def test_causal_vae_sees_no_later_frame() -> None:
     assert not torch.allclose(ours[:, :, 2], theirs[:, :, 2])
 
 
-def test_causal_vae_config_names_what_it_cannot_build() -> None:
+def test_causal_vae_reports_an_unknown_layer() -> None:
     with pytest.raises(ValueError, match="LinAttnBlock"):
         CausalVAE(tiny_causal_config(decoder_attention="LinAttnBlock"))
 
@@ -307,24 +311,26 @@ def test_tiles_cover_the_video_once(frames: int, height: int, width: int) -> Non
 
 def test_tiles_blend_where_they_overlap() -> None:
     levels = iter([0.0, 1.0, 1.0])
-    made = apply_tiled(lambda x: torch.full_like(x, next(levels)), torch.zeros(1, 1, 1, 4, 12), Tiling(5, 8, 0.5), 1.0)
-    assert torch.equal(made[0, 0, 0, 0], torch.tensor([0.0] * 4 + [0.0, 0.25, 0.5, 0.75] + [1.0] * 4))
+    output = apply_tiled(
+        lambda x: torch.full_like(x, next(levels)), torch.zeros(1, 1, 1, 4, 12), Tiling(5, 8, 0.5), 1.0
+    )
+    assert torch.equal(output[0, 0, 0, 0], torch.tensor([0.0] * 4 + [0.0, 0.25, 0.5, 0.75] + [1.0] * 4))
 
 
 def test_small_videos_are_not_tiled() -> None:
-    seen: list[tuple[int, ...]] = []
+    input_shapes: list[tuple[int, ...]] = []
 
-    def watch(x: Tensor) -> Tensor:
-        seen.append(tuple(x.shape))
+    def record(x: Tensor) -> Tensor:
+        input_shapes.append(tuple(x.shape))
         return x
 
     for tiling, size in ((Tiling(), (1, 3, 29, 512, 480)), (Tiling().latent, (1, 4, 8, 64, 60))):
-        apply_tiled(watch, torch.zeros(size), tiling, 1.0)
-        apply_tiled(watch, torch.zeros(size), None, 1.0)
-        assert seen[-2:] == [size, size]
+        apply_tiled(record, torch.zeros(size), tiling, 1.0)
+        apply_tiled(record, torch.zeros(size), None, 1.0)
+        assert input_shapes[-2:] == [size, size]
 
 
-def test_checkpoints_are_data(tmp_path: Path) -> None:
+def test_checkpoints_are_loaded_as_weights_only(tmp_path: Path) -> None:
     with pytest.raises(MissingWeightsError, match="found none"):
         read_tensors(tmp_path)
     torch.save({"ema_state_dict": {"module.a": torch.ones(2)}}, tmp_path / "a.ckpt")

@@ -1,3 +1,5 @@
+"""Tests of padding frames to a native resolution, and of removing the padding."""
+
 from __future__ import annotations
 
 import numpy as np
@@ -9,7 +11,7 @@ from baselines.padding import content_box, letterbox, unletterbox, zero_padding
 from generators.frames import resize
 
 
-def frames(height: int, width: int, count: int = 2) -> np.ndarray:
+def random_frames(height: int, width: int, count: int = 2) -> np.ndarray:
     return np.random.default_rng(0).integers(1, 256, (count, height, width, 3)).astype(np.uint8)
 
 
@@ -27,8 +29,8 @@ def test_boxes_of_table_1(native: tuple[int, int], box: tuple[int, int, int, int
     assert content_box(720, 720, *native) == box
 
 
-def test_padding_is_black_and_leaves_the_frame_alone() -> None:
-    video = frames(48, 48)
+def test_padding_is_black_and_the_content_is_unchanged() -> None:
+    video = random_frames(48, 48)
     padded = letterbox(video, 48, 80)
     assert padded.shape == (2, 48, 80, 3)
     np.testing.assert_array_equal(padded[:, :, 16:64], video)
@@ -37,8 +39,8 @@ def test_padding_is_black_and_leaves_the_frame_alone() -> None:
 
 @settings(max_examples=60)
 @given(st.integers(8, 40), st.integers(8, 40), st.integers(0, 30), st.booleans())
-def test_round_trip_is_exact_where_nothing_is_scaled(height: int, width: int, bars: int, wide: bool) -> None:
-    video = frames(height, width)
+def test_round_trip_is_exact_without_scaling(height: int, width: int, bars: int, wide: bool) -> None:
+    video = random_frames(height, width)
     native = (height, width + bars) if wide else (height + bars, width)
     np.testing.assert_array_equal(unletterbox(letterbox(video, *native), height, width), video)
 
@@ -46,27 +48,27 @@ def test_round_trip_is_exact_where_nothing_is_scaled(height: int, width: int, ba
 @settings(max_examples=60)
 @given(st.integers(8, 64), st.integers(8, 64), st.integers(8, 64), st.integers(8, 64))
 def test_round_trip_keeps_the_size(height: int, width: int, native_height: int, native_width: int) -> None:
-    padded = letterbox(frames(height, width), native_height, native_width)
+    padded = letterbox(random_frames(height, width), native_height, native_width)
     assert padded.shape == (2, native_height, native_width, 3)
     for crop in (True, False):
         assert unletterbox(padded, height, width, crop=crop).shape == (2, height, width, 3)
 
 
-def test_without_cropping_the_bars_stay() -> None:
-    squashed = unletterbox(letterbox(frames(48, 48), 48, 96), 48, 48, crop=False)
+def test_padding_remains_without_cropping() -> None:
+    squashed = unletterbox(letterbox(random_frames(48, 48), 48, 96), 48, 48, crop=False)
     assert squashed[:, :, :8].max() == 0
     assert squashed[:, :, 24].min() > 0
 
 
-def test_blackened_touches_the_bars_only() -> None:
-    native = frames(24, 40)
+def test_zero_padding_changes_only_the_padding() -> None:
+    native = random_frames(24, 40)
     black = zero_padding(native, 24, 24)
     np.testing.assert_array_equal(black[:, :, 8:32], native[:, :, 8:32])
     assert black[:, :, :8].max() == black[:, :, 32:].max() == 0
     assert native[:, :, :8].min() > 0
 
 
-def test_resize_is_anti_aliased_and_lazy() -> None:
+def test_resize_antialiases_and_skips_equal_sizes() -> None:
     stripes = np.zeros((1, 64, 64, 3), np.uint8)
     stripes[:, :, ::2] = 255
     small = resize(stripes, 8, 8)

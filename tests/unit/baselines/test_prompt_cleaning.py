@@ -1,4 +1,4 @@
-"""What OpenSora and OpenSoraPlan read of a prompt: what is cleaned away, and that plain prompts stay as they are."""
+"""Prompt cleaning of OpenSora and OpenSoraPlan removes markup and leaves ordinary prompts intact."""
 
 from __future__ import annotations
 
@@ -14,27 +14,27 @@ from tests.conftest import REPOSITORY
 PROMPTS = REPOSITORY / "prompts"
 
 
-def shipped_prompts() -> list[str]:
+def bundled_prompts() -> list[str]:
     lines = [line for file in sorted(PROMPTS.glob("*.jsonl")) for line in file.read_text(encoding="utf-8").splitlines()]
     texts = [json.loads(line)["text"] for line in lines]
     return [part for text in texts for part in ([text] if isinstance(text, str) else [timed["text"] for timed in text])]
 
 
-def test_the_texts_of_opensora_plan_are_read_as_released() -> None:
+def test_opensora_plan_template_and_negative_prompt_after_cleaning() -> None:
     positive = OpenSoraPlan().prompt_template.replace("{}", "a cat walks on the beach")
     assert clean_prompt(positive) == "masterpiece , best quality , ultra-detailed , a cat walks on the beach."
     assert clean_prompt(NEGATIVE_PROMPT) == NEGATIVE_PROMPT.replace("jpeg artifacts", "artifacts")
 
 
-def test_plain_prompts_come_out_in_lower_case_and_otherwise_as_they_went_in() -> None:
-    texts = shipped_prompts()
+def test_ordinary_prompts_are_only_lowercased() -> None:
+    texts = bundled_prompts()
     assert len(texts) > 50
     for text in [*texts, *(text + OpenSora().prompt_suffix for text in texts)]:
         assert clean_prompt(text) == clean_prompt(text, keep_chinese=True) == " ".join(text.lower().split())
 
 
 @pytest.mark.parametrize(
-    ("text", "read"),
+    ("text", "expected"),
     [
         ("  A Red   ball. ", "a red ball."),
         ("", ""),
@@ -50,11 +50,11 @@ def test_plain_prompts_come_out_in_lower_case_and_otherwise_as_they_went_in() ->
         ("img.png of a fox, 1920x1080, free shipping", "of a fox,"),
     ],
 )
-def test_what_is_cleaned(text: str, read: str) -> None:
-    assert clean_prompt(text) == read
+def test_cleaning_rules(text: str, expected: str) -> None:
+    assert clean_prompt(text) == expected
 
 
-def test_chinese_stays_where_the_encoder_reads_it() -> None:
+def test_chinese_is_kept_on_request() -> None:
     text = "\u732b a cat"
     assert clean_prompt(text) == "a cat"
     assert clean_prompt(text, keep_chinese=True) == text

@@ -1,4 +1,4 @@
-"""The samplers take the released steps, agree with diffusers where it has them too, and sample what they should."""
+"""The samplers use the official timesteps, agree with diffusers, and sample from the right distribution."""
 
 from __future__ import annotations
 
@@ -21,10 +21,10 @@ from baselines.networks.ddim import (
     uniform_schedule,
 )
 
-SPREAD = 0.5
+DATA_STD = 0.5
 
 
-def test_released_timesteps() -> None:
+def test_official_timesteps() -> None:
     assert trailing_schedule(50, 0.3).timesteps == tuple(range(999, 0, -20))
     assert uniform_schedule(50, 0.7).timesteps == tuple(range(981, 0, -20))
     respaced = respaced_timesteps(250)
@@ -75,30 +75,32 @@ def test_steps_agree_with_diffusers(
 
 
 def exact_epsilon(latents: Tensor, signal: float, scale: float) -> Tensor:
-    """What a perfect network predicts if clean latents are normal with deviation `SPREAD * scale`."""
-    return (1 - signal) ** 0.5 * latents / (signal * (SPREAD * scale) ** 2 + 1 - signal)
+    """Return the optimal noise prediction for normal clean latents with standard deviation `DATA_STD * scale`."""
+    return (1 - signal) ** 0.5 * latents / (signal * (DATA_STD * scale) ** 2 + 1 - signal)
 
 
 @pytest.mark.parametrize(
     ("schedule", "terminal", "eta"),
     [(respaced_schedule(50), 1.0, 0.0), (uniform_schedule(50, 0.7), 0.7, 0.0), (trailing_schedule(500, 0.3), 0.3, 1.0)],
 )
-def test_a_perfect_network_gives_the_right_spread(schedule: DdimSchedule, terminal: float, eta: float) -> None:
+def test_ddim_with_an_optimal_model_recovers_the_standard_deviation(
+    schedule: DdimSchedule, terminal: float, eta: float
+) -> None:
     scales = latent_scales(terminal)
     signals = dict(zip(schedule.timesteps, schedule.signal, strict=True))
 
     def velocity(latents: Tensor, timestep: int) -> Tensor:
         signal = signals[timestep]
-        variance = (SPREAD * float(scales[timestep])) ** 2
+        variance = (DATA_STD * float(scales[timestep])) ** 2
         return (signal * (1 - signal)) ** 0.5 * latents * (1 - variance) / (signal * variance + 1 - signal)
 
     generator = torch.Generator().manual_seed(0)
-    start = torch.randn(1, 1, 1, 100, 100, generator=generator)
-    made = ddim_sample(velocity, start, schedule, "v_prediction", eta, generator)
-    assert float(made.std()) == pytest.approx(SPREAD, rel=0.06)
+    noise = torch.randn(1, 1, 1, 100, 100, generator=generator)
+    samples = ddim_sample(velocity, noise, schedule, "v_prediction", eta, generator)
+    assert float(samples.std()) == pytest.approx(DATA_STD, rel=0.06)
 
 
-def test_ddpm_gives_the_right_spread_and_the_same_bytes_for_a_seed() -> None:
+def test_ddpm_recovers_the_standard_deviation_and_is_deterministic() -> None:
     signals = torch.cumprod(1 - torch.linspace(1e-4, 0.02, 1000, dtype=torch.float64), 0)
 
     def predict(latents: Tensor, timestep: int) -> Tensor:
@@ -108,16 +110,16 @@ def test_ddpm_gives_the_right_spread_and_the_same_bytes_for_a_seed() -> None:
         generator = torch.Generator().manual_seed(seed)
         return ddpm_sample(predict, torch.randn(1, 1, 1, 60, 60, generator=generator), 250, generator)
 
-    assert float(sample(0).std()) == pytest.approx(SPREAD, rel=0.06)
+    assert float(sample(0).std()) == pytest.approx(DATA_STD, rel=0.06)
     assert torch.equal(sample(0), sample(0))
     assert not torch.equal(sample(0), sample(1))
 
 
-def test_guidance_rescale_restores_the_contrast_of_the_conditional_prediction() -> None:
+def test_guidance_rescale_restores_the_standard_deviation_of_the_conditional_prediction() -> None:
     conditional, unconditional = torch.randn(2, 2, 4, 3, 5, 5, generator=torch.Generator().manual_seed(0))
     assert torch.equal(guide(conditional, unconditional, 1.0), unconditional + (conditional - unconditional))
-    sanitized = guide(conditional, unconditional, 7.5)
-    torch.testing.assert_close(sanitized, unconditional + 7.5 * (conditional - unconditional))
+    unscaled = guide(conditional, unconditional, 7.5)
+    torch.testing.assert_close(unscaled, unconditional + 7.5 * (conditional - unconditional))
     restored = guide(conditional, unconditional, 7.5, guidance_rescale=1.0)
     torch.testing.assert_close(restored.std(dim=(1, 2, 3, 4)), conditional.std(dim=(1, 2, 3, 4)))
-    torch.testing.assert_close(guide(conditional, unconditional, 7.5, 0.5), (sanitized + restored) / 2)
+    torch.testing.assert_close(guide(conditional, unconditional, 7.5, 0.5), (unscaled + restored) / 2)

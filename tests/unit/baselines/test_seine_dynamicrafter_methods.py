@@ -1,4 +1,4 @@
-"""SEINE and DynamiCrafter-XL end to end over tiny networks, and their released files on the way to the cache."""
+"""End-to-end tests of SEINE and DynamiCrafter-XL on tiny models, and conversion of their official checkpoints."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ from generators.weights.conversion import find_or_convert
 
 SIZE = 32
 FRAMES = 4
-NEW = 5  # frames beyond the start: two chunks, the second one cut
+NEW_FRAMES = 5  # Frames after the first chunk: two chunks, of which the second is truncated.
 WIDTHS = {"block_out_channels": (8, 16), "attention_levels": (True, False), "layers_per_block": 1, "norm_num_groups": 4}
 SEINE_UNET = {**WIDTHS, "cross_attention_dim": 32, "num_attention_heads": 2, "num_frames": FRAMES}
 AUTOENCODER = {
@@ -92,32 +92,40 @@ def seine(weights: Path, base: Path, **settings: Any) -> Seine:
 
 def dynamicrafter(weights: Path, encoders: Path, **settings: Any) -> DynamiCrafterXl:
     small = {"num_frames": FRAMES, "height": SIZE, "width": SIZE, "num_inference_steps": 3, "variant": ""}
-    places = {"weights": str(weights), "encoders": str(encoders), "vae": str(encoders / "vae")}
-    return DynamiCrafterXl(**{**places, **small, **settings})
+    locations = {"weights": str(weights), "encoders": str(encoders), "vae": str(encoders / "vae")}
+    return DynamiCrafterXl(**{**locations, **small, **settings})
 
 
-def start() -> InitialChunk:
+def first_chunk() -> InitialChunk:
     noise = np.random.default_rng(0).integers(0, 256, (16, 4, 4, 3)).astype(np.uint8)
     video = noise.repeat(SIZE // 4, axis=1).repeat(SIZE // 4, axis=2)
     return InitialChunk(video, video)
 
 
-def video_of(method: Any, prompt: str = "a red circle", seed: int = 0, begin: InitialChunk | None = None) -> Any:
-    chunks = list(method.generate(Request(prompt, seed, 16 + NEW, SIZE, SIZE, 8.0), begin or start()))
+def generate_video(
+    method: Any, prompt: str = "a red circle", seed: int = 0, start_chunk: InitialChunk | None = None
+) -> Any:
+    chunks = list(
+        method.generate(Request(prompt, seed, 16 + NEW_FRAMES, SIZE, SIZE, 8.0), start_chunk or first_chunk())
+    )
     new = method.num_frames - method.conditioning_frames
-    assert [len(chunk) for chunk in chunks] == [new] * (NEW // new) + [NEW % new] * (NEW % new > 0)
+    assert [len(chunk) for chunk in chunks] == [new] * (NEW_FRAMES // new) + [NEW_FRAMES % new] * (NEW_FRAMES % new > 0)
     return np.concatenate(chunks)
 
 
-def check_contract(method: Any, again: Any) -> None:
-    video = video_of(method)
-    assert video.shape == (NEW, SIZE, SIZE, 3)
+def check_contract(method: Any, second: Any) -> None:
+    video = generate_video(method)
+    assert video.shape == (NEW_FRAMES, SIZE, SIZE, 3)
     assert video.dtype == np.uint8
     assert video.std() > 0
-    np.testing.assert_array_equal(video, video_of(method))
-    np.testing.assert_array_equal(video, video_of(again))
-    inverted = InitialChunk(255 - start().frames, 255 - start().base)
-    for other in (video_of(method, seed=1), video_of(method, "a blue square"), video_of(method, begin=inverted)):
+    np.testing.assert_array_equal(video, generate_video(method))
+    np.testing.assert_array_equal(video, generate_video(second))
+    inverted = InitialChunk(255 - first_chunk().frames, 255 - first_chunk().base)
+    for other in (
+        generate_video(method, seed=1),
+        generate_video(method, "a blue square"),
+        generate_video(method, start_chunk=inverted),
+    ):
         assert (video != other).any()
 
 
@@ -126,23 +134,23 @@ def test_seine(seine_weights: Path, encoders: Path, settings: dict[str, Any]) ->
     check_contract(*(seine(seine_weights, encoders, **settings) for _ in range(2)))
 
 
-def test_seine_steps_are_the_samplers_own_unless_set() -> None:
+def test_seine_steps_default_to_those_of_the_sampler() -> None:
     assert (Seine().steps, Seine(sampler="ddim").steps, Seine(num_inference_steps=7).steps) == (250, 50, 7)
     with pytest.raises(ValueError, match="sampler"):
         Seine(sampler="euler")
 
 
-def test_seine_says_when_the_clip_does_not_fit_the_network(seine_weights: Path, encoders: Path) -> None:
+def test_seine_rejects_a_frame_count_that_does_not_fit_the_model(seine_weights: Path, encoders: Path) -> None:
     with pytest.raises(ValueError, match="generates 4 frames per call, but the clip has 5"):
-        video_of(seine(seine_weights, encoders, num_frames=5))
+        generate_video(seine(seine_weights, encoders, num_frames=5))
 
 
-def test_seine_masks_what_is_missing(seine_weights: Path, encoders: Path) -> None:
+def test_seine_masks_the_frames_to_generate(seine_weights: Path, encoders: Path) -> None:
     model = seine(seine_weights, encoders)
-    mask, given = model._build_condition(start().frames[-1:], torch.Generator().manual_seed(0))
+    mask, masked_latents = model._build_condition(first_chunk().frames[-1:], torch.Generator().manual_seed(0))
     assert mask[0, 0].amax(dim=(1, 2)).tolist() == [0, 1, 1, 1]
-    assert given.shape == (1, 4, FRAMES, 4, 4)
-    assert not torch.allclose(given[:, :, 0], given[:, :, 1], atol=0.1)
+    assert masked_latents.shape == (1, 4, FRAMES, 4, 4)
+    assert not torch.allclose(masked_latents[:, :, 0], masked_latents[:, :, 1], atol=0.1)
 
 
 @pytest.mark.parametrize("settings", [{}, {"guidance_scale": 1.0, "eta": 0.0}])
@@ -150,8 +158,8 @@ def test_dynamicrafter(dynamicrafter_weights: Path, encoders: Path, settings: di
     check_contract(*(dynamicrafter(dynamicrafter_weights, encoders, **settings) for _ in range(2)))
 
 
-def test_dynamicrafter_settings_reach_the_sampler(dynamicrafter_weights: Path, encoders: Path) -> None:
-    sanitized = video_of(dynamicrafter(dynamicrafter_weights, encoders))
+def test_dynamicrafter_settings_change_the_video(dynamicrafter_weights: Path, encoders: Path) -> None:
+    reference = generate_video(dynamicrafter(dynamicrafter_weights, encoders))
     for change in [
         {"fps": 5},
         {"eta": 0.0},
@@ -160,10 +168,12 @@ def test_dynamicrafter_settings_reach_the_sampler(dynamicrafter_weights: Path, e
         {"negative_prompt": "x"},
         {"text_fill": "tokenizer"},
     ]:
-        assert (sanitized != video_of(dynamicrafter(dynamicrafter_weights, encoders, **change))).any(), change
+        assert (reference != generate_video(dynamicrafter(dynamicrafter_weights, encoders, **change))).any(), change
 
 
-def test_adapters_pad_to_another_shape(dynamicrafter_weights: Path, encoders: Path, seine_weights: Path) -> None:
+def test_pad_modes_differ_from_the_second_chunk_on(
+    dynamicrafter_weights: Path, encoders: Path, seine_weights: Path
+) -> None:
     wide = {"width": 2 * SIZE}
     for once, every in [
         (seine(seine_weights, encoders, **wide), seine(seine_weights, encoders, **wide, pad="every_chunk")),
@@ -172,12 +182,12 @@ def test_adapters_pad_to_another_shape(dynamicrafter_weights: Path, encoders: Pa
             dynamicrafter(dynamicrafter_weights, encoders, **wide, pad="every_chunk"),
         ),
     ]:
-        ours, theirs = video_of(once), video_of(every)
+        ours, theirs = generate_video(once), generate_video(every)
         np.testing.assert_array_equal(ours[:3], theirs[:3])
         assert (ours[3:] != theirs[3:]).any()
 
 
-def test_towers_give_what_transformers_gives(encoders: Path) -> None:
+def test_encoders_match_transformers(encoders: Path) -> None:
     tower = CLIPVisionModelWithProjection.from_pretrained(encoders / "image_encoder")
     pixels = torch.rand(1, 3, 64, 64) * 2 - 1  # the size of the tower: no resizing
     mean, deviation = (torch.tensor(values).view(3, 1, 1) for values in (CLIP_MEAN, CLIP_STD))
@@ -194,29 +204,29 @@ def test_towers_give_what_transformers_gives(encoders: Path) -> None:
     torch.testing.assert_close(skipped, text_tower.final_layer_norm(states.hidden_states[1]))
 
 
-def test_short_texts_are_filled_up_with_token_0_or_the_tokenizer_s_own(encoders: Path) -> None:
+def test_short_prompts_are_padded_with_zero_or_the_pad_token(encoders: Path) -> None:
     tokenizer = CLIPTokenizer.from_pretrained(encoders / "tokenizer")
     texts = ["a dog", "", "a dog " * 40]
-    zero, own = (clip_token_ids(tokenizer, texts, fill) for fill in ("zero", "tokenizer"))
+    zero, tokenizer_fill = (clip_token_ids(tokenizer, texts, fill) for fill in ("zero", "tokenizer"))
     lengths = [len(tokenizer(text).input_ids) for text in texts[:2]]
     for text, length in enumerate(lengths):
-        assert torch.equal(zero[text, :length], own[text, :length])
+        assert torch.equal(zero[text, :length], tokenizer_fill[text, :length])
         assert zero[text, length - 1] == tokenizer.eos_token_id
         assert not zero[text, length:].any()
-        assert set(own[text, length:].tolist()) == {tokenizer.pad_token_id}
-    assert torch.equal(zero[2], own[2])
+        assert set(tokenizer_fill[text, length:].tolist()) == {tokenizer.pad_token_id}
+    assert torch.equal(zero[2], tokenizer_fill[2])
     encode = load_text_encoder([encoders], PipelineSettings())
     vectors = [encode(["a dog"], fill, penultimate=True) for fill in ("zero", "tokenizer")]
-    assert torch.equal(vectors[0][:, : lengths[0]], vectors[1][:, : lengths[0]])  # the tower looks back only
+    assert torch.equal(vectors[0][:, : lengths[0]], vectors[1][:, : lengths[0]])  # The text encoder is causal.
     assert not torch.equal(*vectors)
 
 
 def test_half_precision_runs(dynamicrafter_weights: Path, encoders: Path, seine_weights: Path) -> None:
-    assert video_of(seine(seine_weights, encoders, dtype="bfloat16")).std() > 0
-    assert video_of(dynamicrafter(dynamicrafter_weights, encoders, dtype="bfloat16")).std() > 0
+    assert generate_video(seine(seine_weights, encoders, dtype="bfloat16")).std() > 0
+    assert generate_video(dynamicrafter(dynamicrafter_weights, encoders, dtype="bfloat16")).std() > 0
 
 
-def test_defaults_match_the_sheet() -> None:
+def test_default_chunk_length_and_resolution() -> None:
     xl, masked = DynamiCrafterXl(), Seine()
     for model in (xl, masked):
         assert (model.num_frames, model.conditioning_frames, -(-224 // (16 - 1))) == (16, 1, 15)
@@ -230,9 +240,9 @@ def test_adapters_import_without_torch() -> None:
     assert run.stdout.strip() == "set()"
 
 
-def test_missing_weights_are_named(tmp_path: Path, encoders: Path) -> None:
+def test_missing_weights_are_reported(tmp_path: Path, encoders: Path) -> None:
     with pytest.raises(MissingWeightsError, match=r"neither unet/config\.json nor seine\.pt"):
-        video_of(seine(tmp_path, encoders))
+        generate_video(seine(tmp_path, encoders))
 
 
 def test_seine_file_is_converted_once(
@@ -241,27 +251,29 @@ def test_seine_file_is_converted_once(
     monkeypatch.setattr(constants, "HF_HOME", str(tmp_path / "cache"))
     monkeypatch.setattr(checkpoints, "SeineUNet", partial(SeineUNet, **SEINE_UNET))
     network = SeineUNet.from_pretrained(seine_weights / "unet")
-    released = {key.removeprefix("unet."): tensor for key, tensor in network.state_dict().items()}
-    torch.save({"ema": released}, tmp_path / "seine.pt")
-    np.testing.assert_array_equal(video_of(seine(tmp_path, encoders)), video_of(seine(seine_weights, encoders)))
+    official = {key.removeprefix("unet."): tensor for key, tensor in network.state_dict().items()}
+    torch.save({"ema": official}, tmp_path / "seine.pt")
+    np.testing.assert_array_equal(
+        generate_video(seine(tmp_path, encoders)), generate_video(seine(seine_weights, encoders))
+    )
 
-    def refuse(checkpoint: Path, folder: Path) -> None:
+    def fail_if_called(checkpoint: Path, folder: Path) -> None:
         raise AssertionError("converted twice")
 
-    folder = find_or_convert(tmp_path, "unet", ("seine.pt",), refuse, "")
-    assert find_or_convert(tmp_path / "seine.pt", "unet", (), refuse, "") == folder
+    folder = find_or_convert(tmp_path, "unet", ("seine.pt",), fail_if_called, "")
+    assert find_or_convert(tmp_path / "seine.pt", "unet", (), fail_if_called, "") == folder
     assert list((tmp_path / "cache" / "longvideo-bench").glob("[!.]*")) == [folder]
 
 
-class Harmful:
-    """Would run code when unpickled without care."""
+class CodeOnUnpickle:
+    """An object that runs code when it is unpickled without `weights_only`."""
 
     def __reduce__(self) -> tuple[Any, tuple[str]]:
         return (print, ("ran",))
 
 
-@pytest.mark.parametrize("content", [{"ema": Harmful()}, {"model": {}}])
-def test_files_that_are_not_the_released_one_leave_nothing_behind(
+@pytest.mark.parametrize("content", [{"ema": CodeOnUnpickle()}, {"model": {}}])
+def test_invalid_checkpoint_runs_no_code_and_leaves_no_cache_entry(
     tmp_path: Path, content: Any, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(constants, "HF_HOME", str(tmp_path / "cache"))
@@ -288,7 +300,7 @@ def test_lvdm_checkpoints_are_split_by_network() -> None:
 
 
 def ldm_name(key: str) -> str:
-    """The name a latent-diffusion autoencoder gives to a tensor of diffusers' one."""
+    """Convert a key of diffusers' autoencoder to its name in a latent-diffusion checkpoint."""
     key = re.sub(r"down_blocks\.(\d)\.resnets", r"down.\1.block", key)
     key = re.sub(r"down_blocks\.(\d)\.downsamplers\.0", r"down.\1.downsample", key)
     key = re.sub(r"up_blocks\.(\d)\.resnets", lambda match: f"up.{3 - int(match[1])}.block", key)
@@ -305,10 +317,10 @@ def test_deepspeed_file_of_dynamicrafter_is_converted(
 ) -> None:
     vae = AutoencoderKL.from_pretrained(encoders / "vae")
 
-    def as_released(key: str, tensor: Tensor) -> Tensor:
+    def to_ldm_shape(key: str, tensor: Tensor) -> Tensor:
         return tensor[..., None, None] if "attentions" in key and tensor.ndim == 2 else tensor
 
-    first_stage = {ldm_name(key): as_released(key, tensor) for key, tensor in vae.state_dict().items()}
+    first_stage = {ldm_name(key): to_ldm_shape(key, tensor) for key, tensor in vae.state_dict().items()}
     state = {f"_forward_module.first_stage_model.{key}": tensor for key, tensor in first_stage.items()}
     torch.save({"module": state}, tmp_path / "model.ckpt")
     monkeypatch.setattr(checkpoints, "AUTOENCODER_CONFIG", AUTOENCODER)

@@ -1,4 +1,4 @@
-"""The tasks of I2VGen-XL, FreeNoise and DynamiCrafter: their common start, and that every part of them is trained."""
+"""The training tasks of I2VGen-XL, FreeNoise and DynamiCrafter: initialization, training and export."""
 
 from __future__ import annotations
 
@@ -33,8 +33,8 @@ pytestmark = pytest.mark.filterwarnings("ignore:__array__ implementation doesn't
 
 
 @pytest.fixture(autouse=True)
-def library(monkeypatch: pytest.MonkeyPatch) -> LatentDataset:
-    """Noise in place of the encoded clips, which do not travel with the repository."""
+def small_dataset(monkeypatch: pytest.MonkeyPatch) -> LatentDataset:
+    """Replace the encoded dataset, which is not part of the repository, with noise."""
     noise = torch.Generator().manual_seed(0)
     small = LatentDataset(
         clips=torch.randn(5, 25, 4, 8, 8, generator=noise).half(),
@@ -55,16 +55,16 @@ def image_model() -> UNet2DConditionModel:
 
 
 @torch.no_grad()
-def test_before_training_a_clip_is_so_many_images() -> None:
+def test_untrained_video_model_equals_the_image_model_per_frame() -> None:
     clip, text = torch.randn(1, 4, 3, 8, 8), torch.randn(1, 32, 96)
     times, fps = torch.tensor([500]), torch.tensor([10])
     images = image_model()(clip[0].transpose(0, 1), times, text.expand(3, -1, -1)).sample.transpose(0, 1)[None]
     video = freenoise_training.FreeNoiseTask().build().eval()
     torch.testing.assert_close(video(clip, times, text, fps), images, atol=1e-4, rtol=1e-4)
     video = dynamicrafter_training.DynamiCrafterXlTask().build()["unet"].eval()
-    beside, tokens = torch.randn(1, 4, 3, 8, 8), torch.randn(1, 3 * dynamicrafter_training.FRAME_TOKENS, 96)
-    shown = video(torch.cat([clip, beside], dim=1), times, text, tokens, fps)
-    torch.testing.assert_close(shown, images, atol=1e-4, rtol=1e-4)
+    image_latents, tokens = torch.randn(1, 4, 3, 8, 8), torch.randn(1, 3 * dynamicrafter_training.FRAME_TOKENS, 96)
+    output = video(torch.cat([clip, image_latents], dim=1), times, text, tokens, fps)
+    torch.testing.assert_close(output, images, atol=1e-4, rtol=1e-4)
 
 
 def test_the_image_latents_start_without_effect() -> None:
@@ -79,9 +79,9 @@ def test_every_part_is_trained_and_exported(name: str, tmp_path: Path) -> None:
     assert (task.name, task.recipe) == (name, freenoise_training.FreeNoiseTask.recipe)  # the same budget for all
     task.recipe = replace(task.recipe, steps=3, batch=2)
     torch.manual_seed(zlib.crc32(name.encode()))
-    begun = task.build().state_dict()
+    initial = task.build().state_dict()
     trained = run_training(task, tmp_path / "cache", tmp_path).state_dict()
-    assert [key for key, tensor in trained.items() if torch.equal(tensor, begun[key].to(tensor))] == []
+    assert [key for key, tensor in trained.items() if torch.equal(tensor, initial[key].to(tensor))] == []
     adapter: Any = {
         "i2vgen_xl": I2vgenXl(
             weights=str(tmp_path / "i2vgen_xl"), text_tower=SHARED, image_tower="mini:svd", vae=f"{SHARED}/vae", **QUICK
@@ -94,15 +94,15 @@ def test_every_part_is_trained_and_exported(name: str, tmp_path: Path) -> None:
             variant="", **QUICK,
         ),
     }[name]  # fmt: skip
-    grey = np.full((2, 64, 64, 3), 128, np.uint8)
+    gray = np.full((2, 64, 64, 3), 128, np.uint8)
     video = np.concatenate(
-        list(adapter.generate(Request("a red circle", 0, 17, 64, 64, 10.0), InitialChunk(grey, grey)))
+        list(adapter.generate(Request("a red circle", 0, 17, 64, 64, 10.0), InitialChunk(gray, gray)))
     )
     assert video.std() > 0
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_a_step_depends_on_its_dice_only(name: str) -> None:
+def test_loss_is_deterministic_per_step(name: str) -> None:
     task = TASKS[name]()
     task.recipe = replace(task.recipe, batch=2)
     network = task.build().eval()
@@ -110,7 +110,7 @@ def test_a_step_depends_on_its_dice_only(name: str) -> None:
     assert losses[0] == losses[1] != losses[2]
 
 
-def test_later_frames_are_numbered() -> None:
+def test_later_frames_hold_their_relative_position() -> None:
     first = torch.randn(2, 4, 1, 8, 8)
     latents = i2vgen_training.append_frame_positions(first, 5)
     assert torch.equal(latents[:, :, :1], first)
