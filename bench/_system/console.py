@@ -1,4 +1,7 @@
-r"""Makes text safe to print, and writes messages to standard error: file names are any bytes, a terminal may be gone.
+r"""Console output: escaping of untrusted text, lists in sentences, and the `bench` logger.
+
+Notes and warnings go through `logging.getLogger("bench")`. While that logger has no handler of its own, they are
+printed to standard error. Add a handler to route them elsewhere, or raise the logger's level to mute them.
 
 Example:
     >>> print(printable("caf\udce9\x1b.mp4"))
@@ -8,25 +11,34 @@ Example:
 from __future__ import annotations
 
 import contextlib
+import logging
 import sys
 import unicodedata
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from typing import TypeVar
 
 import click
 
+T = TypeVar("T")
+
+LOGGER_NAME = "bench"
+
+WARNING_PREFIX = "warning:"
+"""The tag at the start of a message that selects the level WARNING. Other messages have the level INFO."""
+
 _JOINERS = "\u200c\u200d"
-"""Invisible, and part of emoji and of Persian and Indic words."""
+"""Zero-width characters that emoji and Persian and Indic words need."""
 
 
 def escape_text(text: str) -> str:
-    """Returns text on one line, with every character that cannot be shown escaped as Python does."""
+    """Escape line breaks and other unprintable characters as in a Python string literal."""
     if text.isprintable():
         return text
     return "".join(char if char.isprintable() or char in _JOINERS else ascii(char)[1:-1] for char in text)
 
 
 def escape_lines(text: str) -> str:
-    r"""Returns a text of several lines for a terminal, where no text of others moves the cursor or changes colours.
+    r"""Escape each line of a text, so that untrusted input cannot move the cursor or change the terminal's colors.
 
     Example:
         >>> print(printable_lines("best: \x1b[31mOurs\nsecond: SVD"))
@@ -37,7 +49,7 @@ def escape_lines(text: str) -> str:
 
 
 def to_one_line(text: str) -> str:
-    r"""Returns a name for tables, figures and files: printable, with every run of white space as one blank.
+    r"""Format a name for tables, figures and files: collapse whitespace and escape unprintable characters.
 
     Example:
         >>> one_line(" Ours\n(24 fps)\u2029\x1b[1m")
@@ -47,17 +59,17 @@ def to_one_line(text: str) -> str:
 
 
 def normalize_nfc(text: str) -> str:
-    """Returns a text with every accent joined to its letter (Unicode's NFC): a Mac writes "é" as two characters."""
+    """Return the Unicode NFC form of a string. macOS stores "é" in file names as two code points."""
     return unicodedata.normalize("NFC", text)
 
 
 def split_commas(text: str) -> list[str]:
-    """Returns the words of an option such as "mawe, clip"."""
+    """Split a comma-separated option value such as "mawe, clip", and drop empty items."""
     return [word.strip() for word in text.split(",") if word.strip()]
 
 
 def join_words(words: Sequence[str], last: str = "and") -> str:
-    """Returns words as a list in a sentence, `last` before the last one.
+    """Join words as in an English sentence, with the conjunction `last` before the last word.
 
     Example:
         >>> listed_words(["SVD", "SEINE", "OpenSora"])
@@ -67,7 +79,7 @@ def join_words(words: Sequence[str], last: str = "and") -> str:
 
 
 def abbreviate(words: Sequence[str], most: int = 5) -> str:
-    """Returns the first words of a list, and how many more it has.
+    """Join the first `most` items of a list, and append the number of omitted items.
 
     Example:
         >>> some_of(["a.mp4", "b.mp4", "c.mp4"], 2)
@@ -77,18 +89,39 @@ def abbreviate(words: Sequence[str], most: int = 5) -> str:
 
 
 def stderr_is_terminal() -> bool:
-    """Returns whether standard error is a terminal; False if it is closed."""
+    """Return whether standard error is an open terminal."""
     with contextlib.suppress(ValueError):
         return sys.stderr is not None and sys.stderr.isatty()
     return False
 
 
 def log_message(line: str) -> None:
-    """Writes a line to standard error; a closed stream does not end a run."""
+    """Log a note or a warning to the `bench` logger. See the module docstring for how to route or mute it."""
+    level = logging.WARNING if line.startswith(WARNING_PREFIX) else logging.INFO
+    logger = logging.getLogger(LOGGER_NAME)
+    if logger.level == logging.NOTSET:
+        logger.setLevel(logging.INFO)  # The level of the root logger, WARNING, would hide all notes.
+    if logger.handlers:
+        logger.log(level, "%s", escape_lines(line), stacklevel=2)
+    elif logger.isEnabledFor(level):
+        print_stderr(line)
+
+
+def print_stderr(text: str) -> None:
+    """Print to standard error. A closed stream is ignored, so that a lost terminal does not end a run."""
     with contextlib.suppress(OSError, ValueError):
-        click.echo(escape_lines(line), err=True)
+        click.echo(escape_lines(text), err=True)
 
 
 def print_output(text: str) -> None:
-    """Writes what a command was asked for to standard output."""
+    """Print the result of a command to standard output."""
     click.echo(escape_lines(text))
+
+
+def track_progress(items: Iterable[T], title: str, total: int) -> Iterator[T]:
+    """Yield `items`, and show a progress bar on standard error."""
+    from rich.console import Console
+    from rich.markup import escape
+    from rich.progress import track
+
+    yield from track(items, escape(title), total, console=Console(stderr=True))

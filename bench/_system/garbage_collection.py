@@ -1,4 +1,4 @@
-"""Puts off Python's search for unused objects where a command makes many that it keeps."""
+"""Disable the garbage collector during bulk loads."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from contextlib import contextmanager
 
 @contextmanager
 def gc_disabled() -> Iterator[None]:
-    """Keeps the search from running in a block, or in a function that this decorates.
+    """Disable the cyclic garbage collector inside a `with` block or a decorated function.
 
-    While thousands of records are read, it would look at all earlier ones again and again: a third of the time.
+    While thousands of records are loaded, the collector rescans the earlier ones, which takes a third of the time.
     """
     was_enabled = gc.isenabled()
     gc.disable()

@@ -1,4 +1,4 @@
-"""Finds the cores and the memory that this process may use: those of its job or container, not of the machine.
+"""Find the CPU cores and the memory that this process may use, within the limits of its job or container.
 
 Linux limits them through CPU affinity and control groups. Where these do not exist, as on macOS, the whole machine is
 available.

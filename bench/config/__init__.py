@@ -1,1 +1,1 @@
-"""Settings of a run: profiles, plugins, prompts."""
+"""The configuration of a run: profiles, protocols, plugins and prompts."""

@@ -1,10 +1,10 @@
-"""Reads profiles: TOML files with all settings of a run.
+"""Load profiles: TOML files that contain all settings of a run.
 
-An unknown section or key, a wrong type or an impossible number is an error that names what there is, so that a misspelt
-setting is never ignored.
+An unknown section or key, a wrong type or an out-of-range number raises an error that lists the valid choices, so a
+misspelled setting is never ignored.
 
 Example:
-    >>> profile = load_profile("mini", ["video.num_frames=32", "methods.svd.num_frames=9"])
+    >>> profile = load_profile("mini", {"video.num_frames": 32, "methods.svd.num_frames": 9})
     >>> profile.video.num_frames, profile.methods["svd"]["num_frames"]
     (32, 9)
 """
@@ -15,6 +15,7 @@ import json
 import re
 import tomllib
 from collections.abc import Mapping, Sequence
+from datetime import date, time
 from importlib import resources
 from pathlib import Path
 from typing import Annotated, Any, Literal, get_args, get_origin, get_type_hints
@@ -26,7 +27,10 @@ from bench.config.provenance import current_release
 from bench.errors import ConfigError
 
 Settings = Mapping[str, Any]
-"""Settings of a method, a metric or the first chunk by field name; values are of types that TOML and JSON share."""
+"""The settings of a method, a metric or the first chunk, by name. Values have types that TOML and JSON share."""
+
+Overrides = Mapping[str, object] | Sequence[str]
+"""Changes to a profile: values by dotted key, or "dotted.key=value" strings as given to `--set`."""
 
 PositiveInt = Annotated[int, Meta(gt=0)]
 NonNegativeInt = Annotated[int, Meta(ge=0)]
@@ -34,7 +38,7 @@ NonNegativeFloat = Annotated[float, Meta(ge=0, le=1e9)]
 
 
 class VideoSettings(Struct, frozen=True, forbid_unknown_fields=True):
-    """Shape of every video of a run; the shared first chunk counts among its frames."""
+    """The length, resolution and frame rate of a run's videos. `num_frames` includes the shared first chunk."""
 
     num_frames: PositiveInt
     height: PositiveInt
@@ -43,26 +47,26 @@ class VideoSettings(Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class RunSettings(Struct, frozen=True, forbid_unknown_fields=True):
-    """How a run is carried out.
+    """The `[run]` section of a profile: the default workload, and how to execute it.
 
     Attributes:
         executor: "serial", "processes" or "ray".
-        workers: workers of the executor; 0 for one per GPU with `device = "cuda"`, else for one per `threads` cores.
-        threads: torch threads per cell; constant, so that bytes never depend on the number of workers.
-        device: "cpu", "cuda", "cuda:1"; fills the field of that name in methods, metrics and the first chunk.
-        dtype: "float32", "float16" or "bfloat16"; likewise.
-        prompts: packaged prompt set or file.
-        num_prompts: how many of them by default; 0 for all.
-        seeds: seeds by default.
-        metrics: metrics by default, in the order of the table.
-        weights_dir: folder that holds released weights; empty for the hub's cache.
-        also: further methods that `--methods all` includes, beside systems and floors.
-        gpus_per_worker: GPUs that each worker sees: a whole number, or a fraction for several workers on one GPU; 0 for
-            one with `device = "cuda"`, else none.
-        address: Ray cluster: "local" to start one on this machine, "auto" for the one that runs here, or "HOST:PORT".
-        cpus_per_worker: cores that a worker of a cluster reserves; 0 for `threads`.
-        memory_gb: memory that it reserves, in 1e9 bytes; 0 for none.
-        max_retries: how often a cell is tried again after its worker was lost.
+        workers: The number of workers. 0 means one per GPU if `device` is "cuda", otherwise one per `threads` cores.
+        threads: Torch threads per video. This is fixed, so that results do not depend on the number of workers.
+        device: A torch device. It is the default for methods, metrics and the first chunk that have this setting.
+        dtype: "float32", "float16" or "bfloat16". It is passed on like `device`.
+        prompts: A built-in prompt set or a prompt file.
+        num_prompts: The default number of prompts; 0 for all.
+        seeds: The default seeds.
+        metrics: The default metrics, in the order of the table's columns.
+        weights_dir: The directory with pretrained weights; empty for the Hugging Face cache.
+        also: Further methods that `--methods all` selects. A profile may call this key `extra_methods`.
+        gpus_per_worker: The number of GPUs per worker, or a fraction to share one GPU. 0 means one GPU if `device` is
+            "cuda", otherwise none.
+        address: The Ray cluster: "local" starts one, "auto" joins the one running on this machine, or "HOST:PORT".
+        cpus_per_worker: CPU cores that each Ray worker reserves; 0 for `threads`.
+        memory_gb: Memory that each Ray worker reserves, in units of 1e9 bytes; 0 for no reservation.
+        max_retries: How often a video is retried after its worker has died.
     """
 
     executor: Literal["serial", "processes", "ray"]
@@ -84,16 +88,19 @@ class RunSettings(Struct, frozen=True, forbid_unknown_fields=True):
 
     def __post_init__(self) -> None:
         if self.gpus_per_worker > 1 and not self.gpus_per_worker.is_integer():
-            raise ValueError(f"gpus_per_worker = {self.gpus_per_worker}: give a whole number, or a fraction below 1")
+            raise ValueError(f"gpus_per_worker must be an integer or a fraction below 1, got {self.gpus_per_worker}")
 
 
 class Profile(Struct, frozen=True, forbid_unknown_fields=True):
-    """All settings of a run; `bench.config.settings` checks the sections of methods and metrics.
+    """All settings of a run. `bench.config.settings` validates the sections of methods and metrics.
 
-    A profile that reproduces a published table says what it holds in `table` and `published`; `bench.config.protocol`
-    reads them. `about` says in one line what the profile is for. `whole_table` names a bundle with the scores of all
-    prompts, to which `run` points after it has made videos of a few. `together` says that all of its networks fit into
-    the memory of a worker, which then keeps them loaded and goes prompt by prompt.
+    Attributes:
+        table: The definition of a published results table. See `bench.config.protocol`.
+        published: The published results for that table.
+        about: A one-line description.
+        whole_table: A bundle with precomputed scores for all prompts. `run` points to it after a default run.
+        together: Whether all models fit into a worker's memory at once. Workers then keep them loaded and proceed
+            prompt by prompt. A profile may call this key `keep_models_loaded`.
     """
 
     name: Annotated[str, Meta(pattern=r"\A[A-Za-z0-9_-]{1,40}\Z")]
@@ -109,64 +116,122 @@ class Profile(Struct, frozen=True, forbid_unknown_fields=True):
     together: bool = False
 
     def with_metrics(self, names: Sequence[str]) -> Profile:
-        """Returns the profile with other metrics."""
+        """Return a copy of the profile with other metrics."""
         return msgspec.structs.replace(self, run=msgspec.structs.replace(self.run, metrics=tuple(names)))
 
     def with_workers(self, workers: int) -> Profile:
-        """Return the profile with another number of workers."""
+        """Return a copy of the profile with another number of workers."""
         return msgspec.structs.replace(self, run=msgspec.structs.replace(self.run, workers=workers))
 
 
 PROFILE_FORMAT = 1
-"""Format of profiles, which their key `format` may state; those without it are of the first."""
+"""The newest supported value of a profile's `format` key, which defaults to 1."""
 
 EXTENDS = "extends"
-"""Key that names the profile to inherit from: a packaged one, or a file beside this one."""
+"""The key that names the parent profile: a built-in profile, or a path relative to the child's file."""
+
+PROFILE_ALIASES = {"keep_models_loaded": "together"}
+"""Clearer spellings of top-level keys. Aliases are resolved on loading, so they never reach cache keys or files."""
+
+RUN_ALIASES = {"extra_methods": "also"}
+"""Clearer spellings of keys in `[run]`."""
+
+_ADAPTER_ALIASES = {"conditioning": "takes", "drop_leading_frames": "drop"}
+
+CLASS_ALIASES = {"command": _ADAPTER_ALIASES, "diffusers_video": _ADAPTER_ALIASES}
+"""Clearer spellings of keys in sections that define a method, by the value of `class`."""
 
 
 def packaged_profiles() -> list[str]:
-    """Returns the names of the profiles that travel with the package."""
+    """Return the names of the built-in profiles."""
     files = resources.files("bench.config.profiles").iterdir()
     return sorted(entry.name.removesuffix(".toml") for entry in files if entry.name.endswith(".toml"))
 
 
 def packaged_sections() -> dict[str, Settings]:
-    """Returns the sections of all packaged profiles that define a method (`class = "..."`), by name."""
-    found: dict[str, Settings] = {}
+    """Return the sections of all built-in profiles that define a method with `class = "..."`, by method name."""
+    sections: dict[str, Settings] = {}
     for name in packaged_profiles():
-        found |= {method: section for method, section in load_profile(name).methods.items() if "class" in section}
-    return found
+        sections |= {method: section for method, section in load_profile(name).methods.items() if "class" in section}
+    return sections
 
 
-def load_profile(source: str, overrides: Sequence[str] = ()) -> Profile:
-    """Returns a packaged profile or that of a TOML file.
+def load_profile(source: str, overrides: Overrides = ()) -> Profile:
+    """Load a built-in profile by name, or a profile from a .toml file, and apply overrides.
 
-    Overrides are "dotted.key=value"; the value is TOML, and a text without quotes is taken as it is.
+    Raises:
+        ConfigError: The profile cannot be read, or a key or value is invalid.
     """
-    raw = _extended(source, ())
-    for override in overrides:
-        _override(raw, override)
-    return _profile(raw, f"profile {source}")
+    raw = _read_with_parents(source, children=())
+    _apply_overrides(raw, overrides)
+    return _validate_profile(raw, f"profile {source}")
 
 
-def is_set_by_user(key: str, source: str | None, overrides: Sequence[str]) -> bool:
-    """Return whether an override or a profile file sets a key such as "run.executor". Packaged profiles do not count.
+def is_set_by_user(key: str, source: str | None, overrides: Overrides) -> bool:
+    """Return whether an override or a profile file sets a key such as "run.executor". Built-in profiles do not count.
 
     The profile must have been loaded before, which checks its chain of `extends`.
     """
     section, name = key.split(".")
     raw: dict[str, Any] = {}
-    for setting in overrides:
-        _override(raw, setting)
+    _apply_overrides(raw, overrides)
     if name in raw.get(section, {}):
         return True
     while source and source not in packaged_profiles():
-        raw = _raw(source)
+        raw = _read_toml(source)
         if name in raw.get(section, {}):
             return True
-        base = raw.get(EXTENDS, "")
-        source = str(Path(source).parent / base) if base.endswith(".toml") else None
+        parent = raw.get(EXTENDS, "")
+        source = str(Path(source).parent / parent) if parent.endswith(".toml") else None
     return False
+
+
+def merge_overrides(*layers: Overrides) -> dict[str, Any]:
+    """Combine overrides into one dictionary of plain values by dotted key. Later overrides take precedence.
+
+    In a "dotted.key=value" string, the value is parsed as TOML. A value that is not valid TOML is a plain string.
+
+    Example:
+        >>> merge_overrides(["run.workers=2", "run.device=cuda"], {"run.workers": 4})
+        {'run.device': 'cuda', 'run.workers': 4}
+    """
+    merged: dict[str, Any] = {}
+    for layer in layers:
+        pairs = layer.items() if isinstance(layer, Mapping) else map(_parse_override, layer)
+        for key, value in pairs:
+            if not _is_dotted_key(key):
+                raise ConfigError(f"invalid setting name {key!r}: expected section.key, such as video.num_frames")
+            merged.pop(key, None)  # Overrides are applied in order, and one may replace the section of another.
+            merged[key] = _to_plain_value(value, key)
+    return merged
+
+
+def _is_dotted_key(key: str) -> bool:
+    return re.fullmatch(r"[A-Za-z0-9_-]+(\.[A-Za-z0-9_-]+)*", key) is not None
+
+
+def _parse_override(override: str) -> tuple[str, object]:
+    key, equals, text = (part.strip() for part in override.partition("="))
+    if not equals or not _is_dotted_key(key):
+        raise ConfigError(f"--set {override!r}: write it as section.key=value, such as video.num_frames=120")
+    try:
+        value = tomllib.loads(f"value = {text}")["value"]
+    except (ValueError, RecursionError):
+        return key, text
+    return key, text if isinstance(value, date | time) else value
+
+
+def _to_plain_value(value: object, key: str) -> object:
+    """Return a deep copy of a value that uses only the types of a parsed TOML file."""
+    if isinstance(value, Mapping):
+        return {str(name): _to_plain_value(item, key) for name, item in value.items()}
+    if isinstance(value, list | tuple):
+        return [_to_plain_value(item, key) for item in value]
+    if isinstance(value, Path):
+        return str(value)
+    if isinstance(value, str | int | float):
+        return json.loads(json.dumps(value))  # Drops subclasses such as enums and numpy.float64.
+    raise ConfigError(f"{key}: a setting must be a string, number, boolean, list or dictionary, got {value!r}")
 
 
 def format_override(key: str, value: object) -> str:
@@ -184,81 +249,112 @@ def _toml(value: object, key: str) -> str:
     return json.dumps(str(value) if isinstance(value, Path) else value, ensure_ascii=False)
 
 
-def _extended(source: str, through: tuple[str, ...]) -> dict[str, Any]:
-    """Returns a profile merged over the one it extends; `through` lists the profiles that led here, to find circles."""
-    raw = _raw(source)
+def _read_with_parents(source: str, children: tuple[str, ...]) -> dict[str, Any]:
+    """Read a profile and merge it over its ancestors. `children` are the profiles that led here, to detect cycles."""
+    raw = _read_toml(source)
     if EXTENDS not in raw:
+        _resolve_aliases(raw, raw)
         return raw
-    base = convert_setting(str, raw.pop(EXTENDS), f"profile {source}: {EXTENDS}")
-    if base.endswith(".toml"):
-        base = str(Path(source).parent / base)
-    if base in (*through, source):
-        raise ConfigError(f"profile {source}: {EXTENDS} = {base!r} leads back to itself; extend another")
-    return _merged(_extended(base, (*through, source)), raw)
+    parent = convert_setting(str, raw.pop(EXTENDS), f"profile {source}: {EXTENDS}")
+    if parent.endswith(".toml"):
+        parent = str(Path(source).parent / parent)
+    if parent in (*children, source):
+        raise ConfigError(f"profile {source}: {EXTENDS} = {parent!r} leads back to itself. Extend another profile.")
+    merged = _merge_tables(_read_with_parents(parent, (*children, source)), raw)
+    _resolve_aliases(merged, raw)
+    return merged
 
 
-def _merged(below: dict[str, Any], above: dict[str, Any]) -> dict[str, Any]:
-    """Returns two tables merged key by key; `above` wins, and replaces a whole section if it names another class."""
-    if "class" in above and above["class"] != below.get("class"):
-        return above
-    joined = dict(below)
-    for key, value in above.items():
-        old = joined.get(key)
-        joined[key] = _merged(old, value) if isinstance(old, dict) and isinstance(value, dict) else value
-    return joined
+def _resolve_aliases(merged: dict[str, Any], newest: Settings) -> None:
+    """Replace the aliases in a profile with the stored key names, in place.
+
+    Args:
+        merged: The profile. Any alias in it comes from `newest`, and therefore replaces an inherited value.
+        newest: The layer that was merged last. It may use only one spelling of each key.
+    """
+    aliases_by_path: dict[tuple[str, ...], dict[str, str]] = {(): PROFILE_ALIASES, ("run",): RUN_ALIASES}
+    method_paths = [("methods", name) for name in _find_table(merged, ("methods",))]
+    for path in [("first_chunk",), *method_paths]:
+        aliases_by_path[path] = CLASS_ALIASES.get(str(_find_table(merged, path).get("class")), {})
+    for path, aliases in aliases_by_path.items():
+        table = _find_table(merged, path)
+        for alias, key in aliases.items():
+            if alias not in table:
+                continue
+            if key in _find_table(newest, path):
+                raise ConfigError(f"{'.'.join((*path, alias))} and {key} are the same setting. Remove one of them.")
+            table[key] = table.pop(alias)
 
 
-def _raw(source: str) -> dict[str, Any]:
-    """Returns a profile as it is written; some editors put a mark at the start of a file."""
-    known = packaged_profiles()
-    if source not in known and not source.endswith(".toml"):
-        raise ConfigError(f"unknown profile {source!r}; there are {', '.join(known)}, or give the path of a .toml file")
-    file = resources.files("bench.config.profiles") / f"{source}.toml" if source in known else Path(source)
+def _find_table(raw: Settings, path: Sequence[str]) -> dict[str, Any]:
+    """Return the nested table at `path`, or an empty one if there is none."""
+    table: Any = raw
+    for name in path:
+        table = table.get(name) if isinstance(table, dict) else None
+    return table if isinstance(table, dict) else {}
+
+
+def _merge_tables(parent: dict[str, Any], child: dict[str, Any]) -> dict[str, Any]:
+    """Merge two tables recursively. The child's values win, and a section with another `class` inherits nothing."""
+    if "class" in child and child["class"] != parent.get("class"):
+        return child
+    merged = dict(parent)
+    for key, value in child.items():
+        inherited = merged.get(key)
+        if isinstance(inherited, dict) and isinstance(value, dict):
+            merged[key] = _merge_tables(inherited, value)
+        else:
+            merged[key] = value
+    return merged
+
+
+def _read_toml(source: str) -> dict[str, Any]:
+    """Parse one profile without resolving `extends`. A byte order mark is ignored."""
+    built_in = packaged_profiles()
+    choices = f"Pass the path of a .toml file, or one of: {', '.join(built_in)}"
+    if source not in built_in and not source.endswith(".toml"):
+        raise ConfigError(f"unknown profile {source!r}. {choices}")
+    file = resources.files("bench.config.profiles") / f"{source}.toml" if source in built_in else Path(source)
     try:
         raw = tomllib.loads(file.read_text(encoding="utf-8-sig"))
     except FileNotFoundError:
-        raise ConfigError(f"no profile at {source}; give another path, or one of {', '.join(known)}") from None
+        raise ConfigError(f"no profile at {source}. {choices}") from None
     except (OSError, UnicodeError) as cause:
         raise ConfigError(f"profile {source} cannot be read: {cause}") from cause
     except (ValueError, RecursionError) as cause:
-        raise ConfigError(f"profile {source}: not TOML ({cause})") from cause
-    form = convert_setting(int, raw.pop("format", 1), f"profile {source}: format")
-    if form > PROFILE_FORMAT:
+        raise ConfigError(f"profile {source}: not valid TOML ({cause})") from cause
+    version = convert_setting(int, raw.pop("format", 1), f"profile {source}: format")
+    if version > PROFILE_FORMAT:
         raise ConfigError(
-            f"profile {source}: format {form}, of a newer release; this one, {current_release()}, reads up to format "
+            f"profile {source}: format {version} needs a newer release. Release {current_release()} reads up to format "
             f"{PROFILE_FORMAT}: update longvideo-bench"
         )
     return raw
 
 
-def restore_profile(settings: Mapping[str, Any], overrides: Sequence[str], where: str) -> Profile:
-    """Returns the profile that a run was made with, without its methods."""
+def restore_profile(settings: Mapping[str, Any], overrides: Overrides, where: str) -> Profile:
+    """Rebuild a run's profile, without its methods, from the settings in run.json. `where` prefixes error messages."""
     sections = ("name", "video", "run", "first_chunk", "metrics", "table", "published", "about")
     raw: dict[str, Any] = json.loads(json.dumps({name: settings[name] for name in sections if name in settings}))
-    raw.get("run", {}).pop("address", None)  # a folder of others must not send this machine's work to their cluster
-    for override in overrides:
-        _override(raw, override)
-    return _profile(raw, where)
+    raw.get("run", {}).pop("address", None)  # An untrusted results folder must not send work to its author's cluster.
+    _apply_overrides(raw, overrides)
+    return _validate_profile(raw, where)
 
 
-def _override(raw: dict[str, Any], override: str) -> None:
-    key, equals, text = override.partition("=")
-    steps = key.strip().split(".")
-    if not equals or not all(re.fullmatch(r"[A-Za-z0-9_-]+", step) for step in steps):
-        raise ConfigError(f"--set {override!r}: write it as section.key=value, such as video.num_frames=120")
-    try:
-        value = tomllib.loads(f"value = {text.strip()}")["value"]
-    except (ValueError, RecursionError):
-        value = text.strip()
-    table = raw
-    for step in steps[:-1]:
-        table = table.setdefault(step, {})
-        if not isinstance(table, dict):
-            raise ConfigError(f"--set {override!r}: {step} is a value, not a section")
-    table[steps[-1]] = value
+def _apply_overrides(raw: dict[str, Any], overrides: Overrides) -> None:
+    """Apply overrides to a parsed profile, in place."""
+    for key, value in merge_overrides(overrides).items():
+        *sections, name = key.split(".")
+        table = raw
+        for section in sections:
+            table = table.setdefault(section, {})
+            if not isinstance(table, dict):
+                raise ConfigError(f"cannot set {key}: {section} is a value, not a section")
+        table[name] = value
+        _resolve_aliases(raw, newest={})
 
 
-def _profile(raw: dict[str, Any], where: str) -> Profile:
+def _validate_profile(raw: dict[str, Any], where: str) -> Profile:
     try:
         profile: Profile = convert_setting(Profile, raw, "")
     except ConfigError as error:
@@ -267,28 +363,28 @@ def _profile(raw: dict[str, Any], where: str) -> Profile:
 
 
 def convert_setting(kind: Any, value: Any, where: str) -> Any:
-    """Returns what TOML gave as a value of a type; a class of `msgspec` says which keys a section may have.
+    """Convert a value from a TOML file to the type `kind`. A `msgspec.Struct` defines the valid keys of a section.
 
     Example:
-        >>> typed(float, 24, "video.fps")
+        >>> convert_setting(float, 24, "video.fps")
         24.0
 
     Raises:
-        ConfigError: a wrong key or value; the text names those that there are.
+        ConfigError: A key or value is invalid. The message starts with `where` and lists the valid choices.
     """
     try:
         return msgspec.convert(value, kind)
     except msgspec.ValidationError as cause:
-        said, _, path = str(cause).replace("`", "'").partition(" - at '$")
-        place = f"{where}{path}".strip(".'")
-        said = said.replace("Object contains unknown field", "unknown key").replace("Object missing", "missing")
-        if said.startswith(("unknown key", "Invalid")):
-            said += f"; there are {', '.join(filter(None, _choices(kind, path)))}"
-        raise ConfigError(f"{place}: {said}".lstrip(": ")) from None
+        problem, _, path = str(cause).replace("`", "'").partition(" - at '$")
+        location = f"{where}{path}".strip(".'")
+        problem = problem.replace("Object contains unknown field", "unknown key").replace("Object missing", "missing")
+        if problem.startswith(("unknown key", "Invalid")):
+            problem += f". Available: {', '.join(filter(None, _list_choices(kind, path)))}"
+        raise ConfigError(f"{location}: {problem}".lstrip(": ")) from None
 
 
-def _choices(kind: Any, path: str) -> Sequence[str]:
-    """Returns the keys or values that may stand at a place in a section, as `msgspec` names it."""
+def _list_choices(kind: Any, path: str) -> Sequence[str]:
+    """Return the valid keys or literal values at a path that `msgspec` reported, such as ".run.executor"."""
     for name in [*re.findall(r"\.(\w+)", path), ""]:
         while get_origin(kind) is Mapping:
             kind = get_args(kind)[1]

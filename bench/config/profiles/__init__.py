@@ -1,1 +1,1 @@
-"""Profiles that travel with the package, as TOML: every value in them has its source in a comment."""
+"""The built-in profiles, as TOML files. Comments give the source of each value."""
