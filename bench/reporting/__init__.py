@@ -1,7 +1,7 @@
-"""Writes a run's report: tables, curves, previews and one page that shows them all.
+"""Write the report of a run: tables, figures, video previews and an HTML page.
 
-Everything is derived from the store, nothing is run, and the folder may be deleted at any time: the same store gives
-the same files.
+A report is derived from the stored records and runs no model or metric. Its folder can be deleted at any time, because
+the same records always give the same files.
 
 Example:
     >>> write_report(Store("results/mini-1a2b3c"))   # doctest: +SKIP
@@ -24,18 +24,18 @@ if TYPE_CHECKING:
 def write_report(
     *stores: Store, folder: Path | None = None, options: ReportOptions | None = None, sources: Sources | None = None
 ) -> Path:
-    """Returns the path of the page it wrote, `index.html` in a folder.
+    """Write a report and return the path of its `index.html`.
 
     Args:
-        stores: one run folder or several, with at least their run.json, shown in one table; unfinished runs are
-            reported as far as they are.
-        folder: where everything is written; None for `report` in the first run folder.
-        options: what to show.
-        sources: what the folders hold, where it is read already; None to read it.
+        stores: One or more results folders, which are combined into one table. Each needs at least its `run.json`.
+            An unfinished run is reported with the videos that it has so far.
+        folder: The output folder. Defaults to `report` inside the first results folder.
+        options: Selects the models, metrics and extra files.
+        sources: The contents of `stores`, if the caller has already loaded them.
 
     Raises:
-        ConfigError: there is no such row, column or drift, or the bundle cannot be written there.
-        StoreError: the store cannot be read, or the report cannot be written.
+        ConfigError: An option names an unknown model, metric or drift definition, or the bundle path is invalid.
+        StoreError: A results folder cannot be read, or the report cannot be written.
     """
     from bench.analysis.leaderboard.report import ReportOptions
     from bench.analysis.sources import gather
@@ -45,7 +45,7 @@ def write_report(
 
     options = options or ReportOptions()
     if options.drift and options.scale:
-        raise ConfigError("--drift and --scale both choose the columns of Table 1: give one of them")
+        raise ConfigError("--drift and --scale both select the columns of the results table. Use only one of them.")
     if options.xlsx:
         require_openpyxl()
     folder = folder or stores[0].path / "report"
@@ -55,5 +55,6 @@ def write_report(
         return write_report_files(sources or gather(stores, options.methods, options.imports), folder, options)
     except OSError as cause:
         raise StoreError(
-            f"{folder}: the report cannot be written ({cause.strerror or cause}); make room, or choose another --out"
+            f"{folder}: the report cannot be written ({cause.strerror or cause}). "
+            "Free some disk space, or choose another folder with --out."
         ) from cause

@@ -1,6 +1,7 @@
-r"""The folder of a report: every file in it is a new one that takes the place of the old one.
+r"""The output folder of a report.
 
-A link that lies there is replaced, never followed, so that a report writes nothing outside its folder.
+Every file is written atomically. An existing symbolic link is replaced rather than followed, so a report never writes
+outside its folder.
 
 Example:
     >>> folder = ReportFolder(Path("report"))            # doctest: +SKIP
@@ -18,22 +19,22 @@ from bench.errors import StoreError
 from bench.store.files import atomic_write, read_json, write_json
 
 FILE_LIST = ".files.json"
-"""Name of the list of what a report wrote, in its folder."""
+"""Name of the file that lists everything the last report wrote."""
 
 
 SUBFOLDERS = ("vbench", "videos")
-"""Folders in that of a report."""
+"""The subfolders that a report writes to."""
 
 
 class ReportFolder:
-    """Writes the files of a report, and knows which they are.
+    """A report's output folder, which tracks the files written to it.
 
     Attributes:
-        path: the folder; it is made if it is not there.
-        written: the names of all files so far, with `/` in those of folders below it.
+        path: The folder. It is created if necessary.
+        written: The relative POSIX paths of the files that belong to this report so far.
 
     Raises:
-        StoreError: the folder cannot be written.
+        StoreError: The folder cannot be created.
     """
 
     def __init__(self, path: Path) -> None:
@@ -43,7 +44,7 @@ class ReportFolder:
             path.mkdir(parents=True, exist_ok=True)
         except OSError as cause:
             raise StoreError(
-                f"{path}: cannot be written ({cause.strerror}); make the folder of the run writable"
+                f"{path}: cannot be written ({cause.strerror}). Make the results folder writable, or use --out."
             ) from cause
         for name in SUBFOLDERS:
             if (path / name).is_symlink():
@@ -51,7 +52,7 @@ class ReportFolder:
 
     @contextmanager
     def replacing(self, name: str) -> Iterator[Path]:
-        """Yields a temporary path that becomes the file `name` when the block ends without an error."""
+        """Yield a temporary path, and rename it to `name` if the block succeeds."""
         path = self.path / name
         path.parent.mkdir(exist_ok=True)
         with atomic_write(path) as temporary:
@@ -59,27 +60,28 @@ class ReportFolder:
         self.written.add(name)
 
     def write_text(self, name: str, text: str) -> None:
-        """Writes a text file."""
+        """Write a UTF-8 text file."""
         with self.replacing(name) as temporary:
             temporary.write_text(text, encoding="utf-8")
 
     def keep_existing(self, name: str) -> bool:
-        """Returns whether an earlier report left this file; it belongs to this one, too, then."""
+        """Keep a file from an earlier report as part of this one. Return False if the file does not exist."""
         path = self.path / name
-        there = path.is_file() and not path.is_symlink()
-        if there:
+        exists = path.is_file() and not path.is_symlink()
+        if exists:
             self.written.add(name)
-        return there
+        return exists
 
     def remove_stale_files(self) -> None:
-        """Removes what the report before wrote and this one did not, as for rows that are left out.
+        """Delete the files that the previous report wrote and this one did not, such as those of an omitted model.
 
-        Files of others stay: a list in the folder says which are the report's. A damaged one says nothing.
+        Only files named in `FILE_LIST` are deleted, so the user's own files stay. A corrupt list is ignored.
         """
-        listing, earlier = self.path / FILE_LIST, []
+        listing = self.path / FILE_LIST
+        previous_files = []
         with suppress(StoreError):
-            earlier = read_json(listing).get("files", [])
-        for name in set(map(str, earlier if isinstance(earlier, list) else ())) - self.written:
+            previous_files = read_json(listing).get("files", [])
+        for name in set(map(str, previous_files if isinstance(previous_files, list) else ())) - self.written:
             path = self.path / name
             if path.resolve().is_relative_to(self.path.resolve()) and path.is_file():
                 path.unlink()

@@ -1,4 +1,4 @@
-r"""Jinja environments of the report, whose page, Markdown and LaTeX are templates in `page/`; and tables as Markdown.
+r"""Jinja environments for the templates in `page/`, and the report's Markdown files.
 
 Example:
     >>> markdown_text("a_b | c")
@@ -22,7 +22,7 @@ from bench.analysis.leaderboard.rows import TableRow
 from bench.analysis.stats.intervals import NO_SUMMARY, Summary
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL
 from bench.analysis.temporal.windows import column_name
-from bench.reporting.tables import formatting as tables
+from bench.reporting.tables import formatting
 from bench.reporting.tables.first_seconds import build_first_seconds_table
 from metrics.aggregation.drift import DRIFTS, SEGMENT_SECONDS
 from metrics.api import MetricInfo
@@ -33,58 +33,55 @@ _MARKDOWN_ESCAPES = str.maketrans(
 
 
 class Markdown(Markup):
-    """A text that is Markdown already; templates escape every other one."""
+    """A string that is already valid Markdown. Templates escape all other strings."""
 
 
-@cache  # and with it the templates that it has compiled
+@cache  # An environment caches its compiled templates.
 def create_environment(*, autoescape: bool, **options: Any) -> Environment:
-    """Returns an environment whose templates know the functions that show numbers; `options` are those of Jinja."""
-    made = Environment(
-        autoescape=autoescape,  # noqa: S701 - Markdown and LaTeX have filters of their own
+    """Return a Jinja environment that offers the table formatting functions. `options` are passed to Jinja."""
+    environment = Environment(
+        autoescape=autoescape,  # noqa: S701 - LaTeX templates escape with a filter
         loader=PackageLoader("bench.reporting", "page"),
         undefined=StrictUndefined,
         trim_blocks=True,
         lstrip_blocks=True,
         **options,
     )
-    shared = (
-        *(
-            tables.group_by_block,
-            tables.group_by_hardware,
-            tables.select_cost_headers,
-            tables.format_cost_label,
-            tables.format_header,
-            tables.format_model_name,
-        ),
-        *(tables.format_published, tables.format_score, tables.format_video_count),
-    )
-    made.globals |= {function.__name__: function for function in shared}
-    made.globals |= {
-        "shown": tables.format_value,
-        "cost": tables.format_cost,
-        "block_titles": tables.BLOCK_TITLES,
-        "reference_titles": tables.REFERENCE_TITLES,
-        "making_costs": GENERATION_COSTS,
+    environment.globals |= {
+        "format_cost": formatting.format_cost,
+        "format_cost_label": formatting.format_cost_label,
+        "format_header": formatting.format_header,
+        "format_model_name": formatting.format_model_name,
+        "format_published": formatting.format_published,
+        "format_score": formatting.format_score,
+        "format_value": formatting.format_value,
+        "format_video_count": formatting.format_video_count,
+        "group_by_block": formatting.group_by_block,
+        "group_by_hardware": formatting.group_by_hardware,
+        "select_cost_headers": formatting.select_cost_headers,
+        "block_titles": formatting.BLOCK_TITLES,
+        "reference_titles": formatting.REFERENCE_TITLES,
+        "generation_costs": GENERATION_COSTS,
         "live_costs": LIVE_COSTS,
         "unknown_hardware": UNKNOWN_HARDWARE,
     }
-    return made
+    return environment
 
 
 def load_markdown_template(name: str) -> Template:
-    """Returns a template of a Markdown file: it escapes whatever is put into it and is no `Markdown`."""
-    made = create_environment(autoescape=True, keep_trailing_newline=True, finalize=_to_markdown)
-    made.filters |= {"note": format_markdown_note, "code": _format_code}
-    return made.get_template(name)
+    """Return a Markdown template that escapes every value except `Markdown` strings."""
+    environment = create_environment(autoescape=True, keep_trailing_newline=True, finalize=_to_markdown)
+    environment.filters |= {"note": format_markdown_note, "code": _format_code}
+    return environment.get_template(name)
 
 
 def escape_markdown(text: str) -> str:
-    """Returns a text from outside as Markdown that shows it literally, on one line."""
+    """Escape untrusted text so that Markdown displays it literally, on one line."""
     return escape_text(" ".join(text.splitlines())).translate(_MARKDOWN_ESCAPES)
 
 
 def format_markdown_note(note: str) -> Markdown:
-    """Returns a note as Markdown: what stands between backticks is code, where nothing is escaped."""
+    """Escape a note for Markdown, keeping its backtick spans as inline code."""
     return Markdown("").join(_format_code(piece) if code else _to_markdown(piece) for piece, code in split_code(note))
 
 
@@ -97,40 +94,42 @@ def _to_markdown(value: object) -> Markup:
 
 
 def format_results_markdown(report: Report) -> str:
-    """Returns Table 1 as Markdown: the main results, scores, costs, then the notes."""
+    """Return `table1.md`: the findings, the results table, the costs and the notes."""
     return load_markdown_template("table1.md.j2").render(
-        report=report, score=_format_score, first_seconds=build_first_seconds_table(report)
+        report=report, format_marked_score=_format_score, first_seconds=build_first_seconds_table(report)
     )
 
 
 def _format_score(row: TableRow, column: MetricInfo) -> Markdown:
-    cell = tables.format_score(row, column)
-    number = {"best": f"**{cell.number}**", "second": f"<u>{cell.number}</u>"}.get(cell.mark, cell.number)
-    return Markdown(" ".join(filter(None, (number, cell.sign, cell.beside))))
+    score = formatting.format_score(row, column)
+    number = {"best": f"**{score.number}**", "second": f"<u>{score.number}</u>"}.get(score.mark, score.number)
+    return Markdown(" ".join(filter(None, (number, score.sign, score.annotation))))
 
 
 def format_drift_markdown(report: Report) -> str:
-    """Returns the drifts and segments as Markdown: one table per metric, and the blind spots of each definition."""
-    read = report.summary[report.summary["reading"].isin(["segment", *DRIFTS])]
-    known = report.drift_tests.dropna(subset=["p_holm"])
-    tested = {column: (own["p_holm"] < SIGNIFICANCE_LEVEL).tolist() for column, own in known.groupby("metric")}
-    named = read.groupby("reading", observed=True)["metric"].unique()
+    """Return `drift.md`: drift and segment scores per metric, and the limitations of each drift definition."""
+    drift_rows = report.summary[report.summary["reading"].isin(["segment", *DRIFTS])]
+    tests = report.drift_tests.dropna(subset=["p_holm"])
+    significance = {
+        column: (pair_tests["p_holm"] < SIGNIFICANCE_LEVEL).tolist() for column, pair_tests in tests.groupby("metric")
+    }
+    metrics_by_reading = drift_rows.groupby("reading", observed=True)["metric"].unique()
     return load_markdown_template("drift.md.j2").render(
         report=report,
-        means=index_summaries(read, ["segment", *DRIFTS]),
+        means=index_summaries(drift_rows, ["segment", *DRIFTS]),
         column_name=column_name,
-        tested=tested,
-        drifting=[report.by_name[name] for name in dict.fromkeys(read["metric"])],
+        significance=significance,
+        drift_metrics=[report.by_name[name] for name in dict.fromkeys(drift_rows["metric"])],
         definitions=DRIFTS,
-        segmented=[report.by_name[name] for name in named.get("segment", ())],
-        most_segments=max(read["window"][read["reading"] == "segment"] + 1, default=0),
-        changing=any(record.prompt.changes for record in report.results.records),
+        segment_metrics=[report.by_name[name] for name in metrics_by_reading.get("segment", ())],
+        num_segments=max(drift_rows["window"][drift_rows["reading"] == "segment"] + 1, default=0),
+        has_prompt_changes=any(record.prompt.changes for record in report.results.records),
         seconds=SEGMENT_SECONDS,
-        shown_mean=format_mean_text,
+        format_mean_text=format_mean_text,
     )
 
 
 def format_mean_text(summary: Summary | None, row: TableRow, unit: str = "") -> str:
-    """Returns a mean of a row with what stands beside it; `unit` as for `formatting.shown_value`."""
-    cell = tables.format_mean(summary or NO_SUMMARY, row.ok, unit)
-    return f"{cell.number} {cell.beside}".strip()
+    """Format a model's mean, followed by its confidence interval and video count."""
+    score = formatting.format_mean(summary or NO_SUMMARY, row.ok, unit)
+    return f"{score.number} {score.annotation}".strip()

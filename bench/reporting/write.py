@@ -1,4 +1,4 @@
-"""Writes the files of a report, and the page that links them."""
+"""Write all files of a report."""
 
 from __future__ import annotations
 
@@ -37,14 +37,15 @@ from bench.reporting.terminal.text_table import format_text_table
 from bench.store.files import path_exists
 
 WORKBOOK_SHEETS = {"Table 1": "table1.csv", "Scores": "scores.csv", "Tests": "comparisons.csv", "Videos": "videos.csv"}
-"""Tables of the workbook by the names of their sheets."""
+"""The CSV file that each sheet of the workbook repeats, by sheet name."""
 
 
 def write_report_files(sources: Sources, path: Path, options: ReportOptions) -> Path:
-    """Returns the path of the page it wrote into the folder `path`; see `bench.reporting.write_report`."""
-    report, folder = build_full_report(sources, options), ReportFolder(path)
-    frames = build_data_tables(report, sources)
-    texts = {name: format_csv(frame) for name, frame in frames.items()} | build_text_files(report)
+    """Write a report into the folder `path` and return the path of its page. See `bench.reporting.write_report`."""
+    report = build_full_report(sources, options)
+    folder = ReportFolder(path)
+    tables = build_data_tables(report, sources)
+    texts = {name: format_csv(table) for name, table in tables.items()} | build_text_files(report)
     if options.export:
         texts |= vbench_files.build_vbench_files(report)
     for name, text in texts.items():
@@ -53,28 +54,28 @@ def write_report_files(sources: Sources, path: Path, options: ReportOptions) -> 
         data_files.write_parquet(report, temporary)
     if options.xlsx:
         with folder.replacing(workbook.WORKBOOK_FILE) as temporary:
-            workbook.write_workbook({sheet: frames[name] for sheet, name in WORKBOOK_SHEETS.items()}, temporary)
+            workbook.write_workbook({sheet: tables[name] for sheet, name in WORKBOOK_SHEETS.items()}, temporary)
     displayed = arrange_for_display(report)
-    pictured = label_toy_models(displayed)
+    labeled = label_toy_models(displayed)
     figures = draw_figures(label_toy_models(report), folder)
-    figures |= draw_time_curves(pictured, frames[TIME_WINDOWS_FILE], folder)
+    figures |= draw_time_curves(labeled, tables[TIME_WINDOWS_FILE], folder)
     if report.stability:
-        figures["survival"] = draw_survival(pictured, folder)
-    shown, rule = sample_videos(report, every=options.all_videos)
-    previews = write_previews(sources, shown, folder)
-    draw_sheets(pictured, previews, folder)
-    linked = partial(render_page, displayed, figures, previews, (shown, rule))
-    folder.write_text("index.html", linked(build_video_links(sources, path)))
+        figures["survival"] = draw_survival(labeled, folder)
+    sampled_keys, sampling_note = sample_videos(report, every=options.all_videos)
+    previews = write_previews(sources, sampled_keys, folder)
+    draw_sheets(labeled, previews, folder)
+    render_with_links = partial(render_page, displayed, figures, previews, (sampled_keys, sampling_note))
+    folder.write_text("index.html", render_with_links(build_video_links(sources, path)))
     folder.remove_stale_files()
     if options.bundle is not None:
-        bundle.write_bundle(sources, folder, linked({}), options.bundle)
+        bundle.write_bundle(sources, folder, render_with_links({}), options.bundle)
     return path / "index.html"
 
 
 def build_data_tables(report: Report, sources: Sources) -> dict[str, pd.DataFrame]:
-    """Returns the tables for programs by the names of their files; `videos.csv` has every metric of `sources`."""
+    """Return the DataFrame of each CSV file, by file name. `videos.csv` includes every metric in `sources`."""
     results = report.results
-    frames = {
+    tables = {
         "table1.csv": data_files.tabulate_results(report),
         "scores.csv": data_files.tabulate_mean_scores(report),
         "videos.csv": data_files.tabulate_video_scores(build_tidy_scores(sources)),
@@ -89,18 +90,18 @@ def build_data_tables(report: Report, sources: Sources) -> dict[str, pd.DataFram
         "chunks.csv": data_files.tabulate_chunks(results),
     }
     if report.info.reference:
-        frames["fidelity.csv"] = fidelity_table(results)
+        tables["fidelity.csv"] = fidelity_table(results)
     if report.protocol is not None:
-        frames["protocol.csv"] = protocol.tabulate_protocol(report.protocol)
+        tables["protocol.csv"] = protocol.tabulate_protocol(report.protocol)
     if report.stability:
-        frames["survival.csv"] = tabulate_survival(report)
+        tables["survival.csv"] = tabulate_survival(report)
     if report.steps:
-        frames["training.csv"] = data_files.tabulate_training(report)
-    return frames
+        tables["training.csv"] = data_files.tabulate_training(report)
+    return tables
 
 
 def build_text_files(report: Report) -> dict[str, str]:
-    """Returns the tables for people by the names of their files: for a terminal, in Markdown and in LaTeX."""
+    """Return the contents of the plain-text, Markdown and LaTeX files, by file name."""
     summary = [terminal.format_summary(report)]
     texts = {
         "table1.md": format_results_markdown(report),
@@ -122,18 +123,21 @@ def build_text_files(report: Report) -> dict[str, str]:
 
 
 def label_toy_models(report: Report) -> Report:
-    """Returns a report with the titles for pictures, which travel without our sentences: "mini SVD" is not SVD."""
-    rows = (replace(row, title=f"mini {row.title}") if row.is_toy else row for row in report.rows)
+    """Prefix the titles of toy models with "toy", because figures get shared without the report's caveats."""
+    rows = (replace(row, title=f"toy {row.title}") if row.is_toy else row for row in report.rows)
     return replace(report, rows=tuple(rows))
 
 
 def build_video_links(sources: Sources, folder: Path) -> dict[str, str]:
-    """Returns the address of every video that is here, by key, for a page in `folder`: relative if made."""
-    addresses = {}
+    """Return the URL of each available video by record key, for a page in `folder`.
+
+    Generated videos get relative URLs, and external videos get absolute `file:` URLs.
+    """
+    urls = {}
     for key, path in sources.videos.items():
         if not path_exists(path):
             continue
         external = bool(sources.places[key][1].source)
         relative = os.path.relpath(path.absolute(), folder.absolute())
-        addresses[key] = path.absolute().as_uri() if external else quote(Path(relative).as_posix())
-    return addresses
+        urls[key] = path.absolute().as_uri() if external else quote(Path(relative).as_posix())
+    return urls

@@ -51,12 +51,14 @@ def shown_videos(sources: Sources, prompts: int) -> Collection[str]:
 def publish(run: str, prompts: int, target: Path) -> None:
     """Packs a run with the videos of so many prompts."""
     sources = gather([open_store(run)])
-    short = create_redactor(sources)
+    redactor = create_redactor(sources)
     made_by = {
         name: sources.info.provenance[name] for name in ("packages", "python") if name in sources.info.provenance
     }
-    files = {"run.json": encode_json(replace(short.info(sources.info), provenance=made_by))}
-    files |= {f"cells/{r.method}/{r.key}.json": encode_json(short.record(without_times(r))) for r in sources.records}
+    files = {"run.json": encode_json(replace(redactor.redact_run_info(sources.info), provenance=made_by))}
+    files |= {
+        f"cells/{r.method}/{r.key}.json": encode_json(redactor.redact_record(without_times(r))) for r in sources.records
+    }
     with TemporaryDirectory() as scratch:
         folder = ReportFolder(Path(scratch))
         made = write_previews(sources, shown_videos(sources, prompts), folder)

@@ -7,6 +7,7 @@ from itertools import dropwhile, takewhile
 from pathlib import Path
 
 from bench.errors import ConfigError
+from bench.reporting.tables.formatting import BLOCK_TITLES
 
 BEGIN, END = "<!-- table: begin -->\n", "<!-- end -->\n"
 """What the table stands between in the README."""
@@ -27,7 +28,7 @@ def short_table(table: str) -> str:
     part, kept = "", []
     for row in ([line[column] for column in columns] for line in cells):
         part = row[0] if row[0].startswith("*") else part
-        if part != "*Floors*" and row[0] != part:
+        if part != f"*{BLOCK_TITLES['floors']}*" and row[0] != part:
             kept.append(f"| {' | '.join(row)} |")
     return "\n".join(kept) + "\n"
 

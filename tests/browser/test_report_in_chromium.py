@@ -255,7 +255,7 @@ def test_keys_judge_only_what_is_in_view_and_only_once(page: Chrome) -> None:
 def test_a_link_to_a_moment_goes_there_at_any_rate_and_shows_its_method(page: Chrome) -> None:
     ready(page)
     page.execute_script("""
-        for (const video of shown.videos) if (shown.methods[video.method].name !== "mine") video.fps = 24;
+        for (const video of pageData.videos) if (pageData.methods[video.method].name !== "mine") video.fps = 24;
         document.querySelector("#methods input[value=mine]").click();
         document.getElementById("prompt").value = "0/0";
         document.getElementById("prompt").dispatchEvent(new Event("change"));
@@ -383,7 +383,7 @@ def test_without_scripts_tables_and_pictures_are_shown(browser: Chrome, report: 
     finally:
         browser.execute_cdp_cmd("Emulation.setScriptExecutionDisabled", {"value": False})
     assert "StreamingT2V" in body
-    assert "Judge blind" not in body
+    assert "Blind comparison" not in body
 
 
 def test_seeds_beyond_javascripts_numbers_stay_two_videos(browser: Chrome, run: Store, tmp_path: Path) -> None:

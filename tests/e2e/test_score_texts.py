@@ -108,7 +108,7 @@ def test_a_dry_run_shows_all_texts(here: Path, capsys: pytest.CaptureFixture[str
     main(["score", "a.mkv", "b.mkv", "--prompts", lists, "--switch-every", "2s", "--metrics", "scuts", "--dry-run"])
     shown = [line.split("  ") for line in capsys.readouterr().out.splitlines()]
     assert [line[1].strip() for line in shown if line[0] in ("a.mkv", "b.mkv")] == ["rain [16] sun", "a cat at length"]
-    assert [line[-1].strip() for line in shown[:3]] == ["scored by", "0", "a cat"]
+    assert [line[-1].strip() for line in shown[:3]] == ["scoring prompt", "0", "a cat"]
 
 
 def test_a_corrected_list_computes_the_scores_of_the_corrected_text(here: Path) -> None:
@@ -157,5 +157,5 @@ def test_the_page_shows_what_a_video_was_made_from_and_what_scores_it(here: Path
     )
     main(["report", "--out", "results/scores"])
     page = Path("results/scores/report/index.html").read_text()
-    assert page.count('a cat at great length</span><span class="more" dir="auto">scored by: a cat</span>') >= 2
+    assert page.count('a cat at great length</span><span class="more" dir="auto">scoring prompt: a cat</span>') >= 2
     assert set(load("results/scores").score_prompt) == {"a cat"}

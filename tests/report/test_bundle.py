@@ -290,7 +290,7 @@ def test_judge_folds_exports_into_the_report(store: Store, tmp_path: Path, capsy
     assert "One: +" in said
     assert "2 judgements" in said
     assert "Wobble orders 100 % of the pairs as the judges do" in said
-    assert "2 judgements of pairs" in (store.path / "report" / "index.html").read_text()
+    assert "2 pairwise judgements" in (store.path / "report" / "index.html").read_text()
     (first, second) = fit_judgements(read_judgements(file, store.records())).items()
     assert (first[0], second[0]) == ("one", "two")
 
@@ -465,4 +465,4 @@ def test_what_a_page_of_two_runs_exports_is_folded_into_both(
     main(["judge", str(file), *(word for folder in split for word in ("--out", str(folder)))])
     assert "One: +" in capsys.readouterr().out
     main(["report", *map(str, split), "--out", str(page.parent)])
-    assert "1 judgements of pairs" in page.read_text()
+    assert "1 pairwise judgements" in page.read_text()

@@ -76,7 +76,7 @@ def test_markdown_is_one_table_with_marks_counts_and_notes(report: Path) -> None
     assert "(2 of 3)" in alpha
     assert "**28.00**" in alpha
     assert "<u>26.00</u>" in text
-    assert "0/3 (1 failed, 1 skipped, 1 not made yet)" in text
+    assert "0/3 (1 failed, 1 skipped, 1 pending)" in text
     heads = text.split("\n\n")[2].splitlines()
     assert len({line.count("|") for line in heads}) == 1
 

@@ -47,7 +47,7 @@ def test_a_page_of_drifts_keeps_the_curves_of_the_metrics(store: Store, tmp_path
     assert "Wobble, start_end_15" in text
     assert "# Drift" in (tmp_path / "drift.md").read_text()
     assert (tmp_path / "curve-wobble.pdf").is_file()
-    with pytest.raises(ConfigError, match="give one of them"):
+    with pytest.raises(ConfigError, match="Use only one of them"):
         write_report(store, folder=tmp_path, options=ReportOptions(drift="start_end_15", scale="vbench"))
 
 

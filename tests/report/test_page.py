@@ -112,7 +112,7 @@ def test_page_is_well_formed_and_every_link_leads_somewhere(report: Path) -> Non
 def test_page_says_why_there_is_no_result(report: Path) -> None:
     text = (report / "index.html").read_text()
     assert "nothing moves" in text
-    assert "not made yet" in text
+    assert "1 video has not been generated or scored yet" in text
     assert "other start" in text
     assert re.search(r"smallest possible uncorrected p is 0\.25", text)
 
@@ -138,7 +138,7 @@ def test_report_of_a_run_that_has_only_begun(tmp_path: Path) -> None:
     store = Store(tmp_path / "empty")
     store.open(replace(run_info(("alpha",), tmp_path / "gone.py")))
     text = write_report(store).read_text()
-    assert "3 videos are not made yet" in text
+    assert "3 videos have not been generated or scored yet" in text
     assert "give it with --plugin" in text
 
 

@@ -60,4 +60,4 @@ def test_a_legend_lists_lines_as_they_end_and_titles_that_begin_with_an_undersco
 def test_pictures_call_miniature_systems_so(data: Report) -> None:
     first, *others = data.rows
     pictured = label_toy_models(replace(data, rows=(replace(first, is_toy=True), *others)))
-    assert [row.title for row in pictured.rows] == ["mini Alpha", "Beta", "Gamma", "Delta"]
+    assert [row.title for row in pictured.rows] == ["toy Alpha", "Beta", "Gamma", "Delta"]

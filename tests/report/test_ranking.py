@@ -366,7 +366,7 @@ def test_videos_that_are_not_made_yet_are_not_called_excluded() -> None:
     assert format_summary(data).splitlines()[0].split() == ["model", "MAWE", "↓"]
     rows = [replace(row, planned=row.planned + 2 * (row.method == "b")) for row in data.rows]
     head, first, second, *_ = format_summary(replace(data, rows=tuple(rows))).splitlines()
-    assert head.endswith("↓  not made yet")
+    assert head.endswith("↓  pending")
     assert (first.split()[-1], second.split()[-1]) == ("0", "2")
 
 

@@ -194,7 +194,7 @@ def test_costs_of_different_hardware_stand_in_tables_of_their_own(tmp_path: Path
     first, second = data.rows[:2]
     assert (first.cost["steady_fps"], second.cost["steady_fps"]) == (pytest.approx(16 / 3), None)
     for text in (format_results_markdown(data), format_costs_latex(data)):
-        assert text.index("Made on NVIDIA H100") < text.index("Made on AMD EPYC")
+        assert text.index("Generated on NVIDIA H100") < text.index("Generated on AMD EPYC")
     drawn = draw_figures(data, ReportFolder(tmp_path))
     assert "NVIDIA H100" in drawn["live-1"].text  # of the other, nobody knows when its chunks were ready
     assert "live-2" not in drawn

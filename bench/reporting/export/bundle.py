@@ -1,13 +1,11 @@
-"""Packs a report with everything behind it but the videos into one file, and reads such a file again.
+"""Pack a report and its records into one ZIP file for sharing.
 
-A bundle is a run folder without videos: page, pictures, previews, tables, run.json and the records. `bundle.json` in it
-holds the SHA-256 of every file. Unpacked anywhere, no link of the page is dead, and `report` reads it like a folder. Of
-given videos and plugins it has the names, not the folders.
+A bundle is a results folder without the full-size videos. It holds the page, figures, previews, tables, `run.json` and
+the records, and `bundle.json` lists the SHA-256 of every file. The page works wherever the bundle is unpacked, and
+`report` reads a bundle like a folder. Paths of external videos and plugins are reduced to file names.
 
 Example:
-    >>> store = unpack(Path("mini.zip"), Path("scratch"))   # doctest: +SKIP
-    >>> store.info().profile                                # doctest: +SKIP
-    'mini'
+    >>> write_bundle(sources, folder, page, Path("mini.zip"))   # doctest: +SKIP
 """
 
 from __future__ import annotations
@@ -32,31 +30,32 @@ REDIRECT_PAGE = """<!doctype html>
 <meta http-equiv="refresh" content="0; url=report/index.html">
 <a href="report/index.html">Report</a></html>
 """
-"""Leads whoever unpacks a bundle to the report."""
+"""The top-level `index.html` of a bundle, which redirects to the report."""
 
 _FIXED_TIMESTAMP = (1980, 1, 1, 0, 0, 0)
-"""Time of every file in a bundle: the same report gives the same bytes."""
+"""Modification time of every ZIP entry, so that the same report gives the same bytes."""
 
 
 def write_bundle(sources: Sources, report: ReportFolder, page: str, target: Path) -> None:
-    """Writes a bundle.
+    """Write a bundle.
 
     Args:
-        sources: what the report shows: of several folders, they become one.
-        report: the folder of the report; only what the report wrote there is shared.
-        page: without links to the videos, which a bundle leaves out.
-        target: the ZIP file.
+        sources: The runs in the report. Several results folders are merged into one.
+        report: The report's folder. Only the files that this report wrote are included.
+        page: The HTML page, rendered without links to the full-size videos.
+        target: The ZIP file to write.
 
     Raises:
-        StoreError: it cannot be written.
+        StoreError: The ZIP file cannot be written.
     """
-    short = create_redactor(sources)
-    files = {"report/index.html": short.text(page).encode()}
+    redactor = create_redactor(sources)
+    files = {"report/index.html": redactor.redact_text(page).encode()}
     for name in sorted(report.written - {"index.html"}):
-        files[f"report/{name}"] = short.file(name, (report.path / name).read_bytes())
+        files[f"report/{name}"] = redactor.redact_file(name, (report.path / name).read_bytes())
     files["index.html"] = REDIRECT_PAGE.encode()
-    files |= {"run.json": encode_json(short.info(sources.info))}
-    files |= {f"cells/{r.method}/{r.key}.json": encode_json(short.record(r)) for r in sources.records}
+    files["run.json"] = encode_json(redactor.redact_run_info(sources.info))
+    for record in sources.records:
+        files[f"cells/{record.method}/{record.key}.json"] = encode_json(redactor.redact_record(record))
     for store in {id(store): store for store, _ in sources.places.values()}.values():
         for path in list_visible(store.path / "judgements", "*.json"):
             files[f"judgements/{path.name}"] = path.read_bytes()
@@ -64,29 +63,29 @@ def write_bundle(sources: Sources, report: ReportFolder, page: str, target: Path
 
 
 def write_zip(files: Mapping[str, bytes], run: str, target: Path, compression: int = zipfile.ZIP_DEFLATED) -> None:
-    """Writes files, by their names in the bundle, and the list of their hashes into one ZIP file.
+    """Write files and a list of their hashes to a ZIP file.
 
     Args:
-        files: `run.json` and the records, and what else there is.
-        run: its name.
-        target: the ZIP file.
-        compression: of texts, as `zipfile` numbers it; the default is what every system unpacks.
+        files: The contents by path inside the bundle, including `run.json` and the records.
+        run: The name of the run.
+        target: The ZIP file to write.
+        compression: The `zipfile` compression method for text files. Every operating system can unpack the default.
 
     Raises:
-        StoreError: it cannot be written.
+        StoreError: The ZIP file cannot be written.
     """
-    digests = {name: hashlib.sha256(file).hexdigest() for name, file in files.items()}
+    digests = {name: hashlib.sha256(content).hexdigest() for name, content in files.items()}
     listing = json.dumps({"format": BUNDLE_FORMAT, "run": run, "files": digests}, indent=1, ensure_ascii=False)
     with atomic_write(target) as temporary, zipfile.ZipFile(temporary, "w") as bundle:
-        for name, file in {"bundle.json": listing.encode(), **files}.items():
+        for name, content in {"bundle.json": listing.encode(), **files}.items():
             entry = zipfile.ZipInfo(name, _FIXED_TIMESTAMP)
             entry.external_attr = 0o644 << 16
-            small = not name.endswith((".mp4", ".png", ".jpg", ".parquet"))
-            bundle.writestr(entry, file, compression if small else zipfile.ZIP_STORED)
+            compressible = not name.endswith((".mp4", ".png", ".jpg", ".parquet"))
+            bundle.writestr(entry, content, compression if compressible else zipfile.ZIP_STORED)
 
 
 def encode_json(part: RunInfo | Record) -> bytes:
-    """Returns the JSON of a run's description or of a record."""
+    """Encode a run description or a record as JSON."""
     return json.dumps(nan_to_none(dataclasses.asdict(part)), indent=1, ensure_ascii=False, allow_nan=False).encode(
         "utf-8", "backslashreplace"
     )

@@ -1,6 +1,7 @@
-"""CSV as text that a spreadsheet can open: no text of others runs there as a formula, or steers a terminal.
+"""Write CSV files that are safe to open in a spreadsheet or print in a terminal.
 
-A text that begins like a formula gets an apostrophe in front; Parquet, JSON and `load` have it as it was typed.
+A string that starts like a formula gets a leading apostrophe, and control characters are removed. Parquet, JSON and
+`load` keep the original strings.
 
 Example:
     >>> frame_csv(pd.DataFrame({"method": ["=still"], "mean": [None]})).splitlines()
@@ -16,27 +17,27 @@ if TYPE_CHECKING:
     import pandas as pd
 
 FORMULA_PREFIXES = ("=", "+", "-", "@", "\t", "\n")
-"""Beginnings of cells that spreadsheets take for a formula, some of them after a tab or a return."""
+"""First characters that can make a spreadsheet evaluate a cell. Some spreadsheets skip a leading tab or newline."""
 
 NUMBER_PATTERN = re.compile(r"[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?")
-"""A text that may begin so: a column of a manifest holds numbers as they were typed."""
+"""A numeric string, which may start with a sign. The extra columns of a manifest store numbers as strings."""
 
 CONTROL_PATTERN = re.compile(
     r"\x1b\[[0-?]*[ -/]*[@-~]|\x1b[\]PX^_][^\x07\x1b]*(?:\x07|\x1b\\)|[\x00-\x08\x0b-\x1f\x7f-\x9f]"
 )
-"""Escape codes of terminals, and control characters but for tabs and line feeds."""
+"""Terminal escape sequences, and all control characters except tab and line feed."""
 
 
 def format_csv(frame: pd.DataFrame) -> str:
-    """Returns a table as CSV text; NaN becomes an empty field, floats keep every digit, texts are `escape_csv_cell`."""
-    texts = {name: column.map(escape_csv_cell) for name, column in frame.items() if column.dtype.kind not in "iufb"}
-    heads = list(map(escape_csv_cell, frame.columns))
-    text: str = frame.assign(**texts).to_csv(index=False, lineterminator="\n", header=heads)
+    """Format a DataFrame as CSV. NaN becomes an empty field, floats keep full precision, and strings are escaped."""
+    escaped = {name: column.map(escape_csv_cell) for name, column in frame.items() if column.dtype.kind not in "iufb"}
+    header = list(map(escape_csv_cell, frame.columns))
+    text: str = frame.assign(**escaped).to_csv(index=False, lineterminator="\n", header=header)
     return text
 
 
 def escape_csv_cell(cell: object) -> object:
-    r"""Returns a cell; a text without control characters, its lines ending in line feeds, and no formula.
+    r"""Strip control characters from a string and prevent its evaluation as a formula. Other values are unchanged.
 
     Example:
         >>> harmless("=1+1"), harmless("-0.5"), harmless("\x1b[1mbold"), harmless(-0.5)
@@ -49,6 +50,6 @@ def escape_csv_cell(cell: object) -> object:
 
 
 def strip_control_characters(text: str) -> str:
-    """Returns a text without escape codes and control characters, its lines ending in line feeds."""
-    # Python 3.11 leaves a lone carriage return without quotes, and readers take it for the end of the row.
+    """Remove escape sequences and control characters, and normalize line endings to line feeds."""
+    # Python 3.11 does not quote a lone carriage return, and CSV readers treat it as the end of the row.
     return CONTROL_PATTERN.sub("", text.replace("\r\n", "\n").replace("\r", "\n"))

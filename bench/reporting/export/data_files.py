@@ -1,6 +1,6 @@
-"""The tables that programs read: each is a selection of the frames with a list of columns, and one holds every number.
+"""Build the report's CSV tables and `scores.parquet`.
 
-`key` names the record of a video in all of them (`cells/METHOD/KEY.json`), whatever its prompt and seed are called.
+The `key` column identifies a video's record (`cells/METHOD/KEY.json`), regardless of its prompt id and seed.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ from metrics.aggregation.drift import DRIFTS
 from metrics.api import MetricInfo
 
 PARQUET_BATCH_VIDEOS = 1000
-"""Videos whose numbers are written together: as Python objects they take a hundred times the memory of the file."""
+"""Videos per Parquet batch. As Python objects, the rows take about a hundred times the size of the file."""
 
 SUMMARY_COLUMNS = {name: name for name in STATISTIC_COLUMNS}
 
@@ -49,15 +49,18 @@ SUMMARY_FILES: Mapping[str, tuple[Collection[str], Mapping[str, str]]] = {
         {"method": "method", "start": "frame", "mean": "contrast", **{n: n for n in ("low", "high", "n", "undefined")}},
     ),
 }
-"""Selections of the frame `summary` by name of their files: readings, and the head of every column, in order."""
+"""The CSV files that are selections of `Report.summary`.
+
+Each file name maps to the readings that the file includes and to its headers by source column, in output order.
+"""
 
 
 def tabulate_summary(report: Report, name: str) -> pd.DataFrame:
-    """Returns one of `SUMMARY_FILES`, sorted by what its first columns name."""
-    readings, heads = SUMMARY_FILES[name]
+    """Return the table of one file in `SUMMARY_FILES`, sorted by its identifying columns and then by window."""
+    readings, headers = SUMMARY_FILES[name]
     rows = report.summary[report.summary["reading"].isin(readings)]
-    order = [column for column in heads if column in ("metric", "method", "reading")]
-    return rows.sort_values([*order, "window"])[[*heads]].rename(columns=heads)
+    order = [column for column in headers if column in ("metric", "method", "reading")]
+    return rows.sort_values([*order, "window"])[[*headers]].rename(columns=headers)
 
 
 DRIFT_TEST_COLUMNS = (
@@ -77,30 +80,33 @@ DRIFT_TEST_COLUMNS = (
 
 
 def tabulate_drift_tests(tests: pd.DataFrame) -> pd.DataFrame:
-    """Returns the tests of drifts, one row per metric, definition and pair of methods."""
-    named = tests["metric"].str.partition("@") if len(tests) else pd.DataFrame(columns=[0, 1, 2])
-    return tests.assign(metric=named[0], definition=named[2]).rename(columns={"prompts": "n"})[[*DRIFT_TEST_COLUMNS]]
+    """Return `drift-tests.csv`: one row per metric, drift definition and pair of models."""
+    name_parts = tests["metric"].str.partition("@") if len(tests) else pd.DataFrame(columns=[0, 1, 2])
+    return tests.assign(metric=name_parts[0], definition=name_parts[2]).rename(columns={"prompts": "n"})[
+        [*DRIFT_TEST_COLUMNS]
+    ]
 
 
-# -- rows of the table -------------------------------------------------------------------------------------------------
+# -- Tables of models --------------------------------------------------------------------------------------------------
 
 
 def tabulate_results(report: Report) -> pd.DataFrame:
-    """Returns Table 1 at full precision, one row per method.
+    """Return `table1.csv`: the results table at full precision, with one row per model.
 
-    `METRIC_compared` is false where the score may not stand beside those of the other rows; `METRIC_own_mean` are the
-    means without the shared first chunk, `METRIC_own_n` the videos behind them.
+    `METRIC_compared` is false if the score is not comparable with those of the other models. `METRIC_own_mean` is the
+    mean without the shared first chunk, and `METRIC_own_n` is the number of videos in that mean.
     """
-    own, lines = index_summaries(report.summary, ["own"]), []
+    own_summaries = index_summaries(report.summary, ["own"])
+    lines = []
     for row in report.rows:
         names = ("method", "title", "block", "group", "own_start", "planned", "ok", "failed", "skipped", "pending")
         line = {name: getattr(row, name) for name in (*names, "ranked")}
         line["flags"] = "; ".join(flag.word for flag in row.flags)
         for name in (column.name for column in report.columns):
-            without = own.get((column_name(name, "own"), row.method, 0), NO_SUMMARY)
+            own_summary = own_summaries.get((column_name(name, "own"), row.method, 0), NO_SUMMARY)
             parts = dataclasses.asdict(row.scores[name]) | {
-                "own_mean": without.mean,
-                "own_n": without.n,
+                "own_mean": own_summary.mean,
+                "own_n": own_summary.n,
                 "mark": row.marks.get(name, ""),
                 "tied": name in row.tied,
                 "compared": row.is_compared_on(name),
@@ -115,33 +121,35 @@ SCORE_ID_COLUMNS = (
     *("run", "profile", "prompt_set", "method", "title", "block", "group"),
     *("metric", "unit", "better", "compared", "settings", "frames"),
 )
-"""Columns of `scores.csv` before those of the summary; a table without a metric has them, too."""
+"""The columns of `scores.csv` that precede the statistics. They are written even if the run has no metric."""
 
 
 def tabulate_mean_scores(report: Report) -> pd.DataFrame:
-    """Returns every mean in tidy form: one row per method, metric and stretch of frames.
+    """Return `scores.csv`: one row per model, metric and frame range.
 
-    `frames` is "all", or "own" for the video without the shared first chunk; `compared` is false where the score may
-    not stand beside those of the other rows; `settings` are those the row's scores were computed with.
+    `frames` is "all", or "own" for the video without the shared first chunk. `compared` is false if the score is not
+    comparable with those of the other models. `settings` are the metric settings that produced the model's scores.
     """
-    info, own, lines = report.info, index_summaries(report.summary, ["own"]), []
+    info = report.info
+    own_summaries = index_summaries(report.summary, ["own"])
+    lines = []
     for row in report.rows:
-        made = report.results.finished(row.method)
-        run = {"run": info.name, "profile": row.profile or info.profile, "prompt_set": info.prompt_set}
-        run |= {name: getattr(row, name) for name in ("method", "title", "block", "group")}
+        records = report.results.finished(row.method)
+        model_fields = {"run": info.name, "profile": row.profile or info.profile, "prompt_set": info.prompt_set}
+        model_fields |= {name: getattr(row, name) for name in ("method", "title", "block", "group")}
         for column in report.columns:
-            about: dict[str, object] = {"metric": column.name, "unit": column.unit, "better": column.better}
-            about["compared"] = row.is_compared_on(column.name)
-            about["settings"] = " | ".join(settings_labels(made, column_metric(column.name)))
-            without = own.get((column_name(column.name, "own"), row.method, 0))
-            for frames, summary in (("all", row.scores[column.name]), ("own", without)):
+            metric_fields: dict[str, object] = {"metric": column.name, "unit": column.unit, "better": column.better}
+            metric_fields["compared"] = row.is_compared_on(column.name)
+            metric_fields["settings"] = " | ".join(settings_labels(records, column_metric(column.name)))
+            own_summary = own_summaries.get((column_name(column.name, "own"), row.method, 0))
+            for frames, summary in (("all", row.scores[column.name]), ("own", own_summary)):
                 if summary is not None:
-                    lines.append({**run, **about, "frames": frames, **dataclasses.asdict(summary)})
+                    lines.append({**model_fields, **metric_fields, "frames": frames, **dataclasses.asdict(summary)})
     return pd.DataFrame(lines, columns=[*SCORE_ID_COLUMNS, *STATISTIC_COLUMNS], dtype=object)
 
 
 def tabulate_training(report: Report) -> pd.DataFrame:
-    """Returns the mean scores of every training step, one row per metric and step."""
+    """Return `training.csv`: the mean score of each metric at each training step."""
     lines = [
         {"metric": column.name, "step": step, **dataclasses.asdict(row.scores[column.name])}
         for column in report.columns
@@ -150,99 +158,102 @@ def tabulate_training(report: Report) -> pd.DataFrame:
     return pd.DataFrame(lines, dtype=object)
 
 
-# -- what there is to say of single videos -----------------------------------------------------------------------------
+# -- Tables of individual videos ---------------------------------------------------------------------------------------
 
 VIDEO_COLUMN_NAMES = {"prompt_id": "prompt", "prompt": "prompt_text", "file": "video"}
-"""Names of columns of the frame `videos` in these tables."""
+"""The CSV header for each column of `Results.videos` that is renamed on export."""
 
 VIDEO_ID_COLUMNS = ("key", "video", "prompt_text")
 
 
-def join_video_columns(results: Results, found: pd.DataFrame, columns: Sequence[str]) -> pd.DataFrame:
-    """Returns columns of rows about single videos, whose positions are in `video`, and of the frame `videos`."""
-    named = results.videos.drop(columns="video").rename(columns=VIDEO_COLUMN_NAMES)
-    own = found.drop(columns="prompt", errors="ignore").rename(columns={"video": "at"}).astype({"at": int})
-    return own.join(named[named.columns.difference(own.columns)], on="at")[[*columns]]
+def join_video_columns(results: Results, rows: pd.DataFrame, columns: Sequence[str]) -> pd.DataFrame:
+    """Join `rows` with `Results.videos` and select `columns`. `rows["video"]` holds positions in `Results.videos`."""
+    videos = results.videos.drop(columns="video").rename(columns=VIDEO_COLUMN_NAMES)
+    indexed = rows.drop(columns="prompt", errors="ignore").rename(columns={"video": "at"}).astype({"at": int})
+    return indexed.join(videos[videos.columns.difference(indexed.columns)], on="at")[[*columns]]
 
 
 def tabulate_cuts(results: Results) -> pd.DataFrame:
-    """Returns every cut of every video, with who sees it; `frame` is the first one after the cut."""
+    """Return `cuts.csv`: every cut and the detectors that found it. `frame` is the first frame after the cut."""
     rows = [(video, *cut) for video, record in enumerate(results.records) for cut in merge_cuts(record)]
-    found = pd.DataFrame(rows, columns=["video", "frame", "seen_by"])
-    return join_video_columns(results, found, ["method", "prompt", "seed", "frame", "seen_by", *VIDEO_ID_COLUMNS])
+    cuts = pd.DataFrame(rows, columns=["video", "frame", "seen_by"])
+    return join_video_columns(results, cuts, ["method", "prompt", "seed", "frame", "seen_by", *VIDEO_ID_COLUMNS])
 
 
 def tabulate_chunks(results: Results) -> pd.DataFrame:
-    """Returns when every chunk of every video was ready."""
-    rows = [(video, one.seconds, one.frames) for video, record in enumerate(results.records) for one in record.chunks]
-    found = pd.DataFrame(rows, columns=["video", "seconds", "frames"])
+    """Return `chunks.csv`: the time at which each chunk of each video was ready."""
+    rows = [
+        (video, chunk.seconds, chunk.frames) for video, record in enumerate(results.records) for chunk in record.chunks
+    ]
+    chunks = pd.DataFrame(rows, columns=["video", "seconds", "frames"])
     return join_video_columns(
-        results, found, ["method", "prompt", "seed", "seconds", "frames", "fps", "hardware", *VIDEO_ID_COLUMNS]
+        results, chunks, ["method", "prompt", "seed", "seconds", "frames", "fps", "hardware", *VIDEO_ID_COLUMNS]
     )
 
 
 def tabulate_video_breaks(results: Results) -> pd.DataFrame:
-    """Returns every break of every video, the surest of a video first."""
+    """Return `breaks.csv`: every break. Within a video, the most confident break comes first."""
     return join_video_columns(results, results.breaks, ["method", "prompt", "seed", *FIELDS, *VIDEO_ID_COLUMNS])
 
 
 def tabulate_worst_windows(report: Report) -> pd.DataFrame:
-    """Returns the worst window of each metric that ranks, in every row: a mean hides the second of a collapse.
+    """Return `worst.csv`: each model's worst window on each ranked metric, since a mean can hide a brief collapse.
 
-    The shared first chunk, which is no work of the method, does not count.
+    The shared first chunk is excluded because the model did not generate it.
     """
     results = report.results
-    shared = np.array([results.shared_frames(record) for record in results.records], dtype=int)
+    shared_frames = np.array([results.shared_frames(record) for record in results.records], dtype=int)
     windows = results.scores[(results.scores["reading"] == "sliding") & results.scores["value"].notna()]
-    windows = windows[windows["start"] >= shared[windows["video"]]]
-    found = [windows[:0]]
+    windows = windows[windows["start"] >= shared_frames[windows["video"]]]
+    worst = [windows[:0]]
     for metric in report.by_name.values():
-        by_row = windows[windows["metric"] == metric.name].groupby("method", observed=True, sort=False)["value"]
-        if metric.better != "neither" and len(by_row):
-            found.append(windows.loc[by_row.idxmin() if metric.better == "higher" else by_row.idxmax()])
-    chosen = pd.concat(found)
+        by_model = windows[windows["metric"] == metric.name].groupby("method", observed=True, sort=False)["value"]
+        if metric.better != "neither" and len(by_model):
+            worst.append(windows.loc[by_model.idxmin() if metric.better == "higher" else by_model.idxmax()])
+    chosen = pd.concat(worst)
     chosen["seconds"] = chosen["start"] / results.videos["fps"].to_numpy()[chosen["video"]]
     names = ["method", "metric", "value", "start", "stop", "seconds", "seed", "video", "prompt_text"]
     return join_video_columns(results, chosen, names)
 
 
 def tabulate_segments(report: Report) -> pd.DataFrame:
-    """Returns the score of every segment of every video, in table order; segments are numbered from 1."""
+    """Return `segments.csv`: the score of every segment of every video, in table order. Segments count from 1."""
     results = report.results
-    found = results.scores[results.scores["reading"] == "segment"]
-    found = report.sort_like_table(found, ["metric", "method", "video", "window"])
-    prompts = [results.sources.records[video].prompt for video in found["video"]]
-    texts = [get_segment_prompt(prompt, number) for prompt, number in zip(prompts, found["window"], strict=True)]
+    segments = results.scores[results.scores["reading"] == "segment"]
+    segments = report.sort_like_table(segments, ["metric", "method", "video", "window"])
+    prompts = [results.sources.records[video].prompt for video in segments["video"]]
+    texts = [get_segment_prompt(prompt, number) for prompt, number in zip(prompts, segments["window"], strict=True)]
     names = ["metric", "method", "prompt", "seed", "segment", "start", "stop", "text", "value"]
-    return join_video_columns(results, found.assign(segment=found["window"] + 1, text=texts), names)
+    return join_video_columns(results, segments.assign(segment=segments["window"] + 1, text=texts), names)
 
 
 def get_segment_prompt(prompt: Prompt, number: int) -> str:
-    """Returns the text that a segment shows; segments of a prompt with one text all show that one."""
+    """Return the prompt text of segment `number`, counted from 0. The last text also applies to later segments."""
     texts = [prompt.text, *(change.text for change in prompt.changes)]
     return texts[min(number, len(texts) - 1)]
 
 
 def tabulate_video_scores(scores: pd.DataFrame) -> pd.DataFrame:
-    """Returns the table of `load` with the key of every video in place of its files."""
-    named = scores.assign(record=[Path(path).stem for path in scores["record"]]).rename(columns={"record": "key"})
-    return pd.DataFrame(named.drop(columns="video"))
+    """Return `videos.csv`: the DataFrame of `load`, with each video's key instead of its file paths."""
+    keyed = scores.assign(record=[Path(path).stem for path in scores["record"]]).rename(columns={"record": "key"})
+    return pd.DataFrame(keyed.drop(columns="video"))
 
 
-# -- every number ------------------------------------------------------------------------------------------------------
+# -- Parquet -----------------------------------------------------------------------------------------------------------
 
 
 @gc_disabled()
 def write_parquet(report: Report, path: Path) -> None:
-    """Writes every number of every video in long form: one row per video, metric and named value.
+    """Write `scores.parquet` in long form, with one row per video, metric and named value.
 
-    The score itself has the name "value"; numeric parts have their own names; costs have the metric "cost".
-    `settings_hash` is equal where version and settings are, so that scores may be joined.
+    The score itself is named "value", and its numeric details keep their names. Costs are listed under the metric
+    "cost". Scores with the same `settings_hash` have the same metric version and settings, so they can be combined.
     """
     import pyarrow as pa
     import pyarrow.parquet as pq
 
-    records, videos = report.results.sources.records, report.results.videos
+    records = report.results.sources.records
+    videos = report.results.videos
     schema = pa.schema(
         [(name, pa.string()) for name in ("method", "title", "prompt_id", "prompt")]
         + [("tags", pa.list_(pa.string())), ("seed", pa.type_for_alias(str(videos["seed"].dtype)))]
@@ -254,14 +265,14 @@ def write_parquet(report: Report, path: Path) -> None:
     files = videos["file"].tolist()
     with pq.ParquetWriter(path, schema) as file:
         for first in range(0, len(records) or 1, PARQUET_BATCH_VIDEOS):
-            some = zip(
+            batch = zip(
                 records[first : first + PARQUET_BATCH_VIDEOS], files[first : first + PARQUET_BATCH_VIDEOS], strict=True
             )
-            rows = [row for record, where in some for row in _iter_parquet_rows(record, report, where)]
+            rows = [row for record, video_path in batch for row in _iter_parquet_rows(record, report, video_path)]
             file.write_table(pa.Table.from_pylist(rows, schema=schema))
 
 
-def _iter_parquet_rows(record: Record, report: Report, where: str) -> Iterator[dict[str, object]]:
+def _iter_parquet_rows(record: Record, report: Report, video_path: str) -> Iterator[dict[str, object]]:
     video: dict[str, object] = {
         "method": record.method,
         "title": record.title,
@@ -273,7 +284,7 @@ def _iter_parquet_rows(record: Record, report: Report, where: str) -> Iterator[d
         "num_frames": record.num_frames or None,
         "fps": record.fps or None,
         "start": record.start,
-        "video": where,
+        "video": video_path,
         "video_sha256": record.video_sha256,
     }
     if record.status != "ok":
@@ -281,8 +292,9 @@ def _iter_parquet_rows(record: Record, report: Report, where: str) -> Iterator[d
         return
     columns: Mapping[str, MetricInfo] = report.by_name
     for name, value in report.values[record.key].items():
-        score, column = record.scores[column_metric(name)], columns.get(name)
-        made = {
+        score = record.scores[column_metric(name)]
+        column = columns.get(name)
+        fields = {
             **video,
             "metric": name,
             "unit": column.unit if column else None,
@@ -292,10 +304,12 @@ def _iter_parquet_rows(record: Record, report: Report, where: str) -> Iterator[d
             "settings_hash": settings_hash(score),
             "reason": score.reason,
         }
-        yield {**made, "name": "value", "value": value}
+        yield {**fields, "name": "value", "value": value}
         parts = score.parts if name in record.scores else {}
         yield from (
-            {**made, "name": part, "value": float(v)} for part, v in parts.items() if isinstance(v, int | float)
+            {**fields, "name": part, "value": float(detail)}
+            for part, detail in parts.items()
+            if isinstance(detail, int | float)
         )
     yield from (
         {**video, "metric": "cost", "name": name, "value": value} for name, value in video_costs(record).items()

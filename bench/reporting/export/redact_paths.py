@@ -1,7 +1,7 @@
-"""Takes the folders of this machine out of what a bundle carries: names are enough, and say nothing of their owner.
+"""Remove local directory names and host names from a bundle, because they can identify its author.
 
 Example:
-    >>> Shortener(["/home/ada/videos"]).text("/home/ada/videos/fox.mp4 is cut off")
+    >>> Shortener(["/home/ada/videos"]).redact_text("/home/ada/videos/fox.mp4 is cut off")
     'fox.mp4 is cut off'
 """
 
@@ -26,71 +26,74 @@ from bench.store.records import Record, StoredScore
 from bench.store.run_info import RunInfo
 
 TEXT_EXTENSIONS = (".csv", ".json", ".md", ".tex", ".txt")
-"""Ends of the names of files that may name paths; figures do not."""
+"""Extensions of the text files that may contain paths. Figures contain none."""
 
 FOLDER_PATTERN = re.compile(r"""(?<![\w./:-])/(?:[^\s/"'`<>|,;:()]+/)+""")
-"""Folder in the middle of a text."""
+"""An absolute directory path inside a longer string."""
 
 TRACEBACK_FOLDER_PATTERN = re.compile(r'(?<=File ")[^"\n]*[/\\]')
-"""Folder of a file in a traceback, which may be of another machine."""
+"""The directory of a file in a traceback, which may come from another machine."""
 
 
 class PathRedactor:
-    """Shortens paths below some folders to what stands behind the folder.
+    """Removes known directory prefixes from paths, and replaces host names with numbers.
 
     Args:
-        folders: absolute paths; the root of a disk is none.
-        computers: their names, which become numbers.
+        folders: The absolute directories to remove. File system roots are ignored.
+        computers: The host names to replace.
     """
 
     def __init__(self, folders: Iterable[str | PurePath], computers: Iterable[str] = ()) -> None:
-        self._computers = {name: f"computer {number}" for number, name in enumerate(sorted(set(computers)), 1)}
-        whole = {f"{path}{os.sep}" for path in map(PurePath, folders) if path != path.parent}
-        written = {
-            write(path) for path in whole for write in (str, escape_text, html.escape, escape_markdown, escape_latex)
+        self._host_aliases = {name: f"computer {number}" for number, name in enumerate(sorted(set(computers)), 1)}
+        prefixes = {f"{path}{os.sep}" for path in map(PurePath, folders) if path != path.parent}
+        spellings = {
+            escape(path)
+            for path in prefixes
+            for escape in (str, escape_text, html.escape, escape_markdown, escape_latex)
         }
-        longest_first = "|".join(map(re.escape, sorted(written, key=len, reverse=True)))
-        self._below = re.compile(rf"(?<![\w./-])(?:{longest_first})" if written else r"(?!)")
+        longest_first = "|".join(map(re.escape, sorted(spellings, key=len, reverse=True)))
+        self._prefix_pattern = re.compile(rf"(?<![\w./-])(?:{longest_first})" if spellings else r"(?!)")
 
-    def text(self, text: str) -> str:
-        """Returns a text, such as a sentence or a whole page, with short paths."""
-        for name, number in self._computers.items():  # where a record names no processor or GPU
-            text = text.replace(f"processor of {name}", f"processor of {number}")
-            text = text.replace(f"GPU of {name}", f"GPU of {number}")
-        return self._below.sub("", text)
+    def redact_text(self, text: str) -> str:
+        """Redact a string, which may be a sentence or a whole page."""
+        for name, number in self._host_aliases.items():
+            # Hardware of an unknown type is labeled with its host name.
+            for device in ("processor", "CPU", "GPU"):
+                text = text.replace(f"{device} of {name}", f"{device} of {number}")
+        return self._prefix_pattern.sub("", text)
 
-    def record(self, record: Record) -> Record:
-        """Returns a record that names its video, and gives reasons, settings and tracebacks with short paths."""
+    def redact_record(self, record: Record) -> Record:
+        """Redact a record's video path, host name, error messages, tracebacks and settings."""
         return replace(
             record,
             source=PurePath(record.source).name,
-            reason=self.text(record.reason),
-            traceback=self._traceback(record.traceback),
-            machine={name: self._computers.get(text, text) for name, text in record.machine.items()},
-            lost=tuple(map(self.text, record.lost)),
-            extra={name: self.text(text) for name, text in record.extra.items()},
-            scores={name: self._score(score) for name, score in record.scores.items()},
+            reason=self.redact_text(record.reason),
+            traceback=self._redact_traceback(record.traceback),
+            machine={name: self._host_aliases.get(text, text) for name, text in record.machine.items()},
+            lost=tuple(map(self.redact_text, record.lost)),
+            extra={name: self.redact_text(text) for name, text in record.extra.items()},
+            scores={name: self._redact_score(score) for name, score in record.scores.items()},
         )
 
-    def info(self, info: RunInfo) -> RunInfo:
-        """Returns a run.json that names its plugins and gives its settings with short paths."""
+    def redact_run_info(self, info: RunInfo) -> RunInfo:
+        """Redact the plugin paths, settings and provenance of a run, and drop its cluster address."""
         run = {name: value for name, value in info.settings.get("run", {}).items() if name != "address"}
         return replace(
             info,
             plugins=tuple(PurePath(plugin).name for plugin in info.plugins),
-            settings=self._values({**info.settings, **({"run": run} if run else {})}),
-            provenance=self._values(info.provenance),
+            settings=self._redact_json({**info.settings, **({"run": run} if run else {})}),
+            provenance=self._redact_json(info.provenance),
         )
 
-    def file(self, name: str, content: bytes) -> bytes:
-        """Returns the content of a report's file with short paths."""
+    def redact_file(self, name: str, content: bytes) -> bytes:
+        """Redact the content of a report file according to its extension."""
         if name.endswith(TEXT_EXTENSIONS):
-            return self.text(content.decode()).encode()
-        kinds = {".parquet": self.parquet, ".xlsx": self.workbook}
-        return kinds.get(PurePath(name).suffix, lambda figure: figure)(content)
+            return self.redact_text(content.decode()).encode()
+        redactors = {".parquet": self._redact_parquet, ".xlsx": self._redact_workbook}
+        return redactors.get(PurePath(name).suffix, lambda figure: figure)(content)
 
-    def parquet(self, content: bytes) -> bytes:
-        """Returns a Parquet file whose texts have short paths."""
+    def _redact_parquet(self, content: bytes) -> bytes:
+        """Redact all string columns of a Parquet file."""
         import pyarrow as pa
         import pyarrow.parquet as pq
 
@@ -98,53 +101,56 @@ class PathRedactor:
         for number, field in enumerate(table.schema):
             if field.type == pa.string():
                 column = table.column(number).combine_chunks().dictionary_encode()
-                short = pa.array([self.text(text) for text in column.dictionary.to_pylist()], pa.string())
-                table = table.set_column(number, field, short.take(column.indices))
+                redacted = pa.array([self.redact_text(text) for text in column.dictionary.to_pylist()], pa.string())
+                table = table.set_column(number, field, redacted.take(column.indices))
         out = pa.BufferOutputStream()
         pq.write_table(table, out)
         return bytes(out.getvalue())
 
-    def workbook(self, content: bytes) -> bytes:
-        """Returns a workbook, which is a ZIP file of XML, whose texts have short paths."""
+    def _redact_workbook(self, content: bytes) -> bytes:
+        """Redact an Excel workbook, which is a ZIP archive of XML files."""
         out = io.BytesIO()
         with zipfile.ZipFile(io.BytesIO(content)) as old, zipfile.ZipFile(out, "w", zipfile.ZIP_DEFLATED) as new:
             for entry in old.infolist():
-                new.writestr(entry, self.text(old.read(entry).decode()))
+                new.writestr(entry, self.redact_text(old.read(entry).decode()))
         return out.getvalue()
 
-    def _score(self, score: StoredScore) -> StoredScore:
-        reason, traceback = self.text(score.reason), self._traceback(score.traceback)
-        return replace(score, reason=reason, traceback=traceback, settings=self._values(score.settings))
+    def _redact_score(self, score: StoredScore) -> StoredScore:
+        reason = self.redact_text(score.reason)
+        traceback = self._redact_traceback(score.traceback)
+        return replace(score, reason=reason, traceback=traceback, settings=self._redact_json(score.settings))
 
-    def _traceback(self, text: str) -> str:
-        return self.text(TRACEBACK_FOLDER_PATTERN.sub("", text))
+    def _redact_traceback(self, text: str) -> str:
+        return self.redact_text(TRACEBACK_FOLDER_PATTERN.sub("", text))
 
-    def _values(self, value: Any) -> Any:
-        """Returns a value of JSON with short paths in all its texts."""
+    def _redact_json(self, value: Any) -> Any:
+        """Redact every string in a JSON value."""
         if isinstance(value, str):
-            return self.text(value)
+            return self.redact_text(value)
         if isinstance(value, Mapping):
-            return {name: self._values(item) for name, item in value.items()}
-        return [self._values(item) for item in value] if isinstance(value, list | tuple) else value
+            return {name: self._redact_json(item) for name, item in value.items()}
+        return [self._redact_json(item) for item in value] if isinstance(value, list | tuple) else value
 
 
 def create_redactor(sources: Sources) -> PathRedactor:
-    """Returns what shortens the paths of a run: of its folders, videos and plugins, and of all that its texts name."""
+    """Return a redactor for the results, video and plugin folders, and for any folder that the records mention."""
     runs = {store.path.absolute() for store, _ in sources.places.values()}
     files = {PurePath(record.source) for record in sources.records if record.source}
     files |= set(map(PurePath, sources.info.plugins))
-    said = [(r.reason, r.lost, r.extra, [(s.reason, s.settings) for s in r.scores.values()]) for r in sources.records]
-    named = set(_find_folders([sources.info.settings, sources.info.provenance, *said]))
+    free_text = [
+        (r.reason, r.lost, r.extra, [(s.reason, s.settings) for s in r.scores.values()]) for r in sources.records
+    ]
+    mentioned = set(_find_folders([sources.info.settings, sources.info.provenance, *free_text]))
     installed = {Path(__file__).resolve().parents[3], Path(sys.prefix)}
-    home = os.path.expanduser("~")  # noqa: PTH111 - Path.home raises for a user without one; "~" is left then
+    home = os.path.expanduser("~")  # noqa: PTH111 - Path.home() raises if the user has no home directory
     return PathRedactor(
-        {*runs, *(file.parent for file in files), *named, *installed, Path(home), Path.cwd()},
+        {*runs, *(file.parent for file in files), *mentioned, *installed, Path(home), Path.cwd()},
         [node for record in sources.records if (node := record.machine.get("node"))],
     )
 
 
 def _find_folders(value: Any) -> Iterator[PurePath]:
-    """Yields the folders that the texts in a value of JSON name."""
+    """Yield the directories that the strings in a JSON value mention."""
     if isinstance(value, str):
         if value.startswith("/"):
             yield PurePath(value).parent

@@ -1,4 +1,4 @@
-"""Writes scores in VBench's form, for the script of its leaderboard: one `ROW_eval_results.json` per row.
+"""Export scores in the format of VBench's leaderboard script, as one `MODEL_eval_results.json` per model.
 
 Example:
     >>> from bench.store.records import StoredScore
@@ -22,44 +22,47 @@ from metrics.vbench.totals import DIMENSIONS
 
 
 def build_vbench_files(report: Report) -> dict[str, str]:
-    """Returns the texts of the files by name; says which dimensions a row lacks, which VBench's script counts as 0.
+    """Return the content of each file by name, including imported scores.
 
-    Imported results of others are written, too.
+    Missing dimensions are reported in a note, because VBench's script counts them as 0.
 
     Raises:
-        ConfigError: no row has a dimension of VBench.
+        ConfigError: No model has a score for any VBench dimension.
     """
     protocol = get_protocol(load_profile("vbench"))
     assert protocol is not None
     texts = {}
-    for own in (own for own in report.rows if own.ok):
-        method, row = own.method, protocol_row(protocol, report.results, own)
-        found = {name: row.values[name] / protocol.full for name in DIMENSIONS if name in row.values}
-        if not found:
+    for model in report.rows:
+        if not model.ok:
             continue
-        metrics = {name: protocol.columns[name].metric or name for name in found}
+        method = model.method
+        row = protocol_row(protocol, report.results, model)
+        means = {name: row.values[name] / protocol.full for name in DIMENSIONS if name in row.values}
+        if not means:
+            continue
+        metrics = {name: protocol.columns[name].metric or name for name in means}
         content = {
-            name: [mean, _list_video_results(report.results, method, metrics[name])] for name, mean in found.items()
+            name: [mean, _list_video_results(report.results, method, metrics[name])] for name, mean in means.items()
         }
         texts[f"vbench/{method}_eval_results.json"] = json.dumps(content, indent=1, ensure_ascii=False, allow_nan=False)
-        if lacking := [name for name in DIMENSIONS if name not in found]:
-            log_message(f"note: {row.title} lacks {', '.join(lacking)}, which VBench's script counts as 0")
+        if missing := [name for name in DIMENSIONS if name not in means]:
+            log_message(f"note: {row.title} has no score for {', '.join(missing)}. VBench's script counts these as 0.")
     if not texts:
-        raise ConfigError("--export vbench: no row has a dimension of VBench; score with --metrics vbench")
+        raise ConfigError("--export vbench: no model has VBench scores. Score the videos with --metrics vbench first.")
     return texts
 
 
 def _list_video_results(results: Results, method: str, metric: str) -> list[dict[str, object]]:
-    """Returns the values of single videos as VBench lists them."""
+    """Return a model's per-video scores in VBench's format."""
     videos = zip(results.records, results.videos["file"], strict=True)
-    own = (
-        (file, to_vbench_value(metric, r.scores[metric]))
-        for r, file in videos
-        if r.method == method and metric in r.scores
+    scores = (
+        (file, to_vbench_value(metric, record.scores[metric]))
+        for record, file in videos
+        if record.method == method and metric in record.scores
     )
-    return [{"video_path": file, "video_results": result} for file, result in own if result is not None]
+    return [{"video_path": file, "video_results": result} for file, result in scores if result is not None]
 
 
 def to_vbench_value(metric: str, score: StoredScore) -> float | bool | None:
-    """Returns a score as VBench writes it: imaging quality from 0 to 100, of the dynamic degree yes or no."""
+    """Convert a score to VBench's format, in which the dynamic degree is a boolean."""
     return bool(score.parts["dynamic"]) if metric == "dynamic_degree" and "dynamic" in score.parts else score.value

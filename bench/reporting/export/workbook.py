@@ -1,4 +1,4 @@
-"""Writes tables of the report as one workbook, in which every text is a text, whatever it begins with.
+"""Export the report's tables as an Excel workbook. Strings are stored as text and never evaluated as formulas.
 
 Example:
     >>> write_workbook({"Table 1": pd.DataFrame({"method": ["=1+1"]})}, Path("tables.xlsx"))   # doctest: +SKIP
@@ -16,25 +16,25 @@ from bench.errors import ConfigError
 from bench.reporting.export.csv_text import FORMULA_PREFIXES, strip_control_characters
 
 WORKBOOK_FILE = "tables.xlsx"
-"""File name of the workbook in the folder of a report."""
+"""File name of the workbook in the report's folder."""
 
 MAX_CELL_LENGTH = 32_767
-"""Characters that a cell of a workbook holds; of a longer text the beginning stands there."""
+"""Maximum number of characters in an Excel cell. Longer strings are truncated."""
 
 MAX_EXACT_INTEGER = 2**53
-"""Largest number whose digits a spreadsheet keeps: larger ones, such as seeds, are texts."""
+"""Largest integer that a spreadsheet stores exactly. Larger integers, such as seeds, are written as text."""
 
 
 def require_openpyxl() -> None:
-    """Raises ConfigError if the package that writes workbooks is missing."""
+    """Raise `ConfigError` if openpyxl is not installed."""
     try:
-        import openpyxl  # noqa: F401 - whether it is there
+        import openpyxl  # noqa: F401 - only checks that it is installed
     except ImportError as cause:
-        raise ConfigError("--xlsx: needs a package more: pip install 'longvideo-bench[xlsx]'") from cause
+        raise ConfigError("--xlsx needs openpyxl. Install it with: pip install 'longvideo-bench[xlsx]'") from cause
 
 
 def write_workbook(sheets: Mapping[str, pd.DataFrame], path: Path) -> None:
-    """Writes one sheet per table, its heads frozen above its rows."""
+    """Write one sheet per table, with a frozen header row."""
     from openpyxl import Workbook
     from openpyxl.cell import WriteOnlyCell
 
@@ -48,16 +48,14 @@ def write_workbook(sheets: Mapping[str, pd.DataFrame], path: Path) -> None:
                 cell = WriteOnlyCell(sheet, value)
                 if isinstance(value, str):
                     cell.data_type = "s"
-                    cell.quotePrefix = value.startswith(
-                        FORMULA_PREFIXES
-                    )  # a text stays one when somebody edits its cell
+                    cell.quotePrefix = value.startswith(FORMULA_PREFIXES)  # stays text after the cell is edited
                 cells.append(cell)
             sheet.append(cells)
     book.save(path)
 
 
 def _to_cell_value(value: object) -> object:
-    """Returns what a cell holds: nothing for an undefined number."""
+    """Convert a value to one that a cell can store. NaN and infinity become empty cells."""
     if isinstance(value, str):
         return strip_control_characters(value)[:MAX_CELL_LENGTH]
     if isinstance(value, int) and abs(value) > MAX_EXACT_INTEGER:

@@ -27,7 +27,8 @@ MARGIN = 14
 TEXT_WIDTH = 190
 """Width of the captions in pixels."""
 
-CAPTION_COLUMNS, CAPTION_LINES = 22, 4
+CAPTION_COLUMNS = 22
+CAPTION_LINES = 4
 
 
 def draw_sheets(report: Report, previews: Previews, folder: ReportFolder) -> None:
@@ -36,11 +37,13 @@ def draw_sheets(report: Report, previews: Previews, folder: ReportFolder) -> Non
     together = []
     with report_style():
         for row in report.rows:
-            own = [(r, previews.by_key[r.key]) for r in finished if r.method == row.method and r.key in previews.by_key]
-            if strips := [(_choose_caption(record), preview) for record, preview in own[:SHEET_VIDEOS]]:
+            records = [record for record in finished if record.method == row.method and record.key in previews.by_key]
+            strips = [(_choose_caption(record), previews.by_key[record.key]) for record in records[:SHEET_VIDEOS]]
+            if strips:
                 _draw_sheet(strips, f"contact-{quote(row.method, safe='')[:100]}.png", folder)
-            first = [one for r, one in own if (r.prompt_key, r.seed) == (finished[0].prompt_key, finished[0].seed)]
-            together += [(row.title, preview) for preview in first]
+            for record in records:
+                if (record.prompt_key, record.seed) == (finished[0].prompt_key, finished[0].seed):
+                    together.append((row.title, previews.by_key[record.key]))
         if len(together) > 1:
             _draw_sheet(together, "together.png", folder)
 

@@ -1,11 +1,11 @@
-"""Draws curves over time and over a training, where every system breaks, contrast at seams, and live speed.
+"""Draw cumulative curves, timelines, seam contrast, training curves and generation speed, in a shared style.
 
-matplotlib's object interface only: no pyplot, no state left behind. The same data gives the same bytes (no dates, a
-fixed salt for the ids in SVG).
+Only Matplotlib's object-oriented interface is used, so no global state is left behind. The same data always gives the
+same bytes: files contain no dates, and SVG ids use a fixed salt.
 
 Example:
     >>> draw_figures(report, ReportFolder(Path("report")))   # doctest: +SKIP
-    {'curve-mawe': Picture(file='curve-mawe.svg', …), …}
+    {'curve-mawe': SavedFigure(file='curve-mawe.svg', …), …}
 """
 
 from __future__ import annotations
@@ -42,21 +42,21 @@ COLORS = (
     *("#2563eb", "#dc2626", "#059669", "#d97706", "#7c3aed", "#0891b2", "#be185d", "#65a30d"),
     *("#475569", "#92400e", "#f472b6", "#0e7490", "#14b8a6", "#eab308", "#a78bfa", "#7f1d1d"),
 )
-"""One per method, in row order; the marker differs where a colour comes again."""
+"""One color per model. Models that share a color have different markers."""
 
 MARKERS = "osD^vPX*<>p"
 
 TIMELINE_WIDTH = 9.0
-"""Width of the figure of breaks in inches: its strips are as long as the videos."""
+"""Width of the timeline figure in inches."""
 
 MAX_LABEL_LENGTH = 36
-"""Characters of a title that a figure shows whole."""
+"""Model titles with more characters than this are abbreviated."""
 
 MAX_CUMULATIVE_BANDS = 8
-"""Methods up to which intervals are drawn as bands: more of them cover each other, and the lines."""
+"""Maximum number of models for which confidence bands are drawn. More bands would hide each other and the lines."""
 
 LOG_SCALE_RATIO = 20.0
-"""Ratio of largest to smallest value from which an axis is logarithmic."""
+"""An axis is logarithmic if the ratio of its largest to its smallest value exceeds this."""
 
 RC_PARAMS = {
     "svg.hashsalt": "longvideo-bench",
@@ -83,88 +83,89 @@ FIRST_CHUNK_STYLE: dict[str, Any] = {
     "hatch": "///",
     "lw": 0,
 }
-"""Look of the shared first chunk in a strip."""
+"""Style of the shared first chunk in a timeline."""
 
 OMITTED_METADATA = {".svg": ("Date", "Creator"), ".pdf": ("CreationDate", "Creator", "Producer")}
-"""What is left out of files, so that the same data gives the same bytes."""
+"""Metadata fields that are left out to make the files reproducible, by file extension."""
 
 FIGURE_WIDTH = 4.4
-"""Width of a figure in inches: a phone shows it whole, a desk three beside each other."""
+"""Figure width in inches. One figure fits on a phone, and three fit side by side on a desktop screen."""
 
 UNLABELED_LINE_PATTERN = re.compile(r"_child\d+$")
-"""Labels that matplotlib gives to lines without one."""
+"""The automatic label that Matplotlib gives to an unlabeled line."""
 
 
 def draw_figures(report: Report, folder: ReportFolder) -> dict[str, SavedFigure]:
-    """Returns the figures that it wrote by name, those that the page shows first before the others.
-
-    Args:
-        report: rows and columns, and their scores over time.
-        folder: of the report.
-    """
-    found: dict[str, SavedFigure] = {}
+    """Write the figures of this module, and return them by name in the order of the page."""
+    figures: dict[str, SavedFigure] = {}
 
     def save(figure: Figure, stem: str, text: str, table: str) -> None:
-        found[stem] = save_figure(figure, stem, text, table, folder)
+        figures[stem] = save_figure(figure, stem, text, table, folder)
 
     with report_style():
         if report.steps:
             save(
                 _draw_training_curves(report),
                 "training",
-                "Scores over training steps, a panel per metric",
+                "Scores over training steps, by metric",
                 "training.csv",
             )
         for name, lines in _select_curves(report, "prefix").items():
             # The stability metrics already compare with the start of the video, so only their windows are drawn.
             if name not in STABILITY_METRICS and any(line["mean"].count() > 1 for line in lines.values()):
                 column = report.by_name[name]
-                text = f"{column.title} on the first n frames, a line per model"
+                text = f"{column.title} on the first n frames, with one line per model"
                 figure = _draw_cumulative_curves(report, column, lines)
                 save(figure, f"curve-{name}", text, "curves.csv")
                 with folder.replacing(f"curve-{name}.png") as temporary:
                     figure.savefig(temporary, dpi=150, metadata={"Software": None}, bbox_inches="tight")
-        if strips := _select_curves(report, "sliding"):
-            strips = {name: strips[name] for name in TABLE_1 if name in strips} or strips
+        if timelines := _select_curves(report, "sliding"):
+            timelines = {name: timelines[name] for name in TABLE_1 if name in timelines} or timelines
             save(
-                _draw_timelines(report, strips),
+                _draw_timelines(report, timelines),
                 "breaks",
-                "Scores in sliding windows, a strip per model",
+                "Scores in sliding windows, with one row per model",
                 "timelines.csv",
             )
         for profiles in _select_curves(report, "seam").values():
-            save(_draw_seam_contrast(report, profiles), "seams", "Contrast at each seam, a line per model", "seams.csv")
+            save(
+                _draw_seam_contrast(report, profiles),
+                "seams",
+                "Contrast at each seam, with one line per model",
+                "seams.csv",
+            )
         for number, (hardware, videos) in enumerate(timed_records_by_hardware(report.results.records).items(), 1):
-            text = f"Seconds of video that are ready against time, a line per model, on {hardware}"
+            text = f"Seconds of video generated over wall-clock time on {hardware}, with one line per model"
             save(_draw_generation_progress(report, videos), f"live-{number}", text, "chunks.csv")
-    return found
+    return figures
 
 
 def get_method_style(report: Report, method: str) -> tuple[str, str]:
-    """Returns the colour and marker of a method, the same in every figure and beside every video."""
+    """Return a model's color and marker, which are the same in every figure and player."""
     index = report.info.methods.index(method)
     return COLORS[index % len(COLORS)], MARKERS[index % len(MARKERS)]
 
 
 ModelCurves = Mapping[str, "pd.DataFrame"]
-"""Points of a line by method, as rows of the frame `summary`."""
+"""The points of each model's curve, as rows of `Report.summary`, by method name."""
 
 
 def _select_curves(report: Report, reading: str) -> dict[str, ModelCurves]:
-    """Return the lines of one reading by metric. The stable time of a part of a video is no curve worth drawing."""
+    """Return the curves of one reading by metric. Stable time is omitted, as it describes only whole videos."""
     summary = report.summary
     return group_curves(report, summary[(summary["reading"] == reading) & (summary["metric"] != STABLE_TIME)])
 
 
 def group_curves(report: Report, rows: pd.DataFrame) -> dict[str, ModelCurves]:
     """Return summary rows by metric and model, with Table 1's metrics first. Identical frames get no point."""
-    found: dict[str, dict[str, pd.DataFrame]] = {}
-    units = {metric.name: metric.unit for metric in report.info.metrics}  # seams are read of any run that has them
+    curves: dict[str, dict[str, pd.DataFrame]] = {}
+    units = {metric.name: metric.unit for metric in report.info.metrics}  # Includes metrics that the table hides.
     for (metric, method), line in rows.groupby(["metric", "method"], observed=True):
-        unit, numbers = units.get(metric, ""), line[["mean", "low", "high"]]
-        drawn = numbers.mask(numbers.map(partial(is_identical, unit=unit)))
-        found.setdefault(metric, {})[method] = line.assign(**drawn)
-    return {name: found[name] for name in sorted(found, key=lambda name: name not in TABLE_1)}
+        unit = units.get(metric, "")
+        numbers = line[["mean", "low", "high"]]
+        masked = numbers.mask(numbers.map(partial(is_identical, unit=unit)))
+        curves.setdefault(metric, {})[method] = line.assign(**masked)
+    return {name: curves[name] for name in sorted(curves, key=lambda name: name not in TABLE_1)}
 
 
 def _draw_cumulative_curves(report: Report, column: MetricInfo, lines: ModelCurves) -> Figure:
@@ -172,17 +173,17 @@ def _draw_cumulative_curves(report: Report, column: MetricInfo, lines: ModelCurv
         f"{escape_label(format_header(column))} on the first n frames", escape_label(column.unit), "n (frames)"
     )
     for method, line in lines.items():
-        colour = _plot_means(axes, report, method, line["stop"], line)
+        color = _plot_means(axes, report, method, line["stop"], line)
         if len(lines) <= MAX_CUMULATIVE_BANDS:
-            axes.fill_between(line["stop"], line["low"], line["high"], color=colour, alpha=0.08, linewidth=0)
-    if not any(line["mean"].any() for line in lines.values()):  # no cut in any video: nothing lies below none
+            axes.fill_between(line["stop"], line["low"], line["high"], color=color, alpha=0.08, linewidth=0)
+    if not any(line["mean"].any() for line in lines.values()):  # All zero, for example if no video has a cut.
         axes.set_ylim(-0.05, 1)
     use_log_scale_if_wide(axes, lines)
     return figure
 
 
 def _draw_seam_contrast(report: Report, profiles: ModelCurves) -> Figure:
-    figure, axes = create_plot("Contrast at seams (1: unseen)", "contrast", "first frame after the seam")
+    figure, axes = create_plot("Contrast at seams (1 = invisible)", "contrast", "first frame after the seam")
     for method, profile in profiles.items():
         _plot_means(axes, report, method, profile["start"], profile)
     axes.axhline(1.0, color="#64748b", linewidth=0.9, linestyle="--")
@@ -191,88 +192,92 @@ def _draw_seam_contrast(report: Report, profiles: ModelCurves) -> Figure:
 
 
 def _draw_generation_progress(report: Report, videos: Sequence[Record]) -> Figure:
-    """Draws how much of each video is ready at every moment, and how much is played if playback begins at once."""
-    figure, axes = create_plot("Video generated so far (dashed: playback)", "video (s)", "wall-clock time (s)")
+    """Plot the seconds of video generated against wall-clock time, with real-time playback as a dashed line."""
+    figure, axes = create_plot("Video generated so far (dashed: real time)", "video (s)", "wall-clock time (s)")
     for video in videos:
-        colour, marker = get_method_style(report, video.method)
+        color, marker = get_method_style(report, video.method)
         ready = accumulate((chunk.frames / video.fps for chunk in video.chunks), initial=0.0)
-        seconds, label = (
-            [0.0, *(chunk.seconds for chunk in video.chunks)],
-            format_legend_label(_find_row(report, video.method)),
-        )
-        axes.step(seconds, list(ready), where="post", marker=marker, markersize=3.5, color=colour, label=label)
+        seconds = [0.0, *(chunk.seconds for chunk in video.chunks)]
+        label = format_legend_label(_find_row(report, video.method))
+        axes.step(seconds, list(ready), where="post", marker=marker, markersize=3.5, color=color, label=label)
     axes.axline((0, 0), slope=1, color="#64748b", linewidth=0.9, linestyle="--")
     axes.set_xlim(left=0)
     axes.set_ylim(bottom=0)
     return figure
 
 
-def create_plot(title: str, unit: str, across: str) -> tuple[Figure, Axes]:
-    """Returns a figure with empty axes."""
+def create_plot(title: str, unit: str, x_label: str) -> tuple[Figure, Axes]:
+    """Return a new figure and its labeled, empty axes."""
     figure = create_figure(FIGURE_WIDTH, 3.1)
     figure.subplots_adjust(left=0.15, right=0.96, bottom=0.14, top=0.9)
     axes = figure.add_subplot()
     axes.grid(visible=True)
     axes.set_title(title)
-    axes.set_xlabel(across)
+    axes.set_xlabel(x_label)
     axes.set_ylabel(unit)
     return figure, axes
 
 
 def _plot_means(axes: Axes, report: Report, method: str, frames: pd.Series, points: pd.DataFrame) -> str:
-    """Returns the colour in which it plotted the means of one method, hollow where they are not over all its videos."""
-    colour, marker = get_method_style(report, method)
-    row, counts = _find_row(report, method), points["n"]
+    """Plot one model's means and return its color. Markers are hollow where some of its videos have no value."""
+    color, marker = get_method_style(report, method)
+    row = _find_row(report, method)
+    counts = points["n"]
     axes.plot(
         frames,
         points["mean"],
         marker=marker,
         markersize=3.5,
         linewidth=1.4,
-        color=colour,
+        color=color,
         label=format_legend_label(row, counts),
     )
     hollow = (counts > 0) & (counts < row.ok)
     axes.plot(
         frames[hollow], points["mean"][hollow],
-        marker=marker, markersize=3.5, linestyle="none", color=colour, markerfacecolor="white",
+        marker=marker, markersize=3.5, linestyle="none", color=color, markerfacecolor="white",
     )  # fmt: skip
-    return colour
+    return color
 
 
-def _draw_timelines(report: Report, strips: Mapping[str, ModelCurves]) -> Figure:
-    panel, gap = 0.2 + 0.24 * max(map(len, strips.values())), 0.7  # inches; a gap holds ticks and the next title
-    inches = (panel + gap) * len(strips) + 0.15
-    figure = create_figure(TIMELINE_WIDTH, inches)
-    for position, (name, lines) in enumerate(strips.items(), 1):
-        panel_axes = figure.add_subplot(len(strips), 1, position)
+def _draw_timelines(report: Report, timelines: Mapping[str, ModelCurves]) -> Figure:
+    panel_height = 0.2 + 0.24 * max(map(len, timelines.values()))  # Height in inches.
+    gap = 0.7  # Inches between panels, for the tick labels and the next title.
+    height = (panel_height + gap) * len(timelines) + 0.15
+    figure = create_figure(TIMELINE_WIDTH, height)
+    for position, (name, lines) in enumerate(timelines.items(), 1):
+        panel_axes = figure.add_subplot(len(timelines), 1, position)
         _draw_timeline_panel(figure, panel_axes, report, report.by_name[name], lines)
-    titles = max(len(label.get_text()) for axes in figure.axes for label in axes.get_yticklabels())
-    left = (0.3 + 0.075 * titles) / TIMELINE_WIDTH
-    figure.subplots_adjust(left=left, right=1.0, top=1 - 0.35 / inches, bottom=0.5 / inches, hspace=gap / panel)
+    label_length = max(len(label.get_text()) for axes in figure.axes for label in axes.get_yticklabels())
+    left = (0.3 + 0.075 * label_length) / TIMELINE_WIDTH
+    figure.subplots_adjust(left=left, right=1.0, top=1 - 0.35 / height, bottom=0.5 / height, hspace=gap / panel_height)
     panel_axes.set_xlabel("frame (ticks: seams; hatched: the shared first chunk)")
     return figure
 
 
 def _draw_timeline_panel(figure: Figure, axes: Axes, report: Report, column: MetricInfo, lines: ModelCurves) -> None:
-    """Draws one metric: a strip per method, the stronger coloured the worse it scores, with a tick under every seam."""
+    """Draw one metric as a colored row per model. Stronger color is worse, and ticks mark the seams."""
     from matplotlib.colors import LogNorm, Normalize
 
     values = [mean for line in lines.values() for mean in line["mean"].dropna()]
     low, high = (min(values), max(values)) if values else (0.0, 1.0)
     norm = LogNorm(low, high) if _spans_wide_range(values) else Normalize(low, high)
-    colours = "YlOrRd" if column.better == "lower" else "YlOrRd_r"
+    colormap = "YlOrRd" if column.better == "lower" else "YlOrRd_r"
     labels = []
-    for place, (method, line) in enumerate(lines.items()):
+    for position, (method, line) in enumerate(lines.items()):
         starts = line["start"].to_numpy()
-        centres = starts + SLIDING_FRAMES / 2
-        edges = np.concatenate([starts[:1], centres[1:] - SLIDING_STEP / 2, [starts[-1] + SLIDING_FRAMES]])
+        centers = starts + SLIDING_FRAMES / 2
+        edges = np.concatenate([starts[:1], centers[1:] - SLIDING_STEP / 2, [starts[-1] + SLIDING_FRAMES]])
         strip = line[["mean"]].to_numpy().T
-        mesh = axes.pcolormesh(edges, [place - 0.36, place + 0.30], strip, cmap=colours, norm=norm, rasterized=True)
-        own = report.results.finished(method)
-        axes.vlines(own[0].seams if own else (), place + 0.33, place + 0.46, color="#334155", linewidth=0.8)
-        if shared := max(map(report.results.shared_frames, own), default=0):
-            axes.broken_barh([(0, shared)], (place - 0.36, 0.66), **FIRST_CHUNK_STYLE)
+        mesh = axes.pcolormesh(
+            edges, [position - 0.36, position + 0.30], strip, cmap=colormap, norm=norm, rasterized=True
+        )
+        records = report.results.finished(method)
+        axes.vlines(
+            records[0].seams if records else (), position + 0.33, position + 0.46, color="#334155", linewidth=0.8
+        )
+        if shared := max(map(report.results.shared_frames, records), default=0):
+            axes.broken_barh([(0, shared)], (position - 0.36, 0.66), **FIRST_CHUNK_STYLE)
         labels.append(format_legend_label(_find_row(report, method), line["n"]))
     axes.set_xlim(0, max(line["start"].max() for line in lines.values()) + SLIDING_FRAMES)
     axes.set_ylim(len(lines) - 0.4, -0.6)
@@ -284,20 +289,22 @@ def _draw_timeline_panel(figure: Figure, axes: Axes, report: Report, column: Met
 
 
 def _draw_training_curves(report: Report) -> Figure:
-    """Draws the means of every metric over the steps of a training, with their intervals as a band."""
+    """Plot the mean of each metric over training steps, with its confidence band."""
     steps = report.steps
-    columns = [c for c in report.columns if any(row.scores[c.name].mean is not None for row in steps.values())]
-    inches = 2.4 * max(1, len(columns))
-    figure = create_figure(FIGURE_WIDTH, inches)
-    figure.subplots_adjust(left=0.15, right=0.98, top=1 - 0.3 / inches, bottom=0.5 / inches, hspace=0.35)
-    for place, column in enumerate(columns, 1):
-        axes = figure.add_subplot(len(columns), 1, place)
+    columns = [
+        column for column in report.columns if any(row.scores[column.name].mean is not None for row in steps.values())
+    ]
+    height = 2.4 * max(1, len(columns))
+    figure = create_figure(FIGURE_WIDTH, height)
+    figure.subplots_adjust(left=0.15, right=0.98, top=1 - 0.3 / height, bottom=0.5 / height, hspace=0.35)
+    for position, column in enumerate(columns, 1):
+        axes = figure.add_subplot(len(columns), 1, position)
         scores = [row.scores[column.name] for row in steps.values()]
         axes.grid(visible=True)
         low, mean, high = np.array([(score.low, score.mean, score.high) for score in scores], dtype=float).T
         axes.fill_between(list(steps), low, high, color=COLORS[0], alpha=0.15, linewidth=0)
         axes.plot(list(steps), mean, marker="o", markersize=4, color=COLORS[0])
-        if not any(score.mean for score in scores):  # no cut in any video: half of the axis would lie below none
+        if not any(score.mean for score in scores):  # All zero: avoid an axis that is half negative.
             axes.set_ylim(0, 1)
         axes.set_title(escape_label(format_header(column)))
         axes.set_ylabel(escape_label(column.unit))
@@ -321,22 +328,29 @@ def _find_row(report: Report, method: str) -> TableRow:
 
 
 def format_legend_label(row: TableRow, counts: pd.Series | None = None) -> str:
-    """Returns both ends of a long title, and the fewest videos behind a mean where these are not all of the row."""
-    title, half = row.title, MAX_LABEL_LENGTH // 2
-    short = title if len(title) <= MAX_LABEL_LENGTH else f"{title[:half].rstrip()} … {title[-half:].lstrip()}"
+    """Return a model's label for a figure, shortened in the middle if it is long.
+
+    Args:
+        row: The model.
+        counts: The number of videos behind each point. If some points lack videos, the smallest count is appended.
+    """
+    label = row.title
+    if len(label) > MAX_LABEL_LENGTH:
+        half = MAX_LABEL_LENGTH // 2
+        label = f"{label[:half].rstrip()} … {label[-half:].lstrip()}"
     fewest = row.ok if counts is None or not counts.any() else counts[counts > 0].min()
-    return escape_label(short if fewest == row.ok else f"{short} ({fewest} of {row.ok})")
+    return escape_label(label if fewest == row.ok else f"{label} ({fewest} of {row.ok})")
 
 
-# -- what all figures share --------------------------------------------------------------------------------------------
+# -- Shared by all figures ---------------------------------------------------------------------------------------------
 
 FONTS = ("DejaVu Sans", "Noto Sans CJK SC", "Noto Sans Arabic", "Noto Sans Devanagari", "Noto Emoji")
-"""Fonts of pictures: the one that matplotlib brings, then those that have what it lacks, where they are installed."""
+"""Matplotlib's bundled font, followed by fallbacks for other scripts that are used if they are installed."""
 
 
 @contextmanager
 def report_style() -> Iterator[None]:
-    """Draws in our style within the block, whatever a matplotlibrc of the user says."""
+    """Apply the report's Matplotlib style inside the block, ignoring the user's matplotlibrc."""
     import matplotlib as mpl
     from matplotlib.font_manager import get_font_names
 
@@ -349,14 +363,14 @@ def report_style() -> Iterator[None]:
 
 @dataclass(frozen=True)
 class SavedFigure:
-    """A figure of the page, with a PDF of the same name for papers.
+    """An SVG figure on the page. A PDF with the same name is available for papers.
 
     Attributes:
-        file: the SVG.
-        width: in pixels.
-        height: in pixels.
-        text: what it shows, for those who do not see it.
-        data: the table with its numbers.
+        file: The name of the SVG file.
+        width: Width in pixels.
+        height: Height in pixels.
+        text: The alternative text for screen readers.
+        data: The name of the CSV file with the plotted numbers.
     """
 
     file: str
@@ -367,12 +381,12 @@ class SavedFigure:
 
     @property
     def pdf(self) -> str:
-        """The file for papers."""
+        """The name of the PDF file."""
         return self.file.replace(".svg", ".pdf")
 
 
 def save_figure(figure: Figure, stem: str, text: str, data: str, folder: ReportFolder) -> SavedFigure:
-    """Writes a figure as SVG for the page, which lists its lines once, and as PDF with a legend of its own."""
+    """Save a figure as SVG without a legend, because the page has a shared one, and as PDF with a legend."""
     from matplotlib.patheffects import Normal
     from matplotlib.text import Text
 
@@ -380,8 +394,8 @@ def save_figure(figure: Figure, stem: str, text: str, data: str, folder: ReportF
         figure.savefig(temporary, metadata=dict.fromkeys(OMITTED_METADATA[".svg"]))
     for axes in figure.axes:
         add_legend(axes)
-    for letters in figure.findobj(Text):
-        letters.set_path_effects([Normal()])  # letters as shapes: to embed fonts takes longer than all the rest
+    for label in figure.findobj(Text):
+        label.set_path_effects([Normal()])  # Draws text as outlines, because embedding fonts is slow.
     with folder.replacing(f"{stem}.pdf") as temporary:
         figure.savefig(temporary, metadata=dict.fromkeys(OMITTED_METADATA[".pdf"]), bbox_inches="tight")
     width, height = (round(96 * inches) for inches in figure.get_size_inches())
@@ -389,22 +403,23 @@ def save_figure(figure: Figure, stem: str, text: str, data: str, folder: ReportF
 
 
 def add_legend(axes: Axes) -> Any:
-    """Lists the named lines beside the axes in the order in which they end, the highest first; None without any."""
+    """Add a legend beside the axes, sorted by each line's last value. Return None if no line has a label."""
 
-    def end(line: Any) -> float:
+    def get_last_value(line: Any) -> float:
         return next((value for value in reversed(line.get_ydata()) if not math.isnan(value)), -math.inf)
 
     lines = sorted(
-        (line for line in axes.get_lines() if not UNLABELED_LINE_PATTERN.match(str(line.get_label()))), key=end
+        (line for line in axes.get_lines() if not UNLABELED_LINE_PATTERN.match(str(line.get_label()))),
+        key=get_last_value,
     )[::-1]
     if not lines:
         return None
-    labels = [str(line.get_label()) for line in lines]  # given beside the lines, those that begin with _ count, too
+    labels = [str(line.get_label()) for line in lines]  # Explicit labels may start with an underscore.
     return axes.legend(lines, labels, loc="center left", bbox_to_anchor=(1.01, 0.5), frameon=False)
 
 
 def create_figure(width: float, height: float) -> Figure:
-    """Returns a figure of a size in inches that no window shows."""
+    """Return an off-screen figure with the given size in inches."""
     from matplotlib.backends.backend_agg import FigureCanvasAgg
     from matplotlib.figure import Figure
 
@@ -414,7 +429,7 @@ def create_figure(width: float, height: float) -> Figure:
 
 
 def can_draw(text: str) -> bool:
-    """Returns whether the installed `FONTS` have every letter of a text."""
+    """Return whether the installed `FONTS` cover every character of a string."""
     from matplotlib.font_manager import findfont, get_font, get_font_names
 
     fonts = [get_font(findfont(name)) for name in {*FONTS} & {*get_font_names()}]
@@ -422,8 +437,8 @@ def can_draw(text: str) -> bool:
 
 
 def escape_label(text: str) -> str:
-    """Returns text of others as matplotlib draws it literally: between dollars it would read formulas.
+    """Escape untrusted text so that Matplotlib draws it literally, on one line.
 
-    A line break would make a second line, and SVG, which is XML, cannot hold control characters.
+    Matplotlib parses text between dollar signs as math, and SVG files cannot contain control characters.
     """
     return to_one_line(text).replace("$", r"\$")

@@ -1,4 +1,4 @@
-"""Draws each metric per time window, in seconds: a line per model, or a heat map if the models are many."""
+"""Plot each metric per time window, as one line per model or, for many models, as a heat map."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def draw_time_curves(report: Report, windows: pd.DataFrame, folder: ReportFolder
     """
     by_metric = group_curves(report, windows)
     draw = _draw_lines if sum(row.ok > 0 for row in report.rows) <= MAX_LINES else _draw_heat_map
-    pictures = {}
+    figures = {}
     with report_style():
         for name, metric in report.by_name.items():
             lines = by_metric.get(name, {})
@@ -58,8 +58,8 @@ def draw_time_curves(report: Report, windows: pd.DataFrame, folder: ReportFolder
                 continue
             text = f"{metric.title} per time window, by model"
             stem = f"window-{name}"
-            pictures[stem] = save_figure(draw(report, metric, lines), stem, text, DATA_FILE, folder)
-    return pictures
+            figures[stem] = save_figure(draw(report, metric, lines), stem, text, DATA_FILE, folder)
+    return figures
 
 
 def _draw_lines(report: Report, metric: MetricInfo, lines: ModelCurves) -> Figure:

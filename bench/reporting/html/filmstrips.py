@@ -101,15 +101,17 @@ def build_filmstrips(report: Report, previews: Previews) -> list[FilmstripGroup]
     """Return the filmstrips of all videos that have a preview, grouped by prompt and seed."""
     records = report.results.records
     breaks: dict[str, list[Moment]] = {}
-    for found in report.results.breaks.sort_values("frame", kind="stable").itertuples():
-        record = records[found.video]
+    for event in report.results.breaks.sort_values("frame", kind="stable").itertuples():
+        record = records[event.video]
         if record.key in previews.by_key:
-            breaks.setdefault(record.key, []).append(locate_frame(record, found.frame, found.kind))
+            breaks.setdefault(record.key, []).append(locate_frame(record, event.frame, event.kind))
     rows = {row.method: row for row in report.rows}
-    places = {method: place for place, method in enumerate(rows)}
+    positions = {method: position for position, method in enumerate(rows)}
     prompts = index_prompts(report, previews)
     groups: dict[tuple[int, int], list[Filmstrip]] = {}
-    for record in sorted((r for r in records if r.key in previews.by_key), key=lambda r: places[r.method]):
+    for record in sorted(
+        (record for record in records if record.key in previews.by_key), key=lambda record: positions[record.method]
+    ):
         strip = _build_filmstrip(rows[record.method], record, previews.by_key[record.key], breaks.get(record.key, []))
         groups.setdefault((prompts[record.prompt_key], record.seed), []).append(strip)
     return [

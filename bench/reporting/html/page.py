@@ -1,4 +1,4 @@
-"""Fills the page that shows everything: one file that opens from disk and refers to the pictures beside it.
+"""Render the report's HTML page, a single file that opens from disk and links to the figures and previews beside it.
 
 Example:
     >>> page(report, figures, previews, sample, links)[:15]   # doctest: +SKIP
@@ -30,8 +30,7 @@ from bench.reporting.figures.time_curves import MAX_LINES
 from bench.reporting.html.filmstrips import FilmstripGroup, build_filmstrips
 from bench.reporting.html.page_data import build_viewer_data, to_script_json
 from bench.reporting.html.previews import Previews
-from bench.reporting.tables import formatting as tables
-from bench.reporting.tables import protocol
+from bench.reporting.tables import formatting, protocol
 from bench.reporting.tables.breaks import describe_evidence
 from bench.reporting.tables.display import find_shared_flags
 from bench.reporting.tables.first_seconds import FIRST_SECONDS_CAPTION, build_first_seconds_table
@@ -40,16 +39,16 @@ from bench.reporting.templates import create_environment
 from bench.store.external_videos import stated_rate
 
 SCRIPTS = ("tables.js", "players.js", "compare.js", "judge.js")
-"""Scripts of the page, in the order in which they run; none is a module, so that they work from disk."""
+"""The page's scripts in execution order. They are not ES modules, which browsers do not load from disk."""
 
 MAX_TABLE_ROWS = 500
-"""Most rows of a table that the page shows: files have all of them."""
+"""Maximum number of rows in the page's lists of tests and missing results. The CSV files are complete."""
 
 MAX_LISTED_PROMPTS = 8
-"""Most prompts that the page names where a result is missing for one reason."""
+"""Maximum number of prompts that are listed for each cause of missing results."""
 
 VISIBLE_CURVES = 3
-"""Curves that the page shows without a click: one row on a desktop screen."""
+"""Number of plots that are visible without a click. They fill one row on a desktop screen."""
 
 
 def render_page(
@@ -59,32 +58,37 @@ def render_page(
     sample: tuple[Collection[str], str],
     links: Mapping[str, str],
 ) -> str:
-    """Return the page.
+    """Return the HTML of the page.
 
     Args:
-        report: Arranged by `bench.reporting.tables.display.arrange_for_display`.
-        figures: by name, in the folder of the page.
-        previews: of the videos that it shows, likewise.
-        sample: keys of these videos, and how they were chosen.
-        links: address of the video itself, by key of its record: lossless if it was made, the original if it was given;
-            videos that are not here have none.
+        report: The report, arranged by `bench.reporting.tables.display.arrange_for_display`.
+        figures: The saved figures by name.
+        previews: The previews of the videos on the page.
+        sample: The keys of these videos, and a sentence that explains how they were selected.
+        links: The URL of each full-size video by record key. Unavailable videos are omitted.
     """
-    results, (shown, rule), tied = report.results, sample, find_ties_with_best(report)
-    stored = results.sources.records
+    results = report.results
+    sampled_keys, sampling_note = sample
+    ties = find_ties_with_best(report)
+    records = results.sources.records
     templates = create_environment(autoescape=True)
-    templates.filters["coded"] = format_inline_code
+    templates.filters["inline_code"] = format_inline_code
     filmstrips = build_filmstrips(report, previews)
     return templates.get_template("index.html.j2").render(
         report=report,
         info=report.info,
         figures=group_figures(figures),
-        told={name for name, own in tied.items() if own == {True, False}},
+        partly_tied_columns={name for name, outcomes in ties.items() if outcomes == {True, False}},
         first_seconds=build_first_seconds_table(report),
-        of_first_seconds=FIRST_SECONDS_CAPTION,
-        decided={name for name, own in tied.items() if False in own},
-        prompts=len({record.prompt_key for record in stored if record.prompt.text}),
-        apart=any(tables.format_score(row, c).sign == NOT_COMPARED for row in report.rows for c in report.columns),
-        titles={row.method: tables.format_model_name(row) for row in report.rows},
+        first_seconds_caption=FIRST_SECONDS_CAPTION,
+        decided_columns={name for name, outcomes in ties.items() if False in outcomes},
+        num_prompts=len({record.prompt_key for record in records if record.prompt.text}),
+        has_incomparable_scores=any(
+            formatting.format_score(row, column).sign == NOT_COMPARED
+            for row in report.rows
+            for column in report.columns
+        ),
+        titles={row.method: formatting.format_model_name(row) for row in report.rows},
         previews=previews,
         links=links,
         filmstrips=filmstrips,
@@ -95,30 +99,35 @@ def render_page(
         name_kinds=name_kinds,
         count_videos=count_videos,
         lengths=_describe_lengths(report),
-        videos_of={row.method: [r for r in stored if r.method == row.method and r.key in shown] for row in report.rows},
-        rule=rule,
+        videos_by_model={
+            row.method: [record for record in records if record.method == row.method and record.key in sampled_keys]
+            for row in report.rows
+        },
+        sampling_note=sampling_note,
         judged=summarize_judgements(report),
         problems=[*list_missing_results(report).items()],
         differences=[*significant_pairs(report.comparisons).sort_values("p_holm", kind="stable").itertuples()],
-        broken=[*summarize_break_kinds(results.breaks).itertuples()],
+        break_summaries=[*summarize_break_kinds(results.breaks).itertuples()],
         protocol=None if report.protocol is None else protocol.build_template_context(report.protocol),
         settings={name: value for name, value in report.info.settings.items() if name not in ("table", "published")},
         definitions=definitions(),
-        colours={row.method: get_method_style(report, row.method)[0] for row in report.rows},
+        colors={row.method: get_method_style(report, row.method)[0] for row in report.rows},
         viewer=to_script_json(build_viewer_data(report, previews)),
         css=_read_asset("page.css"),
         scripts=[_read_asset(script) for script in SCRIPTS],
-        begun=_format_timestamp(report.info.created),
-        amount=describe_evidence,
+        start_time=_format_timestamp(report.info.created),
+        describe_evidence=describe_evidence,
         kinds=KINDS,
         max_lines=MAX_LINES,
-        most=MAX_TABLE_ROWS,
-        named=MAX_LISTED_PROMPTS,
+        max_table_rows=MAX_TABLE_ROWS,
+        max_listed_prompts=MAX_LISTED_PROMPTS,
         not_compared=NOT_COMPARED,
         own_start=OWN_START,
         tied=TIED,
         brackets=describe_intervals(report.rows, results.records),
-        far_median=MEDIAN_NOTE if any(s.is_skewed for row in report.rows for s in row.scores.values()) else "",
+        far_median=MEDIAN_NOTE
+        if any(summary.is_skewed for row in report.rows for summary in row.scores.values())
+        else "",
     )
 
 
@@ -128,8 +137,12 @@ def describe_survival_chart(report: Report, filmstrips: Sequence[FilmstripGroup]
         return None
     axis_seconds = max(max(model.lengths) for model in report.stability)
     strips = {strip.record.key: strip for group in filmstrips for strip in group.strips}
-    places = {row.method: place for place, row in enumerate(report.rows)}
-    models = sorted(report.stability, key=lambda m: places[m.row.method]) if report.has_row_order else report.stability
+    positions = {row.method: position for position, row in enumerate(report.rows)}
+    models = (
+        sorted(report.stability, key=lambda model: positions[model.row.method])
+        if report.has_row_order
+        else report.stability
+    )
     lines = [
         {
             "model": model,
@@ -163,19 +176,20 @@ def group_figures(figures: Mapping[str, SavedFigure]) -> dict[str, list[SavedFig
 
 
 def find_ties_with_best(report: Report) -> dict[str, set[bool]]:
-    """Returns for each metric with a best mean whether the systems behind the best are tied with it.
+    """Return, for each metric with a best model, the set of "tied with the best" values among the other models.
 
-    Where all of them are, nobody has won and no cell is marked; a sign is of use where some are and others not.
+    {True} means that no model wins, so the page highlights none. {True, False} means that only some models are tied,
+    so the page marks those.
     """
-    found = {}
+    ties = {}
     for column in (column for column in report.columns if any(column.name in row.marks for row in report.rows)):
         ranked = [row for row in report.rows if row.ranked and row.scores[column.name].mean is not None]
-        found[column.name] = {column.name in row.tied for row in ranked if row.marks.get(column.name) != "best"}
-    return found
+        ties[column.name] = {column.name in row.tied for row in ranked if row.marks.get(column.name) != "best"}
+    return ties
 
 
 def format_inline_code(sentence: str) -> Markup:
-    """Returns a sentence as HTML: escaped, with what stands between backticks set as code."""
+    """Escape a sentence for HTML, and wrap its backtick spans in `<code>` elements."""
     return Markup("").join(
         Markup("<code>{}</code>").format(piece) if code else escape(piece) for piece, code in split_code(sentence)
     )
@@ -189,7 +203,7 @@ def _describe_lengths(report: Report) -> str:
 
 
 def _format_timestamp(time: str) -> str:
-    """Returns an ISO 8601 time without its seconds, and as it stands if it is none."""
+    """Format an ISO 8601 timestamp without seconds. Any other string is returned unchanged."""
     try:
         return datetime.fromisoformat(time).strftime("%Y-%m-%d %H:%M %Z").strip()
     except ValueError:

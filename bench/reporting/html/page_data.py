@@ -1,4 +1,4 @@
-r"""The data that the page's scripts read: previews, scores and curves of every video, as one JSON text.
+r"""Build the JSON that the page's scripts read: the preview, scores and curves of each video.
 
 Example:
     >>> print(as_script({"prompt": "<b>"}))
@@ -23,25 +23,25 @@ from bench.reporting.tables.formatting import format_model_name, is_identical
 from bench.store.records import Record
 
 MAX_CURVE_POINTS = 120
-"""Points of a curve below a video, which is some 200 pixels wide: of more windows every second, third and so on."""
+"""Maximum number of points in the curve below a player, which is about 200 pixels wide."""
 
 SIGNIFICANT_DIGITS = 5
-"""Significant figures of the numbers in the page; files hold all of them."""
+"""Precision of the numbers embedded in the page. The data files keep full precision."""
 
 
 def build_viewer_data(report: Report, previews: Previews) -> dict[str, Any]:
-    """Returns what the players need, by short names: methods, metrics and prompts in the order of the tables.
+    """Return the data for the video players, with models, metrics and prompts in table order.
 
-    Videos refer to methods and prompts by position. `lines` holds, per metric, the values of sliding windows,
-    placed at their middle frames; `drawn` are the metrics that have any. `breaks` holds frame and kind of every break.
+    Each video refers to its model and prompt by index. Its `lines` map a metric to (middle frame, score) pairs of
+    sliding windows, and its `breaks` are (frame, kind) pairs. `drawn` lists the metrics that have a curve.
     """
     breaks: dict[str, list[tuple[int, str]]] = {}
-    for one in report.results.breaks.itertuples():
-        breaks.setdefault(report.results.records[one.video].key, []).append((one.frame, one.kind))
-    shown = [record for record in report.results.records if record.key in previews.by_key]
-    methods = {row.method: place for place, row in enumerate(report.rows)}
-    prompts = {record.prompt_key: record.prompt for record in shown}
-    places = index_prompts(report, previews)
+    for event in report.results.breaks.itertuples():
+        breaks.setdefault(report.results.records[event.video].key, []).append((event.frame, event.kind))
+    records = [record for record in report.results.records if record.key in previews.by_key]
+    methods = {row.method: index for index, row in enumerate(report.rows)}
+    prompts = {record.prompt_key: record.prompt for record in records}
+    prompt_indices = index_prompts(report, previews)
     lines = _build_curves(report, previews.by_key)
     return {
         "run": report.info.name,
@@ -51,32 +51,38 @@ def build_viewer_data(report: Report, previews: Previews) -> dict[str, Any]:
                 "name": row.method,
                 "title": format_model_name(row),
                 "block": row.block,
-                "colour": get_method_style(report, row.method)[0],
+                "color": get_method_style(report, row.method)[0],
             }
             for row in report.rows
         ],
         "metrics": [
-            {"name": c.name, "title": c.title, "unit": c.unit, "better": c.better} for c in report.by_name.values()
+            {"name": metric.name, "title": metric.title, "unit": metric.unit, "better": metric.better}
+            for metric in report.by_name.values()
         ],
         "drawn": sorted(
-            {m for own in lines.values() for m, points in own.items() if any(v is not None for _, v in points)}
+            {
+                name
+                for curves in lines.values()
+                for name, points in curves.items()
+                if any(value is not None for _, value in points)
+            }
         ),
         "prompts": [{"id": prompt.id, "text": _describe_prompt(prompt)} for prompt in prompts.values()],
         "videos": [
             {
                 "method": methods[record.method],
-                "prompt": places[record.prompt_key],
+                "prompt": prompt_indices[record.prompt_key],
                 **_describe_video(record, report, previews),
                 "lines": lines.get(record.key, {}),
                 "breaks": breaks.get(record.key, []),
             }
-            for record in shown
+            for record in records
         ],
     }
 
 
 def to_script_json(content: Mapping[str, Any]) -> str:
-    """Returns JSON that is safe inside a script element: nothing in it can close the element or open another one."""
+    """Serialize to JSON that is safe inside a `<script>` element, by escaping characters that could form a tag."""
     text = json.dumps(content, ensure_ascii=False, separators=(",", ":"), allow_nan=False)
     for char in "<>&\u2028\u2029":
         text = text.replace(char, f"\\u{ord(char):04x}")
@@ -84,33 +90,33 @@ def to_script_json(content: Mapping[str, Any]) -> str:
 
 
 def _build_curves(report: Report, keys: Collection[str]) -> dict[str, dict[str, list[list[float | None]]]]:
-    """Returns the scores of sliding windows by record and metric, each with the middle frame of the window."""
+    """Return (middle frame, score) pairs of sliding windows, by record key and metric."""
     lines: dict[str, dict[str, list[list[float | None]]]] = {}
-    shown = [number for number, record in enumerate(report.results.records) if record.key in keys]
+    video_indices = [number for number, record in enumerate(report.results.records) if record.key in keys]
     rows = report.results.scores[report.results.scores["reading"] == "sliding"]
     rows = rows[rows["metric"] != STABLE_TIME]
-    rows = rows[rows["video"].isin(shown)].sort_values(["video", "metric", "start"])
+    rows = rows[rows["video"].isin(video_indices)].sort_values(["video", "metric", "start"])
     columns = (rows[name].tolist() for name in ("video", "metric", "start", "value"))
     for video, metric, start, value in zip(*columns, strict=True):
         points = lines.setdefault(report.results.records[video].key, {}).setdefault(metric, [])
         gap = math.isnan(value) or is_identical(value, report.by_name[metric].unit)
         points.append([start + SLIDING_FRAMES // 2, _round_significant(None if gap else value)])
     return {
-        video: {metric: points[:: -(-len(points) // MAX_CURVE_POINTS)] for metric, points in own.items()}
-        for video, own in lines.items()
+        video: {metric: points[:: math.ceil(len(points) / MAX_CURVE_POINTS)] for metric, points in curves.items()}
+        for video, curves in lines.items()
     }
 
 
 def _describe_prompt(prompt: Prompt) -> str:
-    """Returns what a video was made from, and what scores it where that is another text."""
-    return f"{prompt.text} (scored by: {prompt.score_prompt})" if prompt.score_prompt else prompt.text
+    """Return a prompt's text, followed by the scoring prompt if there is a separate one."""
+    return f"{prompt.text} (scoring prompt: {prompt.score_prompt})" if prompt.score_prompt else prompt.text
 
 
 def _describe_video(record: Record, report: Report, previews: Previews) -> dict[str, Any]:
     preview = previews.by_key[record.key]
     return {
         "key": record.key,
-        "seed": str(record.seed),  # a number of JavaScript has 53 bits
+        "seed": str(record.seed),  # JavaScript numbers are exact only up to 53 bits
         "src": preview.file,
         "width": preview.width,
         "height": preview.height,

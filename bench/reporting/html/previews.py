@@ -1,7 +1,7 @@
-"""Shows videos on the page: what a browser plays, and a strip of frames from first to last.
+"""Write a small MP4 preview and a filmstrip image for each video on the page.
 
-Each video is decoded once for both of its files. These are named after its content, so a later report finds them. They
-are accelerators of the page: a video that cannot be shown costs a sentence and nothing else.
+Each video is decoded once for both files. The files are named after the video's content hash, so later reports reuse
+them. A video that cannot be previewed gets a note on the page and does not fail the report.
 
 Example:
     >>> preview_size(64, 64), preview_size(720, 720), preview_size(480, 853)
@@ -34,33 +34,37 @@ from metrics.decoding.reader import VideoReader
 from metrics.errors import VideoError
 
 PREVIEW_SIDE = 384
-"""Longest side of a preview in pixels: four players stand beside each other on a desk's screen."""
+"""Longest side of a preview in pixels, so that four players fit side by side on a desktop screen."""
 
 MAX_UPSCALE = 2
-"""Factor by which small videos are enlarged, pixel by pixel: their colours, coded at half the size, stay whole."""
+"""Nearest-neighbor upscaling factor for small videos, which preserves their colors under 4:2:0 chroma subsampling."""
 
 MIN_FRAME_RATE = Fraction(1, 1001)
-"""Frames a second of a preview, at least: what the player's clock can state."""
+"""Lowest frame rate of a preview, limited by the denominator of its time base."""
 
 KEYFRAME_INTERVAL = 12
-"""Frames per group of pictures: a seek decodes at most so many."""
+"""Frames between keyframes. A seek decodes at most this many frames."""
 
 PREVIEW_CRF = "28"
-"""Constant rate factor of x264: artefacts of the coding stay below those of the systems."""
+"""Constant rate factor of x264, chosen so that compression artifacts are weaker than the models' own artifacts."""
 
-STRIP_FRAMES, STRIP_HEIGHT, STRIP_GAP = 9, 96, 3
-"""Frames of a strip, first and last included, their height, and the pixels between them."""
+STRIP_FRAMES = 9
+"""Number of frames in a filmstrip, including the first and the last frame of the video."""
+
+STRIP_HEIGHT = 96
+STRIP_GAP = 3
+"""Pixels between two frames of a filmstrip."""
 
 
 @dataclass(frozen=True)
 class Preview:
-    """What the page shows of one video.
+    """The files that show one video on the page.
 
     Attributes:
-        file: path below the folder of the report of what a browser plays.
-        height: its height in pixels.
-        width: likewise.
-        seconds: at which the frames of the strip stand.
+        file: Path of the MP4 file, relative to the report's folder.
+        height: Display height in pixels.
+        width: Display width in pixels.
+        seconds: The times of the filmstrip's frames.
     """
 
     file: str
@@ -70,20 +74,20 @@ class Preview:
 
     @property
     def strip(self) -> str:
-        """Path of the picture with the frames side by side."""
+        """Path of the filmstrip image."""
         return self.file.removesuffix(".mp4") + ".jpg"
 
 
 @dataclass(frozen=True)
 class Previews:
-    """All previews by key of their record, with a sentence for each video that has none, or is gone since."""
+    """The previews by record key, with a note for each video that could not be previewed or has changed on disk."""
 
     by_key: Mapping[str, Preview]
     notes: tuple[str, ...]
 
 
 def compute_preview_size(height: int, width: int) -> tuple[int, int]:
-    """Returns height and width of the preview of a video: enlarged by a whole factor or shrunk, both even."""
+    """Return a preview's (height, width). Both are even, and small videos are upscaled by an integer factor."""
     longest = max(height, width)
     factor: float = min(MAX_UPSCALE, PREVIEW_SIDE // longest) if longest <= PREVIEW_SIDE else PREVIEW_SIDE / longest
     even = [max(2, 2 * int(side * factor / 2 + 0.5)) for side in (height, width)]
@@ -91,31 +95,31 @@ def compute_preview_size(height: int, width: int) -> tuple[int, int]:
 
 
 def choose_strip_frames(num_frames: int) -> tuple[int, ...]:
-    """Returns the frames of a strip: evenly spaced from the first to the last, all of a very short video."""
+    """Return evenly spaced frame indices from the first frame to the last. A very short video gets all its frames."""
     spaced = np.linspace(0, num_frames - 1, num=min(STRIP_FRAMES, num_frames))
     return tuple(int(index) for index in np.round(spaced))
 
 
 def write_previews(sources: Sources, shown: Collection[str], folder: ReportFolder) -> Previews:
-    """Returns the previews of finished videos, made where they are missing.
+    """Write the missing previews of finished videos, and return all previews.
 
     Args:
-        sources: records and where their videos are.
-        shown: keys of the videos to make them of.
-        folder: of the report; previews go into `videos/` in it.
+        sources: The records and the locations of their videos.
+        shown: The keys of the videos to preview.
+        folder: The report's folder. Previews are written to its `videos/` subfolder.
     """
     records = [record for record in sources.records if record.status == "ok" and record.key in shown]
-    found = {record.key: _plan_preview(record) for record in records}
-    # Videos of the same content share a preview, which is made once: two writers would tear it.
+    previews = {record.key: _plan_preview(record) for record in records}
+    # Identical videos share a preview. It is written once, because two concurrent writers would corrupt it.
     missing = {
-        found[record.key].file: record
+        previews[record.key].file: record
         for record in records
-        if not all([folder.keep_existing(found[record.key].file), folder.keep_existing(found[record.key].strip)])
+        if not all([folder.keep_existing(previews[record.key].file), folder.keep_existing(previews[record.key].strip)])
     }
-    notes = [*sources.changed(record for record in records if found[record.key].file not in missing)]
+    notes = [*sources.changed(record for record in records if previews[record.key].file not in missing)]
     with ThreadPoolExecutor(max_workers=count_usable_cores()) as pool:
         jobs = {
-            file: pool.submit(_write_preview, sources, record, found[record.key], folder)
+            file: pool.submit(_write_preview, sources, record, previews[record.key], folder)
             for file, record in missing.items()
         }
         for file, job in jobs.items():
@@ -123,8 +127,8 @@ def write_previews(sources: Sources, shown: Collection[str], folder: ReportFolde
                 job.result()
             except BenchError as error:
                 notes.append(str(error))
-                found = {key: preview for key, preview in found.items() if preview.file != file}
-    return Previews(found, tuple(notes))
+                previews = {key: preview for key, preview in previews.items() if preview.file != file}
+    return Previews(previews, tuple(notes))
 
 
 def _plan_preview(record: Record) -> Preview:
@@ -134,23 +138,24 @@ def _plan_preview(record: Record) -> Preview:
 
 
 def _write_preview(sources: Sources, record: Record, preview: Preview, folder: ReportFolder) -> None:
-    """Writes both files of one video: of another folder's preview, or a bundle's, where there is one."""
+    """Write a video's preview and filmstrip. An existing preview from another folder or a bundle is copied."""
     import av
 
-    made, wanted = sources.preview(record), choose_strip_frames(record.num_frames)
-    picked: dict[int, Frames] = {}
+    existing = sources.preview(record)
+    indices = choose_strip_frames(record.num_frames)
+    thumbnails: dict[int, Frames] = {}
     try:
-        with folder.replacing(preview.file) as film:
-            if made is not None:
-                shutil.copyfile(made, film)
-                picked = {index: _make_thumbnail(frame) for index, frame in pick_frames(film, wanted).items()}
+        with folder.replacing(preview.file) as temporary:
+            if existing is not None:
+                shutil.copyfile(existing, temporary)
+                thumbnails = {index: _make_thumbnail(frame) for index, frame in pick_frames(temporary, indices).items()}
             else:
-                frames = _collect_thumbnails(_decode_for_preview(sources, record), wanted, picked)
-                encode_preview(frames, film, (preview.height, preview.width), record.fps)
+                frames = _collect_thumbnails(_decode_for_preview(sources, record), indices, thumbnails)
+                encode_preview(frames, temporary, (preview.height, preview.width), record.fps)
         with folder.replacing(preview.strip) as strip:
-            _draw_strip([picked[index] for index in wanted if index in picked], strip)
+            _draw_strip([thumbnails[index] for index in indices if index in thumbnails], strip)
     except (av.error.FFmpegError, ValueError) as cause:
-        raise StoreError(f"{preview.file}: cannot be made ({cause}); the page goes without it") from cause
+        raise StoreError(f"{preview.file}: cannot create this preview ({cause}). The page omits it.") from cause
 
 
 def _decode_for_preview(sources: Sources, record: Record) -> Iterator[Frames]:
@@ -168,54 +173,57 @@ def _decode_for_preview(sources: Sources, record: Record) -> Iterator[Frames]:
 
 
 def _collect_thumbnails(
-    chunks: Iterable[Frames], wanted: Collection[int], picked: dict[int, Frames]
+    chunks: Iterable[Frames], indices: Collection[int], thumbnails: dict[int, Frames]
 ) -> Iterator[Frames]:
-    """Yield chunks of frames, and keep thumbnails of the wanted ones by their index."""
-    index = 0
+    """Pass chunks of frames through, and store a thumbnail of each frame in `indices` in `thumbnails`."""
+    start = 0
     for chunk in chunks:
-        for number in wanted:
-            if index <= number < index + len(chunk):
-                picked[number] = _make_thumbnail(chunk[number - index])
-        index += len(chunk)
+        for index in indices:
+            if start <= index < start + len(chunk):
+                thumbnails[index] = _make_thumbnail(chunk[index - start])
+        start += len(chunk)
         yield chunk
 
 
 def encode_preview(chunks: Iterable[Frames], preview: Path, size: tuple[int, int], fps: float) -> None:
-    """Writes H.264 in MP4 with short groups of pictures.
+    """Encode frames as H.264 in an MP4 file, with frequent keyframes for fast seeking.
 
     Args:
-        chunks: frames [t, H, W, 3].
-        preview: the file.
-        size: height and width of the preview.
-        fps: frames per second.
+        chunks: Arrays of RGB frames, each [t, H, W, 3].
+        preview: The file to write.
+        size: The (height, width) of the preview.
+        fps: The frame rate.
     """
     import av
     from av.video.reformatter import VideoReformatter
 
-    converter = VideoReformatter()  # one for all frames: to set it up takes longer than to code a small frame
+    converter = VideoReformatter()  # Reused, because its setup takes longer than encoding a small frame.
     rate = max(Fraction(fps), MIN_FRAME_RATE).limit_denominator(1001)
     height, width = size
     options = {"movflags": "faststart", "fflags": "bitexact"}
     with av.open(str(preview), "w", format="mp4", options=options) as target:
         stream = _add_h264_stream(target, height, width, rate)
         for number, pixels in enumerate(frame for chunk in chunks for frame in chunk):
-            picture = av.VideoFrame.from_ndarray(pixels, format="rgb24")
-            rule = "POINT" if height >= picture.height else "BILINEAR"
-            picture = converter.reformat(picture, width, height, "yuv420p", interpolation=rule, threads=1)
-            picture.pts, picture.time_base = number, 1 / rate
-            target.mux(stream.encode(picture))
+            image = av.VideoFrame.from_ndarray(pixels, format="rgb24")
+            interpolation = "POINT" if height >= image.height else "BILINEAR"
+            image = converter.reformat(image, width, height, "yuv420p", interpolation=interpolation, threads=1)
+            image.pts = number
+            image.time_base = 1 / rate
+            target.mux(stream.encode(image))
         target.mux(stream.encode())
 
 
 def _add_h264_stream(target: Any, height: int, width: int, rate: Fraction) -> Any:
     stream = target.add_stream("libx264", rate=rate)
-    stream.height, stream.width, stream.pix_fmt = height, width, "yuv420p"
-    stream.codec_context.thread_count = 1  # one video per core; and the bytes must not follow the number of cores
+    stream.height = height
+    stream.width = width
+    stream.pix_fmt = "yuv420p"
+    stream.codec_context.thread_count = 1  # The output must not depend on the number of CPU cores.
     stream.codec_context.gop_size = KEYFRAME_INTERVAL
     stream.codec_context.options = {
         "preset": "superfast",
         "crf": PREVIEW_CRF,
-        "bf": "0",  # pictures are coded in the order they are shown: a step of one frame is one picture
+        "bf": "0",  # Without B-frames, stepping one frame forward decodes one frame.
         "flags": "bitexact",
     }
     return stream

@@ -1,55 +1,55 @@
-// Pairs of systems on one prompt, in random order, without names; answers are kept here and leave as JSON.
+// Blind comparison: shows unlabeled pairs of videos in random order, stores the answers and exports them as JSON.
 "use strict";
-if (shown) {
+if (pageData) {
   const $ = (id) => document.getElementById(id);
-  const key = `longvideo-bench judgements of ${shown.run}, ${shown.created}`;
-  const undoneKey = `${key}, taken back`;
-  const mine = new Set();
-  let keeps = true;
+  const storageKey = `longvideo-bench judgements of ${pageData.run}, ${pageData.created}`;
+  const undoneKey = `${storageKey}, taken back`;
+  const idsFromThisTab = new Set();
+  let storageWorks = true;
   let answers = [];
-  let undoneHere = [];
+  let undoneIds = [];
   let pairs = [];
   let pair = null;
-  let begun = false;
-  let began = 0;
+  let started = false;
+  let pairShownAt = 0;
   const clock = new Clock(() => {});
 
-  // What is kept counts, not what this page remembers: another tab may have answered or undone something since.
-  function latest() {
-    if (!keeps) return answers;
+  // Prefer localStorage to this tab's copy, because another tab may have added or undone answers.
+  function loadAnswers() {
+    if (!storageWorks) return answers;
     try {
-      const kept = JSON.parse(localStorage.getItem(key));
-      return Array.isArray(kept) ? kept : answers;
+      const stored = JSON.parse(localStorage.getItem(storageKey));
+      return Array.isArray(stored) ? stored : answers;
     } catch {
       return answers;
     }
   }
-  function takenBack() {
+  function loadUndoneIds() {
     try {
-      return JSON.parse(localStorage.getItem(undoneKey)) || undoneHere;
+      return JSON.parse(localStorage.getItem(undoneKey)) || undoneIds;
     } catch {
-      return undoneHere;
+      return undoneIds;
     }
   }
-  // An export may hold the answer already: the next one says that it no longer counts.
-  function takeBack(id) {
-    undoneHere = [...takenBack(), id];
+  // Record an undone answer. An earlier export may contain it, so the next export has to retract it.
+  function saveUndoneId(id) {
+    undoneIds = [...loadUndoneIds(), id];
     try {
-      localStorage.setItem(undoneKey, JSON.stringify(undoneHere));
+      localStorage.setItem(undoneKey, JSON.stringify(undoneIds));
     } catch {
-      keeps = false;
+      storageWorks = false;
     }
   }
-  function keep(changed) {
+  function saveAnswers(changed) {
     answers = changed;
     try {
-      localStorage.setItem(key, JSON.stringify(answers));
+      localStorage.setItem(storageKey, JSON.stringify(answers));
     } catch {
-      keeps = false; // A page from disk may not be allowed to keep anything; the export still holds every answer.
+      storageWorks = false; // Browsers may deny localStorage to file: pages. The export still has every answer.
     }
-    count();
+    updateCount();
   }
-  function count() {
+  function updateCount() {
     $("judge-count").textContent = `${answers.length} answered`;
     for (const id of ["judge-export", "judge-undo", "judge-forget"]) $(id).disabled = !answers.length;
   }
@@ -60,17 +60,17 @@ if (shown) {
     }
     return list;
   }
-  const nameOf = (a, b) => [a, b].sort().join(" ");
-  function allPairs() {
-    const judged = new Set(latest().map((answer) => nameOf(answer.a, answer.b)));
-    const videos = shown.videos.filter((video) => shown.methods[video.method].block === "systems");
-    const found = [];
+  const getPairId = (a, b) => [a, b].sort().join(" ");
+  function listUnjudgedPairs() {
+    const judged = new Set(loadAnswers().map((answer) => getPairId(answer.a, answer.b)));
+    const videos = pageData.videos.filter((video) => pageData.methods[video.method].block === "systems");
+    const unjudged = [];
     videos.forEach((a, i) => videos.slice(i + 1).forEach((b) => {
-      if (a.prompt === b.prompt && a.seed === b.seed && !judged.has(nameOf(a.key, b.key))) found.push(shuffle([a, b]));
+      if (a.prompt === b.prompt && a.seed === b.seed && !judged.has(getPairId(a.key, b.key))) unjudged.push(shuffle([a, b]));
     }));
-    return shuffle(found);
+    return shuffle(unjudged);
   }
-  function next() {
+  function showNextPair() {
     pair = pairs.pop() || null;
     clock.pause();
     $("judge-stage").hidden = !pair;
@@ -78,61 +78,61 @@ if (shown) {
       $("judge-count").textContent = `${answers.length} answered, no pair left`;
       return;
     }
-    const items = pair.map((video, side) => ({ video, element: videoElement(video, side ? "Video B" : "Video A") }));
-    $("judge-a").replaceChildren(make("h3", {}, "A"), items[0].element);
-    $("judge-b").replaceChildren(make("h3", {}, "B"), items[1].element);
-    $("judge-prompt").textContent = shown.prompts[pair[0].prompt].text;
+    const items = pair.map((video, side) => ({ video, element: createVideoElement(video, side ? "Video B" : "Video A") }));
+    $("judge-a").replaceChildren(createElement("h3", {}, "A"), items[0].element);
+    $("judge-b").replaceChildren(createElement("h3", {}, "B"), items[1].element);
+    $("judge-prompt").textContent = pageData.prompts[pair[0].prompt].text;
     clock.show(items);
     clock.seek(0);
     clock.play();
-    began = performance.now();
+    pairShownAt = performance.now();
   }
-  function answer(word) {
+  function submitAnswer(choice) {
     if (!pair) return;
     const id = [...crypto.getRandomValues(new Uint8Array(8))].map((byte) => byte.toString(16).padStart(2, "0")).join("");
-    const seconds = Math.round((performance.now() - began) / 100) / 10;
-    mine.add(id);
-    keep([...latest(), { id, a: pair[0].key, b: pair[1].key, answer: word, seconds }]);
-    next();
+    const seconds = Math.round((performance.now() - pairShownAt) / 100) / 10;
+    idsFromThisTab.add(id);
+    saveAnswers([...loadAnswers(), { id, a: pair[0].key, b: pair[1].key, answer: choice, seconds }]);
+    showNextPair();
   }
-  // Takes back the last answer of this page, or else the last one that is kept; its pair is shown again.
+  // Undo this tab's last answer, or the last stored answer if this tab has none, and show its pair again.
   function undo() {
-    const kept = latest();
-    const last = kept.filter((one) => mine.has(one.id)).at(-1) || kept.at(-1);
-    keep(kept.filter((one) => one !== last));
-    if (last) takeBack(last.id);
-    const undone = last ? [last.a, last.b].map((name) => shown.videos.find((video) => video.key === name)) : [];
-    if (!begun || !undone[0] || !undone[1]) return;
+    const stored = loadAnswers();
+    const last = stored.filter((answer) => idsFromThisTab.has(answer.id)).at(-1) || stored.at(-1);
+    saveAnswers(stored.filter((answer) => answer !== last));
+    if (last) saveUndoneId(last.id);
+    const undone = last ? [last.a, last.b].map((key) => pageData.videos.find((video) => video.key === key)) : [];
+    if (!started || !undone[0] || !undone[1]) return;
     if (pair) pairs.push(pair);
-    pairs = pairs.filter(([a, b]) => nameOf(a.key, b.key) !== nameOf(last.a, last.b));
+    pairs = pairs.filter(([a, b]) => getPairId(a.key, b.key) !== getPairId(last.a, last.b));
     pairs.push(undone);
-    next();
+    showNextPair();
   }
-  function exported() {
-    return JSON.stringify({ format: "longvideo-bench judgements 1", run: shown.run, judge: $("judge-name").value.trim(), answers: latest(), taken_back: takenBack().join(" ") }, null, 1);
+  function serializeAnswers() {
+    return JSON.stringify({ format: "longvideo-bench judgements 1", run: pageData.run, judge: $("judge-name").value.trim(), answers: loadAnswers(), taken_back: loadUndoneIds().join(" ") }, null, 1);
   }
   $("judge-start").addEventListener("click", () => {
-    begun = true;
-    pairs = allPairs();
-    next();
+    started = true;
+    pairs = listUnjudgedPairs();
+    showNextPair();
   });
-  for (const button of document.querySelectorAll("#judge [data-answer]")) button.addEventListener("click", () => answer(button.dataset.answer));
+  for (const button of document.querySelectorAll("#judge [data-answer]")) button.addEventListener("click", () => submitAnswer(button.dataset.answer));
   $("judge-export").addEventListener("click", () => {
-    const link = make("a", { href: URL.createObjectURL(new Blob([exported()], { type: "application/json" })), download: "judgements.json" });
+    const link = createElement("a", { href: URL.createObjectURL(new Blob([serializeAnswers()], { type: "application/json" })), download: "judgements.json" });
     link.click();
     URL.revokeObjectURL(link.href);
   });
   $("judge-undo").addEventListener("click", undo);
   $("judge-forget").addEventListener("click", () => {
-    if (confirm(`Forget all ${latest().length} answers? Those not exported are lost.`)) keep([]);
+    if (confirm(`Delete all ${loadAnswers().length} answers? Answers that you have not exported will be lost.`)) saveAnswers([]);
   });
   addEventListener("keydown", (event) => {
-    const word = { a: "a", b: "b", t: "tie" }[event.key.toLowerCase()];
-    if (!word || !pair || event.repeat || event.ctrlKey || event.metaKey || event.altKey) return;
+    const choice = { a: "a", b: "b", t: "tie" }[event.key.toLowerCase()];
+    if (!choice || !pair || event.repeat || event.ctrlKey || event.metaKey || event.altKey) return;
     const box = $("judge-stage").getBoundingClientRect();
     const visible = box.top < innerHeight && box.bottom > 0;
-    if (visible && !event.target.closest("input, select")) answer(word);
+    if (visible && !event.target.closest("input, select")) submitAnswer(choice);
   });
-  answers = latest();
-  count();
+  answers = loadAnswers();
+  updateCount();
 }

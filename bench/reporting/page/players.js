@@ -1,11 +1,11 @@
-// One clock for several videos: they are started together, held within a frame of the clock, and sought together.
+// A shared clock that plays and seeks several videos together and keeps them within one frame of each other.
 "use strict";
-const shown = (() => {
+const pageData = (() => {
   const element = document.getElementById("data");
   return element ? JSON.parse(element.textContent) : null;
 })();
 
-function make(tag, attributes = {}, ...children) {
+function createElement(tag, attributes = {}, ...children) {
   const svg = ["svg", "path", "line", "rect", "title"].includes(tag);
   const element = svg ? document.createElementNS("http://www.w3.org/2000/svg", tag) : document.createElement(tag);
   for (const [name, value] of Object.entries(attributes)) element.setAttribute(name, value);
@@ -13,8 +13,8 @@ function make(tag, attributes = {}, ...children) {
   return element;
 }
 
-function videoElement(video, label) {
-  const element = make("video", { src: video.src, width: video.width, height: video.height, preload: "auto", playsinline: "", "aria-label": label, tabindex: "-1" });
+function createVideoElement(video, label) {
+  const element = createElement("video", { src: video.src, width: video.width, height: video.height, preload: "auto", playsinline: "", "aria-label": label, tabindex: "-1" });
   element.muted = true;
   return element;
 }
@@ -27,10 +27,10 @@ class Clock {
     this.rate = 1;
     this.loop = true;
     this.playing = false;
-    this.before = 0;
-    this.part = null;
+    this.lastTick = 0;
+    this.loopRange = null;
   }
-  // Takes the place of the videos before. It counts frames of the fastest one, for as long as the longest one lasts.
+  // Replace the controlled videos. The clock uses their highest frame rate and their longest duration.
   show(items) {
     for (const item of this.items) if (!items.includes(item)) item.element.pause();
     this.items = items;
@@ -46,21 +46,21 @@ class Clock {
   get frame() {
     return Math.min(Math.floor(this.time * (this.fps || 1) + 1e-6), (this.frames || 1) - 1);
   }
-  // The middle of a frame, so that rounding never shows its neighbour.
+  // Seek to the middle of a frame, so that rounding never shows an adjacent one.
   seek(frame) {
     this.time = (Math.max(0, Math.min(frame, this.frames - 1)) + 0.5) / this.fps;
     for (const { element } of this.items) element.currentTime = Math.min(this.time, element.duration || this.time);
     this.onFrame(this.frame);
   }
-  step(by) {
+  step(frames) {
     this.pause();
-    this.seek(this.frame + by);
+    this.seek(this.frame + frames);
   }
-  // From the last frame on there is nothing left to play: it begins again.
+  // Start playback. On the last frame, restart from the beginning.
   play() {
     if (this.frame >= this.frames - 1) this.seek(0);
     this.playing = true;
-    this.before = performance.now();
+    this.lastTick = performance.now();
     for (const { element } of this.items) {
       element.playbackRate = this.rate;
       element.play().catch(() => {});
@@ -68,38 +68,39 @@ class Clock {
     cancelAnimationFrame(this.request);
     this.request = requestAnimationFrame((now) => this.tick(now));
   }
-  // Plays so many seconds before and after the frame that is shown, again and again until somebody pauses.
+  // Loop from `seconds` before the current frame to `seconds` after it, until paused.
   playAround(seconds) {
     const frames = Math.round(seconds * this.fps);
     const from = Math.max(0, this.frame - frames);
-    this.part = { from, until: Math.min(this.length, (this.frame + frames + 1) / this.fps) };
+    this.loopRange = { from, until: Math.min(this.length, (this.frame + frames + 1) / this.fps) };
     this.seek(from);
     this.play();
   }
   pause() {
     this.playing = false;
-    this.part = null;
+    this.loopRange = null;
     for (const { element } of this.items) element.pause();
     this.onFrame(this.frame);
   }
   tick(now) {
     if (!this.playing) return;
     const ready = this.items.every(({ element }) => element.readyState >= 3 || element.ended || element.error);
-    if (ready) this.time += ((now - this.before) / 1000) * this.rate;
-    this.before = now;
-    if (this.time >= (this.part ? this.part.until : this.length)) {
+    if (ready) this.time += ((now - this.lastTick) / 1000) * this.rate;
+    this.lastTick = now;
+    if (this.time >= (this.loopRange ? this.loopRange.until : this.length)) {
       if (!this.loop) {
         this.pause();
         return;
       }
-      this.seek(this.part ? this.part.from : 0);
+      this.seek(this.loopRange ? this.loopRange.from : 0);
       for (const { element } of this.items) element.play().catch(() => {});
     }
-    for (const { element } of this.items) this.hold(element);
+    for (const { element } of this.items) this.synchronize(element);
     this.onFrame(this.frame);
     this.request = requestAnimationFrame((then) => this.tick(then));
   }
-  hold(element) {
+  // Correct a video's offset from the clock: seek if it is about a frame off, otherwise adjust its speed.
+  synchronize(element) {
     if (element.seeking || element.ended || element.readyState < 2) return;
     const ahead = element.currentTime - this.time;
     if (Math.abs(ahead) > 0.9 / this.fps) element.currentTime = Math.min(this.time, element.duration || this.time);

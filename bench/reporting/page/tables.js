@@ -1,20 +1,20 @@
-// Every column of a sortable table sorts; blocks of rows (floors, ceiling) keep their places.
+// Make table columns sortable. Rows stay within their block (models, trivial baselines, upper bound).
 "use strict";
 document.documentElement.classList.add("js");
 for (const table of document.querySelectorAll("table.sortable")) {
-  const heads = [...table.tHead.rows[0].cells];
-  heads.forEach((head, column) => {
-    const target = head.querySelector(".head") || head;
+  const headers = [...table.tHead.rows[0].cells];
+  headers.forEach((header, column) => {
+    const target = header.querySelector(".head") || header;
     const button = document.createElement("button");
     button.type = "button";
     button.append(...target.childNodes);
     target.append(button);
     button.addEventListener("click", () => {
-      const before = head.getAttribute("aria-sort");
-      const first = head.dataset.better === "higher" ? "descending" : "ascending";
-      const order = before === first ? (first === "ascending" ? "descending" : "ascending") : first;
-      for (const other of heads) other.removeAttribute("aria-sort");
-      head.setAttribute("aria-sort", order);
+      const previous = header.getAttribute("aria-sort");
+      const bestFirst = header.dataset.better === "higher" ? "descending" : "ascending";
+      const order = previous === bestFirst ? (bestFirst === "ascending" ? "descending" : "ascending") : bestFirst;
+      for (const other of headers) other.removeAttribute("aria-sort");
+      header.setAttribute("aria-sort", order);
       for (const body of table.tBodies) sortRows(body, column, order === "ascending" ? 1 : -1);
     });
   });
@@ -34,7 +34,7 @@ function sortRows(body, column, sign) {
   body.append(...rows);
 }
 
-// A link into a closed part of the page opens it.
+// Expand a collapsed section when a link points to it.
 function openTarget() {
   const target = location.hash.length > 1 && !location.hash.includes("?") && document.getElementById(location.hash.slice(1));
   if (target && target.tagName === "DETAILS") target.open = true;

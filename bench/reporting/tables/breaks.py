@@ -1,4 +1,4 @@
-"""Describes the breaks of a video in words.
+"""Describe the breaks of a video in words.
 
 Example:
     >>> breaks_text([])
@@ -14,25 +14,25 @@ from bench.analysis.temporal.breaks import DRIFTS, GAUGES, JUMP_UNIT, KINDS, Bre
 from bench.reporting.terminal.text_table import format_text_table
 
 
-def format_breaks(found: Sequence[Break]) -> str:
+def format_breaks(breaks: Sequence[Break]) -> str:
     """Return the breaks of one video as a table, in the order in which they happen."""
-    if not found:
+    if not breaks:
         return "No break found."
     rows = [
         (
-            "–" if one.seconds is None else f"{one.seconds:.1f} s",
-            str(one.frame),
-            one.kind,
-            KINDS[one.kind],
-            f"{one.certainty:.0%}",
-            describe_evidence(one),
+            "–" if event.seconds is None else f"{event.seconds:.1f} s",
+            str(event.frame),
+            event.kind,
+            KINDS[event.kind],
+            f"{event.certainty:.0%}",
+            describe_evidence(event),
         )
-        for one in sorted(found, key=lambda one: one.frame)
+        for event in sorted(breaks, key=lambda event: event.frame)
     ]
     return format_text_table([("time", "frame", "kind", "what happens", "confidence", "evidence"), *rows])
 
 
-def describe_skipped_checks(lacking: Mapping[str, str]) -> list[str]:
+def describe_skipped_checks(reasons: Mapping[str, str]) -> list[str]:
     """Return a sentence for every check that was skipped, given the reason by metric name.
 
     Example:
@@ -40,13 +40,13 @@ def describe_skipped_checks(lacking: Mapping[str, str]) -> list[str]:
         ['Not checked: scuts (the video has one frame).']
     """
     checks = {gauge.metric: f"whether {KINDS[gauge.kind]}" for gauge in GAUGES}
-    return [f"Not checked: {checks.get(name, name)} ({reason})." for name, reason in lacking.items()]
+    return [f"Not checked: {checks.get(name, name)} ({reason})." for name, reason in reasons.items()]
 
 
-def describe_evidence(one: Break) -> str:
+def describe_evidence(event: Break) -> str:
     """Return the evidence for a break: the metric that shows it, and by how much."""
-    if one.unit == JUMP_UNIT:
-        return f"this frame changes {one.size:.2g} times as much as usual"
-    if one.metric == DEGRADATION:
-        return f"degradation {one.size:.1f} of 3"
-    return f"{one.metric} {one.size:{'+' if one.kind in DRIFTS else ''}.3g} {one.unit}"
+    if event.unit == JUMP_UNIT:
+        return f"this frame changes {event.size:.2g} times as much as usual"
+    if event.metric == DEGRADATION:
+        return f"degradation {event.size:.1f} of 3"
+    return f"{event.metric} {event.size:{'+' if event.kind in DRIFTS else ''}.3g} {event.unit}"

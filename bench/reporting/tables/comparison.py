@@ -1,4 +1,4 @@
-"""Lays out the comparison of two versions: for the terminal, as Markdown, as JSON, and as JUnit XML for CI systems.
+"""Format the comparison of two model versions as plain text, Markdown, JSON or JUnit XML.
 
 Example:
     >>> signed(0.5), signed(-0.5), signed(None)
@@ -21,7 +21,7 @@ from bench.reporting.templates import escape_markdown
 from bench.reporting.terminal.text_table import format_text_table
 
 COLUMN_HEADERS = ("metric", "old", "new", "difference", "95 % interval", "p", "detectable from", "new is")
-"""Heads of the columns; "detectable from" is the smallest difference that these prompts would probably show."""
+"""The table's headers. "detectable from" is the minimum detectable difference at 80% power."""
 
 VERDICT_PHRASES: Mapping[Verdict, str] = {
     "worse": "worse on",
@@ -31,57 +31,67 @@ VERDICT_PHRASES: Mapping[Verdict, str] = {
     "equal": "equal on",
     "not compared": "not compared on",
 }
-"""What the new version is, in the order in which the answer says it."""
+"""The phrase for each verdict on the new version, in the order of the summary sentence."""
 
 
-def format_comparison_text(found: VersionComparison, gate: bool = False) -> str:
-    """Returns the answer, the table and what it stands on, for a terminal.
+def format_comparison_text(comparison: VersionComparison, gate: bool = False) -> str:
+    """Return the summary, the table and the notes for a terminal.
 
     Args:
-        found: the comparison.
-        gate: whether it decides about something, so that the text says if it fails.
+        comparison: The comparison of the two versions.
+        gate: If true, also state whether the regression gate passes.
     """
-    table = format_text_table([COLUMN_HEADERS, *map(format_comparison_row, found.rows)])
-    return "\n".join([summarize_comparison(found, gate), "", table, "", *list_comparison_notes(found, gate)])
+    table = format_text_table([COLUMN_HEADERS, *map(format_comparison_row, comparison.rows)])
+    return "\n".join([summarize_comparison(comparison, gate), "", table, "", *list_comparison_notes(comparison, gate)])
 
 
-def format_comparison_markdown(found: VersionComparison, gate: bool = False) -> str:
-    """Returns the same as Markdown, for the description of a pull request or the summary of a job."""
-    lines = [f"### {escape_markdown(_format_title(found))}", "", escape_markdown(summarize_comparison(found, gate)), ""]
+def format_comparison_markdown(comparison: VersionComparison, gate: bool = False) -> str:
+    """Return the comparison as Markdown, for a pull request or a CI job summary."""
+    lines = [
+        f"### {escape_markdown(_format_title(comparison))}",
+        "",
+        escape_markdown(summarize_comparison(comparison, gate)),
+        "",
+    ]
     lines += [f"| {' | '.join(COLUMN_HEADERS)} |", f"| --- |{' ---: |' * (len(COLUMN_HEADERS) - 2)} --- |"]
-    for row in found.rows:
+    for row in comparison.rows:
         *cells, verdict = map(escape_markdown, format_comparison_row(row))
         lines.append(f"| {' | '.join([*cells, f'**{verdict}**' if row.failures else verdict])} |")
-    lines += ["", *(f"- {escape_markdown(sentence)}" for sentence in list_comparison_notes(found, gate))]
+    lines += ["", *(f"- {escape_markdown(sentence)}" for sentence in list_comparison_notes(comparison, gate))]
     return "\n".join(lines) + "\n"
 
 
-def format_comparison_json(found: VersionComparison) -> str:
-    """Returns the same as JSON."""
-    about = {name: value for name, value in vars(found).items() if name not in ("table", "metrics")}
-    metrics = [row._asdict() for row in found.rows]
-    return json.dumps({**about, "passed": found.passed, "metrics": metrics}, indent=2) + "\n"
+def format_comparison_json(comparison: VersionComparison) -> str:
+    """Return the comparison as JSON."""
+    fields = {name: value for name, value in vars(comparison).items() if name not in ("table", "metrics")}
+    metrics = [row._asdict() for row in comparison.rows]
+    return json.dumps({**fields, "passed": comparison.passed, "metrics": metrics}, indent=2) + "\n"
 
 
-def format_comparison_junit(found: VersionComparison) -> str:
-    """Returns the same as JUnit XML: one test case per metric, failed where the gate is."""
-    counts = {"tests": str(len(found.rows)), "failures": str(len(found.failures)), "errors": "0", "skipped": "0"}
-    suite = ElementTree.Element("testsuite", {"name": _format_title(found), **counts})
-    for row in found.rows:
+def format_comparison_junit(comparison: VersionComparison) -> str:
+    """Return the comparison as JUnit XML with one test case per metric, which fails if the gate does."""
+    counts = {
+        "tests": str(len(comparison.rows)),
+        "failures": str(len(comparison.failures)),
+        "errors": "0",
+        "skipped": "0",
+    }
+    suite = ElementTree.Element("testsuite", {"name": _format_title(comparison), **counts})
+    for row in comparison.rows:
         case = ElementTree.SubElement(suite, "testcase", classname="bench.compare", name=row.metric)
         if row.failures:
             reason = "; ".join(row.failures)
             ElementTree.SubElement(case, "failure", message=reason).text = reason  # GitLab shows the text only
         cells = zip(COLUMN_HEADERS[1:], format_comparison_row(row)[1:], strict=True)
         ElementTree.SubElement(case, "system-out").text = ", ".join(f"{name} {cell}" for name, cell in cells)
-    for element in suite.iter():  # XML has no way to write control characters
+    for element in suite.iter():  # XML cannot represent control characters.
         element.attrib.update({name: escape_text(text) for name, text in element.attrib.items()})
         element.text = element.text and escape_text(element.text)
     return ElementTree.tostring(suite, encoding="unicode", xml_declaration=True) + "\n"
 
 
 def format_comparison_row(row: Any) -> tuple[str, ...]:
-    """Returns the comparison of one metric as a row of the table, in the order of `COLUMN_HEADERS`."""
+    """Return the table cells of one metric, in the order of `COLUMN_HEADERS`."""
     return (
         f"{row.title} {ARROWS[row.better]}",
         format_value(row.old, row.unit),
@@ -97,68 +107,73 @@ def format_comparison_row(row: Any) -> tuple[str, ...]:
 
 
 def format_difference(value: float | None, unit: str = "") -> str:
-    """Returns a difference as tables print it, with its sign; the rounding of a sum is none."""
+    """Format a difference with its sign. Floating-point noise is rounded to zero."""
     value = None if value is None else round(value, 9)
     text = format_value(value, unit)
     return f"+{text}" if value is not None and value > 0 else text
 
 
-def summarize_comparison(found: VersionComparison, gate: bool = False) -> str:
-    """Returns on which metrics the new version is worse, better and so on, and where nothing could have shown it."""
-    open_questions = [r.title for r in found.rows if r.verdict == "no difference shown" and r.smallest is None]
+def summarize_comparison(comparison: VersionComparison, gate: bool = False) -> str:
+    """Summarize on which metrics the new version is worse, better or equal, and where prompts are too few to tell."""
+    undecidable = [
+        row.title for row in comparison.rows if row.verdict == "no difference shown" and row.smallest is None
+    ]
     parts = []
-    for verdict, words in VERDICT_PHRASES.items():
-        titles = [r.title for r in found.rows if r.verdict == verdict and r.title not in open_questions]
-        parts += [f"{words} {join_words(titles)}"] if titles else []
-    answers = [f"{found.new} is {'; '.join(parts)}."] if parts else []
-    if open_questions:
-        few = f"{_format_count(found.prompts, 'prompt')} cannot tell"
-        answers.append(f"{few} whether {found.new} is worse or better on {join_words(open_questions)}.")
-    outcome = ("PASSES: " if found.passed else "FAILS: ") if gate else ""
-    return outcome + " ".join(answers)
+    for verdict, phrase in VERDICT_PHRASES.items():
+        titles = [row.title for row in comparison.rows if row.verdict == verdict and row.title not in undecidable]
+        if titles:
+            parts.append(f"{phrase} {join_words(titles)}")
+    sentences = [f"{comparison.new} is {'; '.join(parts)}."] if parts else []
+    if undecidable:
+        subject = f"{_format_count(comparison.prompts, 'prompt')} cannot tell"
+        sentences.append(f"{subject} whether {comparison.new} is worse or better on {join_words(undecidable)}.")
+    outcome = ("PASSES: " if comparison.passed else "FAILS: ") if gate else ""
+    return outcome + " ".join(sentences)
 
 
-def list_comparison_notes(found: VersionComparison, gate: bool = False) -> list[str]:
-    """Returns what the table stands on, what is left out of it, and why; for a gate, why it fails."""
-    tests = sum(row.p_holm is not None for row in found.rows)
-    pairs = f"{_format_count(found.pairs, 'pair')} of videos of {_format_count(found.prompts, 'prompt')}"
+def list_comparison_notes(comparison: VersionComparison, gate: bool = False) -> list[str]:
+    """Return the notes below the table: the sample, the tests, what was excluded, and why a gate fails."""
+    tests = sum(row.p_holm is not None for row in comparison.rows)
+    pairs = f"{_format_count(comparison.pairs, 'pair')} of videos from {_format_count(comparison.prompts, 'prompt')}"
     corrected = f"; p is corrected for {tests} metrics (Holm)" if tests > 1 else ""
     level = f"; worse and better mean p < {SIGNIFICANCE_LEVEL:g}" if tests else ""
-    lines = [f"{_format_title(found)}: {pairs}{corrected}{level}."]
-    if found.only_old or found.only_new:
-        lines.append(f"Without a partner: {found.only_old} of {found.old}, {found.only_new} of {found.new}.")
-    reasons: dict[tuple[str, str], list[str]] = {}
-    for row in found.rows:
-        told = row.failures if gate or row.verdict != "worse" else ()  # without a gate, the table says what is worse
-        for reason in dict.fromkeys((*told, *row.lacks)):
-            start = "FAILS on " if gate and reason in row.failures else ""
-            reasons.setdefault((start, reason), []).append(row.title)
-    lines += found.notes
-    return [*lines, *(f"{start}{', '.join(titles)}: {reason}." for (start, reason), titles in reasons.items())]
-
-
-def format_power_table(old: str, found: Sequence[PowerAnalysis]) -> str:
-    """Returns how many prompts losses of some sizes take, for a terminal, before there is a new version."""
-    sizes = list(dict.fromkeys(size for one in found for size in one.prompts))
-    rows = [("metric", old, *(f"a loss of {size}" for size in sizes))]
-    for one in found:
-        most = "" if one.several_seeds else "≤ "
-        counts = [f"{most}{count}" if (count := one.prompts.get(size)) else "–" for size in sizes]
-        rows.append((format_header(one.metric), format_value(one.mean, one.metric.unit), *counts))
-    lines = ["How many prompts it takes to show a loss four times out of five:", "", format_text_table(rows), ""]
-    lines.append("The fewer metrics are compared at once (--metrics), the fewer prompts it takes.")
-    if not all(one.several_seeds for one in found):
+    lines = [f"{_format_title(comparison)}: {pairs}{corrected}{level}."]
+    if comparison.only_old or comparison.only_new:
         lines.append(
-            "Without several seeds of a prompt, these are the most it can take: `--seeds 0,1` tells it better."
+            f"Unpaired videos: {comparison.only_old} of {comparison.old}, {comparison.only_new} of {comparison.new}."
         )
-    if any(count is None for one in found for count in one.prompts.values()):
-        lines.append("A share of a mean of 0 is nothing: name a loss in the metric's unit, such as --margin scuts=0.5.")
+    reasons: dict[tuple[str, str], list[str]] = {}
+    for row in comparison.rows:
+        failures = row.failures if gate or row.verdict != "worse" else ()  # Otherwise the table already says "worse".
+        for reason in dict.fromkeys((*failures, *row.lacks)):
+            prefix = "FAILS on " if gate and reason in row.failures else ""
+            reasons.setdefault((prefix, reason), []).append(row.title)
+    lines += comparison.notes
+    return [*lines, *(f"{prefix}{', '.join(titles)}: {reason}." for (prefix, reason), titles in reasons.items())]
+
+
+def format_power_table(old: str, estimates: Sequence[PowerAnalysis]) -> str:
+    """Return a terminal table of the number of prompts needed to detect regressions of several sizes."""
+    sizes = list(dict.fromkeys(size for estimate in estimates for size in estimate.prompts))
+    rows = [("metric", old, *(f"worse by {size}" for size in sizes))]
+    for estimate in estimates:
+        bound = "" if estimate.several_seeds else "≤ "
+        counts = [f"{bound}{estimate.prompts[size]}" if estimate.prompts.get(size) else "–" for size in sizes]
+        rows.append((format_header(estimate.metric), format_value(estimate.mean, estimate.metric.unit), *counts))
+    lines = ["Prompts needed to detect a regression with 80% power:", "", format_text_table(rows), ""]
+    lines.append("Comparing fewer metrics at once (--metrics) requires fewer prompts.")
+    if not all(estimate.several_seeds for estimate in estimates):
+        lines.append("With one seed per prompt, these are upper bounds. Use `--seeds 0,1` for a better estimate.")
+    if any(count is None for estimate in estimates for count in estimate.prompts.values()):
+        lines.append(
+            "A percentage of a mean of 0 is 0. Give the margin in the metric's unit, as in --margin scuts=0.5."
+        )
     return "\n".join(lines)
 
 
-def _format_title(found: VersionComparison) -> str:
-    return f"{found.new} against {found.old}"
+def _format_title(comparison: VersionComparison) -> str:
+    return f"{comparison.new} against {comparison.old}"
 
 
-def _format_count(number: int, what: str) -> str:
-    return f"{number} {what}{'s' * (number != 1)}"
+def _format_count(number: int, noun: str) -> str:
+    return f"{number} {noun}{'s' * (number != 1)}"

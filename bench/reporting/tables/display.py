@@ -1,4 +1,4 @@
-"""Arranges a report for the page and the terminal. Data files keep the stored titles and the order of the rows."""
+"""Arrange a report for the page and the terminal. Data files keep the stored titles and row order."""
 
 from __future__ import annotations
 
@@ -15,12 +15,12 @@ def arrange_for_display(report: Report) -> Report:
     """Return the report with descriptive titles and, unless an order is given, the longest-lasting models first."""
     columns = [replace(column, title=display_title(column)) for column in report.columns]
     if report.leads_with_stability and not report.has_column_order:
-        first = {name: place for place, name in enumerate(STABILITY_METRICS)}
-        columns.sort(key=lambda column: first.get(column.name, len(first)))
+        column_order = {name: position for position, name in enumerate(STABILITY_METRICS)}
+        columns.sort(key=lambda column: column_order.get(column.name, len(column_order)))
     rows = [_drop_guard_marks(row) for row in report.rows]
     if report.leads_with_stability and not report.has_row_order and STABLE_TIME in {c.name for c in columns}:
-        places = {model.row.method: place for place, model in enumerate(report.stability)}
-        rows.sort(key=lambda row: (BLOCKS.index(row.block), places.get(row.method, len(places))))
+        row_order = {model.row.method: position for position, model in enumerate(report.stability)}
+        rows.sort(key=lambda row: (BLOCKS.index(row.block), row_order.get(row.method, len(row_order))))
     return replace(report, columns=tuple(columns), rows=tuple(rows))
 
 

@@ -1,4 +1,4 @@
-"""What every format of a table shares: numbers as people read them, cells, names of rows, and parts of the table.
+"""Format numbers, scores and model names, and group rows, in the same way for every output format.
 
 Example:
     >>> shown_value(6069.7), shown_value(52.34), shown_value(0.04), shown_value(0.00123), shown_value(None)
@@ -23,27 +23,27 @@ from metrics.reference.fidelity import IDENTICAL_PSNR
 
 ARROWS = {"lower": "↓", "higher": "↑", "neither": ""}
 
-BLOCK_TITLES = {"systems": "Systems", "floors": "Floors", "ceiling": "Ceiling"}
-"""What stands over each part of the table below the first."""
+BLOCK_TITLES = {"systems": "Models", "floors": "Trivial baselines", "ceiling": "Upper bound"}
+"""The heading of each block of rows in the Markdown and LaTeX tables."""
 
 REFERENCE_TITLES = {"floors": "trivial baseline", "ceiling": "upper bound"}
-"""What the page and the terminal call a row that is not a model, by block."""
+"""The label on the page and in the terminal for a reference that is not ranked, by block."""
 
 FOUR_DECIMAL_UNITS = frozenset({"cosine", "cosine, fused", "0..1", "1 - difference / 255", "1 if equal", "0 if equal"})
-"""Units of metrics that end at 1, where systems differ in the third and fourth decimal."""
+"""Units of metrics with a maximum of 1, on which models differ in the third or fourth decimal."""
 
 
 def is_identical(value: float, unit: str) -> bool:
-    """Returns whether a number stands for videos that equal their reference: it is no measurement to print or draw."""
+    """Return whether a value is the placeholder PSNR of a video that is identical to its reference."""
     return unit == DECIBELS and value > IDENTICAL_PSNR - 1
 
 
 def format_value(value: float | None, unit: str = "") -> str:
-    """Returns a number as tables print it: one decimal from 100 on, two from 0.1 on, two figures below; – if none.
+    """Format a number with one decimal from 100, two decimals from 0.1, and two significant digits below that.
 
     Args:
-        value: the number.
-        unit: of its metric; those of `FOUR_DECIMAL_UNITS` have four decimals.
+        value: The number. None is formatted as a dash.
+        unit: The metric's unit. Units in `FOUR_DECIMAL_UNITS` get four decimals.
     """
     if value is None:
         return "–"
@@ -54,13 +54,13 @@ def format_value(value: float | None, unit: str = "") -> str:
         return f"{value:.4f}"
     if size >= 100:
         return f"{value:.1f}"
-    if size >= 0.0995 or size == 0:  # what two figures would round to 0.1
+    if size >= 0.0995 or size == 0:  # Two significant digits would round 0.0995 to 0.1.
         return f"{value:.2f}"
     return f"{value:.2g}"
 
 
 def format_cost(value: float | None) -> str:
-    """Returns a cost as tables print it: nobody pays for less than a thousandth of a second.
+    """Format a cost. Positive values below 0.001 are negligible and appear as "< 0.001".
 
     Example:
         >>> shown_cost(0.0000081), shown_cost(0.018), shown_cost(0.0)
@@ -70,21 +70,21 @@ def format_cost(value: float | None) -> str:
 
 
 def format_header(metric: MetricInfo) -> str:
-    """Returns the column head of a metric: its title and an arrow towards better."""
+    """Return a metric's column header: its title and an arrow that points in the better direction."""
     return f"{metric.title} {ARROWS[metric.better]}".strip()
 
 
 @dataclass(frozen=True)
 class FormattedScore:
-    """A mean as tables show it; every format marks it in its own way.
+    """The parts of a table cell as strings. Each output format styles them in its own way.
 
     Attributes:
-        number: the mean, – if there is none.
-        mark: "best" or "second", where the row has earned it.
-        sign: `NOT_COMPARED`, or `TIED` where it cannot be told apart from the best; empty for neither.
-        interval: "[low, high]"; empty where there is none.
-        median: of the same videos, where a few of them decide the mean; else empty.
-        count: how many videos it is over where these are not all that exist, such as "3 of 4".
+        number: The mean, or a dash if it is undefined.
+        mark: "best", "second" or empty.
+        sign: `NOT_COMPARED`, `TIED` if the mean is not significantly different from the best, or empty.
+        interval: The confidence interval as "[low, high]", or empty.
+        median: The median if a few outliers dominate the mean, otherwise empty.
+        count: The number of videos in the mean, such as "3 of 4". Empty if the mean includes all videos.
     """
 
     number: str
@@ -95,70 +95,74 @@ class FormattedScore:
     count: str = ""
 
     @property
-    def beside(self) -> str:
-        """What stands behind the number in small print."""
-        median, count = f"median {self.median}" if self.median else "", f"({self.count})" if self.count else ""
+    def annotation(self) -> str:
+        """The small print after the number: confidence interval, median and video count."""
+        median = f"median {self.median}" if self.median else ""
+        count = f"({self.count})" if self.count else ""
         return " ".join(filter(None, (self.interval, median, count)))
 
 
 def format_mean(summary: Summary, videos: int, unit: str = "", mark: str = "", sign: str = "") -> FormattedScore:
-    """Returns a mean over some of so many videos as text.
+    """Format the summary of a model that has `videos` finished videos.
 
     Example:
-        >>> mean_cell(Summary(mean=52.34, median=52.3, std=None, low=51.0, high=53.0, n=3, undefined=1), 4).beside
+        >>> summary = Summary(mean=52.34, median=52.3, std=None, low=51.0, high=53.0, n=3, undefined=1)
+        >>> format_mean(summary, 4).annotation
         '[51.00, 53.00] (3 of 4)'
     """
-    known = summary.low is not None and summary.high is not None
-    ends = f"[{format_value(summary.low, unit)}, {format_value(summary.high, unit)}]" if known else ""
+    has_interval = summary.low is not None and summary.high is not None
+    interval = f"[{format_value(summary.low, unit)}, {format_value(summary.high, unit)}]" if has_interval else ""
     count = "" if summary.n in (0, videos) else f"{summary.n} of {videos}"
     median = format_value(summary.median, unit) if summary.is_skewed else ""
-    return FormattedScore(format_value(summary.mean, unit), mark, sign, ends, median, count)
+    return FormattedScore(format_value(summary.mean, unit), mark, sign, interval, median, count)
 
 
 def format_score(row: TableRow, column: MetricInfo) -> FormattedScore:
-    """Returns the score of a row in a column of Table 1."""
-    summary, sign = row.scores[column.name], TIED if column.name in row.tied else ""
+    """Format a model's score in one column of the results table."""
+    summary = row.scores[column.name]
+    sign = TIED if column.name in row.tied else ""
     if summary.mean is not None and not row.is_compared_on(column.name):
         sign = NOT_COMPARED
     return format_mean(summary, row.ok, column.unit, row.marks.get(column.name, ""), sign)
 
 
 def format_video_count(row: TableRow) -> str:
-    """Returns how many videos exist of those planned, with what became of the others."""
-    lost = [(row.failed, "failed"), (row.skipped, "skipped"), (row.pending, "not made yet")]
-    rest = ", ".join(f"{number} {what}" for number, what in lost if number)
-    return f"{row.ok}/{row.planned}" + (f" ({rest})" if rest else "")
+    """Return "finished/planned", followed by the numbers of failed, skipped and pending videos."""
+    unfinished = [(row.failed, "failed"), (row.skipped, "skipped"), (row.pending, "pending")]
+    details = ", ".join(f"{number} {status}" for number, status in unfinished if number)
+    return f"{row.ok}/{row.planned}" + (f" ({details})" if details else "")
 
 
 def format_published(row: TableRow) -> str:
-    """Returns the published values of a row as "MAWE / SCuts / CLIP", or nothing."""
+    """Return a model's published scores as "MAWE / SCuts / CLIP", or "" if there are none."""
     return " / ".join(f"{row.published[metric]:g}" for metric in TABLE_1) if row.published else ""
 
 
 def format_model_name(row: TableRow) -> str:
-    """Returns the title of a row, marked if it makes its own first frames."""
+    """Return a model's title, with a footnote mark if it does not start from the shared first chunk."""
     return f"{row.title} {OWN_START}" if row.own_start else row.title
 
 
 def format_cost_label(row: TableRow) -> str:
-    """Returns the name of a row in a table of costs, which says whose times hold the loading of the weights."""
+    """Return a model's name for a cost table, noting if its times include loading the weights."""
     return f"{format_model_name(row)} (with loading)" if row.with_loading else format_model_name(row)
 
 
 def group_by_block(rows: Sequence[TableRow]) -> Iterator[tuple[Block, list[TableRow]]]:
-    """Yields the parts of the table in order, each with its rows; rows of one block stand together."""
+    """Yield each block of the table with its rows. The rows of a block must be consecutive."""
     for block, members in groupby(rows, key=lambda row: row.block):
         yield block, list(members)
 
 
 def select_cost_headers(rows: Sequence[TableRow], costs: Mapping[str, str] = COSTS) -> dict[str, str]:
-    """Returns the heads of the cost columns that some row has a value of."""
+    """Return the headers of the cost columns in which at least one model has a value, by cost key."""
     return {key: title for key, title in costs.items() if any(row.cost[key] is not None for row in rows)}
 
 
 def group_by_hardware(rows: Sequence[TableRow]) -> list[tuple[str, list[TableRow]]]:
-    """Returns the rows that have videos by the hardware that made these: costs of one group may be compared."""
-    found: dict[str, list[TableRow]] = {}
-    for row in (row for row in rows if row.ok):
-        found.setdefault(row.hardware, []).append(row)
-    return list(found.items())
+    """Group the models that have videos by hardware. Costs are comparable only within a group."""
+    groups: dict[str, list[TableRow]] = {}
+    for row in rows:
+        if row.ok:
+            groups.setdefault(row.hardware, []).append(row)
+    return list(groups.items())

@@ -1,6 +1,6 @@
-r"""Lays findings out as LaTeX with booktabs, no wider than the text of a page: scores and costs apart.
+r"""Format the score and cost tables as LaTeX with booktabs, scaled down to the text width if necessary.
 
-A caption says what a reader needs; everything else that the report says stands above the table as comments.
+Captions explain the marks in a table. The report's other notes are written as comments above the table.
 
 Example:
     >>> print(tex("50 % of $x_1"))
@@ -35,7 +35,7 @@ from bench.reporting.templates import create_environment
 from metrics.api import MetricInfo
 
 MAX_ROWS_WITH_INTERVALS = 24
-"""Rows up to which intervals stand below the means: of more, the table would be higher than a page."""
+"""Maximum number of models for which confidence intervals are shown. A longer table would not fit on a page."""
 
 CAPTION_NOTES = frozenset(
     {NoteKind.OWN_START, NoteKind.NOT_COMPARED, NoteKind.TESTS, NoteKind.INTERVALS, NoteKind.MEDIAN}
@@ -50,7 +50,7 @@ _LATEX_ESCAPES = str.maketrans(
         "$": r"\$",
         "#": r"\#",
         "_": r"\_",
-        "[": "{[}",  # at the head of a row, this and a star would be arguments of the line before
+        "[": "{[}",  # At the start of a row, [ and * would be parsed as arguments of the preceding \\.
         "*": "{*}",
         "{": r"\{",
         "}": r"\}",
@@ -73,29 +73,29 @@ _LATEX_ESCAPES = str.maketrans(
 )
 
 TexRow = Sequence[str]
-"""Cells of a line, as LaTeX."""
+"""The cells of a table row, as LaTeX source."""
 
 
 @dataclass(frozen=True)
 class TexTable:
-    """A table across the page, which is made smaller where it is wider than the text.
+    """A full-width LaTeX table.
 
     Attributes:
-        caption: as LaTeX.
-        heads: of the columns behind the first one, as text.
-        groups: title of each part of the table, "" for none, and its lines.
-        notes: sentences that stand above it as comments.
+        caption: The caption, as LaTeX source.
+        headers: The headers of all columns but the first, as plain text.
+        groups: The title and the rows of each group. An empty title is omitted.
+        notes: Sentences to write as comments above the table.
     """
 
     caption: str
-    heads: Sequence[str]
+    headers: Sequence[str]
     groups: Sequence[tuple[str, Sequence[TexRow]]]
     notes: Sequence[str] = ()
 
 
 def render_tex_tables(tables: Sequence[TexTable]) -> str:
-    """Returns tables as LaTeX."""
-    # Tags are << >> and <% %>: braces and percent signs are LaTeX's own.
+    """Render tables as LaTeX source."""
+    # Jinja's default delimiters clash with LaTeX's braces and percent signs.
     templates = create_environment(
         autoescape=False,
         keep_trailing_newline=True,
@@ -120,22 +120,26 @@ def build_score_table(report: Report, remarks: Sequence[str] = ()) -> TexTable:
 
     Metrics for which no model has a value are left out, unless that would leave no column.
     """
-    scored = [c for c in report.columns if any(row.scores[c.name].mean is not None for row in report.rows)]
+    scored = [
+        column for column in report.columns if any(row.scores[column.name].mean is not None for row in report.rows)
+    ]
     columns = scored or report.columns
-    counted = len({f"{row.ok}/{row.planned}" for row in report.rows}) > 1
-    heads = [*map(format_header, columns), *(["n"] if counted else [])]
+    show_counts = len({f"{row.ok}/{row.planned}" for row in report.rows}) > 1
+    headers = [*map(format_header, columns), *(["n"] if show_counts else [])]
     shared = find_shared_flags(report.rows)
     groups = []
     for block, rows in group_by_block(report.rows):
         lines: list[TexRow] = []
         for row in rows:
-            own = replace(row, flags=tuple(flag for flag in row.flags if flag not in shared))
-            lines += _format_model_rows(own, columns, counted, len(report.rows) <= MAX_ROWS_WITH_INTERVALS)
+            row_without_shared_flags = replace(row, flags=tuple(flag for flag in row.flags if flag not in shared))
+            lines += _format_model_rows(
+                row_without_shared_flags, columns, show_counts, len(report.rows) <= MAX_ROWS_WITH_INTERVALS
+            )
         groups.append(("" if block == "systems" else BLOCK_TITLES[block], lines))
-    everyone = [f"Every model: {', '.join(flag.word for flag in shared)}."] if shared else []
-    caption = " ".join([_write_caption(report), *map(escape_latex, [*everyone, *remarks])])
-    about = f"Profile {report.profile}; seeds {', '.join(map(str, report.results.seeds))}."
-    return TexTable(caption, heads, groups, (about, *report.notes))
+    shared_notes = [f"Every model: {', '.join(flag.word for flag in shared)}."] if shared else []
+    caption = " ".join([_write_caption(report), *map(escape_latex, [*shared_notes, *remarks])])
+    run_note = f"Profile {report.profile}; seeds {', '.join(map(str, report.results.seeds))}."
+    return TexTable(caption, headers, groups, (run_note, *report.notes))
 
 
 def _build_first_seconds_tables(report: Report) -> Iterator[TexTable]:
@@ -146,43 +150,45 @@ def _build_first_seconds_tables(report: Report) -> Iterator[TexTable]:
 
 
 def format_costs_latex(report: Report) -> str:
-    """Returns the costs, and the speed at which videos can be watched while they are made."""
-    making = _build_cost_tables(report, GENERATION_COSTS, "Cost: means over videos, memory the largest of any video.")
+    """Return `costs.tex`: the cost of generation, and the speed of playback during generation."""
+    generation = _build_cost_tables(report, GENERATION_COSTS, "Generation cost: mean per video, and peak memory.")
     return render_tex_tables(
-        [*making, *_build_cost_tables(report, LIVE_COSTS, "Watched while it is made: means over videos.")]
+        [*generation, *_build_cost_tables(report, LIVE_COSTS, "Playback during generation: mean per video.")]
     )
 
 
 def _build_cost_tables(report: Report, costs: Mapping[str, str], caption: str) -> list[TexTable]:
-    """Returns one table, or none where no cost is known."""
-    heads = select_cost_headers(report.rows, costs)
+    """Return a list with one cost table, or an empty list if none of the costs was measured."""
+    headers = select_cost_headers(report.rows, costs)
     groups = [
         (
-            "" if hardware == UNKNOWN_HARDWARE else f"Made on {hardware}",
+            "" if hardware == UNKNOWN_HARDWARE else f"Generated on {hardware}",
             [
-                [escape_latex(format_cost_label(row)), *(escape_latex(format_cost(row.cost[key])) for key in heads)]
+                [escape_latex(format_cost_label(row)), *(escape_latex(format_cost(row.cost[key])) for key in headers)]
                 for row in rows
             ],
         )
         for hardware, rows in group_by_hardware(report.rows)
     ]
-    return [TexTable(caption, list(heads.values()), groups)] if heads else []
+    return [TexTable(caption, list(headers.values()), groups)] if headers else []
 
 
 def escape_latex(text: str) -> str:
-    """Returns text as LaTeX prints it literally."""
+    """Escape text so that LaTeX prints it literally."""
     return escape_text(text.replace("\n", " ")).translate(_LATEX_ESCAPES)
 
 
-def _format_model_rows(row: TableRow, columns: Sequence[MetricInfo], counted: bool, small: bool) -> list[TexRow]:
-    """Returns the means of a row, and in small print below them its flags, intervals and numbers of videos."""
+def _format_model_rows(
+    row: TableRow, columns: Sequence[MetricInfo], show_counts: bool, show_intervals: bool
+) -> list[TexRow]:
+    """Return a row with a model's means and, if needed, a row in small print with its flags, intervals and counts."""
     cells = [format_score(row, column) for column in columns]
-    beside = [f"{row.ok}/{row.planned}"] if counted else []
+    count_cells = [f"{row.ok}/{row.planned}"] if show_counts else []
     flags = " ".join(rf"\emph{{({escape_latex(flag.word)})}}" for flag in row.flags)
-    below = [flags, *(cell.beside if small else cell.count for cell in cells)]
-    lines: list[TexRow] = [[escape_latex(format_model_name(row)), *map(_format_marked_mean, cells), *beside]]
-    if any(below):
-        lines.append([*(rf"{{\tiny {text}}}" if text else "" for text in below), *("" for _ in beside)])
+    small_print = [flags, *(cell.annotation if show_intervals else cell.count for cell in cells)]
+    lines: list[TexRow] = [[escape_latex(format_model_name(row)), *map(_format_marked_mean, cells), *count_cells]]
+    if any(small_print):
+        lines.append([*(rf"{{\tiny {text}}}" if text else "" for text in small_print), *("" for _ in count_cells)])
     return lines
 
 
@@ -193,15 +199,20 @@ def _format_marked_mean(cell: FormattedScore) -> str:
 
 
 def _write_caption(report: Report) -> str:
-    """Returns what was measured on what, and the notes on every mark in the table."""
-    prompts = f"{len(report.info.prompts)} prompt{'s' * (len(report.info.prompts) != 1)} ({escape_latex(report.info.prompt_set)})"
+    """Return a caption with the caveats, the sample size and an explanation of every mark in the table."""
+    num_prompts = len(report.info.prompts)
+    prompts = f"{num_prompts} prompt{'s' * (num_prompts != 1)} ({escape_latex(report.info.prompt_set)})"
     videos = {row.ok for row in report.rows}
     number = f"$n={videos.pop()}$" if len(videos) == 1 else "$n$"
     seeds = f", {len(report.results.seeds)} seeds" if len(report.results.seeds) > 1 else ""
-    found = [
+    sentences = [
         *map(escape_latex, report.caveats),
-        f"Mean over {number} videos of a method: {prompts}{seeds}.",
-        *([r"Best \textbf{bold}, second \underline{underlined}."] if any(row.marks for row in report.rows) else []),
+        f"Mean over {number} videos per model: {prompts}{seeds}.",
+        *(
+            [r"Best in \textbf{bold}, second best \underline{underlined}."]
+            if any(row.marks for row in report.rows)
+            else []
+        ),
         *(escape_latex(note.text.replace("`", "")) for note in report.footnotes if note.kind in CAPTION_NOTES),
     ]
-    return " ".join(found)
+    return " ".join(sentences)

@@ -1,9 +1,11 @@
-"""The table of a protocol as text, Markdown, LaTeX and CSV: published rows, ours below them, and every deviation.
+"""Format a protocol's table as text, Markdown, LaTeX or CSV.
+
+The table lists the published results, then the results of this run, and then every deviation from the protocol.
 
 Example:
-    >>> print(terminal_text(protocol_table(report)))   # doctest: +SKIP
+    >>> print(format_protocol_text(report.protocol))   # doctest: +SKIP
     Reward Forcing, 60 s
-    system       Total  Subject Consistency  …
+    model        Total  Subject Consistency  …
     SkyReels-V2  75.94  96.43                …
     Ours         –      97.10                …
 """
@@ -23,24 +25,24 @@ from bench.reporting.templates import load_markdown_template
 from bench.reporting.terminal.text_table import format_text_table
 
 MISSING_VALUE = "–"
-"""What stands where there is no value."""
+"""The placeholder for a missing value."""
 
 MAX_TERMINAL_COLUMNS = 7
-"""Columns beside each other in a terminal; the files have all of them."""
+"""Maximum number of score columns in a terminal. The files have all columns."""
 
 IMPORTED_MARK = "‡"
-"""Mark of a value that was not measured here but imported."""
+"""The mark on a value that was imported rather than measured in this run."""
 
 
 def format_protocol_value(table: ProtocolTable, line: ProtocolRow, name: str) -> str:
-    """Returns a value with the decimals of its column, and with a mark if it is imported."""
+    """Format a value with its column's number of decimals, and mark it if it was imported."""
     value = line.values.get(name)
     mark = IMPORTED_MARK if name in line.imported else ""
     return MISSING_VALUE if value is None else f"{value:.{table.columns[name].decimals}f}{mark}"
 
 
 def format_protocol_headers(table: ProtocolTable) -> dict[str, str]:
-    """Returns the heads of the columns by name, with an arrow towards better where that is known."""
+    """Return the column headers by name, with an arrow in the better direction if that is known."""
     return {
         name: f"{column.title} {ARROWS[table.better.get(name, 'neither')]}".strip()
         for name, column in table.columns.items()
@@ -48,38 +50,38 @@ def format_protocol_headers(table: ProtocolTable) -> dict[str, str]:
 
 
 def list_remarks(table: ProtocolTable) -> Iterator[str]:
-    """Yields what stands below the table, without the deviations."""
+    """Yield the notes on imported values, missing totals and details that the protocol leaves unspecified."""
     titles = {name: column.title for name, column in table.protocol.columns.items()}
-    lacking: dict[tuple[str, tuple[str, ...]], list[str]] = {}
+    models_by_gap: dict[tuple[str, tuple[str, ...]], list[str]] = {}
     for row in table.rows:
         if row.imported:
             yield (
-                f"{IMPORTED_MARK} not measured here but imported: {row.title}, "
+                f"{IMPORTED_MARK} Imported, not measured in this run: {row.title}, "
                 f"{', '.join(titles[name] for name in row.imported)}."
             )
         for total, missing in row.missing.items():
-            lacking.setdefault((total, missing), []).append(row.title)
-    for (total, missing), rows in lacking.items():
-        lacks = join_words([titles[name] for name in missing])
-        yield f"No {titles.get(total, total)} of {join_words(rows)}, for lack of {lacks}."
+            models_by_gap.setdefault((total, missing), []).append(row.title)
+    for (total, missing), models in models_by_gap.items():
+        missing_titles = join_words([titles[name] for name in missing])
+        yield f"No {titles.get(total, total)} for {join_words(models)}. Missing scores: {missing_titles}."
     if table.protocol.unknown:
-        yield f"No source says: {'; '.join(table.protocol.unknown)}."
+        yield f"Not specified by the protocol's sources: {'; '.join(table.protocol.unknown)}."
 
 
 def format_protocol_text(table: ProtocolTable) -> str:
-    """Returns the table for a terminal, with its first columns."""
+    """Format the table for a terminal, with at most `MAX_TERMINAL_COLUMNS` score columns."""
     names = list(table.columns)[:MAX_TERMINAL_COLUMNS]
     rows = [
         (line.title, *(format_protocol_value(table, line, name) for name in names), _shorten_source(line.source))
         for line in table.lines
     ]
-    top = ("system", *(format_protocol_headers(table)[name] for name in names), "from")
-    more = len(table.columns) - len(names)
+    header = ("model", *(format_protocol_headers(table)[name] for name in names), "source")
+    num_hidden = len(table.columns) - len(names)
     return "\n".join(
         [
             table.protocol.title,
-            format_text_table([top, *rows]),
-            *([f"{more} more columns are in the report."] if more else []),
+            format_text_table([header, *rows]),
+            *([f"{num_hidden} more columns are in the report."] if num_hidden else []),
             *list_remarks(table),
             describe_comparability(table),
             *(f"- {sentence}" for sentence in table.deviations),
@@ -88,21 +90,21 @@ def format_protocol_text(table: ProtocolTable) -> str:
 
 
 def describe_comparability(table: ProtocolTable) -> str:
-    """Returns whether measured rows may be read beside the published ones."""
+    """Return a sentence on whether the measured results are comparable with the published ones."""
     if table.deviations:
-        return "Measured rows are not comparable with the published ones:"
+        return "The measured results are not comparable with the published ones:"
     if not table.rows:
-        return "No row of this run has a finished video."
-    return "Measured rows deviate in nothing that is known of the protocol."
+        return "No model in this run has a finished video."
+    return "The measured results follow every known detail of the protocol."
 
 
 def format_protocol_markdown(table: ProtocolTable) -> str:
-    """Returns the table as Markdown."""
+    """Return `protocol.md`."""
     return load_markdown_template("protocol.md.j2").render(**build_template_context(table))
 
 
 def tabulate_protocol(table: ProtocolTable) -> pd.DataFrame:
-    """Returns the table for programs: one row per system, with the source of its numbers and its imported columns."""
+    """Return `protocol.csv`: one row per model, with the source of its scores and its imported columns."""
     rows = [
         [line.title, line.source, *(line.values.get(name) for name in table.columns), " ".join(line.imported)]
         for line in table.lines
@@ -111,7 +113,7 @@ def tabulate_protocol(table: ProtocolTable) -> pd.DataFrame:
 
 
 def format_protocol_latex(table: ProtocolTable) -> str:
-    """Returns the table as LaTeX."""
+    """Return `protocol.tex`."""
     groups = [
         (
             "Measured here" if source == MEASURED else source,
@@ -120,10 +122,10 @@ def format_protocol_latex(table: ProtocolTable) -> str:
                     escape_latex(line.title),
                     *(escape_latex(format_protocol_value(table, line, name)) for name in table.columns),
                 ]
-                for line in of
+                for line in lines
             ],
         )
-        for source, of in groupby(table.lines, key=lambda line: line.source)
+        for source, lines in groupby(table.lines, key=lambda line: line.source)
     ]
     notes = [*list_remarks(table), describe_comparability(table), *(f"- {sentence}" for sentence in table.deviations)]
     return render_tex_tables(
@@ -132,22 +134,22 @@ def format_protocol_latex(table: ProtocolTable) -> str:
 
 
 def _write_caption(table: ProtocolTable) -> str:
-    """Returns the title, what the marks mean, and how many deviations stand as comments above the table."""
+    """Return a caption with the protocol's title, the meaning of the marks and the number of deviations."""
     number = len(table.deviations)
-    found = [table.protocol.title]
+    sentences = [table.protocol.title]
     if any(row.imported for row in table.rows):
-        found.append(f"{IMPORTED_MARK}: imported, not measured here")
+        sentences.append(f"{IMPORTED_MARK}: imported, not measured here")
     if number:
-        found.append(f"Measured with {number} deviation{'s' * (number != 1)} from the protocol")
-    return " ".join(f"{sentence}." for sentence in found)
+        sentences.append(f"Measured with {number} deviation{'s' * (number != 1)} from the protocol")
+    return " ".join(f"{sentence}." for sentence in sentences)
 
 
 def build_template_context(table: ProtocolTable) -> dict[str, object]:
-    """Returns what the templates of the table read."""
+    """Return the variables of the protocol's HTML and Markdown templates."""
     return {
         "table": table,
         "measured": MEASURED,
-        "heads": format_protocol_headers(table),
+        "headers": format_protocol_headers(table),
         "value": lambda line, name: format_protocol_value(table, line, name),
         "remarks": list(list_remarks(table)),
         "comparability": describe_comparability(table),
@@ -155,5 +157,5 @@ def build_template_context(table: ProtocolTable) -> dict[str, object]:
 
 
 def _shorten_source(source: str) -> str:
-    """Returns a source up to its first comma, for a narrow column."""
+    """Truncate a source at its first comma to fit a narrow column."""
     return source.partition(",")[0]

@@ -32,14 +32,14 @@ def find_lower_bounds(report: Report) -> set[str]:
 
 def format_stability_latex(report: Report) -> str:
     """Return `stability.tex`: stable time, degradation and stagnation, in the order of the page."""
-    shown = arrange_for_display(report)
-    by_name = {column.name: column for column in shown.columns}
+    displayed = arrange_for_display(report)
+    by_name = {column.name: column for column in displayed.columns}
     columns = [by_name[name] for name in STABILITY_METRICS if name in by_name]
     columns = [replace(column, title=f"{column.title} ({column.unit})") for column in columns]
     remarks = [report.detector] if report.detector else []
     if STABLE_TIME in by_name:
         remarks.append("A video that does not degrade counts with its whole length, so stable time is a lower bound.")
-    return latex.render_tex_tables([latex.build_score_table(replace(shown, columns=tuple(columns)), remarks)])
+    return latex.render_tex_tables([latex.build_score_table(replace(displayed, columns=tuple(columns)), remarks)])
 
 
 def _has_censored_video(model: ModelStability) -> bool:

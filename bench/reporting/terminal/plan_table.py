@@ -1,9 +1,9 @@
-"""Lays out for the terminal which videos `score` takes, in which rows, and what gave them their prompts.
+"""Show which videos `score` will evaluate, which models they belong to, and how they were matched to prompts.
 
 Example:
-    >>> print(plan_table(work.grid, videos))   # doctest: +SKIP
-    row   videos  prompts   first video   its prompt  paired by
-    ours  22      11 of 12  ours/0-0.mp4  a red fox   the number in their names, from 0
+    >>> print(format_plan(work.grid, videos))   # doctest: +SKIP
+    model  videos  prompts   first video   its prompt  paired by
+    ours   22      11 of 12  ours/0-0.mp4  a red fox   the number in their names, from 0
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from bench.store.cell import Cell
 from metrics.decoding.sources import absolute_path
 
 VIDEOS_AT_EACH_END = 20
-"""Videos of a long plan that are shown at either end."""
+"""Number of videos shown at the start and at the end of a long list."""
 
 SCREEN_VIDEOS = 20
 """The most videos that a terminal lists one by one."""
@@ -32,32 +32,38 @@ COMPACT_MODELS = 6
 """Number of models that a compact plan lists."""
 
 PROMPT_WIDTH = 40
-"""Characters of a prompt in a table: enough to see that it belongs to the video."""
+"""Maximum length of a prompt in a table. It is enough to check that the prompt matches the video."""
 
 
 def format_plan(grid: Grid, videos: Sequence[VideoEntry], compact: bool = False) -> str:
-    """Returns a line for each row of external videos.
+    """Return a table with one line per model that has external videos.
 
     Args:
-        grid: their grid.
-        videos: as they were collected.
-        compact: whether to abbreviate the paths and list only the first `COMPACT_MODELS` models.
+        grid: The planned grid.
+        videos: The input videos from which the grid was built.
+        compact: If true, abbreviate the paths and list only the first `COMPACT_MODELS` models.
     """
-    usual = (videos[0].paired_by, videos[0].listed)
-    others = {str(absolute_path(v.path)): (v.paired_by, v.listed) for v in videos if (v.paired_by, v.listed) != usual}
-    rows = [("row", "videos", "prompts", "first video", "its prompt", "paired by")]
+    default_pairing = (videos[0].paired_by, videos[0].listed)
+    other_pairings = {
+        str(absolute_path(video.path)): (video.paired_by, video.listed)
+        for video in videos
+        if (video.paired_by, video.listed) != default_pairing
+    }
+    rows = [("model", "videos", "prompts", "first video", "its prompt", "paired by")]
     for method in grid.methods:
         cells = [cell for cell in grid.cells if cell.method == method and cell.external is not None]
         if cells:
-            of_row = dict.fromkeys(others.get(_get_external_path(cell), usual) for cell in cells)
+            pairings = dict.fromkeys(other_pairings.get(_get_external_path(cell), default_pairing) for cell in cells)
             rows.append(
                 (
                     grid.titles[method],
                     str(len(cells)),
-                    _format_prompt_count({cell.prompt.text for cell in cells} - {""}, [listed for _, listed in of_row]),
+                    _format_prompt_count(
+                        {cell.prompt.text for cell in cells} - {""}, [listed for _, listed in pairings]
+                    ),
                     _abbreviate(_get_external_path(cells[0])) if compact else format_path(_get_external_path(cells[0])),
                     shorten(strip_control_characters(cells[0].prompt.text), PROMPT_WIDTH, placeholder="…") or "-",
-                    "; ".join(by for by, _ in of_row if by) or "-",
+                    "; ".join(rule for rule, _ in pairings if rule) or "-",
                 )
             )
     hidden = len(rows) - 1 - COMPACT_MODELS
@@ -68,37 +74,37 @@ def format_plan(grid: Grid, videos: Sequence[VideoEntry], compact: bool = False)
 
 
 def _describe_conversion(grid: Grid) -> list[str]:
-    """Returns a line about the size and rate to which frames are brought; none if they stay as they are."""
-    found = {str(cell.external.wanted) for cell in grid.cells if cell.external and cell.external.wanted is not None}
-    return [f"frames are brought to {' and '.join(sorted(found))} as they are read"] if found else []
+    """Return a line on the resolution and frame rate to which videos are converted, or no line if they are not."""
+    formats = {str(cell.external.wanted) for cell in grid.cells if cell.external and cell.external.wanted is not None}
+    return [f"videos are converted to {' and '.join(sorted(formats))} while decoding"] if formats else []
 
 
 def summarize_reference_pairs(grid: Grid, pairs: ReferencePairs) -> Iterator[str]:
-    """Yield a line per row with its number of reference pairs, its first pair, and the videos without a partner."""
-    for row in grid.methods if pairs.row else ():
-        cells = [cell for cell in grid.cells if cell.method == row]
-        if row == pairs.row or not cells:
+    """Yield a line per model with its number of reference pairs, an example pair and its unpaired videos."""
+    for method in grid.methods if pairs.row else ():
+        cells = [cell for cell in grid.cells if cell.method == method]
+        if method == pairs.row or not cells:
             continue
         paired = [cell for cell in cells if cell.key in pairs.partners]
-        line = f"{grid.titles[row]}: {len(paired)} of {len(cells)} videos have a partner in {pairs.row}"
+        line = f"{grid.titles[method]}: {len(paired)} of {len(cells)} videos have a reference in {pairs.row}"
         if paired:
             line += (
                 f", such as {_format_video_label(paired[0])} and {_format_video_label(pairs.partners[paired[0].key])}"
             )
         if unpaired := [_format_video_label(cell) for cell in cells if cell.key not in pairs.partners]:
-            line += f"; no partner: {abbreviate(unpaired, 3)}"
+            line += f"; no reference: {abbreviate(unpaired, 3)}"
         yield escape_text(line)
 
 
 def format_pairs(grid: Grid, pairs: ReferencePairs | None = None) -> str:
-    """Return a line per external video with its prompt, row, seed, scoring prompt and reference video.
+    """Return a line per external video with its prompt, model, seed, scoring prompt and reference video.
 
     A long plan shows only its first and last videos.
     """
     partners = pairs.partners if pairs is not None else {}
-    lines = [("video", "prompt", "row", "seed", "scored by", "compared with")]
-    long = len(grid.cells) > 2 * VIDEOS_AT_EACH_END
-    for cell in (*grid.cells[:VIDEOS_AT_EACH_END], *grid.cells[-VIDEOS_AT_EACH_END:]) if long else grid.cells:
+    lines = [("video", "prompt", "model", "seed", "scoring prompt", "compared with")]
+    is_long = len(grid.cells) > 2 * VIDEOS_AT_EACH_END
+    for cell in (*grid.cells[:VIDEOS_AT_EACH_END], *grid.cells[-VIDEOS_AT_EACH_END:]) if is_long else grid.cells:
         prompt = cell.prompt
         text = " ".join([prompt.text or "-", *(f"[{change.at}] {change.text}" for change in prompt.changes)])
         scored_by = strip_control_characters(prompt.score_prompt)
@@ -113,13 +119,13 @@ def format_pairs(grid: Grid, pairs: ReferencePairs | None = None) -> str:
                 partner,
             )
         )
-    used = [column for column in zip(*lines, strict=True) if any(column[1:])]
-    table = format_text_table(list(zip(*used, strict=True)))
-    if not long:
+    filled_columns = [column for column in zip(*lines, strict=True) if any(column[1:])]
+    table = format_text_table(list(zip(*filled_columns, strict=True)))
+    if not is_long:
         return table
-    shown = table.splitlines()
-    shown.insert(1 + VIDEOS_AT_EACH_END, f"… {len(grid.cells) - 2 * VIDEOS_AT_EACH_END} more …")
-    return "\n".join(shown)
+    table_lines = table.splitlines()
+    table_lines.insert(1 + VIDEOS_AT_EACH_END, f"… {len(grid.cells) - 2 * VIDEOS_AT_EACH_END} more …")
+    return "\n".join(table_lines)
 
 
 def format_path(path: str) -> str:
@@ -144,5 +150,5 @@ def _get_external_path(cell: Cell) -> str:
 
 
 def _format_prompt_count(texts: set[str], listed: list[int]) -> str:
-    """Returns the number of prompts, and of how many where the list has more."""
+    """Return the number of prompts in use, as "N of M" if the prompt list has more."""
     return f"{len(texts)} of {max(listed)}" if max(listed) > len(texts) else str(len(texts) or "-")

@@ -1,9 +1,9 @@
-"""Lays out for the terminal what scoring given videos found: every video, then every row, and all of it as one JSON.
+"""Format the output of `score`: a table of videos, a table of models, and the file of `--json`.
 
 Example:
-    >>> print(results_table(records, store.info().metrics))   # doctest: +SKIP
-    video       prompt      row    frames  mawe  state
-    clips/a.mp4 a red ball  clips  240     45.2  ok
+    >>> print(format_score_tables(records, store.info().metrics))   # doctest: +SKIP
+    video        prompt      model  frames  mawe  status
+    clips/a.mp4  a red ball  clips  240     45.2  ok
 """
 
 from __future__ import annotations
@@ -31,10 +31,10 @@ from metrics.api import MetricInfo
 from metrics.registry import metric_entry_points
 
 MAX_LISTED_VIDEOS = 1000
-"""Videos that the terminal lists one by one: nobody reads more, and programs read JSON."""
+"""Maximum number of videos that are listed in full. The JSON file always has all videos."""
 
 RESULTS_FORMAT = 1
-"""Format of the file that `score --json` writes, in its field `format`; files without it are of the first."""
+"""Version in the `format` field of the file of `score --json`. Files without that field have version 1."""
 
 
 def format_score_tables(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> str:
@@ -46,14 +46,14 @@ def format_score_tables(records: Sequence[Record], metrics: Sequence[MetricInfo]
     )
     lines = format_video_table(listed, metrics).splitlines()
     if len(listed) < len(records):
-        lines.insert(1 + VIDEOS_AT_EACH_END, f"… {len(records) - len(listed)} more: `load` and the report have them …")
+        lines.insert(1 + VIDEOS_AT_EACH_END, f"… {len(records) - len(listed)} more; see `load` or the report …")
     return "\n".join(lines) + "\n\n" + format_model_table(records, metrics)
 
 
 def format_video_table(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> str:
-    """Return a text table with the scores and the state of each video."""
+    """Return a text table with the scores and the status of each video."""
     names = [metric.name for metric in metrics]
-    header = ("video", "prompt", "row", "frames", *names, "state")
+    header = ("video", "prompt", "model", "frames", *names, "status")
     videos = [
         (
             format_path(record.source),
@@ -70,7 +70,7 @@ def format_video_table(records: Sequence[Record], metrics: Sequence[MetricInfo])
 
 def format_model_table(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> str:
     """Return a text table with the number of videos and the mean scores of each model."""
-    header = ("row", "videos", "scored", "excluded", *(metric.name for metric in metrics))
+    header = ("model", "videos", "scored", "excluded", *(metric.name for metric in metrics))
     rows = [
         (
             row["title"],
@@ -96,28 +96,32 @@ def list_failed_videos(records: Sequence[Record], metrics: Sequence[MetricInfo])
 
 
 def summarize_models(records: Sequence[Record], metrics: Sequence[MetricInfo]) -> list[dict[str, Any]]:
-    """Returns one entry per row, as `score --json` writes it: counts of videos, and mean and gaps by metric."""
+    """Return the `rows` of `score --json`: each model's video counts, means and numbers of undefined scores."""
     summary = summarize_scores(build_scores_table(records, metrics, {}, lambda record: 0)[0], metrics, intervals=False)
-    of_row = index_summaries(summary, [VIDEO])
-    names, entries = [metric.name for metric in metrics], []
+    summary_index = index_summaries(summary, [VIDEO])
+    names = [metric.name for metric in metrics]
+    entries = []
     for method in dict.fromkeys(record.method for record in records):
-        own = [record for record in records if record.method == method]
-        done = sum(_get_status(record, names) == "ok" for record in own)
-        counts = {"videos": len(own), "scored": done, "excluded": len(own) - done}
-        found = {name: of_row.get((name, method, 0), NO_SUMMARY) for name in names}
-        means = {name: summary.mean for name, summary in found.items()}
-        undefined = {name: summary.undefined for name, summary in found.items()}
-        entries.append({"method": method, "title": own[0].title, **counts, "mean": means, "undefined": undefined})
+        model_records = [record for record in records if record.method == method]
+        num_scored = sum(_get_status(record, names) == "ok" for record in model_records)
+        counts = {"videos": len(model_records), "scored": num_scored, "excluded": len(model_records) - num_scored}
+        model_summaries = {name: summary_index.get((name, method, 0), NO_SUMMARY) for name in names}
+        means = {name: summary.mean for name, summary in model_summaries.items()}
+        undefined = {name: summary.undefined for name, summary in model_summaries.items()}
+        entries.append(
+            {"method": method, "title": model_records[0].title, **counts, "mean": means, "undefined": undefined}
+        )
     return entries
 
 
 def write_results(path: Path, records: Sequence[Record], metrics: Sequence[MetricInfo]) -> None:
-    """Writes everything as one JSON file: `rows`, as `summarize_models` gives them, and `videos`, the records.
+    """Write the file of `score --json`, with the model summaries in `rows` and the records in `videos`.
 
-    Release 0.1.0 (d6e5b39) called rows groups, and videos had a `job`, `values` and `seconds`. These are there, too.
+    For compatibility with release 0.1.0 (d6e5b39), the file also has `groups`, and each video has `job`, `values` and
+    `seconds`.
     """
     rows = summarize_models(records, metrics)
-    lost = {
+    skip_reasons = {
         name: score.reason for record in records for name, score in record.scores.items() if score.status == "skipped"
     }
     content = {
@@ -126,13 +130,13 @@ def write_results(path: Path, records: Sequence[Record], metrics: Sequence[Metri
         "rows": rows,
         "videos": [dataclasses.asdict(record) | _build_legacy_fields(record) for record in records],
         "groups": [{**row, "method": row["title"]} for row in rows],
-        "lost": lost,
+        "lost": skip_reasons,
     }
     write_json(path, content)
 
 
 def _build_legacy_fields(record: Record) -> dict[str, Any]:
-    """Returns the fields of a video that release 0.1.0 (d6e5b39) wrote under other names."""
+    """Return a video's fields under the names that release 0.1.0 (d6e5b39) used."""
     relative = os.path.relpath(record.source)
     path = record.source if relative.startswith("..") else relative
     job = {"path": path, "prompt": record.prompt.text, "method": record.title, "seed": str(record.seed)}
@@ -144,41 +148,42 @@ def _build_legacy_fields(record: Record) -> dict[str, Any]:
 
 
 def suggest_weightless_options(records: Sequence[Record]) -> list[str]:
-    """Returns a hint for each setting that spares skipped metrics the missing weights."""
+    """Suggest options with which the skipped metrics can run without pretrained weights."""
     skipped = {
         name: score.settings for record in records for name, score in record.scores.items() if score.status == "skipped"
     }
     hints = []
-    known = metric_entry_points()
-    flow = [
+    entry_points = metric_entry_points()
+    flow_metrics = [
         name
         for name, settings in skipped.items()
         if settings.get("flow", "dis") != "dis"
-        and "dis" in getattr(known[name].load() if name in known else None, "flows", ["dis"])
+        and "dis" in getattr(entry_points[name].load() if name in entry_points else None, "flows", ["dis"])
     ]
-    if flow:
+    if flow_metrics:
         hints.append(
-            f"To score {join_words(sorted(flow))} without weights: --flow dis, which finds motion less exactly"
+            f"To score {join_words(sorted(flow_metrics))} without weights, use --flow dis (less accurate optical flow)."
         )
     return hints
 
 
 def describe_corrupt_videos(records: Sequence[Record]) -> list[str]:
-    """Returns a sentence per video with damaged frames that was scored all the same."""
-    damaged = [record for record in records if record.damaged and record.status == "ok"]
+    """Return a warning for each video that was scored despite corrupt frames."""
+    corrupt = [record for record in records if record.damaged and record.status == "ok"]
     return [
-        f"{format_path(r.source)} is scored with {r.damaged} damaged frames; --max-damaged 0 refuses it"
-        for r in damaged
+        f"{format_path(record.source)} was scored with {record.damaged} corrupt frames. "
+        "Use --max-damaged 0 to reject such videos."
+        for record in corrupt
     ]
 
 
 def has_any_score(records: Sequence[Record]) -> bool:
-    """Returns whether any metric could look at any of the videos."""
+    """Return whether at least one metric ran successfully on at least one video."""
     return any(score.status == "ok" for record in records for score in record.scores.values())
 
 
 def _get_status(record: Record, metrics: Sequence[str]) -> str:
-    """Returns what became of a video: one without a value by any metric is not "ok", unless it is the reference."""
+    """Return a video's status, or "no score" if metrics ran on it but none gave a value."""
     values = [record.scores[name].value for name in metrics if name in record.scores]
     if record.status != "ok" or not values or any(map(is_defined, values)):
         return record.status

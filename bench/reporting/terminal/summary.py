@@ -34,17 +34,17 @@ def format_summary(report: Report) -> str:
     metrics = _choose_columns(report.columns)
     if not metrics or not any(row.ok for row in report.rows):
         return ""
-    shown = metrics[:MAX_TERMINAL_COLUMNS]
+    visible_metrics = metrics[:MAX_TERMINAL_COLUMNS]
     columns = [
         ("model", *(row.title for row in report.rows)),
-        *((format_header(metric), *(_format_score(row, metric) for row in report.rows)) for metric in shown),
+        *((format_header(metric), *(_format_score(row, metric) for row in report.rows)) for metric in visible_metrics),
         *_count_videos(report.rows),
     ]
-    notes = _write_notes(report, shown)
+    notes = _write_notes(report, visible_metrics)
     if any(notes):
         columns.append(("", *notes))
     lines = [*report.caveats, format_text_table(list(zip(*columns, strict=True)))]
-    if hidden := len(metrics) - len(shown):
+    if hidden := len(metrics) - len(visible_metrics):
         lines.append(f"{hidden} more {'metric is' if hidden == 1 else 'metrics are'} in the report.")
     lines += ["", *report.headline]
     if report.findings and not report.leads_with_stability:
@@ -66,14 +66,14 @@ def _format_score(row: TableRow, column: MetricInfo) -> str:
 
 
 def _count_videos(rows: Sequence[TableRow]) -> list[tuple[str, ...]]:
-    """Return the columns that count videos, each only if it tells something. `excluded` is failed or skipped."""
+    """Return the columns that count videos, omitting uninformative ones. `excluded` is failed plus skipped."""
     counts = {}
     if len({row.ok for row in rows}) > 1:
         counts["n"] = [row.ok for row in rows]
     if any(row.failed + row.skipped for row in rows):
         counts["excluded"] = [row.failed + row.skipped for row in rows]
     if any(row.pending for row in rows):
-        counts["not made yet"] = [row.pending for row in rows]
+        counts["pending"] = [row.pending for row in rows]
     return [(title, *map(str, values)) for title, values in counts.items()]
 
 
@@ -91,7 +91,9 @@ def _write_notes(report: Report, columns: Sequence[MetricInfo]) -> list[str]:
             parts.append("own first frames")
         if row.unranked and row.ok:
             parts.append(f"not ranked: {row.unranked}")
-        elif titles := [c.title for c in columns if row.scores[c.name].n and not row.is_compared_on(c.name)]:
+        elif titles := [
+            column.title for column in columns if row.scores[column.name].n and not row.is_compared_on(column.name)
+        ]:
             parts.append(f"not compared on {', '.join(titles)}")
         notes.append("; ".join(filter(None, parts)))
     return notes

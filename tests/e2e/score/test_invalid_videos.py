@@ -94,7 +94,7 @@ def test_damaged_frames_are_said_and_refused_on_request(here: Path, capsys: pyte
     assert (content["videos"][0]["status"], content["videos"][0]["damaged"]) == ("ok", 2)
     output = capsys.readouterr()
     assert "ok; 2 damaged frames" in output.out
-    assert "is scored with 2 damaged frames; --max-damaged 0 refuses it" in output.err
+    assert "was scored with 2 corrupt frames. Use --max-damaged 0 to reject such videos." in output.err
     assert score(str(video), "--max-damaged", "2")["videos"][0]["status"] == "ok"
     content = score(str(video), "--max-damaged", "1", code=1)
     assert content["videos"][0]["status"] == "failed"

@@ -181,7 +181,7 @@ def test_a_video_of_less_than_a_second_can_part(tmp_path: Path, blank_figures: N
     video(tmp_path / "far" / "fox", added=50, frames=12)
     scored(tmp_path, "far", reference=tmp_path / "bf16", fps=16)
     answer = (report(tmp_path / "out").parent / "table1.txt").read_text()
-    assert answer.split()[:4] == ["row", "PSNR", "0–0.8", "s"]
+    assert answer.split()[:4] == ["model", "PSNR", "0–0.8", "s"]
     assert "far parts from bf16 in the first second" in answer
 
 

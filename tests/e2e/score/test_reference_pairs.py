@@ -83,8 +83,8 @@ def test_the_plan_shows_the_pairs_and_a_video_without_partner_says_why(capsys):
     write_rows("abc", lost=["base/b"], sidecar="a kite")
     assert call("score", "fast", "--reference", "base", "--metrics", "psnr", "--dry-run") == 0
     plan = capsys.readouterr()
-    assert "2 of 3 videos have a partner in base" in plan.err
-    assert "no partner: fast/b.mkv" in plan.err
+    assert "2 of 3 videos have a reference in base" in plan.err
+    assert "no reference: fast/b.mkv" in plan.err
     assert any(line.startswith("fast/c.mkv") and line.endswith("base/c.mkv") for line in plan.out.splitlines())
     table = fast_scores("fast", reference="base")
     assert table.value.dropna().tolist() == [RIGHT_PARTNER] * 2

@@ -116,5 +116,5 @@ def test_what_lacks_weights_names_the_setting_that_does_without() -> None:
     }
     made = Record("a", "ours", "Ours", Prompt("p1", "a ball"), 0, "ok", num_frames=20, scores=lost)
     assert suggest_weightless_options([made]) == [
-        "To score mawe and seams without weights: --flow dis, which finds motion less exactly",
+        "To score mawe and seams without weights, use --flow dis (less accurate optical flow).",
     ]

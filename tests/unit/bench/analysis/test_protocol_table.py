@@ -89,7 +89,7 @@ def test_a_run_without_a_finished_video_is_not_called_comparable(tmp_path: Path)
     store = scored(tmp_path / "a", "reward-forcing-60s")
     for file in (store.path / "cells").rglob("*.json"):
         file.unlink()
-    assert "No row of this run has a finished video." in format_protocol_text(table(store))
+    assert "No model in this run has a finished video." in format_protocol_text(table(store))
 
 
 def test_every_deviation_is_listed(tmp_path: Path) -> None:
@@ -214,7 +214,7 @@ def test_a_protocol_of_ones_own_without_deviations(tmp_path: Path) -> None:
         "Svd,measured,62.0,78.5,",
     ]
     assert "Sharpness" in (report / "protocol.tex").read_text()
-    assert "deviate in nothing" in (report / "table1.txt").read_text()
+    assert "follow every known detail" in (report / "table1.txt").read_text()
     assert 'id="protocol"' in (report / "index.html").read_text()
     assert "imaging_quality_mean" in (heads := (report / "table1.csv").read_text().splitlines()[0])
     assert "subject_consistency_mean" not in heads
@@ -231,7 +231,7 @@ def test_rows_and_columns_stand_as_they_were_chosen(tmp_path: Path) -> None:
     assert found is not None
     assert [list(rows.rows) for rows in found.protocol.published] == [["LongLive"]]
     assert [column.title for column in found.columns.values()] == ["Drift", "Beauty"]
-    assert "No Total of Base and Ours (1.3B), for lack of " in format_protocol_text(found)
+    assert "No Total for Base and Ours (1.3B). Missing scores: " in format_protocol_text(found)
     with pytest.raises(ConfigError, match="--metrics beauty: there are total, subject_consistency"):
         build_full_report(sources, ReportOptions(metrics="beauty"))
     with pytest.raises(ConfigError, match="--methods LongLive: names no row of the run; there are ours, base"):

@@ -56,7 +56,7 @@ def test_scores_know_how_frames_were_read(tmp_path: Path, capsys: pytest.Capture
     options = ["--metrics", "scuts", "--out", str(out), "--size", "32x32", "--rate", "8", "--frames", "12"]
     with pytest.raises(SystemExit, match="0"):
         main(["score", *words, *options])
-    assert "frames are brought to 32x32, 8 fps as they are read" in capsys.readouterr().err
+    assert "videos are converted to 32x32, 8 fps while decoding" in capsys.readouterr().err
     records = [*Store(str(out)).load_records()[0]]
     assert {(r.width, r.height, r.fps, r.num_frames) for r in records} == {(32, 32, 8.0, 12)}
     shown = np.concatenate([*Store(str(out)).frames(records[0])])[11]

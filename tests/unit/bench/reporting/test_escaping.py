@@ -78,7 +78,9 @@ def test_without_the_package_a_workbook_is_refused_before_any_work(
     store: Store, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setitem(sys.modules, "openpyxl", None)
-    with pytest.raises(ConfigError, match=r"--xlsx: needs a package more: pip install 'longvideo-bench\[xlsx\]'"):
+    with pytest.raises(
+        ConfigError, match=r"--xlsx needs openpyxl\. Install it with: pip install 'longvideo-bench\[xlsx\]'"
+    ):
         write_report(store, options=ReportOptions(xlsx=True))
     assert not (store.path / "report").exists()
 
