@@ -1,8 +1,8 @@
 """The frame `scores`: one row per video, metric and stretch of frames; and `load`, the scores of whole videos.
 
 Columns: video (position of its record), prompt (number of its text), place (number of its text and seed, by which
-methods are paired), method, metric, reading (see `bench.analysis.temporal.windows.read_windows`; "video" is the score of
-the whole video), window (number within the reading), start, stop and value (NaN where undefined).
+methods are paired), method, metric, reading (see `bench.analysis.temporal.windows.read_windows`; "video" is the score
+of the whole video), window (number within the reading), start, stop and value (NaN where undefined).
 
 Example:
     >>> from bench import load
@@ -44,8 +44,8 @@ from bench.analysis.temporal.windows import (
     restore_metric,
     video_layout,
 )
+from bench.config.training_steps import parse_step_name
 from bench.errors import PluginError, wrap_errors
-from bench.monitoring.monitor import parse_step_name
 from bench.planning.grid import content_key
 from bench.store.bundles import open_records
 from bench.store.records import Record, StoredScore, read_record

@@ -1,4 +1,4 @@
-"""The command line: parses, calls, prints. Everything else is imported when a command needs it."""
+"""The command line. Each command imports what it needs when it runs, so that `--help` stays fast."""
 
 from __future__ import annotations
 
@@ -12,80 +12,96 @@ from pathlib import Path
 
 import click
 
-from bench._system.console import log_message
+from bench._system.console import print_stderr
 from bench.cli import audit, breaks, check, compare, doctor, fetch, judge, report, run, score, validate, verify
 from bench.cli import list as list_
+from bench.cli.help import CommandGroup
 from bench.config.environment import stay_offline
 from bench.errors import BenchError, ConfigError, require_supported_platform, storage_errors
 
-COMMANDS = (
-    *(run.run, score.score, report.report, compare.compare, breaks.breaks, judge.judge, audit.audit, verify.verify),
-    *(list_.list_, check.check, validate.validate, doctor.doctor, fetch.fetch),
-)
+COMMANDS_BY_PURPOSE = {
+    "Evaluate videos": (score.score, run.run, breaks.breaks),
+    "Analyze results": (report.report, compare.compare, judge.judge),
+    "Set up": (list_.list_, doctor.doctor, fetch.fetch),
+    "Check correctness": (check.check, verify.verify, audit.audit, validate.validate),
+}
+
+COMMANDS = tuple(itertools.chain.from_iterable(COMMANDS_BY_PURPOSE.values()))
+
+ALIASES = {
+    "check-plugin": check.check,
+    "verify-run": verify.verify,
+    "audit-table": audit.audit,
+    "validate-metrics": validate.validate,
+}
+"""Longer names that tell the four checking commands apart."""
 
 SCRIPT = "longvideo-bench"
 """Name of the installed command."""
 
 
-@click.group(context_settings={"help_option_names": ["-h", "--help"]})
+@click.group(
+    cls=CommandGroup,
+    sections=COMMANDS_BY_PURPOSE,
+    aliases=ALIASES,
+    context_settings={"help_option_names": ["-h", "--help"]},
+)
 @click.version_option(package_name="longvideo-bench")
 @click.pass_context
 def cli(context: click.Context) -> None:
-    """A benchmark for long text-to-video: who continues a shared first chunk without cuts, drift or standstill?"""
+    """Generate, score and compare long text-to-video outputs.
+
+    To evaluate your own videos, start with `score` and then run `report`. `COMMAND --help` shows examples.
+    """
     if context.invoked_subcommand != "fetch":
         stay_offline()
 
 
-for command in COMMANDS:
-    cli.add_command(command)
-
-
 def main(arguments: Sequence[str] | None = None) -> None:
-    """Runs the command line; ends the process with the exit code of the error, if there is one."""
-    sys.stdout = sys.stdout or Path(os.devnull).open("w")  # noqa: SIM115 - it was closed, as by `>&-`
+    """Run the command line. An expected error prints one message and exits with that error's exit code."""
+    sys.stdout = sys.stdout or Path(os.devnull).open("w")  # noqa: SIM115 - stdout is None after `>&-`
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, TextIOWrapper):
-            stream.reconfigure(errors="backslashreplace")  # Python raises for characters that a terminal lacks
-    words = _without_comment(sys.argv[1:] if arguments is None else arguments)
+            stream.reconfigure(errors="backslashreplace")  # Do not fail on characters that the terminal cannot encode.
+    words = _strip_comment(sys.argv[1:] if arguments is None else arguments)
     try:
         require_supported_platform()
         with storage_errors():
-            cli.main(args=words, prog_name=_program(), standalone_mode=False)
+            cli.main(args=words, prog_name=_get_program_name(), standalone_mode=False)
     except click.exceptions.Abort:
-        log_message(
-            f"\ninterrupted; finished cells are kept. This goes on: {shlex.join([*_program().split(), *words])}"
-        )
+        command = shlex.join([*_get_program_name().split(), *words])
+        print_stderr(f"\ninterrupted. Finished videos are kept. To resume, run: {command}")
         sys.exit(130)
     except click.ClickException as error:
         error.show()
         sys.exit(ConfigError.exit_code)
     except BenchError as error:
-        log_message(f"error: {error}")
+        print_stderr(f"error: {error}")
         sys.exit(error.exit_code)
-    except _metric_errors() as error:
-        log_message(f"error: {error}")
+    except _import_metric_error() as error:
+        print_stderr(f"error: {error}")
         sys.exit(ConfigError.exit_code)
     except ModuleNotFoundError as error:
         from metrics.errors import missing_package_hint
 
         if not missing_package_hint(error):
             raise
-        log_message(f"error: this command {missing_package_hint(error)}")
+        print_stderr(f"error: this command {missing_package_hint(error)}")
         sys.exit(ConfigError.exit_code)
 
 
-def _without_comment(words: Sequence[str]) -> list[str]:
-    """Returns the words before a lone `#`: zsh hands on the comment of a line that was pasted from the manual."""
+def _strip_comment(words: Sequence[str]) -> list[str]:
+    """Drop a lone `#` and all that follows. Interactive zsh passes the comment of a pasted line on as arguments."""
     return [*itertools.takewhile(lambda word: word != "#", words)]
 
 
-def _program() -> str:
-    """Returns the name of the command as it was called; shells complete `longvideo-bench` only."""
+def _get_program_name() -> str:
+    """Return the name under which the program was started. Shell completion works only for `longvideo-bench`."""
     return SCRIPT if Path(sys.argv[0]).stem == SCRIPT else "python -m bench"
 
 
-def _metric_errors() -> type[Exception]:
-    """Returns the base class of the errors of `metrics`, imported only once something has gone wrong."""
+def _import_metric_error() -> type[Exception]:
+    """Return `MetricError`. The import is deferred until an exception has to be matched against it."""
     from metrics.errors import MetricError
 
     return MetricError

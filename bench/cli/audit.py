@@ -1,4 +1,4 @@
-"""The command `audit`: computes the totals of a printed table again."""
+"""The `audit` command: recompute the totals of a printed table."""
 
 from __future__ import annotations
 
@@ -7,20 +7,29 @@ import sys
 import click
 
 from bench._system.console import print_output
-from bench.cli.options import PROFILE_HELP
+from bench.cli.help import Command
+from bench.cli.options import profile_option
 from bench.errors import BenchError, ConfigError
 
 
-@click.command()
-@click.argument("table")
-@click.option("--profile", default="vbench", show_default=True, help=f"Whose totals. {PROFILE_HELP}")
-@click.option(
-    "--column", "named", multiple=True, metavar="HEAD=NAME", help="Say which column a head means. Repeatable."
+@click.command(
+    cls=Command,
+    short_help="Recompute the totals of a table printed in a paper.",
+    examples=["audit table.tex", "audit table.csv --profile vbench-long --column Subj=subject_consistency"],
 )
-def audit(table: str, profile: str, named: tuple[str, ...]) -> None:
-    """Check the totals of a printed TABLE by its own columns, rounding considered.
+@click.argument("table")
+@profile_option("vbench", "The protocol that defines the totals.")
+@click.option(
+    "--column",
+    "column_names",
+    multiple=True,
+    metavar="HEADER=NAME",
+    help="Map a header that is not recognized to a column of the protocol. Repeatable.",
+)
+def audit(table: str, profile: str, column_names: tuple[str, ...]) -> None:
+    """Check that the totals in a printed table follow from its columns, allowing for rounding.
 
-    TABLE is a file with CSV, Markdown or LaTeX, or - for what is pasted or piped in.
+    TABLE is a CSV, Markdown or LaTeX file, or - for standard input. Exits with 1 if a total does not match.
     """
     from bench.analysis.protocols import audit as auditing
     from bench.analysis.protocols.printed_tables import read_cells
@@ -31,15 +40,21 @@ def audit(table: str, profile: str, named: tuple[str, ...]) -> None:
     protocol, profiles = get_protocol(load_profile(profile)), ", ".join(packaged_protocols())
     if protocol is None:
         raise ConfigError(f"profile {profile} has no [table]; there are {profiles}")
-    by_head = {head.strip(): name.strip() for head, _, name in (word.rpartition("=") for word in named)}
-    printed, notes = auditing.match_columns(read_cells(table), protocol, by_head)
+    name_by_header = {
+        header.strip(): name.strip() for header, _, name in (mapping.rpartition("=") for mapping in column_names)
+    }
+    printed, notes = auditing.match_columns(read_cells(table), protocol, name_by_header)
     checks = [*auditing.audit(printed, protocol)]
     if not checks:
-        others = f"Other totals are those of --profile {profiles}."
-        raise ConfigError(" ".join([f"{table}: no total of {profile} can be checked.", *notes, others]))
+        advice = f"Other totals are those of --profile {profiles}."
+        raise ConfigError(" ".join([f"{table}: no total of {profile} can be checked.", *notes, advice]))
     if unchecked := [system for system in printed.index if all(check.system != system for check in checks)]:
         notes = [*notes, f"Not checked, for lack of a total or of one of its columns: {', '.join(unchecked)}."]
-    wrong = sum(check.verdict == auditing.MISMATCH for check in checks)
-    result = f"{wrong} of {len(checks)} totals do not come out." if wrong else f"All {len(checks)} totals come out."
+    mismatches = sum(check.verdict == auditing.MISMATCH for check in checks)
+    result = (
+        f"{mismatches} of {len(checks)} totals do not come out."
+        if mismatches
+        else f"All {len(checks)} totals come out."
+    )
     print_output("\n".join([format_text_table([auditing.TotalCheck._fields, *checks]), "", *notes, result]))
-    sys.exit(BenchError.exit_code if wrong else 0)
+    sys.exit(BenchError.exit_code if mismatches else 0)

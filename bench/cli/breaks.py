@@ -1,4 +1,4 @@
-"""The command `breaks`: says where a video breaks, and how."""
+"""The `breaks` command: show where and how a single video fails."""
 
 from __future__ import annotations
 
@@ -7,31 +7,42 @@ from pathlib import Path
 import click
 
 from bench._system.console import log_message, print_output
-from bench.cli.options import PROFILE_HELP
+from bench.cli.help import Command
+from bench.cli.options import (
+    SEAMS_HELP,
+    profile_option,
+)
 
 
-@click.command()
+@click.command(
+    cls=Command,
+    short_help="Show where a single video degrades, stagnates or jumps.",
+    examples=["breaks video.mp4", "breaks video.mp4 --prompt 'a red fox runs through snow'"],
+)
 @click.argument("video", type=click.Path(path_type=Path))
 @click.option(
-    "--prompt", default="", help="The video's prompt. Enables detection of drift away from it; needs CLIP's weights."
+    "--prompt", default="", help="The video's prompt. Enables detection of drift away from it. Needs CLIP's weights."
 )
-@click.option("--seams", default="", help="First frame of every chunk but the first: 16,24,32.")
-@click.option("--profile", default="", help=f"Gives the settings of the metrics. {PROFILE_HELP} Default: their own.")
+@click.option("--seams", default="", metavar="FRAMES", help=SEAMS_HELP)
+@profile_option("", "The settings of the metrics. Default: each metric's own defaults.")
 def breaks(video: Path, prompt: str, seams: str, profile: str) -> None:
-    """Show how long a VIDEO holds up, and where it degrades, stagnates or jumps."""
+    """Show how long VIDEO stays stable, and where it degrades, stagnates or jumps.
+
+    This is a quick look at one file, without a results folder.
+    """
     from bench.analysis.leaderboard.headline import describe_video
     from bench.analysis.temporal.single_video import score_and_find_breaks
     from bench.analysis.temporal.stability import read_stability
     from bench.planning.scoring_settings import parse_seams
     from bench.reporting.tables.breaks import describe_skipped_checks, format_breaks
 
-    scored, found = score_and_find_breaks(video, prompt, parse_seams(seams, None, None), profile)
+    scored, events = score_and_find_breaks(video, prompt, parse_seams(seams, None, None), profile)
     fps = scored.probe.fps if scored.probe.fps_known else 0.0
     if stability := read_stability(scored.scores, scored.num_frames, fps):
         print_output(f"{describe_video(stability)}\n")
-    print_output(format_breaks(found))
+    print_output(format_breaks(events))
     if scored.scores["stillness"].value == 100:
         print_output("The video is frozen from its first frame to its last.")
-    lacking = {name: scored.scores[name].reason for name in scored.lacking}
-    for sentence in describe_skipped_checks(lacking | ({} if prompt else {"clip": "pass the prompt with --prompt"})):
+    skipped = {name: scored.scores[name].reason for name in scored.lacking}
+    for sentence in describe_skipped_checks(skipped | ({} if prompt else {"clip": "pass the prompt with --prompt"})):
         log_message(sentence)

@@ -1,4 +1,4 @@
-"""The command `check`: tries a plugin file or a profile against the contract."""
+"""The `check` command: test a plugin file or a profile against the plugin interface."""
 
 from __future__ import annotations
 
@@ -8,34 +8,54 @@ from pathlib import Path
 import click
 
 from bench._system.console import print_output
-from bench.cli.options import PROFILE_HELP, set_option
+from bench.cli.help import Command
+from bench.cli.options import (
+    profile_option,
+    set_option,
+)
 
 
-@click.command()
+@click.command(
+    cls=Command,
+    short_help="Test a plugin or a profile that defines methods.",
+    examples=["check my_method.py", "check my_models.toml --size 256"],
+)
 @click.argument("file", type=click.Path(path_type=Path))
-@click.option("--profile", default="mini", show_default=True, help=PROFILE_HELP)
+@profile_option("mini", "The settings to test a plugin file with.")
 @set_option
-@click.option("--frames", type=click.IntRange(min=17), default=27, show_default=True, help="Frames per video made.")
-@click.option("--size", type=click.IntRange(min=8), help="Height and width in pixels. Default: those of the profile.")
+@click.option(
+    "--frames", type=click.IntRange(min=17), default=27, show_default=True, metavar="N", help="Frames per test video."
+)
+@click.option(
+    "--size",
+    type=click.IntRange(min=8),
+    metavar="PIXELS",
+    help="Height and width of the test videos. Default: the profile's resolution.",
+)
 def check(file: Path, profile: str, overrides: tuple[str, ...], frames: int, size: int | None) -> None:
-    """Try a FILE against the contract: a plugin file, or a profile (.toml) whose sections define methods."""
+    """Test that the methods and metrics in FILE follow the plugin interface.
+
+    FILE is a Python plugin, or a .toml profile whose sections define methods. Exits with 3 if a check fails.
+    """
     from bench.cli.progress import show_spinner
-    from bench.config.profile import load_profile
+    from bench.config.profile import load_profile, merge_overrides
     from bench.execution.check import Check, check_plugins
 
-    square = [f"video.height={size}", f"video.width={size}"] if size is not None else []
+    resolution = {} if size is None else {"video.height": size, "video.width": size}
     source = str(file) if file.suffix == ".toml" else profile
-    settings = load_profile(source, [*overrides, *square])
-    checks, found = list[Check](), check_plugins(str(file), settings, frames)
+    settings = load_profile(source, merge_overrides(overrides, resolution))
+    checks: list[Check] = []
+    pending = check_plugins(str(file), settings, frames)
 
-    def finished() -> Check | None:
+    def run_next_check() -> Check | None:
         with show_spinner(f"checking {file}"):
-            return next(found, None)
+            return next(pending, None)
 
-    for check in iter(finished, None):
-        said = ": the same" if check.detail and check.detail in [earlier.detail for earlier in checks] else check.detail
-        print_output(f"{'ok  ' if check.ok else 'FAIL'} {check.plugin}: {check.check}{said}")
+    for check in iter(run_next_check, None):
+        is_repeated = check.detail and any(check.detail == earlier.detail for earlier in checks)
+        detail = ": same as above" if is_repeated else check.detail
+        print_output(f"{'ok  ' if check.ok else 'FAIL'} {check.plugin}: {check.check}{detail}")
         checks.append(check)
-    broken = sum(not check.ok for check in checks)
-    print_output(f"{file}: {len(checks) - broken} of {len(checks)} checks passed")
-    sys.exit(3 if broken else 0)
+    failures = sum(not check.ok for check in checks)
+    print_output(f"{file}: {len(checks) - failures} of {len(checks)} checks passed")
+    sys.exit(3 if failures else 0)

@@ -1,4 +1,4 @@
-"""The command `compare`: says whether a new version of a model is worse than the old one."""
+"""The `compare` command: test whether a new version of a model is worse than the old one."""
 
 from __future__ import annotations
 
@@ -9,29 +9,54 @@ from pathlib import Path
 import click
 
 from bench._system.console import split_commas
+from bench.cli.help import Command
 from bench.errors import BenchError, ConfigError
 
 STANDARD_OUTPUT = "-"
-"""Name of a file that stands for what the command prints."""
+"""The file name that stands for standard output."""
 
 
-@click.command()
+@click.command(
+    cls=Command,
+    short_help="Test whether a new version of a model is worse.",
+    examples=[
+        "compare results/v1 results/v2 --fail-if-worse",
+        "compare results/all:old results/all:new --margin mawe=5%",
+        "compare results/fp16 results/int8 --frame-by-frame --margin psnr=30",
+    ],
+)
 @click.argument("old")
 @click.argument("new", required=False)
-@click.option("--metrics", default="", help="Names: a,b. Default: all that rank in OLD.")
-@click.option("--fail-if-worse", is_flag=True, help="Exit with 1 if NEW is significantly worse, or scores are missing.")
 @click.option(
-    "--margin", default="", metavar="a=5%,b=0.5", help="Exit with 1 unless the loss is shown to be smaller than this."
+    "--metrics", default="", metavar="A,B", help="Metrics to compare. Default: all metrics in OLD that rank models."
+)
+@click.option("--fail-if-worse", is_flag=True, help="Exit with 1 if NEW is significantly worse or scores are missing.")
+@click.option(
+    "--margin",
+    default="",
+    metavar="METRIC=LOSS,...",
+    help="The largest acceptable loss per metric, such as mawe=5%,clip=0.5. "
+    "Exit with 1 unless the loss is significantly smaller.",
 )
 @click.option(
-    "--reference", is_flag=True, help="Compare NEW's videos with OLD's frame by frame; --margin psnr=30 is the least."
+    "--reference",
+    "--frame-by-frame",
+    "reference",
+    is_flag=True,
+    help="Compare the pixels of NEW's videos with OLD's, instead of their scores. "
+    "--margin then sets the required value, such as psnr=30.",
 )
-@click.option("--allow-missing", is_flag=True, help="Let missing and failed scores pass.")
+@click.option("--allow-missing", is_flag=True, help="Do not fail because of missing or failed scores.")
 @click.option(
-    "--json", "json_path", metavar="[FILE]", is_flag=False, flag_value=STANDARD_OUTPUT, help="Print JSON, or write it."
+    "--json",
+    "json_path",
+    metavar="[FILE]",
+    is_flag=False,
+    flag_value=STANDARD_OUTPUT,
+    help="Write the result as JSON to FILE, or to standard output.",
 )
-@click.option("--junit", metavar="FILE", help="Write JUnit XML, a test case per metric.")
-@click.option("--markdown", metavar="FILE", help="Write Markdown for a pull request; - prints it.")
+@click.option("--junit", metavar="FILE", help="Write JUnit XML with one test case per metric.")
+@click.option("--markdown", metavar="FILE", help="Write Markdown for a pull request. Use - for standard output.")
 def compare(
     old: str,
     new: str | None,
@@ -44,17 +69,18 @@ def compare(
     junit: str | None,
     markdown: str | None,
 ) -> None:
-    """Say whether the row NEW is worse than OLD, by videos of the same prompts and seeds.
+    """Test whether NEW is worse than OLD, on videos with the same prompts and seeds.
 
-    OLD and NEW are run folders, bundles, or single rows of them: results/ours:svd. Without NEW, says how many prompts
-    it takes to show a loss of the size in --margin.
+    OLD and NEW are results folders or bundles. Append :MODEL to select one model, as in results/ours:svd.
+
+    Without NEW, estimate how many prompts are needed to detect the loss given in --margin.
     """
     from bench._system.console import log_message, print_output
     from bench.analysis.regression.frame_diff import compare_videos
     from bench.analysis.regression.gate import CompareOptions, compare_versions, parse_margins
     from bench.analysis.regression.power import analyze_power
     from bench.analysis.regression.runs import open_versions
-    from bench.reporting.tables import comparison as version_tables
+    from bench.reporting.tables import comparison as comparison_tables
     from bench.store.files import atomic_write, check_output
 
     margins = parse_margins(margin)
@@ -63,29 +89,30 @@ def compare(
     )
     if new is None:
         if reference:
-            raise ConfigError(f"--reference compares the videos of two versions: name the new one behind {old}")
-        print_output(version_tables.format_power_table(old, analyze_power(open_versions(old), options)))
+            raise ConfigError(f"--reference compares the videos of two versions. Pass the new version after {old}.")
+        print_output(comparison_tables.format_power_table(old, analyze_power(open_versions(old), options)))
         return
-    gate = fail_if_worse or reference or bool(margins)
+    is_gate = fail_if_worse or reference or bool(margins)
     files = (
-        ("--json", json_path, ".json", version_tables.format_comparison_json),
-        ("--junit", junit, ".xml", version_tables.format_comparison_junit),
-        ("--markdown", markdown, ".md", partial(version_tables.format_comparison_markdown, gate=gate)),
+        ("--json", json_path, ".json", comparison_tables.format_comparison_json),
+        ("--junit", junit, ".xml", comparison_tables.format_comparison_junit),
+        ("--markdown", markdown, ".md", partial(comparison_tables.format_comparison_markdown, gate=is_gate)),
     )
-    for option, name, ending, _ in files:
+    for option, name, extension, _ in files:
         if name is not None and name != STANDARD_OUTPUT:
-            check_output(Path(name), option, ending, made=Path())
+            check_output(Path(name), option, extension, made=Path())
     if reference:
-        found = compare_videos(old, new, options)
+        result = compare_videos(old, new, options)
     else:
-        found = compare_versions(open_versions(old, new, named=options.named), options)
-    printed = False
-    for _, name, _, layout in files:
+        result = compare_versions(open_versions(old, new, named=options.named), options)
+    used_stdout = False
+    for _, name, _, formatter in files:
         if name == STANDARD_OUTPUT:
-            click.echo(layout(found), nl=False)  # escaped by its format
-            printed = True
+            click.echo(formatter(result), nl=False)  # The formatter has escaped it.
+            used_stdout = True
         elif name is not None:
             with atomic_write(Path(name)) as temporary:
-                temporary.write_text(layout(found), encoding="utf-8")
-    (log_message if printed else print_output)(version_tables.format_comparison_text(found, gate))
-    sys.exit(BenchError.exit_code if gate and found.failures else 0)
+                temporary.write_text(formatter(result), encoding="utf-8")
+    print_table = log_message if used_stdout else print_output  # Keep machine-readable output free of the table.
+    print_table(comparison_tables.format_comparison_text(result, is_gate))
+    sys.exit(BenchError.exit_code if is_gate and result.failures else 0)

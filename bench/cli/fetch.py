@@ -1,4 +1,4 @@
-"""The command `fetch`: downloads released weights."""
+"""The `fetch` command: download pretrained weights."""
 
 from __future__ import annotations
 
@@ -9,20 +9,32 @@ from typing import TYPE_CHECKING
 import click
 
 from bench._system.console import join_words, log_message, print_output
+from bench.cli.help import Command
 from bench.errors import BenchError, ConfigError
 
 if TYPE_CHECKING:
     from generators.weights import Weights
 
 
-@click.command()
-@click.argument("names", nargs=-1, required=True, metavar="METHOD...")
-@click.option("--weights-dir", default="", help="Folder to put them in; default: the hub's cache.")
+@click.command(
+    cls=Command,
+    short_help="Download pretrained weights for models or metrics.",
+    examples=["fetch mawe clip", "fetch svd --weights-dir /data/weights"],
+)
+@click.argument("names", nargs=-1, required=True, metavar="NAME...")
+@click.option("--weights-dir", default="", metavar="DIR", help="Download to DIR. Default: the Hugging Face cache.")
 @click.option(
-    "--set", "overrides", multiple=True, metavar="KEY=VALUE", help="Name the model: metrics.clip.model=hub:OWNER/NAME."
+    "--set",
+    "overrides",
+    multiple=True,
+    metavar="KEY=VALUE",
+    help="Download another image-text model for a metric: metrics.clip.model=hub:OWNER/NAME. Repeatable.",
 )
 def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...]) -> None:
-    """Download the released weights of methods or metrics; nothing else here touches the network."""
+    """Download the pretrained weights of the methods or metrics NAME.
+
+    No other command downloads weights.
+    """
     from bench.config.degradation_default import record_fetch
     from bench.config.pretrained_weights import SEE_MODEL_CARD, fetch_model, list_hub_models
     from bench.config.profile import load_profile
@@ -31,14 +43,16 @@ def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...]) 
     from generators.weights.download import fetch_weights
     from metrics.stability.variants import SIGLIP
 
-    known = sorted({method for entry in weights_table() for method in entry.methods})
+    available = sorted({method for entry in weights_table() for method in entry.methods})
     for name in names:
         if not required_weights(name):
-            raise ConfigError(f"nothing to fetch for {name!r}; there are weights for {', '.join(known)}")
+            raise ConfigError(f"nothing to fetch for {name!r}. Weights are available for: {', '.join(available)}")
     metrics = load_profile("paper", overrides).metrics if overrides else {}
     models = {location: name for name in names for location in list_hub_models(metrics.get(name, {})).values()}
     if overrides and not models:
-        raise ConfigError("--set names a model of the hub that a METHOD reads: metrics.clip.model=hub:OWNER/NAME")
+        raise ConfigError(
+            "--set must choose a Hugging Face model for a metric that is fetched: metrics.clip.model=hub:OWNER/NAME"
+        )
     for location, name in models.items():
         if name in VARIANT_METRICS and location != SIGLIP:
             raise ConfigError(f"{name} reads only {SIGLIP}, not {location}. Run `python -m bench fetch {name}`.")
@@ -46,32 +60,36 @@ def fetch(names: tuple[str, ...], weights_dir: str, overrides: tuple[str, ...]) 
     tasks = {location: partial(fetch_model, location, name, weights_dir) for location, name in models.items()}
     entries = [entry for name in names if name not in models.values() for entry in required_weights(name)]
     tasks |= {entry.repository: partial(fetch_weights, entry, weights_dir) for entry in entries}
-    licences = {entry.repository: entry.licence for entry in entries}
+    licenses = {entry.repository: entry.licence for entry in entries}
     failed = {}
     for repository, task in tasks.items():
         log_message(f"fetching {repository}")
         try:
-            place = task()
+            path = task()
         except MissingWeightsError as missing:
             failed[repository] = str(missing)
             continue
-        print_output(f"{repository}: {place} ({licences.get(repository, SEE_MODEL_CARD)})")
+        print_output(f"{repository}: {path} ({licenses.get(repository, SEE_MODEL_CARD)})")
     if "degradation" in names and not any(entry.repository in failed for entry in required_weights("degradation")):
         marker = record_fetch(weights_dir)
         log_message(
             f"`score` now measures degradation with SigLIP in new results folders. To undo this, delete {marker}."
         )
     if failed:
-        hints = _ways_round([entry for entry in entries if entry.repository in failed])
+        hints = _suggest_weightless_flow([entry for entry in entries if entry.repository in failed])
         raise BenchError("\n".join([*failed.values(), *hints]))
 
 
-def _ways_round(missing: Sequence[Weights]) -> list[str]:
-    """Returns a sentence where metrics that read these weights can find motion without them."""
+def _suggest_weightless_flow(missing: Sequence[Weights]) -> list[str]:
+    """Suggest `--flow dis` for the metrics that can use it in place of flow weights that failed to download."""
     from bench.config.catalog import find_plugins
     from metrics.flow.estimators import ESTIMATORS
 
     metrics = find_plugins().metrics
-    readers = [name for entry in missing if entry.known_as in ESTIMATORS for name in entry.methods if name in metrics]
-    free = [name for name in dict.fromkeys(readers) if "dis" in getattr(metrics[name].cls, "flows", ESTIMATORS)]
-    return [f"`score --flow dis` needs no such weights for {join_words(free)}, and is less exact"] if free else []
+    affected = [name for entry in missing if entry.known_as in ESTIMATORS for name in entry.methods if name in metrics]
+    supported = [name for name in dict.fromkeys(affected) if "dis" in getattr(metrics[name].cls, "flows", ESTIMATORS)]
+    return (
+        [f"`score --flow dis` computes {join_words(supported)} without these weights, but less accurately"]
+        if supported
+        else []
+    )

@@ -1,4 +1,4 @@
-"""The command `judge`: adds exported judgements to a run."""
+"""The `judge` command: add human judgments to a results folder."""
 
 from __future__ import annotations
 
@@ -8,21 +8,30 @@ from pathlib import Path
 import click
 
 from bench._system.console import print_output
+from bench.cli.help import Command
 
 
-@click.command()
+@click.command(
+    cls=Command,
+    short_help="Add human judgments to a results folder.",
+    examples=["judge judgments.json --run results/scores"],
+)
 @click.argument("files", nargs=-1, required=True, type=click.Path(path_type=Path))
 @click.option(
     "--out",
+    "--run",
+    "out",
     multiple=True,
     type=click.Path(path_type=Path),
-    help="Folder of the run; once for each run of a page of several. Default: the latest under results/.",
+    metavar="DIR",
+    help="The results folder. Repeat it if the judged report combined several. Default: the latest under results/.",
 )
-@click.option("--remove", is_flag=True, help="Take the answers in FILES out of the run again.")
+@click.option("--remove", is_flag=True, help="Remove the judgments in FILES instead of adding them.")
 def judge(files: tuple[Path, ...], out: tuple[Path, ...], remove: bool) -> None:
-    """Add exported judgements (FILES) to a run: Bradley-Terry strengths, and how well each metric agrees.
+    """Add the pairwise judgments in FILES, which the report's judging page exports.
 
-    Judgements of a page of several runs are kept in the first one.
+    Prints each model's Bradley-Terry strength, and how well each metric agrees with the judges. With several
+    results folders, the judgments are stored in the first.
     """
     from bench._system.console import escape_text
     from bench.analysis.human_eval.agreement import format_human_evaluation, summarize_judgements
@@ -37,21 +46,23 @@ def judge(files: tuple[Path, ...], out: tuple[Path, ...], remove: bool) -> None:
     stores = [open_store(str(folder)) for folder in out or (find_latest_run(Path("results")),)]
     sources = gather(stores)
     for file in files:
-        read_judgements(file, sources.records)  # all of them are sound before any is kept
+        read_judgements(file, sources.records)  # Validate all files before storing any.
     for file in files:
         if remove:
             removed = sum(remove_judgements(file, store.path) for store in stores)
-            click.echo(f"{removed} judgements of {escape_text(str(file))} removed")
+            click.echo(f"{removed} judgments of {escape_text(str(file))} removed")
         else:
             save_judgements(file, stores[0].path)
     report = build_short_report(Results(sources))
-    found = summarize_judgements(report)
-    if found is not None:
-        titles = {row.method: row.title for row in report.rows} | {c.name: c.title for c in report.columns}
-        print_output("\n".join(format_human_evaluation(found, titles)))
+    agreement = summarize_judgements(report)
+    if agreement is not None:
+        titles = {row.method: row.title for row in report.rows} | {
+            column.name: column.title for column in report.columns
+        }
+        print_output("\n".join(format_human_evaluation(agreement, titles)))
     if len(stores) > 1:
         runs = " ".join(shlex.quote(str(store)) for store in stores)
-        print_output(f"Kept in {stores[0]}. Next: python -m bench report {runs} --out FOLDER")
+        print_output(f"Stored in {stores[0]}. Next: python -m bench report {runs} --out FOLDER")
     else:
         with show_spinner("writing tables, curves and previews"):
             page = write_report(stores[0], sources=sources)

@@ -1,4 +1,4 @@
-"""The command `list`: shows what there is to choose from."""
+"""The `list` command: show the available methods, metrics, prompt sets and profiles."""
 
 from __future__ import annotations
 
@@ -6,38 +6,51 @@ import click
 import msgspec
 
 from bench._system.console import print_output
-from bench.cli.options import plugin_option
+from bench.cli.help import Command
+from bench.cli.options import (
+    plugin_option,
+)
 
 
-@click.command(name="list")
-@click.argument("what", type=click.Choice(["methods", "metrics", "prompts", "profiles"]))
+@click.command(
+    name="list",
+    cls=Command,
+    short_help="List the available methods, metrics, prompts or profiles.",
+    examples=["list methods", "list metrics mawe"],
+)
+@click.argument("kind", type=click.Choice(["methods", "metrics", "prompts", "profiles"]))
 @click.argument("name", default="", metavar="[METRIC]")
 @plugin_option
-@click.option("--profile", default="", help="A .toml file with further methods in its sections.")
-def list_(what: str, name: str, plugins: tuple[str, ...], profile: str) -> None:
-    """Show what there is to choose from; of a METRIC its settings."""
+@click.option("--profile", default="", metavar="FILE.toml", help="Also list the methods that this profile defines.")
+def list_(kind: str, name: str, plugins: tuple[str, ...], profile: str) -> None:
+    """List the available methods (models), metrics, prompt sets or profiles.
+
+    `list metrics METRIC` shows the definition and the settings of one metric.
+    """
     from bench.cli import listing
     from bench.config.catalog import find_plugins
     from bench.config.profile import load_profile, packaged_sections
     from bench.reporting.terminal.text_table import format_text_table
 
-    def methods() -> listing.Rows:
-        chosen = load_profile(profile or "mini")
-        chosen = msgspec.structs.replace(chosen, methods=packaged_sections() | dict(chosen.methods))
-        return listing.list_methods(find_plugins(plugins).with_sections(chosen.methods), chosen)
+    def list_all_methods() -> listing.Rows:
+        selected = load_profile(profile or "mini")
+        selected = msgspec.structs.replace(selected, methods=packaged_sections() | dict(selected.methods))
+        return listing.list_methods(find_plugins(plugins).with_sections(selected.methods), selected)
 
     if name:
-        if what != "metrics":
-            raise click.UsageError(f"of {what} there is one table alone: leave out {name!r}")
+        if kind != "metrics":
+            raise click.UsageError(f"`list {kind}` takes no name. Remove {name!r}.")
         catalog = find_plugins(plugins)
         print_output(
-            "\n\n".join(listing.describe_metric(catalog.metrics[chosen]) for chosen in catalog.choose_metrics([name]))
+            "\n\n".join(
+                listing.describe_metric(catalog.metrics[selected]) for selected in catalog.choose_metrics([name])
+            )
         )
         return
     rows = {
-        "methods": methods,
+        "methods": list_all_methods,
         "metrics": lambda: listing.list_metrics(find_plugins(plugins)),
         "prompts": listing.list_prompt_sets,
         "profiles": listing.list_profiles,
-    }[what]()
+    }[kind]()
     print_output(format_text_table(rows))

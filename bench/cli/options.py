@@ -1,69 +1,68 @@
-"""The options that several commands share, and the order in which `--help` shows them."""
+"""Options that several commands share, and the headings under which `--help` lists them."""
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Callable, Mapping
 from typing import Any, TypeVar
 
 import click
 
 from bench._system.console import split_commas
+from bench.cli.help import GroupedOption
 from bench.errors import ConfigError
 from generators.seeds import LARGEST_SEED, parse_seed
 
 T = TypeVar("T")
 
-PROFILE_HELP = "Packaged profile or a .toml file."
-METRICS_HELP = "Names, or table1, drift, vbench, vbench-long, all. Default: those of the profile."
+OptionDecorator = Callable[[Callable[..., T]], Callable[..., T]]
+
+PROFILE_HELP = "A name from `list profiles`, or a .toml file."
+METRICS_HELP = (
+    "Names from `list metrics`, or a group: table1, drift, vbench, vbench-long, all. Default: from the profile."
+)
+SEAMS_HELP = "The frame indices at which a new chunk starts, such as 16,24,32."
+WEIGHTS_DIR_HELP = "A directory with pretrained weights in OWNER/NAME subdirectories. Default: the Hugging Face cache."
+
+# Headings in `--help`.
+PROMPTS = "Prompts"
+SETTINGS = "Settings"
+EXECUTION = "Execution"
+WORKERS = "Workers"
+OUTPUT = "Output"
 
 
-PROMPTS, SETTINGS, PARTS, WORKERS = "Prompts", "Settings", "Parts and repeats", "Workers"
-"""Headings of `--help`."""
+def grouped_option(heading: str, *names: str, **settings: Any) -> OptionDecorator[T]:
+    """Declare an option like `click.option`, and list it under `heading` in `--help`."""
+    return click.option(*names, cls=GroupedOption, heading=heading, **settings)
 
 
-class _Option(click.Option):
-    """An option that `--help` shows under a heading."""
-
-    def __init__(self, *names: Any, heading: str, **settings: Any) -> None:
-        super().__init__(*names, **settings)
-        self.heading = heading
-
-
-class GroupedCommand(click.Command):
-    """A command whose `--help` lists its options under headings."""
-
-    def format_options(self, context: click.Context, formatter: click.HelpFormatter) -> None:
-        """Writes the options into the help text."""
-        lines = defaultdict[str, list[tuple[str, str]]](list)
-        for option in self.get_params(context):
-            if isinstance(option, click.Option) and (line := option.get_help_record(context)):
-                lines[getattr(option, "heading", "Options")].append(line)
-        for heading, rows in lines.items():
-            with formatter.section(heading):
-                formatter.write_dl(rows)
-
-
-def grouped_option(heading: str, *names: str, **settings: Any) -> Callable[[Callable[..., T]], Callable[..., T]]:
-    """Returns what `click.option` does, for an option that `--help` shows under a heading."""
-    return click.option(*names, cls=_Option, heading=heading, **settings)
+def profile_option(default: str, purpose: str) -> OptionDecorator[T]:
+    """Declare `--profile`. `purpose` is the start of its help text."""
+    return click.option(
+        "--profile", default=default, show_default=bool(default), metavar="PROFILE", help=f"{purpose} {PROFILE_HELP}"
+    )
 
 
 def none_to_empty(context: click.Context, option: click.Parameter, value: str | None) -> str:
-    """Returns the value of an option, and a text where it was not given."""
+    """Replace the value of an omitted option with an empty string. This is a click callback."""
     return value or ""
 
 
 plugin_option = grouped_option(
-    SETTINGS, "--plugin", "plugins", multiple=True, help="A Python file with methods or metrics. Repeatable."
+    SETTINGS,
+    "--plugin",
+    "plugins",
+    multiple=True,
+    metavar="FILE.py",
+    help="Load methods or metrics from a Python file. Repeatable.",
 )
 import_option = grouped_option(
-    PARTS,
+    SETTINGS,
     "--import",
     "imports",
     multiple=True,
-    metavar="FILE",
-    help="Results of VBench or Helios about the same videos, as columns: [ROW=]FILE. Repeatable.",
+    metavar="[MODEL=]FILE",
+    help="Add scores that VBench or Helios computed for the same videos as columns. Repeatable.",
 )
 set_option = grouped_option(
     SETTINGS,
@@ -71,67 +70,89 @@ set_option = grouped_option(
     "overrides",
     multiple=True,
     metavar="KEY=VALUE",
-    help="Override one setting, such as methods.seine.num_inference_steps=4. Repeatable.",
+    help="Override a setting of the profile, such as run.threads=2. Repeatable.",
 )
 
 RUN_SETTINGS: Mapping[str, Callable[..., Any]] = {
-    "weights_dir": grouped_option(
-        SETTINGS, "--weights-dir", help="Folder of released weights, owner/name below it. Default: the hub's cache."
-    ),
+    "weights_dir": grouped_option(SETTINGS, "--weights-dir", metavar="DIR", help=WEIGHTS_DIR_HELP),
     "executor": grouped_option(
-        WORKERS, "--executor", help="serial, processes or ray. Default: the profile's; `score` uses all cores of a CPU."
+        WORKERS,
+        "--executor",
+        metavar="NAME",
+        help="serial, processes or ray. Default: from the profile; on a CPU, `score` uses all cores.",
     ),
     "workers": grouped_option(
-        WORKERS, "--workers", type=int, help="Workers; 0 for one per GPU, or per core without GPUs."
+        WORKERS, "--workers", type=int, metavar="N", help="The number of workers. 0 means one per GPU or CPU core."
     ),
     "gpus_per_worker": grouped_option(
-        WORKERS, "--gpus-per-worker", type=float, help="GPUs of each worker, or a fraction of one. Default: 1 on CUDA."
+        WORKERS,
+        "--gpus-per-worker",
+        type=float,
+        metavar="N",
+        help="GPUs per worker. With a fraction, workers share a GPU. Default: 1 on CUDA.",
     ),
     "max_retries": grouped_option(
-        WORKERS, "--max-retries", type=int, help="Tries of a cell after its worker was lost. Default: 2."
+        WORKERS,
+        "--max-retries",
+        type=int,
+        metavar="N",
+        help="How often to retry a video whose worker died. Default: 2.",
     ),
-    "address": grouped_option(WORKERS, "--address", help="Ray cluster: local, auto or HOST:PORT. Default: local."),
+    "address": grouped_option(
+        WORKERS,
+        "--address",
+        metavar="ADDRESS",
+        help="The Ray cluster: local starts one, auto joins a running one, or HOST:PORT. Default: local.",
+    ),
     "cpus_per_worker": grouped_option(
-        WORKERS, "--cpus-per-worker", type=int, help="Cores that a worker reserves on a Ray cluster."
+        WORKERS, "--cpus-per-worker", type=int, metavar="N", help="CPU cores that each Ray worker reserves."
     ),
     "memory_gb": grouped_option(
-        WORKERS, "--memory-gb", type=float, help="Memory that a worker reserves on a Ray cluster, GB."
+        WORKERS, "--memory-gb", type=float, metavar="GB", help="Memory that each Ray worker reserves."
     ),
 }
-"""Options that set the key of their name in [run] of the profile."""
+"""Options that set the key of the same name in the profile's `[run]` section."""
 
-SHARED = (
+SHARED_OPTIONS = (
     grouped_option(
         PROMPTS,
         "--switch-every",
         default="",
-        metavar="10s",
-        help="How long each text of a changing prompt is shown, where the list does not say it: 10s, or frames.",
+        metavar="DURATION",
+        help="For prompts that change during a video and have no times: how long each one lasts, "
+        "in seconds (10s) or frames (160).",
     ),
     grouped_option(
         PROMPTS,
         "--score-prompt",
         default="",
         metavar="FILE",
-        help="A second list: its texts score the videos in place of the prompts they were made from.",
+        help="Score against these prompts instead of the prompts that generated the videos, "
+        "such as the originals of extended prompts.",
     ),
     grouped_option(
         SETTINGS,
         "--reference",
         default="",
-        metavar="ROW",
-        help="Compare the videos of every other row with those of this one, or of this FOLDER, frame by frame.",
+        metavar="MODEL",
+        help="Compare all other models' videos frame by frame with this model's. `score` also accepts a folder.",
     ),
     set_option,
     plugin_option,
     grouped_option(
-        PARTS, "--dry-run", is_flag=True, help="Say what would be done, by whom and how long, and do nothing."
+        EXECUTION, "--dry-run", is_flag=True, help="Show the pending work and its estimated time, but do not start it."
     ),
     grouped_option(
-        PARTS, "--redo", type=click.Choice(["failed", "all"]), callback=none_to_empty, help="Do these videos again."
+        EXECUTION,
+        "--redo",
+        "--rerun",
+        "redo",
+        type=click.Choice(["failed", "all"]),
+        callback=none_to_empty,
+        help="Process these videos again instead of reusing their stored results.",
     ),
     grouped_option(
-        PARTS, "--shard", default="", metavar="I/N", help="Take every N-th cell only, from the I-th on: for job arrays."
+        EXECUTION, "--shard", default="", metavar="I/N", help="For job arrays: process every N-th video, starting at I."
     ),
     *RUN_SETTINGS.values(),
 )
@@ -139,23 +160,29 @@ SHARED = (
 
 
 def shared_options(command: Callable[..., T]) -> Callable[..., T]:
-    """Adds `SHARED` to a command."""
-    for option in reversed(SHARED):
+    """Add `SHARED_OPTIONS` to a command."""
+    for option in reversed(SHARED_OPTIONS):
         command = option(command)
     return command
 
 
-def as_overrides(options: Mapping[str, Any]) -> dict[str, Any]:
-    """Returns the values of a command's options, with those of `RUN_SETTINGS` among its `overrides`."""
-    settings = [f"run.{name}={options[name]}" for name in RUN_SETTINGS if options[name] is not None]
+def fold_run_settings(options: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a command's option values, with those of `RUN_SETTINGS` moved into `overrides`."""
+    from bench.config.profile import format_override, merge_overrides
+
+    settings = {f"run.{name}": options[name] for name in RUN_SETTINGS if options[name] is not None}
     others = {name: value for name, value in options.items() if name not in RUN_SETTINGS}
-    return others | {"overrides": [*options["overrides"], *settings]}
+    return others | {
+        "overrides": [format_override(*item) for item in merge_overrides(options["overrides"], settings).items()]
+    }
 
 
 def parse_seeds(text: str) -> list[int]:
-    """Returns the seeds of an option such as "0,1"."""
-    seeds = [parse_seed(word) for word in split_commas(text)]
-    known = [seed for seed in seeds if seed is not None]
-    if len(known) < len(seeds):
-        raise ConfigError(f"--seeds {text!r}: give whole numbers from 0 to {LARGEST_SEED}, separated by commas")
-    return known
+    """Parse the value of `--seeds`, such as "0,1"."""
+    seeds = []
+    for word in split_commas(text):
+        seed = parse_seed(word)
+        if seed is None:
+            raise ConfigError(f"--seeds {text!r}: expected integers from 0 to {LARGEST_SEED}, separated by commas")
+        seeds.append(seed)
+    return seeds

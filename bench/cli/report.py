@@ -1,4 +1,4 @@
-"""The command `report`: writes the report of one run or several."""
+"""The `report` command: write the report of one or more results folders."""
 
 from __future__ import annotations
 
@@ -8,40 +8,71 @@ from typing import Any
 import click
 
 from bench._system.console import print_output
-from bench.cli.options import import_option, none_to_empty, plugin_option
-
-
-@click.command()
-@click.argument("runs", nargs=-1)
-@click.option("--out", help="With RUNS, where to write; else the run itself.")
-@click.option("--methods", default="", metavar="A,B=TITLE", help="Models to show, in this order. Default: all.")
-@click.option("--metrics", default="", metavar="A,B=TITLE", help="Metrics to show, in this order. Default: all.")
-@click.option("--drift", default="", metavar="NAME", help="Show drift by one definition, such as start_end_15.")
-@click.option("--scale", type=click.Choice(["vbench"]), callback=none_to_empty, help="Show scores on VBench's scale.")
-@click.option("--sort", default="", metavar="METRIC", help="Sort models by this metric. Default: stable time.")
-@click.option(
-    "--bundle", type=click.Path(path_type=Path), metavar="FILE.zip", help="Pack everything except the videos."
+from bench.cli.help import Command
+from bench.cli.options import (
+    OUTPUT,
+    grouped_option,
+    import_option,
+    none_to_empty,
+    plugin_option,
 )
-@import_option
+
+
+@click.command(
+    cls=Command,
+    short_help="Write an HTML report with tables, curves and previews.",
+    examples=["report results/scores", "report results/ours results/baselines --out comparison"],
+)
+@click.argument("runs", nargs=-1)
 @click.option(
+    "--out",
+    metavar="DIR",
+    help="The output directory; required for several RUNS or a bundle. Without RUNS: the results folder to report on.",
+)
+@click.option(
+    "--methods", default="", metavar="A,B=TITLE", help="Models to show, in order, with optional titles. Default: all."
+)
+@click.option(
+    "--metrics", default="", metavar="A,B=TITLE", help="Metrics to show, in order, with optional titles. Default: all."
+)
+@click.option("--drift", default="", metavar="NAME", help="Show drift under one definition, such as start_end_15.")
+@click.option(
+    "--scale", type=click.Choice(["vbench"]), callback=none_to_empty, help="Normalize scores as VBench's totals do."
+)
+@click.option("--sort", default="", metavar="METRIC", help="Sort models by this metric. Default: stable time.")
+@click.option("--all-videos", is_flag=True, help="Show every video, instead of at most 24 per model.")
+@grouped_option(
+    OUTPUT,
+    "--bundle",
+    type=click.Path(path_type=Path),
+    metavar="FILE.zip",
+    help="Also pack the results, without the videos, into an archive for sharing.",
+)
+@grouped_option(
+    OUTPUT,
     "--export",
     type=click.Choice(["vbench"]),
     callback=none_to_empty,
     help="Also write the scores in VBench's format.",
 )
-@click.option("--xlsx", is_flag=True, help="Also write the main tables as a workbook, tables.xlsx.")
-@click.option("--all-videos", is_flag=True, help="Show every video, instead of at most 24 per model.")
+@grouped_option(OUTPUT, "--xlsx", is_flag=True, help="Also write the main tables as a workbook, tables.xlsx.")
+@grouped_option(OUTPUT, "--quiet", is_flag=True, help="Print only the path of the report, not the table.")
+@import_option
 @plugin_option
-@click.option("--quiet", is_flag=True, help="Print only the path of the page, not the table.")
-def report(runs: tuple[str, ...], out: str | None, quiet: bool, **chosen: Any) -> None:
-    """Write tables, curves, frames and one page that shows them all; several RUNS share one table."""
+def report(runs: tuple[str, ...], out: str | None, quiet: bool, **report_options: Any) -> None:
+    """Write an HTML report with tables, curves and previews, plus CSV and LaTeX files.
+
+    RUNS are results folders, s3:// addresses or bundles. Several RUNS are combined in one table. The default is the
+    latest folder under results/. A single folder gets its report in the subdirectory report/.
+    """
     from bench.analysis.leaderboard.report import ReportOptions
     from bench.cli.progress import show_spinner
     from bench.reporting import write_report
     from bench.reporting.terminal.summary import TERMINAL_TABLE_FILE
     from bench.store.bundles import open_runs
 
-    folder, options = Path(out) if runs and out else None, ReportOptions(**chosen)
+    folder = Path(out) if runs and out else None
+    options = ReportOptions(**report_options)
     with open_runs(runs, out) as stores:
         with show_spinner("writing tables, curves and previews"):
             page = write_report(*stores, folder=folder, options=options)
@@ -49,8 +80,8 @@ def report(runs: tuple[str, ...], out: str | None, quiet: bool, **chosen: Any) -
         if not quiet and (table := (page.parent / TERMINAL_TABLE_FILE).read_text(encoding="utf-8")):
             tex = "protocol.tex" if (page.parent / "protocol.tex").is_file() else "table1.tex"
             others = [name for name in ("stability.tex", "survival.pdf") if (page.parent / name).is_file()]
-            beside = f" (beside it: {', '.join(others)})" if others else ""
-            print_output(f"{table}\n\nFor a paper: {address.removesuffix(page.name)}{tex}{beside}")
+            also = f" (also: {', '.join(others)})" if others else ""
+            print_output(f"{table}\n\nFor a paper: {address.removesuffix(page.name)}{tex}{also}")
         print_output(f"Open {address}" + (f"; packed into {options.bundle}" if options.bundle else ""))
         for store in stores:
-            store.raise_if_corrupt()  # the page says what is damaged, and so does the end of the command
+            store.raise_if_corrupt()  # The report lists corrupt files, and the exit code must show them too.

@@ -1,4 +1,4 @@
-"""The command `run`: makes and scores videos."""
+"""The `run` command: generate and score videos."""
 
 from __future__ import annotations
 
@@ -11,33 +11,55 @@ from typing import Any
 import click
 
 from bench._system.console import log_message, print_output, split_commas
+from bench.cli.help import Command
 from bench.cli.options import (
     METRICS_HELP,
-    PARTS,
-    PROFILE_HELP,
-    SETTINGS,
-    GroupedCommand,
-    as_overrides,
+    OUTPUT,
+    fold_run_settings,
     grouped_option,
     parse_seeds,
+    profile_option,
     shared_options,
 )
 
 
-@click.command(cls=GroupedCommand)
-@click.option("--methods", default="all", show_default=True, help="all, a group such as ablations, or names: a,b.")
-@click.option(
-    "--prompts", default="", help="A number of the profile's prompts, all, a packaged set, a file, or one text."
+@click.command(
+    cls=Command,
+    short_help="Generate videos with built-in or plugin models and score them.",
+    examples=[
+        "run --methods still,pan --prompts 2 --frames 32",
+        "run --profile paper --methods svd --prompts prompts.txt --dry-run",
+    ],
 )
-@click.option("--frames", type=int, help="Frames per video, the first chunk included.")
-@click.option("--profile", default="mini", show_default=True, help=PROFILE_HELP)
-@click.option("--out", default="", help="Folder of the run, or s3://BUCKET/RUN. Default: results/PROFILE-HASH.")
+@click.option(
+    "--methods",
+    default="all",
+    show_default=True,
+    metavar="A,B",
+    help="Models to run: names from `list methods`, a group such as ablations, or all.",
+)
+@click.option(
+    "--prompts",
+    default="",
+    metavar="PROMPTS",
+    help="A prompt file, a built-in prompt set, a single prompt, N for the profile's first N prompts, or all.",
+)
+@click.option(
+    "--frames", type=int, metavar="N", help="Frames per video, including the first chunk. Default: from the profile."
+)
+@click.option("--seeds", default="", metavar="0,1", help="One video is generated per seed. Default: from the profile.")
+@click.option("--metrics", default="", metavar="A,B", help=METRICS_HELP)
+@profile_option("mini", "The settings of the run.")
+@click.option(
+    "--out", default="", metavar="DIR", help="The results folder, or s3://BUCKET/RUN. Default: results/PROFILE-HASH."
+)
 @shared_options
-@grouped_option(SETTINGS, "--metrics", default="", help=METRICS_HELP)
-@grouped_option(PARTS, "--quiet", is_flag=True, help="Print no table at the end.")
-@grouped_option(SETTINGS, "--seeds", default="", help="Whole numbers: 0,1. Default: those of the profile.")
+@grouped_option(OUTPUT, "--quiet", is_flag=True, help="Do not print the results table.")
 def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, **options: Any) -> None:
-    """Make and score videos: methods x prompts x seeds. The same command again does only what is left."""
+    """Generate one video per model, prompt and seed, and score it.
+
+    Run the same command again to resume. The default profile, mini, uses toy models that run on a CPU.
+    """
     from bench.cli.dry_run import describe_dry_run
     from bench.cli.progress import ProgressDisplay
     from bench.execution.run import execute
@@ -45,27 +67,27 @@ def run(seeds: str, metrics: str, dry_run: bool, quiet: bool, **options: Any) ->
     from bench.planning.prepare import prepare_run
     from bench.reporting.terminal.summary import format_run_summary
 
-    chosen = RunOptions(seeds=parse_seeds(seeds), metrics=split_commas(metrics), **as_overrides(options))
-    work = prepare_run(chosen)
+    run_options = RunOptions(seeds=parse_seeds(seeds), metrics=split_commas(metrics), **fold_run_settings(options))
+    work = prepare_run(run_options)
     if dry_run:
         for line in describe_dry_run(work):
             print_output(line)
         return
-    table = partial(format_run_summary, work.store)
+    format_table = partial(format_run_summary, work.store)
     try:
-        summary = execute(work, ProgressDisplay(None if quiet else table))
+        summary = execute(work, ProgressDisplay(None if quiet else format_table))
     except KeyboardInterrupt:
         if not quiet and work.store.info_or_none() is not None:
-            print_output(f"\n{table()}")
+            print_output(f"\n{format_table()}")
         raise
     for line in summary.remarks():
         log_message(line)
-    if not quiet and (now := table()):
-        print_output(f"{now}\n")
+    if not quiet and (table := format_table()):
+        print_output(f"{table}\n")
     print_output(
         f"{work.store}: {summary.sentence()}. Next: python -m bench report --out {shlex.quote(str(work.store))}"
     )
-    whole = work.grid.profile.whole_table
-    if whole and not chosen.prompts and Path(whole).is_file():
-        print_output(f"The whole table is in {whole}: python -m bench report {shlex.quote(whole)} --out page")
+    bundle = work.grid.profile.whole_table
+    if bundle and not run_options.prompts and Path(bundle).is_file():
+        print_output(f"For precomputed results on all prompts: python -m bench report {shlex.quote(bundle)} --out page")
     sys.exit(summary.exit_code)

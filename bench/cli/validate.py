@@ -1,4 +1,4 @@
-"""The command `validate`: measures the metrics against ground truth."""
+"""The `validate` command: measure the metrics against ground truth."""
 
 from __future__ import annotations
 
@@ -7,13 +7,29 @@ from pathlib import Path
 import click
 
 from bench._system.console import print_output
+from bench.cli.help import Command
 
 
-@click.command()
-@click.option("--out", type=click.Path(path_type=Path), default=Path("docs/metric-cards"), show_default=True)
-@click.option("--quick", is_flag=True, help="A tenth of the videos, in some ten minutes: too few to quote a number.")
+@click.command(
+    cls=Command,
+    short_help="Measure the accuracy of the metrics on synthetic videos.",
+    examples=["validate --quick --out metric-cards"],
+)
+@click.option(
+    "--out",
+    type=click.Path(path_type=Path),
+    default=Path("docs/metric-cards"),
+    show_default=True,
+    metavar="DIR",
+    help="The directory for the metric cards.",
+)
+@click.option(
+    "--quick",
+    is_flag=True,
+    help="Use a tenth of the videos. Takes about ten minutes; the figures are too noisy to cite.",
+)
 def validate(out: Path, quick: bool) -> None:
-    """Measure the metrics against ground truth, and write a page about each."""
+    """Measure the metrics on synthetic videos with known defects, and write a metric card for each."""
     from bench.validation import run_validation
 
     run_validation(out, quick=quick)

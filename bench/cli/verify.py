@@ -1,4 +1,4 @@
-"""The command `verify`: checks every file of a run."""
+"""The `verify` command: check every file of a results folder."""
 
 from __future__ import annotations
 
@@ -8,19 +8,23 @@ from pathlib import Path
 import click
 
 from bench._system.console import print_output
+from bench.cli.help import Command
 from bench.errors import StoreError
 
 
-@click.command()
+@click.command(cls=Command, short_help="Find corrupt files in a results folder.", examples=["verify results/scores"])
 @click.argument("run", required=False)
 def verify(run: str | None) -> None:
-    """Read every file of a RUN (default: the latest under results/) and say which are damaged; change nothing."""
+    """Read every file in the results folder RUN and list the corrupt ones. Nothing is changed.
+
+    RUN defaults to the latest folder under results/. Exits with 4 if a file is corrupt or cannot be read.
+    """
     from bench.store.store import find_latest_run, open_store
     from bench.store.verify import verify as verify_store
 
     store = open_store(run or str(find_latest_run(Path("results"))))
-    found = verify_store(store)
-    for sentence in (*found.damage, *found.unread, *found.away):
+    result = verify_store(store)
+    for sentence in (*result.damage, *result.unread, *result.away):
         print_output(sentence)
-    print_output(f"{store}: {found.sentence()}")
-    sys.exit(StoreError.exit_code if found.damage or found.unread else 0)
+    print_output(f"{store}: {result.sentence()}")
+    sys.exit(StoreError.exit_code if result.damage or result.unread else 0)

@@ -9,7 +9,6 @@ Example:
 
 from __future__ import annotations
 
-import re
 import sys
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -21,22 +20,6 @@ if TYPE_CHECKING:
 
 VIDEO_NDIM = 4
 """Dimensions of an array that is a whole video: T, H, W, 3."""
-
-
-def format_step_name(step: int) -> str:
-    """Returns the name of the row with the videos of a training step."""
-    return f"step_{step:07d}"
-
-
-def parse_step_name(row: str) -> int | None:
-    """Returns the step that the name of a row states, such as `step_500`; None if it is another row.
-
-    Example:
-        >>> step_of(row_of_step(500)), step_of("svd")
-        (500, None)
-    """
-    found = re.fullmatch(r"step_(\d+)", row)
-    return int(found[1]) if found else None
 
 
 @dataclass(frozen=True)
@@ -95,7 +78,7 @@ class Monitor:
             BenchError: a setting is invalid, the numbers of prompts and videos differ, or `out` cannot be written.
         """
         from bench._system.console import split_commas
-        from bench.config.profile import format_override
+        from bench.config.profile import format_override, merge_overrides
         from bench.errors import ConfigError
         from bench.monitoring.client import score_in_child
         from bench.monitoring.request import Request
@@ -115,7 +98,9 @@ class Monitor:
             metrics=split_commas(self.metrics) if isinstance(self.metrics, str) else list(self.metrics),
             fps=float(self.fps),
             device=_resolve_device(str(self.device)),
-            overrides=[format_override(name, value) for name, value in {"run.executor": "serial", **self.set}.items()],
+            overrides=[
+                format_override(*item) for item in merge_overrides({"run.executor": "serial"}, self.set).items()
+            ],
             step=int(step),
             prompts=prompts,
             seed=None if seed is None else int(seed),

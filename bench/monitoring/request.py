@@ -24,7 +24,7 @@ class Request:
     """One call of `Monitor.log`, without the frames.
 
     Attributes:
-        overrides: settings of the profile, as `bench.config.profile.format_override` returns them.
+        overrides: overrides of the profile, by dotted key.
         prompts: one per video.
     """
 

@@ -13,10 +13,10 @@ import msgspec
 
 from bench.analysis.stats.intervals import mean_defined
 from bench.config.environment import stay_offline
+from bench.config.training_steps import format_step_name
 from bench.errors import BenchError
 from bench.execution.run import execute
 from bench.inputs.manifest import VideoEntry
-from bench.monitoring.monitor import format_step_name
 from bench.monitoring.request import Reply, Request, read_video
 from bench.monitoring.step_log import NewVideo, StepLog
 from bench.planning.options import ScoreOptions

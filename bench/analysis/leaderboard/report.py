@@ -35,8 +35,8 @@ from bench.analysis.temporal.derived_scores import describe_context
 from bench.analysis.temporal.stability import ModelStability, describe_detector, summarize_stability
 from bench.analysis.temporal.windows import VIDEO, column_metric, column_name
 from bench.config.catalog import Catalog, find_plugins, is_trusted_plugin
+from bench.config.training_steps import parse_step_name
 from bench.errors import ConfigError, PluginError
-from bench.monitoring.monitor import parse_step_name
 from bench.store.run_info import RunInfo
 from metrics.aggregation.drift import DRIFTS
 from metrics.api import MetricInfo

@@ -30,7 +30,7 @@ def test_python_names_can_be_imported(name: str) -> None:
 def test_every_option_of_a_command_is_listed(command: click.Command) -> None:
     row = re.search(rf"^\| `{command.name}` \|(.*)\|$", PAGE, re.MULTILINE)
     assert row is not None
-    options = {max(p.opts, key=len) for p in command.params if isinstance(p, click.Option)}
+    options = {flag for option in command.params if isinstance(option, click.Option) for flag in option.opts}
     assert set(re.findall(r"`(.+?)`", row[1])) == options
 
 

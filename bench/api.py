@@ -1,0 +1,432 @@
+"""The functions that `bench` exports. Heavy modules are imported inside them, so that `import bench` stays fast."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+from typing import TYPE_CHECKING, Literal
+
+if TYPE_CHECKING:
+    from bench.analysis.regression.gate import VersionComparison
+    from bench.analysis.scores import Scores
+    from bench.execution.run import Progress
+    from bench.execution.summary import RunSummary
+    from bench.planning.options import ScoreOptions
+    from bench.planning.prepare import PreparedWork
+    from bench.store.store import Store
+
+Names = str | Sequence[str]
+"""A list of names, or one string with comma-separated names."""
+
+
+@contextmanager
+def _api_call() -> Iterator[None]:
+    """Prepare an API call: check the platform and that no user file shadows our packages, and disable downloads."""
+    from bench.config.environment import offline, reject_shadowed_packages
+    from bench.errors import require_supported_platform
+
+    require_supported_platform()
+    reject_shadowed_packages()
+    with offline():
+        yield
+
+
+@_api_call()
+def run(
+    methods: Names = "all",
+    prompts: str | int | Path | Sequence[str] = "",
+    profile: str | Path = "mini",
+    *,
+    frames: int | None = None,
+    seeds: int | Sequence[int] = (),
+    metrics: Names = (),
+    out: str | Path = "",
+    executor: Literal["", "serial", "processes", "ray"] = "",
+    plugins: Sequence[str | Path] = (),
+    set: Mapping[str, object] | None = None,
+    redo: Literal["", "failed", "all"] = "",
+    shard: str = "",
+    switch_every: str = "",
+    score_prompt: str | Path | Sequence[str] = "",
+    reference: str = "",
+) -> Scores:
+    """Generate and score videos, and return all scores in the results folder.
+
+    Calling it again resumes the run. A failed or skipped video does not raise an error: its rows in the result have a
+    `status` and a `reason`.
+
+    Args:
+        methods: The models to run: names, a group such as "ablations", or "all".
+        prompts: A prompt file, a list of prompts, a built-in prompt set, N for the profile's first N prompts, or "all".
+        profile: A built-in profile or a .toml file.
+        frames: Frames per video, including the first chunk. Defaults to the profile's value.
+        seeds: One video is generated per seed. Defaults to the profile's seeds.
+        metrics: Metric names or groups. Defaults to the profile's metrics.
+        out: The results folder, or s3://BUCKET/RUN. Defaults to results/PROFILE-HASH.
+        executor: How to run the work. Defaults to the profile's executor. The calling script needs no
+            `if __name__ == "__main__"` guard.
+        plugins: Python files that define methods or metrics.
+        set: Overrides of the profile by dotted key, such as {"methods.svd.num_frames": 9, "run.workers": 2}.
+        redo: Generate the "failed" videos, or "all" videos, again.
+        shard: "I/N" processes every N-th video, starting at I.
+        switch_every: For prompts that change during a video and have no times: how long each one lasts, in seconds
+            ("10s") or frames ("160").
+        score_prompt: Prompts to score against, instead of the prompts that generate the videos.
+        reference: A model whose videos are compared frame by frame with those of all other models.
+
+    Returns:
+        A DataFrame with one row per video and metric, as from `load`.
+
+    Raises:
+        BenchError: An argument, a plugin or the results folder is invalid. The subclass tells which.
+    """
+    from bench.execution.run import execute
+    from bench.planning.options import RunOptions
+    from bench.planning.prepare import prepare_run
+
+    options = RunOptions(
+        methods=",".join(_split_names(methods)),
+        prompts=str(prompts) if isinstance(prompts, int | Path) else prompts,
+        profile=str(profile),
+        overrides=_build_overrides(set, executor),
+        frames=frames,
+        seeds=[seeds] if isinstance(seeds, int) else seeds,
+        metrics=_split_names(metrics),
+        plugins=_to_strings(plugins),
+        out=str(out),
+        switch_every=switch_every,
+        score_prompt=_path_to_str(score_prompt),
+        redo=_check_redo(redo),
+        shard=shard,
+        reference=reference,
+    )
+    work = prepare_run(options)
+    return _log_and_load(work.store, execute(work))
+
+
+@_api_call()
+def score(
+    paths: str | Path | Sequence[str | Path] = (),
+    prompts: str | Path | Sequence[str] = "",
+    *,
+    manifest: str | Path = "",
+    method: str = "",
+    title: str = "",
+    metrics: Names = (),
+    out: str | Path = "",
+    frames: int | None = None,
+    seams: Sequence[int] = (),
+    max_damaged: int | None = None,
+    keep_extra: bool = True,
+    profile: str | Path | None = None,
+    device: str | None = None,
+    flow: str = "",
+    flow_weights: str | Path = "",
+    cache: bool = True,
+    executor: Literal["", "serial", "processes", "ray"] = "",
+    plugins: Sequence[str | Path] = (),
+    set: Mapping[str, object] | None = None,
+    redo: Literal["", "failed", "all"] = "",
+    shard: str = "",
+    imports: Sequence[str | Path] = (),
+    fps: float | None = None,
+    switch_every: str = "",
+    score_prompt: str | Path | Sequence[str] = "",
+    timing: str | Path = "",
+    size: str | tuple[int, int] = "",
+    rate: float | None = None,
+    reference: str | Path = "",
+    names: str = "",
+) -> Scores:
+    """Score external videos, and return all scores in the results folder.
+
+    Args:
+        paths: Video files, folders of videos, folders of frame images, glob patterns, or a manifest.
+        prompts: A prompt file, a list of prompts, or one prompt for all videos. Videos are matched to prompts by file
+            name, otherwise by order.
+        manifest: Instead of `paths`: a table with the columns path, prompt, method and seed.
+        method: The model's name. Defaults to the name in the manifest, or the folder's name.
+        title: The model's display name in tables.
+        metrics: Metric names or groups. Defaults to the profile's metrics.
+        out: The results folder, or s3://BUCKET/RUN. The videos are added to those that it already contains. Defaults
+            to results/scores, or to results/PROFILE if the profile is a protocol.
+        frames: Score only this many frames from the start, counted after resampling to `rate`.
+        seams: The frame indices at which a new chunk starts, such as range(16, 240, 8).
+        max_damaged: Reject videos with more corrupt frames than this.
+        keep_extra: Has no effect. Extra manifest columns are always kept, as `extra.NAME`.
+        profile: The profile with the settings of the metrics. Defaults to the settings stored in `out`, or "paper".
+        device: A torch device. Defaults to the device stored in `out`, or "cpu".
+        flow: The optical flow estimator, such as "raft_large", "dis" (needs no weights) or "mini".
+        flow_weights: A weights file for the flow estimator.
+        cache: Whether to cache flow statistics and features on disk.
+        imports: Files with scores that VBench or Helios computed for these videos. Use "MODEL=FILE" if the file does
+            not identify the model.
+        fps: The true frame rate, for files that store none or a wrong one. No frames are dropped.
+        timing: A table of when each chunk was generated, with the columns video, seconds, frames and hardware.
+        size: Scale and crop all videos to this resolution, given as "576x320" or (576, 320).
+        rate: Resample all videos to this frame rate.
+        reference: A model, or a folder of videos, that all other models are compared with frame by frame.
+        names: How file names identify prompts, such as "rank{_}-{n}-{seed}_ema". {n} is the prompt's number from 1,
+            {n0} from 0, {prompt} its text, and {_} matches anything. "*" matches by order. Detected by default.
+        executor, plugins, set, redo, shard, switch_every, score_prompt: See `run`.
+
+    Returns:
+        A DataFrame with one row per video and metric, as from `load`.
+
+    Raises:
+        BenchError: An argument, a plugin or the results folder is invalid. The subclass tells which.
+    """
+    from bench.errors import ConfigError
+    from bench.execution.run import Progress
+    from bench.inputs.prompt_schedules import parse_frame_rate, parse_resolution
+    from bench.planning.options import ScoreOptions
+    from bench.planning.scoring_settings import scoring_folder
+
+    if frames is not None and frames < 2:
+        raise ConfigError(f"frames={frames}: a score needs 2 frames or more")
+    width, height = parse_resolution(size if isinstance(size, str) else "x".join(map(str, size)), "size")
+    profile_name = None if profile is None else str(profile)
+    options = ScoreOptions(
+        paths=_to_strings([paths] if isinstance(paths, str | Path) else paths),
+        prompts=_path_to_str(prompts),
+        manifest=str(manifest),
+        method=method,
+        title=title,
+        metrics=_split_names(metrics),
+        out=str(out) or scoring_folder(profile_name),
+        num_frames=frames,
+        seams=seams,
+        max_damaged=max_damaged,
+        profile=profile_name,
+        device=device,
+        flow=flow,
+        flow_weights=str(flow_weights),
+        cache=cache,
+        overrides=_build_overrides(set, executor),
+        plugins=_to_strings(plugins),
+        redo=_check_redo(redo),
+        shard=shard,
+        imports=_to_strings(imports),
+        fps=parse_frame_rate("" if fps is None else str(fps), "fps"),
+        switch_every=switch_every,
+        names=names,
+        score_prompt=_path_to_str(score_prompt),
+        timing=str(timing),
+        width=width,
+        height=height,
+        rate=parse_frame_rate("" if rate is None else str(rate), "rate"),
+        reference=str(reference),
+    )
+    work, summary = score_videos(options, Progress())
+    assert summary is not None
+    return _log_and_load(work.store, summary)
+
+
+@_api_call()
+def report(
+    *runs: str | Path,
+    out: str | Path | None = None,
+    methods: Names = (),
+    metrics: Names = (),
+    drift: str = "",
+    scale: Literal["", "vbench"] = "",
+    sort: str = "",
+    bundle: str | Path | None = None,
+    imports: Sequence[str | Path] = (),
+    export: Literal["", "vbench"] = "",
+    xlsx: bool = False,
+    all_videos: bool = False,
+    plugins: Sequence[str | Path] = (),
+) -> Path | str:
+    """Write an HTML report with tables and curves, and return its path or its address in object storage.
+
+    Args:
+        runs: Results folders, s3:// addresses or bundles, which are combined in one table. Defaults to the latest
+            folder under results/.
+        out: The output directory; required for several runs or a bundle. Defaults to `report/` in the results folder.
+        methods: The models to show, in order, each as "NAME" or "NAME=TITLE". Defaults to all.
+        metrics: The metrics to show, in the same form.
+        drift: Show drift in the results table under one definition, such as "start_end_15".
+        scale: "vbench" normalizes the results table as VBench's totals do.
+        sort: The metric to sort the models by.
+        bundle: A .zip file to pack the results into, without the videos.
+        imports: See `score`. These scores are used for this report only.
+        export: "vbench" also writes the scores in VBench's format.
+        xlsx: Whether to also write the main tables as a workbook.
+        all_videos: Whether to show every video, instead of at most 24 per model.
+        plugins: The plugin files that define the runs' metrics. Defaults to files that you have loaded before.
+
+    Raises:
+        BenchError: A run cannot be read, a model is unknown, or the report cannot be written.
+    """
+    from bench.analysis.leaderboard.report import ReportOptions
+    from bench.reporting import write_report
+    from bench.store.bundles import open_runs
+
+    options = ReportOptions(
+        methods=",".join(_split_names(methods)),
+        metrics=",".join(_split_names(metrics)),
+        drift=drift,
+        scale=scale,
+        sort=sort,
+        bundle=None if bundle is None else Path(bundle),
+        imports=_to_strings(imports),
+        export=export,
+        xlsx=xlsx,
+        all_videos=all_videos,
+        plugins=_to_strings(plugins),
+    )
+    with open_runs(_to_strings(runs), None if out is None else str(out)) as stores:
+        page = write_report(*stores, folder=Path(out) if runs and out is not None else None, options=options)
+        address = stores[0].upload_report(page)
+        return address if "://" in address else Path(address)
+
+
+@_api_call()
+def compare(
+    old: str | Path,
+    new: str | Path,
+    metrics: Names = (),
+    *,
+    margin: str | Mapping[str, float | str] = "",
+    fail_if_worse: bool | None = None,
+    allow_missing: bool = False,
+    reference: bool = False,
+) -> VersionComparison:
+    """Test whether a new version of a model is worse than the old one, on videos with the same prompts and seeds.
+
+    Args:
+        old: A results folder, an s3:// address or a bundle. Append ":MODEL" to select a model: "results/ours:svd".
+        new: The new version, in the same form.
+        metrics: The metrics to compare. Defaults to all metrics in `old` that rank models.
+        margin: The largest acceptable loss per metric, such as {"mawe": "5%", "clip": 0.5}.
+        fail_if_worse: Whether metrics without a margin can fail the gate. Defaults to True if there are no margins.
+        allow_missing: Whether the gate passes despite missing or failed scores.
+        reference: Compare the videos frame by frame instead of their scores. `margin` then sets the required values,
+            such as {"psnr": 30}.
+
+    Returns:
+        A comparison with the gate's verdict in `passed`, the reasons in `failures`, and the numbers in `table`.
+
+    Raises:
+        BenchError: A run cannot be read, a model or metric is unknown, or the versions have no videos in common.
+    """
+    from bench.analysis.regression.frame_diff import compare_videos
+    from bench.analysis.regression.gate import CompareOptions, compare_versions, parse_margins
+    from bench.analysis.regression.runs import open_versions
+
+    margin_text = margin if isinstance(margin, str) else ",".join(f"{name}={size}" for name, size in margin.items())
+    options = CompareOptions(
+        metrics=_split_names(metrics),
+        margins=parse_margins(margin_text, "margin"),
+        fail_if_worse=fail_if_worse,
+        allow_missing=allow_missing,
+    )
+    if reference:
+        return compare_videos(str(old), str(new), options)
+    return compare_versions(open_versions(str(old), str(new), named=options.named), options)
+
+
+@_api_call()
+def load(*folders: str | Path, methods: Names = "") -> Scores:
+    """Load scores as a DataFrame with one row per video and metric. See `bench.analysis.scores.Scores`.
+
+    Args:
+        folders: Results folders, addresses such as s3://bucket/run, or bundles. Several are combined in one table.
+        methods: The models to load. Defaults to all.
+
+    Raises:
+        ConfigError: No folder was passed, or a model is in none of the folders.
+        StoreError: A folder contains no results.
+    """
+    from bench.analysis.scores import load_scores
+    from bench.errors import ConfigError
+
+    if not folders:
+        raise ConfigError('pass at least one results folder, such as load("results/table1")')
+    return load_scores(folders, ",".join(_split_names(methods)))
+
+
+def score_videos(options: ScoreOptions, progress: Progress | None) -> tuple[PreparedWork, RunSummary | None]:
+    """Find the videos, log how they were matched to prompts, and score them. `score` and the command both use this.
+
+    Args:
+        options: The options of the call.
+        progress: The receiver of progress updates, or None for a dry run.
+
+    Returns:
+        The planned work, and a summary of its execution. The summary is None for a dry run.
+    """
+    from bench._system.console import log_message, stderr_is_terminal
+    from bench.execution.external_scoring import save_chunk_times
+    from bench.execution.run import execute
+    from bench.inputs.collection import collect
+    from bench.inputs.folders import expand_folder_globs
+    from bench.inputs.reference_paths import add_reference_paths
+    from bench.inputs.timing import match_timings
+    from bench.planning.prepare import prepare_scoring
+    from bench.reporting.terminal.plan_table import SCREEN_VIDEOS, format_plan, summarize_reference_pairs
+
+    paths = add_reference_paths(expand_folder_globs(options.paths), options.reference)
+    videos = collect(paths, options.prompts, options.manifest, options.score_prompt, options.names)
+    work = prepare_scoring(videos, options, use_fetched=True)
+    timings = match_timings(Path(options.timing), work.grid.cells) if options.timing else {}
+    compact = progress is not None and stderr_is_terminal() and len(videos) > SCREEN_VIDEOS
+    log_message(format_plan(work.grid, videos, compact))
+    for line in summarize_reference_pairs(work.grid, work.pairs):
+        log_message(line)
+    if progress is None:
+        return work, None
+
+    from bench.analysis.sources import check_imports, save_imports  # Imports pandas; slow for a dry run.
+
+    check_imports(options.imports, work.store)
+    summary = execute(work, progress)
+    save_imports(options.imports, work.store)
+    for warning in save_chunk_times(timings, work.part.cells, work.store):
+        log_message(f"warning: {warning}")
+    return work, summary
+
+
+def _log_and_load(store: Store, summary: RunSummary) -> Scores:
+    """Log the reasons for any failures, and load the scores of a results folder."""
+    from bench._system.console import log_message
+    from bench.analysis.scores import load_scores
+
+    for line in summary.remarks():
+        log_message(line)
+    return load_scores([str(store)])
+
+
+def _check_redo(redo: str) -> str:
+    """Validate and return the `redo` argument."""
+    from bench.errors import ConfigError
+
+    if redo not in ("", "failed", "all"):
+        raise ConfigError(f'redo={redo!r}: expected "failed", "all" or ""')
+    return redo
+
+
+def _path_to_str(prompts: str | Path | Sequence[str]) -> str | Sequence[str]:
+    return str(prompts) if isinstance(prompts, Path) else prompts
+
+
+def _to_strings(paths: Sequence[str | Path]) -> list[str]:
+    return [str(path) for path in paths]
+
+
+def _split_names(names: Names) -> list[str]:
+    from bench._system.console import split_commas
+
+    return split_commas(names) if isinstance(names, str) else [*names]
+
+
+def _build_overrides(settings: Mapping[str, object] | None, executor: str) -> list[str]:
+    """Combine the arguments `set` and `executor` into overrides of the profile."""
+    from bench.config.profile import format_override, merge_overrides
+
+    return [
+        format_override(*item)
+        for item in merge_overrides(settings or {}, {"run.executor": executor} if executor else {}).items()
+    ]

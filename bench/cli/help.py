@@ -1,0 +1,79 @@
+"""Click classes that structure `--help`: commands and options under headings, followed by examples."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import click
+
+
+class GroupedOption(click.Option):
+    """An option that `--help` lists under a heading."""
+
+    def __init__(self, *names: Any, heading: str, **settings: Any) -> None:
+        super().__init__(*names, **settings)
+        self.heading = heading
+
+
+class Command(click.Command):
+    """A command whose `--help` groups the options under headings and ends with examples.
+
+    Args:
+        examples: Command lines, without the name of the program.
+    """
+
+    def __init__(self, *arguments: Any, examples: Sequence[str], **settings: Any) -> None:
+        super().__init__(*arguments, **settings)
+        self.examples = examples
+
+    def format_options(self, context: click.Context, formatter: click.HelpFormatter) -> None:
+        """Write one section per heading. Options without a heading come first."""
+        sections = defaultdict[str, list[tuple[str, str]]](list, Options=[])
+        for option in self.get_params(context):
+            if isinstance(option, click.Option) and (record := option.get_help_record(context)):
+                sections[getattr(option, "heading", "Options")].append(record)
+        for heading, records in sections.items():
+            with formatter.section(heading):
+                formatter.write_dl(records)
+
+    def format_epilog(self, context: click.Context, formatter: click.HelpFormatter) -> None:
+        """Write the examples. They are not wrapped, so that they can be copied."""
+        with formatter.section("Examples"):
+            for example in self.examples:
+                formatter.write(f"  {context.find_root().info_name} {example}\n")
+
+
+class CommandGroup(click.Group):
+    """A group whose `--help` lists the commands by purpose.
+
+    Args:
+        sections: The commands, by heading.
+        aliases: Commands by alternative name.
+    """
+
+    def __init__(
+        self,
+        *arguments: Any,
+        sections: Mapping[str, Sequence[click.Command]],
+        aliases: Mapping[str, click.Command],
+        **settings: Any,
+    ) -> None:
+        super().__init__(*arguments, **settings)
+        self.sections = sections
+        self.aliases = aliases
+        for commands in sections.values():
+            for command in commands:
+                self.add_command(command)
+        for alias, command in aliases.items():
+            self.add_command(command, alias)
+
+    def format_commands(self, context: click.Context, formatter: click.HelpFormatter) -> None:
+        """Write one section per purpose, and then the aliases."""
+        width = max(len(str(command.name)) for command in self.commands.values())
+        for heading, commands in self.sections.items():
+            with formatter.section(heading):
+                formatter.write_dl([(str(command.name).ljust(width), command.short_help or "") for command in commands])
+        with formatter.section("Aliases"):
+            formatter.write_text(", ".join(self.aliases))
