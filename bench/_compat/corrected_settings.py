@@ -75,7 +75,11 @@ def explain_regenerated_videos(grid: Grid, store: Store) -> Iterator[str]:
     missing = {(cell.method, cell.seed, cell.prompt.text) for cell in grid.cells if not store.has_record(cell)}
     if not changes or not missing:
         return
-    finished = {(one.method, one.seed, one.prompt.text) for one in store.records_without_series() if one.status == "ok"}
+    finished = {
+        (record.method, record.seed, record.prompt.text)
+        for record in store.records_without_series()
+        if record.status == "ok"
+    }
     for method, count in sorted(Counter(method for method, _, _ in missing & finished).items()):
         if method in changes:
             yield escape_text(

@@ -55,9 +55,9 @@ def find_drifts(series: SeriesByMetric, fps: float, jumps: Sequence[int]) -> Ite
     for gauge in GAUGES:
         if gauge.unless in series.get(gauge.metric, {}):
             continue
-        found = find_trend(gauge, series, fps, jumps)
-        if found is not None:
-            clearest[gauge.kind] = max(found, clearest.get(gauge.kind, found), key=lambda finding: finding.evidence)
+        drift = find_trend(gauge, series, fps, jumps)
+        if drift is not None:
+            clearest[gauge.kind] = max(drift, clearest.get(gauge.kind, drift), key=lambda finding: finding.evidence)
     yield from clearest.values()
     if not WHOLE_IMAGE_KINDS & clearest.keys():
         yield from find_one_way_change(series, jumps)

@@ -1,6 +1,7 @@
-"""Opens folders that `score` of release 0.1.0 (d6e5b39) wrote: one file for each video beside each other, no run.json.
+"""Open folders written by `score` in release 0.1.0 (d6e5b39), which have one JSON file per video and no run.json.
 
-Their content is read as that of a run. The folder gets today's files, beside its own, when a command writes into it.
+The results are converted to the current format in a temporary folder. The first write copies the converted files into
+the original folder, next to the old ones.
 """
 
 from __future__ import annotations
@@ -28,21 +29,21 @@ from metrics.errors import VideoError
 from metrics.registry import metric_entry_points
 
 RESULT_FILE_NAME = re.compile(r"[0-9a-f]{16}\.json")
-"""Names of the files with results: a hash of the video and of how it was scored."""
+"""The name of a result file: a hash of the video and of the scoring settings."""
 
 METRIC_VERSION = "1"
-"""Version that every metric of that release had."""
+"""The version of every metric in that release."""
 
 
 def holds_earlier_scores(folder: Path) -> bool:
-    """Returns whether a folder holds results of that release, and no run."""
+    """Return whether a folder has result files of that release and no run.json."""
     return not (folder / "run.json").exists() and any(
         RESULT_FILE_NAME.fullmatch(path.name) for path in list_visible(folder, "*.json")
     )
 
 
 class EarlierScores(Folder):
-    """The results in such a folder as the files of a run, in a folder of this process until one of them is kept."""
+    """A view of such a folder in the current format. It lives in a temporary folder until the first write."""
 
     def __init__(self, folder: Path) -> None:
         path, remove = create_local_folder()
@@ -56,15 +57,15 @@ class EarlierScores(Folder):
 
     @property
     def location(self) -> str:
-        """Absolute path of the folder."""
+        """The absolute path of the original folder."""
         return str(self._folder.absolute())
 
     def address(self, name: str = "") -> str:
-        """Returns the path of a file in the folder, or of the folder, as the user gave it."""
+        """Return the path of a file in the original folder, spelled as the user gave it."""
         return str(self._folder / name)
 
     def upload(self, name: str, *, keep: bool = True) -> None:
-        """Copies today's files into the folder, where they stay, and goes on there."""
+        """Copy the converted files into the original folder, and use that folder from now on."""
         if self.path == self._folder:
             return
         try:
@@ -77,9 +78,11 @@ class EarlierScores(Folder):
 
 
 def _convert_results(folder: Path) -> Iterator[Record]:
-    """Yields a record for every result in the folder; two of one row, prompt and seed get different seeds."""
-    found = {path: read_json(path) for path in list_visible(folder, "*.json") if RESULT_FILE_NAME.fullmatch(path.name)}
-    scored = {path: result for path, result in found.items() if result.get("job") and result.get("status") == "ok"}
+    """Yield a record for each result file. Videos with the same model, prompt and seed get distinct seeds."""
+    results = {
+        path: read_json(path) for path in list_visible(folder, "*.json") if RESULT_FILE_NAME.fullmatch(path.name)
+    }
+    scored = {path: result for path, result in results.items() if result.get("job") and result.get("status") == "ok"}
     taken = set[tuple[str, str, int]]()
     names: dict[str, str] = {}
     for path, result in sorted(scored.items(), key=lambda item: str(item[1]["job"]["path"])):
@@ -102,8 +105,10 @@ def _convert_results(folder: Path) -> Iterator[Record]:
 
 
 def _unique_name(title: str, taken: Collection[str]) -> str:
-    plain = re.sub(r"[^a-z0-9]+", "_", title.lower()).strip("_")[:60] or "videos"
-    return next(name for name in (plain, *(f"{plain}_{number}" for number in range(2, 999))) if name not in taken)
+    base_name = re.sub(r"[^a-z0-9]+", "_", title.lower()).strip("_")[:60] or "videos"
+    return next(
+        name for name in (base_name, *(f"{base_name}_{number}" for number in range(2, 999))) if name not in taken
+    )
 
 
 def _convert_score(score: Mapping[str, Any]) -> StoredScore:
@@ -111,29 +116,31 @@ def _convert_score(score: Mapping[str, Any]) -> StoredScore:
 
 
 def _locate_video(path: str, folder: Path) -> Path:
-    """Returns where a video is: its path is relative to where the command was given, at the results or above them."""
-    above = folder.absolute().parents
-    return next((place / path for place in (Path.cwd(), *above) if (place / path).exists()), Path.cwd() / path)
+    """Find a video whose path is relative to an unknown working directory: the current one or a parent of `folder`."""
+    parents = folder.absolute().parents
+    return next(
+        (directory / path for directory in (Path.cwd(), *parents) if (directory / path).exists()), Path.cwd() / path
+    )
 
 
 def _probe_video(path: Path) -> dict[str, Any]:
-    """Returns the fields of a record that describe a video file; those that nobody noted stay 0 if it is gone."""
+    """Return the record fields that describe a video file. If it cannot be read, return only its path."""
     try:
-        facts, size = VideoReader(path).probe(), size_on_disk(path)
+        properties, size = VideoReader(path).probe(), size_on_disk(path)
     except (OSError, VideoError):
         return {"source": str(path)}
     return {
         "source": str(path),
-        "height": facts.height,
-        "width": facts.width,
-        "fps": facts.fps,
+        "height": properties.height,
+        "width": properties.width,
+        "fps": properties.fps,
         "video_bytes": size,
-        "lossy": facts.lossy,
+        "lossy": properties.lossy,
     }
 
 
 def _build_run_info(folder: Path, records: Sequence[Record]) -> RunInfo:
-    """Returns what run.json of the folder would say."""
+    """Return the content of run.json for the converted records."""
     titles = {record.method: record.title for record in records}
     prompts = {record.prompt.text: record.prompt for record in records if record.prompt.text}
     metrics = dict.fromkeys(metric for record in records for metric in record.scores)
@@ -156,9 +163,9 @@ def _build_run_info(folder: Path, records: Sequence[Record]) -> RunInfo:
 
 
 def _metric_info(name: str) -> MetricInfo:
-    """Returns the description of a metric; of one that is not installed there is only the name."""
-    known = metric_entry_points()
-    if name not in known:
+    """Return the description of a metric, or a placeholder with its name if it is not installed."""
+    entry_points = metric_entry_points()
+    if name not in entry_points:
         return MetricInfo(name, name, "", "neither", METRIC_VERSION)
-    info: MetricInfo = known[name].load().info
+    info: MetricInfo = entry_points[name].load().info
     return info

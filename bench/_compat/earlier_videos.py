@@ -1,13 +1,13 @@
-"""Finds the videos that an earlier release generated for the same command, so that they are not generated again.
+"""Find the videos that an earlier release generated for the same command, so that they are not generated again.
 
 The settings of release 0.1.0 (d6e5b39) differ in their names and in some defaults. These differences determine the key
 that it gave to a video. The toy models have been retrained since then, so their videos are generated again. Later
 releases use the current keys, except for the methods in `corrected_settings`.
 
 Example:
-    >>> settings_then("i2vgen_xl", {"text_fill": "zero", "weights": "hub:ali-vilab/i2vgen-xl"})
+    >>> first_release_settings("i2vgen_xl", {"text_fill": "zero", "weights": "hub:ali-vilab/i2vgen-xl"})
     {'weights': 'hub:ali-vilab/i2vgen-xl'}
-    >>> settings_then("i2vgen_xl", {"text_fill": "tokenizer"}) is None
+    >>> first_release_settings("i2vgen_xl", {"text_fill": "tokenizer"}) is None
     True
 """
 
@@ -28,7 +28,7 @@ from bench.store.records import UNNAMED_RELEASES
 from bench.store.store import Store
 
 RELEASE = UNNAMED_RELEASES[0]
-"""Its name in records."""
+"""The name of the first release in records."""
 
 _REFINER = {"refiner_start": (599,), "refiner_guidance_scale": (7.5,)}
 
@@ -49,7 +49,7 @@ ADDED_SETTINGS: dict[str, dict[str, tuple[Any, ...]]] = {
         **dict.fromkeys(_PIPELINE, (0, "", False)),
     },
 }
-"""Settings that it did not have, by method, and the values of today with which it did the same."""
+"""The settings added after the first release, by method, with the values that reproduce its behavior."""
 
 _NEGATIVE_PROMPT = (
     "nsfw, lowres, bad anatomy, bad hands, text, error, missing fingers, extra digit, fewer digits, cropped, "
@@ -62,33 +62,33 @@ CHANGED_DEFAULTS: dict[tuple[str, str], tuple[Any, Any]] = {
     ("opensora_plan", "negative_prompt"): (f"{_NEGATIVE_PROMPT}.", _NEGATIVE_PROMPT),
     ("svd", "fps"): (7.0, 7),
 }
-"""Defaults that were others, by method and setting: today's, and its own."""
+"""The defaults that changed after the first release, as (current, earlier) by method and setting."""
 
 EARLIER_WEIGHT_NAMES = {
     "hub:ali-vilab/text-to-video-ms-1.7b": "hub:damo-vilab/text-to-video-ms-1.7b",
     "hub:Vchitect/SEINE": "hub:xinyuanc91/SEINE",
     "mini:text_to_video": "mini:text_to_video#2db41bda69e8",
 }
-"""Its names of the same weights, and of those that drew the first chunks of the miniature world."""
+"""The first release's name for each of these weights, including the toy model that generated its first chunks."""
 
 
-def first_release_settings(owner: str, today: Settings) -> dict[str, Any] | None:
-    """Returns what the release put into a method's keys for settings of today; None if it did not have one of them."""
-    then: dict[str, Any] = {"vae": ""} if owner == "svd" else {}
-    for name, value in _flatten(today):
+def first_release_settings(owner: str, current: Settings) -> dict[str, Any] | None:
+    """Convert current settings to those that the first release put into cache keys, or None if it had no equivalent."""
+    earlier: dict[str, Any] = {"vae": ""} if owner == "svd" else {}
+    for name, value in _flatten(current):
         if name in ADDED_SETTINGS.get(owner, {}):
             if value not in ADDED_SETTINGS[owner][name]:
                 return None
             continue
-        now, before = CHANGED_DEFAULTS.get((owner, name), (value, value))
+        current_default, earlier_default = CHANGED_DEFAULTS.get((owner, name), (value, value))
         weights = str(value).partition("#")[0]
-        then[name] = before if value == now else value
-        then[name] = EARLIER_WEIGHT_NAMES.get(weights, then[name])
-    return then
+        earlier[name] = earlier_default if value == current_default else value
+        earlier[name] = EARLIER_WEIGHT_NAMES.get(weights, earlier[name])
+    return earlier
 
 
 def _flatten(settings: Settings) -> Iterator[tuple[str, Any]]:
-    """Yields settings by name, those in tables too: what `svd` hands to its pipeline were settings of its own."""
+    """Yield (name, value) from nested tables too. The pipeline arguments of `svd` used to be top-level settings."""
     for name, value in settings.items():
         if isinstance(value, dict):
             yield from _flatten(value)
@@ -98,16 +98,18 @@ def _flatten(settings: Settings) -> Iterator[tuple[str, Any]]:
 
 def default_folder(grid: Grid, catalog: Catalog) -> str:
     """Return the default output directory, or the one that an earlier release chose if only that one exists."""
-    methods = {name: drop_added_defaults(catalog.methods[name].cls, own) for name, own in grid.methods.items()}
+    methods = {
+        name: drop_added_defaults(catalog.methods[name].cls, method_settings)
+        for name, method_settings in grid.methods.items()
+    }
     start = drop_added_defaults(first_chunk_class(catalog, grid.profile), grid.first_chunk)
     uncorrected = {name: revert_corrections(name, settings) for name, settings in methods.items()}
     names = [run_name(grid, methods, start), run_name(grid, uncorrected, start)]
-    methods_then = {
-        name: then for name, own in methods.items() if (then := first_release_settings(name, own)) is not None
-    }
-    start_then = first_release_settings(FIRST_CHUNK, start)
-    if start_then is not None and len(methods_then) == len(methods):
-        names.append(run_name(grid, methods_then, start_then))
+    converted = {name: first_release_settings(name, settings) for name, settings in methods.items()}
+    earlier_methods = {name: settings for name, settings in converted.items() if settings is not None}
+    earlier_start = first_release_settings(FIRST_CHUNK, start)
+    if earlier_start is not None and len(earlier_methods) == len(methods):
+        names.append(run_name(grid, earlier_methods, earlier_start))
     folders = [f"results/{name}" for name in dict.fromkeys(names)]
     return next((folder for folder in folders if Store(folder).exists()), folders[0])
 
@@ -139,8 +141,8 @@ def with_earlier_videos(grid: Grid, catalog: Catalog, store: Store) -> tuple[Gri
     if first_release_titles:
         notes.append(
             f"{len(first_release_titles)} videos of release {RELEASE} are kept "
-            f"({', '.join(dict.fromkeys(first_release_titles))}); its packaged "
-            "weights and some defaults were others: --redo all makes these videos anew"
+            f"({', '.join(dict.fromkeys(first_release_titles))}). That release had different packaged "
+            "weights and defaults. Pass --redo all to regenerate them"
         )
     grid = replace(grid, cells=tuple(cells))
     return grid, (*notes, *explain_regenerated_videos(grid, store))

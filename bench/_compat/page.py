@@ -1,4 +1,4 @@
-"""Generates docs/compatibility.md from the table of deprecated names: `python -m bench._compat.page`."""
+"""Generate docs/compatibility.md from the table of deprecated names: `python -m bench._compat.page`."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""What has to be made or scored: cells and their keys."""
+"""Plan which videos a command generates or scores, and compute their cache keys."""

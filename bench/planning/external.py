@@ -1,4 +1,4 @@
-"""Plans the cells of videos made elsewhere."""
+"""Plan the scoring of external videos, which were generated outside the benchmark."""
 
 from __future__ import annotations
 
@@ -42,80 +42,92 @@ SAMPLED_HEADERS = 8
 
 
 def video_paths_by_method(store: Store, videos: Sequence[VideoEntry]) -> dict[str, set[Path]]:
-    """Returns where the given videos of every row of a folder lie, by its name and its title; moved ones as moved."""
-    places: dict[str, set[Path]] = defaultdict(set)
-    gone: dict[int, list[Record]] = defaultdict(list)
+    """Return the paths of each model's external videos in a results folder, by the model's name and by its title.
+
+    If a stored video has moved and is among `videos`, its new path is included.
+    """
+    paths: dict[str, set[Path]] = defaultdict(set)
+    missing_by_size: dict[int, list[Record]] = defaultdict(list)
     for record in store.records_without_series():
         if record.source:
             path = Path(record.source)
             for name in (record.method, record.title):
-                places[name].add(path)
+                paths[name].add(path)
             if record.status == "ok" and not path_exists(stored_file(path)):
-                gone[record.video_bytes].append(record)
-    given = [absolute_path(video.path) for video in videos] if gone else []
-    for path in filter(Path.is_file, given):
-        for record in gone.get(size_on_disk(path), []):
+                missing_by_size[record.video_bytes].append(record)
+    new_paths = [absolute_path(video.path) for video in videos] if missing_by_size else []
+    for path in filter(Path.is_file, new_paths):
+        for record in missing_by_size.get(size_on_disk(path), []):
             if video_digest(path) == record.video_sha256:
                 for name in (record.method, record.title):
-                    places[name].add(path)
-    return places
+                    paths[name].add(path)
+    return paths
 
 
 def note_replaced_videos(store: Store, grid: Grid) -> list[str]:
-    """Returns sentences about videos of the folder that a command scores anew for their release, or no longer shows."""
-    keys, given = {cell.key for cell in grid.cells}, {cell.external.path for cell in grid.cells if cell.external}
-    others = [record for record in store.records_without_series() if record.source in given and record.key not in keys]
-    replaced = Counter(record.method for record in others)  # its content, its prompt or a setting is another one today
-    unnoted = Counter(record.release for record in others if record.status == "ok" and not record.video_sha256)
-    found = [
-        f"{count} videos were scored by release {release}, which did not note its settings; they are scored again"
-        for release, count in unnoted.items()
+    """Return notes on stored videos that this command scores again for release reasons, or drops from the report."""
+    keys, paths = {cell.key for cell in grid.cells}, {cell.external.path for cell in grid.cells if cell.external}
+    superseded = [
+        record for record in store.records_without_series() if record.source in paths and record.key not in keys
     ]
-    # Systems whose files lie in folders of one name would share a row, and the later one would take it over.
+    replaced = Counter(record.method for record in superseded)  # The content, prompt or a setting changed.
+    without_hash = Counter(record.release for record in superseded if record.status == "ok" and not record.video_sha256)
+    notes = [
+        f"{count} videos were scored by release {release}, which did not record its settings; scoring them again"
+        for release, count in without_hash.items()
+    ]
+    # Two models whose folders have the same name get the same method name, so the later one replaces the earlier.
     run, kept = store.info_or_none(), {f"{cell.method}/{cell.key}" for cell in grid.cells}
-    gone = Counter(cell.partition("/")[0] for cell in (run.cells if run is not None else ()) if cell not in kept)
-    for row in grid.methods:
-        if gone[row] > replaced[row]:
-            found.append(
-                f"{gone[row] - replaced[row]} videos of the row {escape_text(grid.titles[row])} are not among these "
-                "and are no longer shown; --method NAME makes a row of its own"
+    dropped = Counter(cell.partition("/")[0] for cell in (run.cells if run is not None else ()) if cell not in kept)
+    for method in grid.methods:
+        if dropped[method] > replaced[method]:
+            notes.append(
+                f"{dropped[method] - replaced[method]} stored videos of {escape_text(grid.titles[method])} are not in "
+                "this command and are no longer shown. To add a separate model instead, pass --method NAME"
             )
-    return found
+    return notes
 
 
 def plan_external(
     catalog: Catalog, profile: Profile, videos: Sequence[VideoEntry], options: ScoreOptions, store: Store
 ) -> tuple[Grid, list[str]]:
-    """Returns the grid of a command, row by row, and notes about videos that are not in it.
+    """Return the grid of a `score` command, ordered by model, and notes for the user.
 
-    Videos join the rows of the folder where prompts and seeds match.
+    Videos are paired with those already in the results folder if their prompts and seeds match.
 
-    Raises ConfigError where a row, prompt or seed cannot be told, two videos stand in one place, or none matches the
-    run.
+    Raises:
+        ConfigError: A model, prompt or seed cannot be determined, two videos have the same model, prompt and seed, or
+            no video matches the stored run.
     """
     if options.rate and options.seams:
-        raise ConfigError("--seams and --chunk count frames that --rate leaves out: give only one of them")
-    run, taken = store.info_or_none(), video_paths_by_method(store, videos)
-    guessed = "" if options.switch_every else describe_default_interval(video.texts for video in videos)
+        raise ConfigError("--seams and --chunk cannot be combined with --rate, which drops frames. Remove one of them.")
+    run, stored_paths = store.info_or_none(), video_paths_by_method(store, videos)
+    timing_note = "" if options.switch_every else describe_default_interval(video.texts for video in videos)
     videos = [_resolve_prompt_times(video, options) for video in videos]
-    rows = choose_model_titles(videos, options.method, taken)
-    names = assign_method_names(rows, _stored_titles(run))
-    titles = {names[title]: title for title in rows}
+    model_titles = choose_model_titles(videos, options.method, stored_paths)
+    names = assign_method_names(model_titles, _stored_titles(run))
+    titles = {names[title]: title for title in model_titles}
     if options.title and len(titles) > 1:
-        raise ConfigError(f"--title names one row, and these videos are {len(titles)}: {', '.join(titles.values())}")
+        raise ConfigError(
+            f"--title applies to one model, but the videos belong to {len(titles)}: {', '.join(titles.values())}"
+        )
     if title := to_one_line(options.title):
         titles = dict.fromkeys(titles, title)
-    named = [(video, names[row]) for video, row in zip(videos, rows, strict=True)]
-    joins = run is not None and bool(generated_methods(run))
-    places, notes = assign_to_run(named, run) if run is not None and joins else (assign_standalone(named, run), ())
-    reject_duplicates(places)
-    cells, same = _build_cells(places, options, store)
-    prompts = {place.prompt.text_hash: place.prompt for place in places if place.prompt.text}
+    named_videos = [(video, names[model_title]) for video, model_title in zip(videos, model_titles, strict=True)]
+    has_generated_videos = run is not None and bool(generated_methods(run))
+    assignments, notes = (
+        assign_to_run(named_videos, run)
+        if run is not None and has_generated_videos
+        else (assign_standalone(named_videos, run), ())
+    )
+    reject_duplicates(assignments)
+    cells, duplicate_notes = _build_cells(assignments, options, store)
+    prompts = {assignment.prompt.text_hash: assignment.prompt for assignment in assignments if assignment.prompt.text}
     grid = Grid(
         profile=profile,
         prompt_set=identify_known_list(prompt.texts for prompt in prompts.values()) or "of the videos",
         prompts=tuple(prompts.values()),
-        seeds=tuple(sorted({place.seed for place in places})),
+        seeds=tuple(sorted({assignment.seed for assignment in assignments})),
         methods={name: {} for name in titles},
         titles=titles,
         metrics=metric_settings(catalog, profile),
@@ -125,48 +137,48 @@ def plan_external(
         cells=cells,
         feature_cache=cache_folder() if options.cache else "",
     )
-    alike = _note_format_differences(cells, store)
-    return grid, [note for note in (guessed, *notes, *same, alike) if note]
+    format_note = _note_format_differences(cells, store)
+    return grid, [note for note in (timing_note, *notes, *duplicate_notes, format_note) if note]
 
 
 def _stored_titles(run: RunInfo | None) -> dict[str, str]:
-    """Returns the title of every row that the folder has, by name; empty where an earlier release kept none."""
+    """Return the title of each model in the results folder. It is "" if an earlier release did not store it."""
     if run is None:
         return {}
     return {name: to_one_line(run.method_infos[name].title) if name in run.method_infos else "" for name in run.methods}
 
 
 def _resolve_prompt_times(video: VideoEntry, options: ScoreOptions) -> VideoEntry:
-    """Returns a video whose texts begin at frames, where its list counts seconds or nothing."""
+    """Return the entry with the start times of its prompt segments converted to frame indices."""
     if not video.texts:
         return video
     name, rate = escape_text(video.path), options.rate or video.fps or options.fps
-    in_shares, count = any("/" in text.at for text in video.texts), 0
+    has_fractions, count = any("/" in text.at for text in video.texts), 0
     try:
         if not rate:
-            facts = probe(video.path)
-            rate = facts.fps if facts.fps_known else 0.0
-        if in_shares:
+            properties = probe(video.path)
+            rate = properties.fps if properties.fps_known else 0.0
+        if has_fractions:
             count = count_frames(video.path, _target_format(video, options))
-    except (OSError, VideoError) as error:  # the video fails its own cell, with this reason
+    except (OSError, VideoError) as error:  # Scoring reports this error for the video.
         raise_if_transient(error)
         return replace(video, texts=())
-    moments = [text.at or options.switch_every or DEFAULT_SWITCH_INTERVAL for text in video.texts[1:]]
-    if not rate and any(moment.endswith("s") for moment in moments):
-        raise ConfigError(f"{name} states no frame rate, and its prompt changes after seconds: state it with --fps")
-    later = compute_text_changes(video.texts, rate, options.switch_every, name, count)
-    return replace(video, texts=(video.texts[0], *(TimedText(str(change.at), change.text) for change in later)))
+    start_times = [text.at or options.switch_every or DEFAULT_SWITCH_INTERVAL for text in video.texts[1:]]
+    if not rate and any(start_time.endswith("s") for start_time in start_times):
+        raise ConfigError(f"{name} has no frame rate, but its prompt changes are given in seconds. Pass --fps.")
+    changes = compute_text_changes(video.texts, rate, options.switch_every, name, count)
+    return replace(video, texts=(video.texts[0], *(TimedText(str(change.at), change.text) for change in changes)))
 
 
 def _build_cells(
-    places: Sequence[Assignment], options: ScoreOptions, store: Store
+    assignments: Sequence[Assignment], options: ScoreOptions, store: Store
 ) -> tuple[tuple[Cell, ...], tuple[str, ...]]:
-    """Returns the cells, row by row, and a sentence per video that is another one again."""
+    """Return the cells, ordered by model, and a note for each duplicate video."""
     cells: dict[str, Cell] = {}
     notes = []
-    order = {row: number for number, row in enumerate(dict.fromkeys(place.row for place in places))}
-    for place in sorted(places, key=lambda place: order[place.row]):
-        path = str(absolute_path(place.video.path))
+    order = {row: number for number, row in enumerate(dict.fromkeys(assignment.row for assignment in assignments))}
+    for assignment in sorted(assignments, key=lambda assignment: order[assignment.row]):
+        path = str(absolute_path(assignment.video.path))
         hashed = _hash_if_readable(Path(path), options, store)
         external = ExternalVideo(
             path,
@@ -175,24 +187,24 @@ def _build_cells(
             hashed.marks,
             num_frames=options.num_frames,
             seams=options.seams,
-            extra=place.video.extra,
+            extra=assignment.video.extra,
             max_damaged=options.max_damaged,
-            fps=place.video.fps or options.fps,
-            wanted=_target_format(place.video, options),
-            by_position=place.by_position,
+            fps=assignment.video.fps or options.fps,
+            wanted=_target_format(assignment.video, options),
+            by_position=assignment.by_position,
         )
-        key = external_key(external, place.row, place.prompt.identity, place.seed)
+        key = external_key(external, assignment.row, assignment.prompt.identity, assignment.seed)
         if key in cells:
             first = cells[key].external
             assert first is not None
-            notes.append(f"{escape_text(path)} is the same video as {escape_text(first.path)} and counts once")
+            notes.append(f"{escape_text(path)} is the same video as {escape_text(first.path)} and is counted once")
             continue
-        cells[key] = Cell(key, place.row, place.prompt, place.seed, start_key="", external=external)
+        cells[key] = Cell(key, assignment.row, assignment.prompt, assignment.seed, start_key="", external=external)
     return tuple(cells.values()), tuple(notes)
 
 
 def _target_format(video: VideoEntry, options: ScoreOptions) -> FrameFormat | None:
-    """Returns the size and rate to which a video is brought; None if it stays as it is."""
+    """Return the resolution and frame rate to which a video is converted, or None if it is not converted."""
     if not (options.width or options.rate):
         return None
     stated = (video.fps or options.fps) if options.rate else 0.0
@@ -201,24 +213,29 @@ def _target_format(video: VideoEntry, options: ScoreOptions) -> FrameFormat | No
 
 def _note_format_differences(cells: Sequence[Cell], store: Store) -> str:
     """Return a note with the options that give all models one format, if the models' first videos differ."""
-    rows: dict[str, list[Cell]] = {}
+    cells_by_method: dict[str, list[Cell]] = {}
     for cell in cells:
-        rows.setdefault(cell.method, []).append(cell)
-    if len(rows) < 2:
+        cells_by_method.setdefault(cell.method, []).append(cell)
+    if len(cells_by_method) < 2:
         return ""
 
     def read_formats(start: int, stop: int) -> list[tuple[VideoSpec, bool]]:
-        return [found for row in rows.values() for cell in row[start:stop] if (found := _read_format(cell, store))]
+        sampled = [cell for method_cells in cells_by_method.values() for cell in method_cells[start:stop]]
+        return list(filter(None, (_read_format(cell, store) for cell in sampled)))
 
     formats = read_formats(0, 1)
-    if not suggest_format_options([make for make, _ in formats]):
+    if not suggest_format_options([spec for spec, _ in formats]):
         return ""
     formats += read_formats(1, SAMPLED_HEADERS)
-    options = suggest_format_options([make for make, _ in formats])
-    which = f"the first {SAMPLED_HEADERS} videos of each" if max(map(len, rows.values())) > SAMPLED_HEADERS else "them"
-    note = f"rows differ in make: {options} makes {which} alike"
+    options = suggest_format_options([spec for spec, _ in formats])
+    scope = (
+        f"the first {SAMPLED_HEADERS} videos of each model"
+        if max(map(len, cells_by_method.values())) > SAMPLED_HEADERS
+        else "them"
+    )
+    note = f"the models' videos differ in resolution, frame rate or length. To make {scope} match, pass {options}"
     if not all(exact for _, exact in formats):
-        shortest = min(make.frames for make, _ in formats)
+        shortest = min(spec.frames for spec, _ in formats)
         note += f" (lengths are estimated from the headers; the shortest video has about {shortest} frames)"
     return note
 
@@ -249,7 +266,7 @@ def _read_format(cell: Cell, store: Store) -> tuple[VideoSpec, bool] | None:
 
 @retry_transient
 def _hash_if_readable(path: Path, options: ScoreOptions, store: Store) -> HashedFiles:
-    """Returns what is known of the bytes of a video; nothing if there are none: its cell says so."""
+    """Return the hashes of a video, or empty hashes if it cannot be read. Scoring reports the error later."""
     if find_file(stored_file(path)) is not None:
         try:
             return store.hash_video(path, options.num_frames)

@@ -1,8 +1,8 @@
-"""The grid of cells that a command makes or scores, from its profile and its choices, each cell with its cache key.
+"""Build the grid of videos that a command generates or scores, each with its cache key.
 
-A cache key is a hash of everything that decides the bytes of a video and of nothing else: a later run finds the same
-cell again, and a changed setting never picks up an old video. Nothing heavy is imported here: a run with nothing to do
-ends after reading its own records.
+A cache key is a hash of exactly those inputs that determine the bytes of a video. A later run therefore finds the same
+video again, and a changed setting never reuses an old one. This module imports no heavy libraries, so that a run with
+nothing to do ends right after reading its records.
 
 Example:
     >>> content_key({"method": "still", "seed": 0}) == content_key({"seed": 0, "method": "still"})
@@ -39,29 +39,29 @@ from generators.first_chunk import FirstChunk
 from generators.seeds import LARGEST_SEED
 
 FIRST_CHUNK = "first_chunk"
-"""Stands for the model that draws first chunks where a method is named; no method may have this name."""
+"""The reserved method name of the model that generates the shared first chunks."""
 
 
 @dataclass(frozen=True)
 class Grid:
-    """A grid of cells with everything a worker needs to run any of them.
+    """The videos of a command (methods x prompts x seeds), with everything that a worker needs to process them.
 
     Attributes:
-        profile: the profile, overrides applied.
-        prompt_set: label of the prompts.
-        methods: resolved settings by method name, in the order of the command; empty for external videos.
-        titles: name in tables by method name.
-        metrics: resolved settings by metric name, in the order of the table.
-        first_chunk: resolved settings of the shared first chunk.
-        plugins: plugin files with methods or metrics.
-        cells: the grid, method by method.
-        plugin_hashes: SHA-256 of those files when the grid was planned.
-        feature_cache: folder where features of external videos are kept; empty for none.
-        named_metrics: those that the command names, not a group or the profile.
-        reference: row whose videos the others are compared with; empty for none.
-        redo: which finished cells are done again: "failed", "all", or none.
-        together: workers keep all methods loaded, and the grid is done prompt by prompt. The profile says that all fit;
-            of plugin files, programs and other sections nobody knows what they load.
+        profile: The profile, with overrides applied.
+        prompt_set: The label of the prompt list.
+        methods: Resolved settings by method name, in command order. The settings are empty for external videos.
+        titles: Display names by method name.
+        metrics: Resolved settings by metric name, in table order.
+        first_chunk: Resolved settings of the first-chunk model.
+        plugins: Paths of the plugin files.
+        cells: One entry per video, ordered by method.
+        plugin_hashes: The SHA-256 of each plugin file at planning time.
+        feature_cache: The cache folder for features of external videos, or "" to disable caching.
+        named_metrics: The metrics that the command requests by name rather than through a group or the profile.
+        reference: The name of the model that the others are compared with, or "".
+        redo: Which videos to process again: "failed", "all" or "".
+        together: Whether workers keep all methods loaded and proceed prompt by prompt. The profile must allow it, and
+            no method may come from a plugin file, program or custom section, whose memory use is unknown.
     """
 
     profile: Profile
@@ -83,16 +83,18 @@ class Grid:
 
 
 def content_key(parts: Settings) -> str:
-    """Returns 16 hex digits that depend on the content of `parts` alone, not on the order of its keys."""
+    """Return a hash of `parts` as 16 hex digits. The order of the dictionary keys does not matter."""
     text = json.dumps(parts, sort_keys=True, ensure_ascii=False, separators=(",", ":"), default=list)
     return hashlib.sha256(text.encode()).hexdigest()[:16]
 
 
 def external_key(video: ExternalVideo, row: str, prompt: str | list[object], seed: int) -> str:
-    """Returns the key of the cell of a video made elsewhere; `prompt` is `Prompt.identity`."""
-    seams = (
-        {"first": video.seams.start, "chunk": video.seams.step} if isinstance(video.seams, range) else list(video.seams)
-    )
+    """Return the cache key of an external video. `row` is the model's name and `prompt` is `Prompt.identity`."""
+    seams: object
+    if isinstance(video.seams, range):
+        seams = {"first": video.seams.start, "chunk": video.seams.step}
+    else:
+        seams = list(video.seams)
     parts = {
         "schema": SCHEMA,
         "video": video.content or escape_text(video.path),
@@ -102,27 +104,30 @@ def external_key(video: ExternalVideo, row: str, prompt: str | list[object], see
         "prompt": prompt,
         "seed": seed,
     }
-    parts |= {} if video.max_damaged is None else {"max_damaged": video.max_damaged}
-    return content_key(parts | ({} if video.wanted is None else {"format": asdict(video.wanted)}))
+    if video.max_damaged is not None:
+        parts["max_damaged"] = video.max_damaged
+    if video.wanted is not None:
+        parts["format"] = asdict(video.wanted)
+    return content_key(parts)
 
 
 def video_keys(
     profile: Profile, start: Settings, method: str, made_by: Settings, prompt: Prompt, seed: int
 ) -> tuple[str, str]:
-    """Returns the keys of a video and of its first chunk, from all that decides their bytes.
+    """Return the cache keys of a generated video and of its first chunk.
 
-    `start` and `made_by` are the settings of the first chunk and of the method that do. The number of threads does,
-    too: sums of floats depend on it.
+    `start` and `made_by` hold the settings of the first-chunk model and of the method that affect the frames. The
+    thread count is part of both keys, because it changes the rounding of floating-point sums.
     """
     video = msgspec.structs.asdict(profile.video)
     shape = {name: value for name, value in video.items() if name != "num_frames"}
     shared = {"schema": SCHEMA, "threads": profile.run.threads, "seed": seed, "start": start}
-    made = {"prompt": prompt.identity, "method": method, "made_by": made_by, "video": video}
-    return content_key(shared | made), content_key(shared | {"prompt": prompt.text, "video": shape})
+    video_parts = {"prompt": prompt.identity, "method": method, "made_by": made_by, "video": video}
+    return content_key(shared | video_parts), content_key(shared | {"prompt": prompt.text, "video": shape})
 
 
 def empty_record(grid: Grid, cell: Cell, status: Status, reason: str) -> Record:
-    """Returns the record of a cell without a video."""
+    """Return a record that has no video and no scores."""
     title = grid.titles[cell.method]
     return Record(cell.key, cell.method, title, cell.prompt, cell.seed, status, reason, release=current_release())
 
@@ -133,10 +138,14 @@ def choose_prompts(
     switch_every: str = "",
     score_prompt: str | Sequence[str] = "",
 ) -> PromptSet:
-    """Returns the prompts of a command.
+    """Return the prompts that `--prompts` selects.
 
-    `selection` is "" for the profile's number of the profile's set, a number of them, "all" of them, or a packaged name
-    or a file, taken whole; or the texts themselves.
+    `selection` is one of:
+
+    - "": the profile's default number of prompts from the profile's list.
+    - A number, or "all": that many prompts from the profile's list.
+    - The name of a packaged list, or a path: the whole list.
+    - A sequence of strings: the prompts themselves.
     """
     video = profile.video
     load = partial(
@@ -147,15 +156,15 @@ def choose_prompts(
     is_number = re.fullmatch(r"-?\d+", selection, re.ASCII) is not None
     if selection not in ("", "all") and not is_number:
         return load(selection)
-    chosen = load(profile.run.prompts)
-    whole = len(chosen.prompts)
-    usual = whole if selection == "all" else profile.run.num_prompts or whole
-    count = int(selection) if is_number else usual
-    if not 1 <= count <= whole:
-        raise ConfigError(f"--prompts {selection or count}: {chosen.label} has 1 to {whole} prompts")
-    if count == whole:
-        return chosen
-    return PromptSet(f"first {count} of {chosen.label}", chosen.prompts[:count])
+    prompt_set = load(profile.run.prompts)
+    available = len(prompt_set.prompts)
+    default_count = available if selection == "all" else profile.run.num_prompts or available
+    count = int(selection) if is_number else default_count
+    if not 1 <= count <= available:
+        raise ConfigError(f"--prompts {selection or count}: choose 1 to {available} prompts from {prompt_set.label}")
+    if count == available:
+        return prompt_set
+    return PromptSet(f"first {count} of {prompt_set.label}", prompt_set.prompts[:count])
 
 
 def plan(
@@ -169,13 +178,13 @@ def plan(
     switch_every: str = "",
     score_prompt: str | Sequence[str] = "",
 ) -> Grid:
-    """Returns the grid of a command, method by method."""
+    """Return the grid of a `run` command, ordered by method."""
     catalog = catalog.with_sections(profile.methods)
     _reject_unknown_sections(catalog, profile)
     names = catalog.choose_methods(methods, profile.run.also)
-    chosen = choose_prompts(prompts, profile, switch_every, score_prompt)
+    prompt_set = choose_prompts(prompts, profile, switch_every, score_prompt)
     start, start_identity = _start_settings(catalog, profile)
-    by_method = {
+    method_settings = {
         name: _resolve_and_validate(
             catalog.methods[name].cls, find_section(catalog.methods[name], profile), profile.run, f"methods.{name}"
         )
@@ -184,27 +193,27 @@ def plan(
     seeds = tuple(dict.fromkeys(seeds or profile.run.seeds))
     for seed in seeds:
         if type(seed) is not int or not 0 <= seed <= LARGEST_SEED:
-            raise ConfigError(f"seed {seed!r}: give whole numbers from 0 to {LARGEST_SEED}")
+            raise ConfigError(f"invalid seed {seed!r}: seeds must be integers from 0 to {LARGEST_SEED}")
     cells: list[Cell] = []
     for name in names:
         plugin = catalog.methods[name]
         reads_start = plugin.info.reads_start and getattr(
-            construct(plugin.cls, by_method[name], name), "needs_start", True
+            construct(plugin.cls, method_settings[name], name), "needs_start", True
         )
         made_by = {
-            "settings": cache_key_settings(drop_added_defaults(plugin.cls, by_method[name])),
+            "settings": cache_key_settings(drop_added_defaults(plugin.cls, method_settings[name])),
             "digest": plugin.digest,
         }
-        for number, (prompt, seed) in enumerate(product(chosen.prompts, seeds)):
+        for number, (prompt, seed) in enumerate(product(prompt_set.prompts, seeds)):
             key, start_key = video_keys(profile, start_identity, name, made_by, prompt, seed)
             start_key = start_key if reads_start else ""
             cells.append(Cell(key, name, prompt, seed, start_key, counts_flops=number == 0))
     return Grid(
         profile=profile,
-        prompt_set=chosen.label,
-        prompts=chosen.prompts,
+        prompt_set=prompt_set.label,
+        prompts=prompt_set.prompts,
         seeds=seeds,
-        methods=by_method,
+        methods=method_settings,
         titles={name: catalog.methods[name].info.title for name in names},
         metrics=metric_settings(catalog, profile),
         first_chunk=start,
@@ -216,7 +225,7 @@ def plan(
 
 
 def metric_settings(catalog: Catalog, profile: Profile) -> dict[str, Settings]:
-    """Returns the resolved settings of a profile's metrics by name, in the order of the table. Raises like `plan`."""
+    """Return the resolved settings of the profile's metrics in table order. Raise ConfigError if any are invalid."""
     return {
         name: _resolve_and_validate(
             catalog.metrics[name].cls, find_section(catalog.metrics[name], profile), profile.run, f"metrics.{name}"
@@ -226,22 +235,23 @@ def metric_settings(catalog: Catalog, profile: Profile) -> dict[str, Settings]:
 
 
 def with_plugin_metrics(profile: Profile, catalog: Catalog, named: bool) -> tuple[Profile, list[str]]:
-    """Returns the profile with the metrics of plugin files behind its own, and notes about those left out.
+    """Append the metrics of plugin files to the profile's metrics, and return the profile and notes.
 
-    They are scored without being named, unless the command names others.
+    If the command selects metrics itself (`named`), none is appended, and each omitted metric gets a note.
     """
     chosen = catalog.choose_metrics(profile.run.metrics)
-    brought = [name for name, plugin in catalog.metrics.items() if plugin.digest and name not in chosen]
+    plugin_metrics = [name for name, plugin in catalog.metrics.items() if plugin.digest and name not in chosen]
     if named:
-        why = "is not scored, because --metrics leaves it out"
-        return profile, [f"metric {name} of a --plugin file {why}" for name in brought]
-    return profile.with_metrics((*profile.run.metrics, *brought)), []
+        return profile, [
+            f"plugin metric {name} is not scored, because it is not in --metrics" for name in plugin_metrics
+        ]
+    return profile.with_metrics((*profile.run.metrics, *plugin_metrics)), []
 
 
 def run_name(grid: Grid, methods: Mapping[str, Settings] | None = None, start: Settings | None = None) -> str:
-    """Returns the default name of a run's folder: the same command finds the same folder again.
+    """Return the default name of the results folder, which is the same each time a command is repeated.
 
-    Metrics do not enter: another metric is scored on the same videos.
+    The name does not depend on the metrics, so that a new metric is scored on the existing videos.
     """
     parts = {
         "video": msgspec.to_builtins(grid.profile.video),
@@ -254,14 +264,15 @@ def run_name(grid: Grid, methods: Mapping[str, Settings] | None = None, start: S
 
 
 def run_info(grid: Grid, catalog: Catalog, name: str) -> RunInfo:
-    """Returns what to write into run.json."""
+    """Return the content of run.json for a grid."""
     external = {cell.method for cell in grid.cells if cell.external is not None}
     settings = msgspec.to_builtins(grid.profile) | {
         "first_chunk": grid.first_chunk,
         "methods": grid.methods,
         "metrics": grid.metrics,
     }
-    methods, now = catalog.methods, datetime.now(UTC)
+    methods = catalog.methods
+    now = datetime.now(UTC)
     return RunInfo(
         schema=SCHEMA,
         name=name,
@@ -288,53 +299,55 @@ def run_info(grid: Grid, catalog: Catalog, name: str) -> RunInfo:
 
 
 def parse_shard(text: str) -> tuple[int, int]:
-    """Returns which part of a grid "2/8" means: (number from 1 on, number of parts); "" is the whole."""
+    """Parse a shard such as "2/8" into its 1-based number and the number of shards. "" means "1/1"."""
     number, slash, parts = (text or "1/1").partition("/")
     if not (slash and number.isdecimal() and parts.isdecimal() and 1 <= int(number) <= int(parts)):
         if number == "0" and parts.isdecimal() and int(parts):
-            raise ConfigError(f"shard {text!r}: parts count from 1: give 1/{parts} to {parts}/{parts}")
-        raise ConfigError(f"shard {text!r}: give the number of the part and the number of parts, such as 2/8")
+            raise ConfigError(f"invalid shard {text!r}: shards are numbered from 1. Use 1/{parts} to {parts}/{parts}")
+        raise ConfigError(f"invalid shard {text!r}: expected the shard's number and the number of shards, such as 2/8")
     return int(number), int(parts)
 
 
 def select_shard(grid: Grid, shard: tuple[int, int]) -> Grid:
-    """Returns a grid with every n-th of its cells only, so that no two shards share one."""
+    """Return the grid with every n-th cell only. Different shards never share a cell."""
     number, shards = shard
     return dataclasses.replace(grid, cells=grid.cells[number - 1 :: shards])
 
 
 def _resolve_and_validate(cls: type[Any], section: Settings, run: RunSettings, where: str) -> Settings:
-    """Returns the resolved settings of a section; a class that refuses them says so before the run."""
+    """Resolve the settings of a profile section, and construct the class once so that invalid settings fail early."""
     settings = resolve_settings(cls, strip_description(section), shared_settings(run), where)
     construct(cls, settings, where)
     return settings
 
 
 def _start_settings(catalog: Catalog, profile: Profile) -> tuple[Settings, Settings]:
-    """Returns the settings of the first chunk, and what of them and of its class decides the bytes."""
+    """Return the settings of the first-chunk model, and the part of them that enters cache keys."""
     cls = first_chunk_class(catalog, profile)
     settings = _resolve_and_validate(cls, profile.first_chunk, profile.run, "first_chunk")
-    named = {CLASS_KEY: profile.first_chunk[CLASS_KEY]} if CLASS_KEY in profile.first_chunk else {}
-    return settings, cache_key_settings(drop_added_defaults(cls, settings)) | named
+    class_setting = {CLASS_KEY: profile.first_chunk[CLASS_KEY]} if CLASS_KEY in profile.first_chunk else {}
+    return settings, cache_key_settings(drop_added_defaults(cls, settings)) | class_setting
 
 
 def first_chunk_class(catalog: Catalog, profile: Profile) -> type[Any]:
-    """Returns the class that draws first chunks: that of [first_chunk], where it names one, or `FirstChunk`."""
+    """Return the class that generates first chunks: the one that [first_chunk] names, or `FirstChunk` by default."""
     if CLASS_KEY not in profile.first_chunk:
         return FirstChunk
     cls = catalog.method_class(profile.first_chunk, "first_chunk")
     if not cls.class_info.draws_start:
-        raise ConfigError(f'[first_chunk]: class = "{profile.first_chunk[CLASS_KEY]}" cannot draw first chunks')
+        raise ConfigError(f'[first_chunk]: class = "{profile.first_chunk[CLASS_KEY]}" cannot generate first chunks')
     return cls
 
 
 def _reject_unknown_sections(catalog: Catalog, profile: Profile) -> None:
-    for word, sections, known in (
+    for kind, sections, available in (
         ("method", profile.methods, catalog.methods),
         ("metric", profile.metrics, catalog.metrics),
     ):
-        for name in sorted(sections.keys() - known.keys()):
-            if f"{word} {name}" not in catalog.broken:
-                names = ", ".join(sorted(known))
-                new = f"; a new one says its class: {', '.join(sorted(catalog.classes))}" if word == "method" else ""
-                raise ConfigError(f"profile {profile.name}: [{word}s.{name}] is no {word}; there are {names}{new}")
+        for name in sorted(sections.keys() - available.keys()):
+            if f"{kind} {name}" not in catalog.broken:
+                names = ", ".join(sorted(available))
+                message = f"profile {profile.name}: unknown {kind} in [{kind}s.{name}]. Available: {names}"
+                if kind == "method":
+                    message += f". To define a new method, set `class` to one of: {', '.join(sorted(catalog.classes))}"
+                raise ConfigError(message)

@@ -1,4 +1,4 @@
-"""Works out which scores this machine cannot compute for lack of pretrained models, and how to get the models."""
+"""Determine which scores this machine cannot compute for lack of pretrained models, and how to get the models."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from metrics.runtime.availability import HasOptionalPart, is_torch_installed
 
 
 def can_compute_optional_part(metric: Plugin[MetricInfo], settings: Settings, weights_dir: str) -> bool:
-    """Returns whether a metric has an optional part and would compute it on this machine."""
+    """Return whether a metric has an optional part and would compute it on this machine."""
     if not hasattr(metric.cls, "optional_part"):
         return False
     name = metric.info.name
@@ -30,7 +30,7 @@ def can_compute_optional_part(metric: Plugin[MetricInfo], settings: Settings, we
 def explain_missing_models(
     metrics: Mapping[str, Settings], weights_dir: str, skipped: Collection[str], omitted: Mapping[str, str]
 ) -> tuple[str, list[str]]:
-    """Summarizes the scores that one command would make available.
+    """Summarize the scores that one command would make available.
 
     Args:
         metrics: The settings of every metric of the run.
@@ -49,25 +49,28 @@ def explain_missing_models(
     if not covered:
         return "", []
 
-    whole = [name for name in covered if name in skipped]
+    skipped_covered = [name for name in covered if name in skipped]
     parts = [f"the {omitted[name]} of {name}" for name in covered if name not in skipped]
     commands = [] if has_torch else [FULL_INSTALL_COMMAND]
     if to_fetch := _choose_fetch_arguments(downloads):
         commands.append(fetch_command(to_fetch, weights_dir))
     cause = "pretrained weights are missing" if has_torch else "the light installation has no torch"
     where = "" if has_torch else " in a clone"
-    return f"skipped {join_words(whole + parts)}: {cause}. Run `{' && '.join(commands)}`{where}.", whole
+    return (
+        f"skipped {join_words(skipped_covered + parts)}: {cause}. Run `{' && '.join(commands)}`{where}.",
+        skipped_covered,
+    )
 
 
 def _find_downloads(name: str, settings: Settings, weights_dir: str) -> list[Weights]:
-    """Returns the missing weights of a metric; none unless `fetch NAME` provides all of them."""
+    """Return the missing weights of a metric, or [] unless `fetch NAME` provides all of them."""
     entries = [missing.entry for _, missing in missing_weights(name, settings, weights_dir)]
     fetchable = [entry for entry in entries if entry is not None and name in entry.methods]
     return fetchable if len(fetchable) == len(entries) else []
 
 
 def _choose_fetch_arguments(downloads: Mapping[str, Sequence[Weights]]) -> list[str]:
-    """Returns the metrics to name in a `fetch` command, leaving out those whose weights an earlier one provides."""
+    """Return the metrics to name in a `fetch` command, leaving out those whose weights an earlier one provides."""
     names: list[str] = []
     for name, entries in downloads.items():
         if any(set(names).isdisjoint(entry.methods) for entry in entries):

@@ -8,9 +8,9 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, kw_only=True)
 class RunOptions:
-    """Options of `run`: `bench.run` describes them, under the same names.
+    """The options of `run`. See `bench.run` for a description of each.
 
-    Settings of the profile are `overrides`, as `bench.config.profile.load_profile` takes them.
+    `overrides` change settings of the profile; see `bench.config.profile.load_profile`.
     """
 
     methods: str = "all"
@@ -31,10 +31,10 @@ class RunOptions:
 
 @dataclass(frozen=True, kw_only=True)
 class ScoreOptions:
-    """Options of `score`: `bench.score` describes them, under the same names.
+    """The options of `score`. See `bench.score` for a description of each.
 
-    `overrides` are as in `RunOptions`; `width` and `height` are its `size`, and `num_frames` its `frames`. A rate or
-    a size of 0 is that of the files.
+    `overrides` is as in `RunOptions`. `width` and `height` correspond to the argument `size`, and `num_frames` to
+    `frames`. A frame rate, width or height of 0 keeps the value of each file.
     """
 
     paths: Sequence[str] = ()

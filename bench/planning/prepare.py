@@ -1,7 +1,7 @@
-"""Prepares what `run` and `score` do: settings, plugins, prompts and videos become a grid and the store it fills.
+"""Turn the options of `run` and `score` into a grid of videos and the store that will hold the results.
 
-Nothing is made, scored or written here; notes about what was left out go to standard error. The commands and the
-functions of `bench` both start here.
+Both the command line and the Python API start here. Nothing is generated, scored or written yet. Notes about omitted
+work are logged.
 
 Example:
     >>> work = prepare_run(RunOptions(methods="still", prompts="2"))
@@ -43,12 +43,14 @@ from metrics.registry import GROUPS
 
 @dataclass(frozen=True)
 class PreparedWork:
-    """A grid, where its methods and metrics were found, and where results go.
+    """Everything that is needed to execute a command.
 
     Attributes:
-        catalog: with the methods that sections of the profile define.
-        shard: which part of the grid is this command's, as `parse_shard` returns it.
-        scale_workers: whether the number of worker processes may follow the machine and the amount of work.
+        grid: The videos of all shards.
+        catalog: The available methods and metrics, including the methods that the profile defines.
+        store: The results folder.
+        shard: This command's 1-based shard number, and the number of shards.
+        scale_workers: Whether the number of worker processes may adapt to the machine and the amount of work.
     """
 
     grid: Grid
@@ -64,7 +66,7 @@ class PreparedWork:
 
     @property
     def part(self) -> Grid:
-        """The grid with the cells of this command alone."""
+        """The grid restricted to this command's shard."""
         if self.pairs.partners and self.pairs.row in self.grid.methods:
             return shard_with_pairs(self.grid, self.shard, self.pairs)
         return select_shard(self.grid, self.shard)
@@ -72,8 +74,9 @@ class PreparedWork:
 
 @gc_disabled()
 def prepare_run(options: RunOptions) -> PreparedWork:
-    """Returns the grid of methods, prompts and seeds; videos that an earlier release made for it are found again."""
-    metrics, out, redo, shard = options.metrics, options.out, options.redo, parse_shard(options.shard)
+    """Plan a `run` command. Videos that an earlier release generated for the same command are reused."""
+    metrics, out, redo = options.metrics, options.out, options.redo
+    shard = parse_shard(options.shard)
     chosen = [format_override("video.num_frames", options.frames)] if options.frames is not None else []
     chosen += [format_override("run.metrics", list(metrics))] if metrics else []
     files = _absolute_paths(options.plugins)
@@ -91,17 +94,18 @@ def prepare_run(options: RunOptions) -> PreparedWork:
         switch_every=options.switch_every,
         score_prompt=options.score_prompt,
     )
-    catalog, reference = catalog.with_sections(settings.methods), find_reference_method(options.reference, grid.titles)
+    catalog = catalog.with_sections(settings.methods)
+    reference = find_reference_method(options.reference, grid.titles)
     grid = replace(grid, reference=reference, redo=redo, named_metrics=catalog.named_metrics(metrics))
     store = open_store(out or default_folder(grid, catalog))
     settings = select_variant(
         grid.profile, catalog, store.info_or_none(), options.overrides
-    )  # the folder is known only now
+    )  # The results folder was not known before this point.
     grid = replace(grid, profile=settings, metrics=metric_settings(catalog, settings))
-    grid, earlier = with_earlier_videos(grid, catalog, store)
-    changed = note_changed_programs(grid, catalog, store) if redo != "all" else ()
-    beside = note_reusable_run(grid, store) if not out and redo != "all" else ()
-    for note in (*notes, *note_if_too_short(grid, catalog), *earlier, *changed, *beside):
+    grid, release_notes = with_earlier_videos(grid, catalog, store)
+    program_notes = note_changed_programs(grid, catalog, store) if redo != "all" else ()
+    reuse_notes = note_reusable_run(grid, store) if not out and redo != "all" else ()
+    for note in (*notes, *note_if_too_short(grid, catalog), *release_notes, *program_notes, *reuse_notes):
         log_message(f"note: {note}")
     return PreparedWork(grid, catalog, store, shard)
 
@@ -112,9 +116,11 @@ def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions, *, use_
 
     `use_fetched` lets `fetch degradation` change the default variant (see `bench.planning.variants`).
     """
-    metrics, profile, files = options.metrics, options.profile, _absolute_paths(options.plugins)
+    metrics, profile = options.metrics, options.profile
+    files = _absolute_paths(options.plugins)
     shard = parse_shard(options.shard)
-    store, catalog = open_store(options.out), find_plugins(files)
+    store = open_store(options.out)
+    catalog = find_plugins(files)
     run = store.info_or_none() if any(map(_is_result, store.records_without_series())) else None
     chosen = [format_override("run.metrics", list(metrics))] if metrics else []
     settings = scoring_profile(run, profile, [*options.overrides, *chosen], options.device)
@@ -122,7 +128,9 @@ def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions, *, use_
     scale_workers = not (chose_executor and settings.run.executor == "serial")
     if settings.run.executor == "serial" and not is_set_by_user("run.workers", profile, options.overrides):
         settings = settings.with_workers(0)  # The folder's number was chosen for an earlier command.
-    settings, absent = (settings, []) if metrics or profile is not None else without_absent_metrics(settings, catalog)
+    absent: list[str] = []
+    if not metrics and profile is None:
+        settings, absent = without_absent_metrics(settings, catalog)
     settings, left_out = with_plugin_metrics(settings, catalog, named=bool(metrics))
     settings = with_flow(catalog, settings, options.flow, options.flow_weights, options.overrides)
     settings = with_fidelity(settings, catalog, options.reference)
@@ -136,67 +144,72 @@ def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions, *, use_
 
 
 def _is_result(record: Record) -> bool:
-    """Returns whether a record has a video that was made, or a score: else its settings may be what went wrong."""
-    return record.status == "ok" and (not record.source or any(s.status == "ok" for s in record.scores.values()))
+    """Return whether a record has a generated video or a score. If none has, the stored settings may be at fault."""
+    return record.status == "ok" and (
+        not record.source or any(score.status == "ok" for score in record.scores.values())
+    )
 
 
 def _absolute_paths(plugins: Sequence[str]) -> list[str]:
-    """Returns the absolute paths of plugin files: workers may have another working directory."""
+    """Return the absolute paths of plugin files, because workers may have a different working directory."""
     return [str(Path(plugin).resolve()) for plugin in plugins]
 
 
 def note_if_too_short(grid: Grid, catalog: Catalog) -> list[str]:
-    """Returns a note where videos end with the shared first chunk: they would be the same for all that continue it."""
-    methods, shared = catalog.methods, grid.first_chunk.get("num_frames", 0)
+    """Return a note if the videos are no longer than the shared first chunk, which would make them all identical."""
+    methods = catalog.methods
+    shared = grid.first_chunk.get("num_frames", 0)
     continuing = [grid.titles[name] for name in grid.methods if methods[name].info.continues_start]
     if not continuing or grid.profile.video.num_frames > shared:
         return []
     return [
-        f"{grid.profile.video.num_frames} frames lie within the shared first chunk of {shared}: "
-        f"{', '.join(continuing)} would add no frame of their own; give --frames more than {shared}"
+        f"{grid.profile.video.num_frames} frames fit within the shared first chunk of {shared} frames, so "
+        f"{', '.join(continuing)} would generate nothing. Set --frames to more than {shared}"
     ]
 
 
 def note_reusable_run(grid: Grid, store: Store) -> tuple[str, ...]:
-    """Returns a sentence about the run that has most videos of a new grid; none if no run has any."""
+    """Return a note that names the neighboring results folder with the most videos of a new grid, if there is one."""
     if store.exists():
         return ()
     wanted = {f"{cell.method}/{cell.key}.mkv" for cell in grid.cells}
     videos = store.path.parent.glob("*/cells/*/*.mkv")
     runs = Counter(video.parents[2] for video in videos if f"{video.parent.name}/{video.name}" in wanted)
     return tuple(
-        f"{run} has {count} of these {len(wanted)} videos: with --out {shlex.quote(str(run))} only the others are made"
+        f"{run} already has {count} of these {len(wanted)} videos. To reuse them, pass --out {shlex.quote(str(run))}"
         for run, count in runs.most_common(1)
     )
 
 
 def note_changed_programs(grid: Grid, catalog: Catalog, store: Store) -> Iterator[str]:
-    """Yields a sentence per method whose command names files that are newer than videos it has in a folder here."""
-    plugins, keys = catalog.methods, {cell.key for cell in grid.cells}
+    """Yield a note for each external program whose files changed after some of its stored videos were generated."""
+    plugins = catalog.methods
+    keys = {cell.key for cell in grid.cells}
     commands = [method for method in grid.methods if issubclass(plugins[method].cls, Command)]
     records = [record for record in store.records_without_series() if record.key in keys] if commands else []
     for method in commands:
         settings = grid.methods[method]
-        videos = [time for r in records if r.method == method and (time := _modification_time(store.video_path(r)))]
+        paths = [store.video_path(record) for record in records if record.method == method]
+        video_times = [time for time in map(_modification_time, paths) if time]
         files = program_files(settings["argv"], settings["cwd"])
-        newer = [file for file in files if videos and _modification_time(file) > min(videos)]
+        newer = [file for file in files if video_times and _modification_time(file) > min(video_times)]
         if newer:
-            older = sum(time < max(map(_modification_time, newer)) for time in videos)
+            older = sum(time < max(map(_modification_time, newer)) for time in video_times)
             yield (
                 f"{join_words([escape_text(file.name) for file in newer])} changed after {older} of the videos of "
-                f"{grid.titles[method]} were made, and these are kept: --redo all makes them anew"
+                f"{grid.titles[method]} were generated. They are kept; pass --redo all to regenerate them"
             )
 
 
 def program_files(argv: Sequence[str], cwd: str) -> list[Path]:
-    """Returns the files that a command names, seen from its folder; an interpreter under a full path is none."""
+    """Return the files that a command line names, relative to `cwd`. An absolute interpreter path is ignored."""
     folder = Path(os.path.expanduser(cwd))  # noqa: PTH111 - Path.expanduser raises for a user without a home
-    words = argv[1:] if Path(argv[0]).is_absolute() else argv
-    return [path for word in words if (path := folder / word).is_file()]
+    arguments = argv[1:] if Path(argv[0]).is_absolute() else argv
+    return [path for argument in arguments if (path := folder / argument).is_file()]
 
 
 def _modification_time(path: Path) -> float:
-    """Returns when a file was last written; 0 if it is not here, as in a bucket."""
+    """Return the modification time of a file, or 0 if it is not on this machine (for example, in object storage)."""
     try:
         return path.stat().st_mtime
     except OSError:
@@ -204,7 +217,7 @@ def _modification_time(path: Path) -> float:
 
 
 def with_fidelity(profile: Profile, catalog: Catalog, reference: str) -> Profile:
-    """Returns a profile that measures the fidelity to a reference, if there is one and it names no such metric."""
+    """Add the fidelity metrics to the profile if there is a reference and the profile has none of them."""
     chosen = catalog.choose_metrics(profile.run.metrics)
     if not reference or any(catalog.metrics[name].info.reads == BESIDE for name in chosen):
         return profile
@@ -212,23 +225,24 @@ def with_fidelity(profile: Profile, catalog: Catalog, reference: str) -> Profile
 
 
 def find_reference_method(reference: str, titles: Mapping[str, str]) -> str:
-    """Returns the name of the row that has this name or title; empty for no reference."""
-    found = [name for name, title in titles.items() if reference in (name, title)]
-    if reference and not found:
-        raise ConfigError(f"--reference {reference}: name one of the rows, {', '.join(titles)}")
-    return found[0] if found else ""
+    """Return the name of the model whose name or title is `reference`, or "" if `reference` is empty."""
+    matches = [name for name, title in titles.items() if reference in (name, title)]
+    if reference and not matches:
+        raise ConfigError(f"--reference {reference}: unknown model. Available: {', '.join(titles)}")
+    return matches[0] if matches else ""
 
 
 def find_external_reference(grid: Grid, run: RunInfo | None, reference: str) -> str:
-    """Returns the name of the reference row where videos are given; without a word, that of the folder.
+    """Return the name of the reference model for a `score` command.
 
-    `reference` is the folder of its videos, a glob that matches them, or the name of the row.
+    `reference` is a folder of videos, a glob that matches them, or a model's name. If it is empty, the reference stored
+    in the results folder is used.
     """
     if not reference:
         return "" if run is None else run.reference
-    row_of = {cell.external.path: cell.method for cell in grid.cells if cell.external}
-    rows = {row_of[path] for path in select_reference_videos(reference, row_of)}
-    if len(rows) == 1:
-        return rows.pop()
-    earlier = {} if run is None else {name: info.title for name, info in run.method_infos.items()}
-    return find_reference_method(reference, {**earlier, **grid.titles})
+    method_by_path = {cell.external.path: cell.method for cell in grid.cells if cell.external}
+    methods = {method_by_path[path] for path in select_reference_videos(reference, method_by_path)}
+    if len(methods) == 1:
+        return methods.pop()
+    stored_titles = {} if run is None else {name: info.title for name, info in run.method_infos.items()}
+    return find_reference_method(reference, {**stored_titles, **grid.titles})

@@ -1,4 +1,4 @@
-"""Says whether methods can run on this machine: weights, GPU and its memory, disk."""
+"""Check whether methods can run on this machine: weights, GPU memory and disk space."""
 
 from __future__ import annotations
 
@@ -31,19 +31,19 @@ from metrics.runtime.availability import OptionalPart
 GIGABYTE = 1e9
 
 BYTES_PER_PARAMETER = {"float32": 4, "float16": 2, "bfloat16": 2}
-"""Bytes of a parameter, by precision."""
+"""The size of one parameter, by dtype."""
 
 
 @dataclass(frozen=True)
 class Machine:
-    """What a method may need of a machine: memory of each GPU and free disk where results go, in 1e9 bytes."""
+    """The memory of each GPU and the free disk space for results, in GB (1e9 bytes)."""
 
     gpu_gb: tuple[float, ...]
     free_gb: float
 
     @classmethod
     def detect(cls, device: str, results: Path = Path()) -> Self:
-        """Returns this machine, with results in a folder that need not exist; on a processor nobody asks for GPUs."""
+        """Measure this machine. The `results` folder need not exist. GPUs are queried only for a CUDA `device`."""
         memory: tuple[float, ...] = ()
         if device.startswith("cuda"):
             from torch import cuda
@@ -54,61 +54,63 @@ class Machine:
 
 
 def list_obstacles(name: str, grid: Grid, machine: Machine) -> list[str]:
-    """Returns a sentence about everything that keeps a method of a grid from running on a machine."""
+    """Return a message for each problem that prevents a method from running on a machine."""
     needs_start = any(cell.start_key for cell in grid.cells if cell.method == name)
     weights_dir = grid.profile.run.weights_dir
-    of_start = describe_missing_weights(FIRST_CHUNK, grid.first_chunk, weights_dir) if needs_start else []
+    first_chunk_problems = describe_missing_weights(FIRST_CHUNK, grid.first_chunk, weights_dir) if needs_start else []
     return [
-        *of_start,
+        *first_chunk_problems,
         *describe_missing_weights(name, grid.methods[name], weights_dir),
         *describe_missing_hardware(name, grid, machine),
     ]
 
 
 def describe_missing_weights(name: str, settings: Settings, weights_dir: str) -> list[str]:
-    """Returns a sentence about every setting whose weights are not here, plain paths included.
+    """Return a message for each setting whose weights are missing, including settings that are plain paths.
 
-    Those are `weights` and `parts` of a class that takes `weights_dir`. A plugin may mean something else by them, so no
-    run skips a method for these alone.
+    Plain paths are checked in `weights` and `parts` if the class accepts `weights_dir`. A plugin may use these names
+    for something else, so a run never skips a method because of them alone.
     """
-    found = [f"{setting}: {missing}" for setting, missing in missing_weights(name, settings, weights_dir)]
+    messages = [f"{setting}: {missing}" for setting, missing in missing_weights(name, settings, weights_dir)]
     parts = settings["parts"] if isinstance(settings.get("parts"), dict) else {}
-    places = {"weights": settings.get("weights"), **{f"parts.{part}": place for part, place in parts.items()}}
-    for setting, place in places.items() if "weights_dir" in settings else ():
-        if place and isinstance(place, str) and not place.startswith(WEIGHT_SCHEMES):
+    paths = {"weights": settings.get("weights"), **{f"parts.{part}": path for part, path in parts.items()}}
+    if "weights_dir" not in settings:
+        return messages
+    for setting, path in paths.items():
+        if path and isinstance(path, str) and not path.startswith(WEIGHT_SCHEMES):
             try:
-                resolve_weights(place)
+                resolve_weights(path)
             except MissingWeightsError as missing:
-                found.append(f"{name}.{setting}: {missing}")
-    return found
+                messages.append(f"{name}.{setting}: {missing}")
+    return messages
 
 
 def missing_weights(
     name: str, settings: Settings, weights_dir: str, optional: Sequence[str] = ()
 ) -> Iterator[tuple[str, MissingWeightsError]]:
-    """Yields the settings whose weights are not on this machine, as ("name.setting", why and how to get them).
+    """Yield ("name.setting", error) for each setting whose weights are not on this machine.
 
-    Weights that nobody has released come first: where they are missing, fetching the others is in vain. `optional` are
-    settings whose weights not every video needs.
+    Unreleased weights come first, because downloading the others is pointless without them. Settings in `optional` are
+    ignored, because not every video needs their weights.
     """
-    named = list_weight_locations({name: settings})
-    own, base = (named.get(f"{name}.{setting}", "") for setting in ("weights", "base_weights"))
-    if own.startswith("mini:") and base.startswith("hub:"):
+    weight_locations = list_weight_locations({name: settings})
+    weights, base = (weight_locations.get(f"{name}.{setting}", "") for setting in ("weights", "base_weights"))
+    if weights.startswith("mini:") and base.startswith("hub:"):
         yield (
             f"{name}.weights",
             MissingWeightsError(
-                f"{own} extends the miniature base model, not {base}, and nobody has released such weights: run it "
+                f"{weights} extends the toy base model, not {base}, and no such weights have been released. Run it "
                 "with --profile mini"
             ),
         )
-    for setting, location in sorted(named.items(), key=lambda item: not item[1].startswith("unreleased:")):
+    for setting, location in sorted(weight_locations.items(), key=lambda item: not item[1].startswith("unreleased:")):
         if setting.removeprefix(f"{name}.") not in optional:
             revision = settings.get("revision", "") if setting == f"{name}.weights" else ""
             try:
                 if (model := setting.removeprefix(f"{name}.")) in list_hub_models(settings):
                     resolve_weights_path(
                         name, settings, model, weights_dir
-                    )  # knows the `fetch` that brings no more than it needs
+                    )  # Its error names the smallest `fetch` command that provides the model.
                 else:
                     resolve_weights(location, weights_dir, revision)
             except MissingWeightsError as missing:
@@ -116,27 +118,29 @@ def missing_weights(
             yield from ((setting, missing) for missing in _missing_companions(location))
     for setting, entry in list_named_weights(name, settings):
         if find_weights(entry, weights_dir) is None:
-            text = f"no {entry.repository} on this machine: {download_instructions(entry, weights_dir)}"
-            yield f"{name}.{setting}", MissingWeightsError(text, entry)
+            message = f"{entry.repository} is not on this machine: {download_instructions(entry, weights_dir)}"
+            yield f"{name}.{setting}", MissingWeightsError(message, entry)
 
 
 def skip_reasons(grid: Grid, catalog: Catalog) -> dict[str, str]:
-    """Returns why methods of a grid are skipped, and `FIRST_CHUNK`: their settings name weights that are not here.
+    """Return the reason for skipping each method whose weights are missing, including `FIRST_CHUNK`.
 
-    A method may find out while it runs that it needs more than its settings name; that skips its cells one by one.
+    A method may also find at run time that it needs weights which its settings do not name. Its videos are then skipped
+    one by one.
     """
-    weights_dir, found = grid.profile.run.weights_dir, dict[str, str]()
+    weights_dir = grid.profile.run.weights_dir
+    reasons: dict[str, str] = {}
     for _, missing in missing_weights(FIRST_CHUNK, grid.first_chunk, weights_dir):
-        found.setdefault(FIRST_CHUNK, f"first chunk: {missing}")
+        reasons.setdefault(FIRST_CHUNK, f"first chunk: {missing}")
     for name, settings in grid.methods.items():
         optional = getattr(catalog.methods[name].cls, "optional_weights", ()) if settings else ()
         for _, missing in missing_weights(name, settings, weights_dir, optional):
-            found.setdefault(name, explain_skipped_method(missing, name, weights_dir))
-    return found
+            reasons.setdefault(name, explain_skipped_method(missing, name, weights_dir))
+    return reasons
 
 
 def metrics_without_weights(metrics: Mapping[str, Settings], weights_dir: str) -> Iterator[str]:
-    """Yields messages about the metrics that will be skipped or incomplete, and how to get their weights."""
+    """Yield messages about the metrics that will be skipped or incomplete, and how to get their weights."""
     skipped = []
     for name, settings in metrics.items():
         missing = dict(missing_weights(name, settings, weights_dir))
@@ -145,86 +149,93 @@ def metrics_without_weights(metrics: Mapping[str, Settings], weights_dir: str) -
         part = _find_optional_part(name)
         first = next(iter(missing.values()))
         if first.entry is None:
-            yield f"no score by {name}: {first}"
+            yield f"skipping {name}: {first}"
         elif part is not None and list(missing) == [f"{name}.{part.setting}"]:
             yield f"{name} is scored without its {part.name}, which needs `{fetch_command([name], weights_dir)}`"
         else:
             skipped.append(name)
     if skipped:
-        yield f"no score by {join_words(skipped)} without their weights: run `{fetch_command(skipped, weights_dir)}`"
+        yield f"skipping {join_words(skipped)}: weights are missing. Run `{fetch_command(skipped, weights_dir)}`"
 
 
 def _find_optional_part(metric: str) -> OptionalPart | None:
-    """Returns the optional part of a built-in metric; only those have entries in the table of weights."""
+    """Return the optional part of a built-in metric. Plugin metrics have no entries in the table of weights."""
     return getattr(metric_entry_points()[metric].load(), "optional_part", None) if metric in BUILT_IN else None
 
 
 def _missing_companions(location: str) -> Iterator[MissingWeightsError]:
-    """Yields the packages that weights are used with and that are not installed, then what those read by themselves."""
+    """Yield an error for each missing package that the weights need, then for each model that such a package loads."""
     entries = companion_weights(location)
     for package in sorted({entry.read_by for entry in entries}):
         if importlib.util.find_spec(package) is None:
             yield MissingWeightsError(f"the package {package} is not installed: run `pip install {package}`")
     for entry in entries:
         if find_weights(entry) is None:
-            text = f"no {entry.repository} ({entry.system}) in the hub's cache: {download_instructions(entry)}"
-            yield MissingWeightsError(text, entry)
+            message = f"{entry.repository} ({entry.system}) is not in the Hub cache: {download_instructions(entry)}"
+            yield MissingWeightsError(message, entry)
 
 
 def explain_skipped_method(missing: MissingWeightsError, method: str, weights_dir: str) -> str:
-    """Returns why a method is skipped and how to get its weights, where they are listed under another method, too."""
+    """Return why a method is skipped. If its weights are listed under another method, add its own `fetch` command."""
     if missing.entry is None or missing.entry.methods[0] == method or method not in missing.entry.methods:
         return str(missing)
-    return f"{missing}; `{fetch_command([method], weights_dir)}` fetches everything {method} reads"
+    return f"{missing}; `{fetch_command([method], weights_dir)}` downloads everything {method} needs"
 
 
 def describe_missing_hardware(name: str, grid: Grid, machine: Machine) -> Iterator[str]:
-    """Yields what a machine lacks for a method of a grid beside weights: a GPU, memory on it, room for the videos."""
+    """Yield a message if the machine lacks a GPU, GPU memory or disk space for a method."""
     if grid.profile.run.device.startswith("cuda"):
-        size, wanted = _gpu_memory(name, grid.methods[name])
+        size, requirement = _gpu_memory(name, grid.methods[name])
         if not machine.gpu_gb:
-            lack = f'no CUDA GPU, and the profile {grid.profile.name} says device = "{grid.profile.run.device}"'
-            yield "; ".join(filter(None, (lack, wanted)))
+            problem = f'no CUDA GPU, but the profile {grid.profile.name} sets device = "{grid.profile.run.device}"'
+            yield "; ".join(filter(None, (problem, requirement)))
         elif size > max(machine.gpu_gb):
             yield (
-                f"{wanted}, the largest GPU here has {max(machine.gpu_gb):.0f} GB: a run saves memory by itself if the "
-                f"method has a setting `{OFFLOAD}`, and takes longer"
+                f"{requirement}, but the largest GPU has {max(machine.gpu_gb):.0f} GB. If the method has an "
+                f"`{OFFLOAD}` setting, the run enables it automatically and takes longer"
             )
     if (disk := disk_gb(name, grid)) > machine.free_gb:
-        yield f"its videos can take {disk:.1f} GB, {machine.free_gb:.1f} GB are free here: give --out on another disk"
+        yield (
+            f"its videos need up to {disk:.1f} GB, but only {machine.free_gb:.1f} GB are free. "
+            "Choose another disk with --out"
+        )
 
 
 def networks_gb(settings: Settings) -> float | None:
-    """Returns the GB of the networks that are on the GPU at once; None where nobody has counted their parameters.
+    """Return the size in GB of the weights that are on the GPU at one time, or None if the size is unknown.
 
-    Those are all of them, with `offload = "model"` the largest, and with "sequential" a layer, which counts as nothing.
-    What a call needs besides, for its frames and latents, comes on top: an estimate above a GPU's memory is certain.
+    Without offloading, all networks count. With `offload = "model"` only the largest counts, and with "sequential" none
+    does. Frames and latents are not included, so the result is a lower bound on the memory needed.
     """
-    precisions, usual = settings.get("part_dtypes", {}), settings.get("dtype", "float32")
-    read = list_weight_locations({"": settings}).values()
-    found = [
+    precisions = settings.get("part_dtypes", {})
+    default_dtype = settings.get("dtype", "float32")
+    weight_locations = list_weight_locations({"": settings}).values()
+    entries = [
         entry
-        for location in read
+        for location in weight_locations
         for entry in (find_entry(location), *companion_weights(location))
         if entry is not None
     ]
-    parameters = {part: billions for entry in found for part, billions in entry.parameters.items()}
-    sizes = [billions * BYTES_PER_PARAMETER[precisions.get(part, usual)] for part, billions in parameters.items()]
+    parameters = {part: billions for entry in entries for part, billions in entry.parameters.items()}
+    sizes = [
+        billions * BYTES_PER_PARAMETER[precisions.get(part, default_dtype)] for part, billions in parameters.items()
+    ]
     if not sizes:
         return None
     return {"none": sum(sizes), "model": max(sizes), "sequential": 0.0}[settings.get(OFFLOAD, "none")]
 
 
 def _gpu_memory(name: str, settings: Settings) -> tuple[float, str]:
-    """Returns the GB of GPU memory that a method is known to need, and the same in words; empty for none."""
+    """Return the GPU memory in GB that a method is known to need and a description, or (0, "") if it is unknown."""
     networks = networks_gb(settings)
     if networks is not None:
-        return networks, f"its networks take {networks:.1f} GB of GPU memory" if networks else ""
+        return networks, f"its weights need {networks:.1f} GB of GPU memory" if networks else ""
     stated = max((entry.gpu_gb for entry in required_weights(name)), default=0.0)
     return stated, f"it needs about {stated:g} GB of GPU memory" if stated else ""
 
 
 def disk_gb(name: str, grid: Grid) -> float:
-    """Returns the most disk that the videos of a method can take."""
-    video, count = grid.profile.video, sum(cell.method == name for cell in grid.cells)
+    """Return an upper bound on the disk space in GB for a method's videos: their uncompressed size."""
+    video = grid.profile.video
+    count = sum(cell.method == name for cell in grid.cells)
     return count * video.num_frames * video.height * video.width * 3 / GIGABYTE

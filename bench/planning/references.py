@@ -1,4 +1,4 @@
-"""Plans the comparison with a reference row: which videos are pairs, and which shard handles each pair."""
+"""Plan the comparison with a reference model: pair the videos, and assign each pair to a shard."""
 
 from __future__ import annotations
 
@@ -17,11 +17,11 @@ from metrics.api import BESIDE
 
 @dataclass(frozen=True)
 class ReferencePairs:
-    """The pairs of a grid.
+    """The pairing of a grid's videos with those of the reference model.
 
     Attributes:
-        row: the name of the reference row; empty if the command compares nothing.
-        partners: the reference video for the key of each cell that has one.
+        row: The name of the reference model, or "" if the command compares nothing.
+        partners: The reference video of each paired cell, by the cell's key.
     """
 
     row: str = ""
@@ -34,16 +34,20 @@ def needs_reference(catalog: Catalog, metrics: Mapping[str, Settings]) -> dict[s
 
 
 def plan_pairs(grid: Grid, catalog: Catalog, store: Store) -> ReferencePairs:
-    """Match the videos of a grid with its reference row, which an earlier command may have stored."""
-    row = grid.reference
-    if not row or not needs_reference(catalog, grid.metrics):
+    """Match the videos of a grid with its reference model, which an earlier command may have stored."""
+    reference = grid.reference
+    if not reference or not needs_reference(catalog, grid.metrics):
         return ReferencePairs()
     stored = (
-        [] if row in grid.methods else [record for record in store.records_without_series() if record.method == row]
+        []
+        if reference in grid.methods
+        else [record for record in store.records_without_series() if record.method == reference]
     )
     identities = [*map(VideoIdentity.from_cell, grid.cells), *map(VideoIdentity.from_record, stored)]
     cells = {cell.key: cell for cell in (*grid.cells, *map(_cell_from_record, stored))}
-    return ReferencePairs(row, {key: cells[partner] for key, partner in match_all_models(identities, row).items()})
+    return ReferencePairs(
+        reference, {key: cells[partner] for key, partner in match_all_models(identities, reference).items()}
+    )
 
 
 def shard_with_pairs(grid: Grid, shard: tuple[int, int], pairs: ReferencePairs) -> Grid:

@@ -1,4 +1,4 @@
-"""What is left to do in a run folder, cell by cell: videos to make, scores that are missing or out of date."""
+"""Find the work that is left in a results folder: videos to generate, and scores that are missing or outdated."""
 
 from __future__ import annotations
 
@@ -27,17 +27,17 @@ from metrics.runtime.availability import OMITTED
 
 @dataclass(frozen=True)
 class Task:
-    """One piece of work for a worker.
+    """One unit of work for a worker.
 
     Attributes:
-        kind: "start" draws the first chunk of the cell, "video" makes (or reads) and scores its video, "scores"
-            scores it again.
-        stale: for "scores", the metrics to compute, each with a clause that says why.
-        lost: how earlier workers of this task ended, one clause each.
-        waits: another command had locked the cell before; the worker waits for it now.
-        part: names what it helps to complete in the results table: one prompt and seed for all methods, or a row.
-        reread: for "video", a clause that says why a finished external video is read and scored again.
-        reference: for "scores", the video to compare with, if the metrics are those of fidelity.
+        kind: "start" generates the cell's first chunk. "video" generates (or reads) and scores its video. "scores" adds
+            scores to a finished video.
+        stale: For "scores", the metrics to compute, each with the reason.
+        lost: How each earlier worker of this task died.
+        waits: Whether to wait for the cell's lock, because another command held it at the first attempt.
+        part: The group of tasks that this one belongs to: a prompt and seed across all methods, or a method.
+        reread: For "video", the reason why a finished external video is read and scored again.
+        reference: For "scores" with fidelity metrics, the video to compare with.
     """
 
     kind: Literal["start", "video", "scores"]
@@ -55,12 +55,12 @@ class Outcome:
     """The result of a task.
 
     Attributes:
-        status: "ok", "failed" or "skipped"; "locked" where another process works on the cell, and nothing was done.
-        reason: why it is not ok.
-        record: the stored record; None for a first chunk.
-        damage: sentences about damaged files that were made again.
-        warnings: sentences about what plugins changed in their process or left behind there.
-        unscored: what became of metrics that failed or were skipped now, while the record keeps an earlier score.
+        status: "ok", "failed" or "skipped". "locked" means that another process holds the cell and nothing was done.
+        reason: The explanation of a status other than "ok".
+        record: The stored record, or None for a first chunk.
+        damage: Messages about corrupt files that were regenerated.
+        warnings: Messages about global state that plugins changed or left behind.
+        unscored: The metrics that failed or were skipped in this attempt, while the record keeps an earlier score.
     """
 
     task: Task
@@ -74,29 +74,34 @@ class Outcome:
 
     @classmethod
     def of(cls, task: Task, record: Record) -> Outcome:
-        """Returns the outcome of a task whose cell has this record now."""
+        """Return the outcome that corresponds to a stored record."""
         return cls(task, record.status, record.reason, record=record)
 
 
 class TaskPlanner:
-    """The videos and scores that a command wants: says of a cell what it lacks, to the plan and again to the worker.
+    """Compares a stored record with the requested metrics and settings to decide which task is needed.
 
-    A finished video is made again only with `redo` "all", and what failed or was refused with "failed". What was
-    skipped because weights were missing is always left to do: these may be here by now. A score that lacks an
-    optional part is recomputed once the weights for that part are available.
+    It is used at planning time, and again by the worker once it holds the cell's lock.
+
+    A finished video is regenerated only if `redo` is "all". A failed or unsupported one is also retried if `redo` is
+    "failed". Anything that was skipped for missing weights is always retried, because the weights may be there now. A
+    score that lacks an optional part is recomputed once the weights for that part are available.
     """
 
     def __init__(
         self, catalog: Catalog, metrics: Mapping[str, Settings], redo: str = "", weights_dir: str = ""
     ) -> None:
-        self._redo, self._infos = redo, {name: catalog.metrics[name].info for name in metrics}
-        self.settings = {name: score_settings(catalog.metrics[name], own) for name, own in metrics.items()}
+        self._redo = redo
+        self._infos = {name: catalog.metrics[name].info for name in metrics}
+        self.settings = {name: score_settings(catalog.metrics[name], settings) for name, settings in metrics.items()}
         self._completable = {
-            name for name, own in metrics.items() if can_compute_optional_part(catalog.metrics[name], own, weights_dir)
+            name
+            for name, settings in metrics.items()
+            if can_compute_optional_part(catalog.metrics[name], settings, weights_dir)
         }
 
     def task(self, cell: Cell, record: Record | None) -> Task | None:
-        """Returns what is left to do for a cell with this record; None if nothing."""
+        """Return the task that a cell needs given its stored record, or None if it is complete."""
         if record is None or record.lacks_weights or self._redo == "all":
             return Task("video", cell)
         if record.status != "ok":
@@ -107,47 +112,48 @@ class TaskPlanner:
         return Task("scores", cell, stale) if stale else None
 
     def stale(self, cell: Cell, record: Record) -> dict[str, str]:
-        """Returns the metrics that have to score a finished video, each with a clause that says why."""
-        text, fps = serialize_prompt(cell.prompt.scored_text), cell.external.fps if cell.external is not None else 0.0
-        found = {}
+        """Return the metrics that must be computed for a finished video, each with the reason."""
+        text = serialize_prompt(cell.prompt.scored_text)
+        fps = cell.external.fps if cell.external is not None else 0.0
+        reasons = {}
         for name, info in self._infos.items():
             score = record.scores.get(name)
             if score is None:
-                found[name] = f"no score by {name} yet"
+                reasons[name] = f"{name} has no score yet"
             elif score.status != "ok":
                 if score.status == "skipped" or self._redo == "failed" or not self.is_current(name, score):
-                    found[name] = f"{name} {score.status} before"
+                    reasons[name] = f"{name} {score.status} before"
             elif score.version != info.version:
-                found[name] = f"{name} is version {info.version} now, not {score.version}"
+                reasons[name] = f"{name} changed from version {score.version} to {info.version}"
             elif (
                 not self.is_current(name, score)
                 or ("fps" in info.reads and score.stated_fps != fps)
                 or ("prompt" in info.reads and _scored_prompt(score, record) != text)
             ):
-                found[name] = f"{name} has other settings"
+                reasons[name] = f"the settings of {name} changed"
             elif OMITTED in score.parts and name in self._completable:
-                found[name] = f"the {score.parts[OMITTED]} of {name} can now be computed"
-        return found
+                reasons[name] = f"the {score.parts[OMITTED]} of {name} can now be computed"
+        return reasons
 
     def is_current(self, metric: str, score: StoredScore) -> bool:
-        """Returns whether a score was computed by this version of a metric, with these settings."""
+        """Return whether a score was computed with the metric's current version and settings."""
         return score.version == self._infos[metric].version and matches_settings(score.settings, self.settings[metric])
 
 
 def _scored_prompt(score: StoredScore, record: Record) -> str:
-    """Returns the text that a metric read; earlier releases did not keep it, and scored by the prompt."""
+    """Return the prompt that a score was computed with. Earlier releases did not store it and used the plain prompt."""
     return score.text or serialize_prompt(replace(record.prompt, score_prompt="", style="").scored_text)
 
 
 @dataclass
 class PendingWork:
-    """All that is left of a grid.
+    """The work that is left in a grid.
 
     Attributes:
-        tasks: for workers.
-        skipped: cells whose weights are missing, each with the reason that its record does not have yet.
-        renamed: cells of whose video the command says something new, such as where it lies.
-        damage: sentences about damaged files, which the tasks make anew.
+        tasks: The tasks for the workers.
+        skipped: The cells whose weights are missing, each with a reason that is not yet in its record.
+        renamed: The cells whose records need updated metadata, such as a new path.
+        damage: Messages about corrupt files, which the tasks regenerate.
     """
 
     tasks: list[Task] = field(default_factory=list)
@@ -156,7 +162,7 @@ class PendingWork:
     damage: list[str] = field(default_factory=list)
 
     def explain_rescoring(self) -> str:
-        """Returns a sentence on why videos are scored again; empty if none is."""
+        """Return a note on why videos are scored again, or "" if none is."""
         scored: list[Iterable[str]] = [task.stale.values() for task in self.tasks if task.kind == "scores"]
         scored += [[task.reread] for task in self.tasks if task.reread]
         clauses = "; ".join(f"{reason} ({count})" for reason, count in Counter(chain(*scored)).items())
@@ -165,99 +171,109 @@ class PendingWork:
 
 @gc_disabled()
 def find_pending_work(grid: Grid, catalog: Catalog, store: Store) -> PendingWork:
-    """Returns what is left to do; changes nothing."""
-    wanted = TaskPlanner(catalog, grid.metrics, grid.redo, grid.profile.run.weights_dir)
-    lacking = skip_reasons(grid, catalog)
-    left, reworded = PendingWork(), _RewordedPromptLookup(store)
+    """Return the work that is left in a grid. Nothing is written."""
+    planner = TaskPlanner(catalog, grid.metrics, grid.redo, grid.profile.run.weights_dir)
+    reasons = skip_reasons(grid, catalog)
+    pending = PendingWork()
+    reworded = _RewordedPromptLookup(store)
     for cell in grid.cells:
         try:
             stored = store.find_without_series(cell)
         except CorruptFileError as error:
             stored = None
-            left.damage.append(str(error))
+            pending.damage.append(str(error))
         record = stored or reworded.find(cell)
-        task = wanted.task(cell, record)
+        task = planner.task(cell, record)
         if task is not None and task.kind == "video":
-            needs_start = cell.start_key and FIRST_CHUNK in lacking and not store.has_start(cell.start_key)
-            if reason := lacking.get(cell.method) or (lacking[FIRST_CHUNK] if needs_start else ""):
-                left.skipped += [(cell, reason)] if record is None or record.reason != reason else []
+            needs_start = cell.start_key and FIRST_CHUNK in reasons and not store.has_start(cell.start_key)
+            if reason := reasons.get(cell.method) or (reasons[FIRST_CHUNK] if needs_start else ""):
+                if record is None or record.reason != reason:
+                    pending.skipped.append((cell, reason))
                 continue
-        elif record is not None and _with_current_metadata(record, cell, grid, wanted) != stored:
-            left.renamed.append(cell)
+        elif record is not None and _with_current_metadata(record, cell, grid, planner) != stored:
+            pending.renamed.append(cell)
         if task is not None:
-            left.tasks.append(task)
-    return left
+            pending.tasks.append(task)
+    return pending
 
 
 def save_skipped(grid: Grid, skipped: Iterable[tuple[Cell, str]], store: Store) -> list[str]:
-    """Writes the records of cells whose method has no weights here; returns a sentence per reason why videos stay."""
+    """Store a "skipped" record for each cell. Finished videos are kept; return a warning for each reason why."""
     kept = Counter[str]()
     for cell, reason in skipped:
-        with store.lock(cell) as mine:
-            if mine and store.save(empty_record(grid, cell, "skipped", reason)).status == "ok":
+        with store.lock(cell) as acquired:
+            if acquired and store.save(empty_record(grid, cell, "skipped", reason)).status == "ok":
                 kept[reason] += 1
-    return [f"{count} finished videos stay as they are, because {reason}" for reason, count in kept.items()]
+    return [
+        f"{count} finished videos are kept instead of being regenerated: {reason}" for reason, count in kept.items()
+    ]
 
 
 def update_records(grid: Grid, catalog: Catalog, cells: Iterable[Cell], store: Store) -> None:
-    """Writes what a command says anew of finished videos.
+    """Store the current metadata in the records of finished videos.
 
-    Each record is read again under its lock, since another command may have written it meanwhile.
+    Each record is read again under its lock, because another command may have written it in the meantime.
     """
-    wanted, reworded = TaskPlanner(catalog, grid.metrics), _RewordedPromptLookup(store)
+    planner = TaskPlanner(catalog, grid.metrics)
+    reworded = _RewordedPromptLookup(store)
     for cell in cells:
-        with store.lock(cell) as mine:
-            if mine and (record := store.find_valid(cell) or reworded.find(cell)) is not None:
-                store.save(_with_current_metadata(record, cell, grid, wanted))
+        with store.lock(cell) as acquired:
+            if acquired and (record := store.find_valid(cell) or reworded.find(cell)) is not None:
+                store.save(_with_current_metadata(record, cell, grid, planner))
 
 
-def _with_current_metadata(record: Record, cell: Cell, grid: Grid, wanted: TaskPlanner) -> Record:
-    """Returns a record with what this command says of its video: the scoring text; all names of an external one.
+def _with_current_metadata(record: Record, cell: Cell, grid: Grid, planner: TaskPlanner) -> Record:
+    """Return the record updated with this command's scoring prompt and, for an external video, its title and path.
 
-    A score that this command would compute alike is one of its profile, too.
+    A score that this command would compute in the same way is assigned to this command's profile.
     """
-    profile, today = grid.profile.name, dict[str, Any]()
-    others = {name: score for name, score in record.scores.items() if score.profile not in ("", profile)}
-    if alike := [name for name, score in others.items() if name in grid.metrics and wanted.is_current(name, score)]:
-        today["scores"] = {**record.scores, **{name: replace(others[name], profile=profile) for name in alike}}
+    profile = grid.profile.name
+    updates: dict[str, Any] = {}
+    other_scores = {name: score for name, score in record.scores.items() if score.profile not in ("", profile)}
+    if equivalent := [
+        name for name, score in other_scores.items() if name in grid.metrics and planner.is_current(name, score)
+    ]:
+        updates["scores"] = {
+            **record.scores,
+            **{name: replace(other_scores[name], profile=profile) for name in equivalent},
+        }
     if cell.external is None:
-        today["prompt"] = replace(record.prompt, score_prompt=cell.prompt.score_prompt, style=cell.prompt.style)
+        updates["prompt"] = replace(record.prompt, score_prompt=cell.prompt.score_prompt, style=cell.prompt.style)
     else:
-        today |= {"title": grid.titles[cell.method], "prompt": cell.prompt, "source": cell.external.path}
-        today["extra"] = dict(cell.external.extra)
+        updates |= {"title": grid.titles[cell.method], "prompt": cell.prompt, "source": cell.external.path}
+        updates["extra"] = dict(cell.external.extra)
         resampled = record.wanted is not None and record.wanted.rate > 0
         if cell.external.fps and record.status == "ok" and not resampled:
-            today["fps"] = cell.external.fps
+            updates["fps"] = cell.external.fps
         if record.status == "ok" and cell.external.by_position != (record.by_position or ()):
-            today["by_position"] = cell.external.by_position
-    same = all(getattr(record, name) == value for name, value in today.items())
-    return record if same else replace(record, **today)
+            updates["by_position"] = cell.external.by_position
+    unchanged = all(getattr(record, name) == value for name, value in updates.items())
+    return record if unchanged else replace(record, **updates)
 
 
 class _RewordedPromptLookup:
-    """Finds videos that were scored with another prompt in the same place.
+    """Finds the record of an external video that was scored before with a different prompt.
 
-    The prompt is part of a cell's key; where a list was corrected, the scores that read no text are kept.
+    The prompt is part of a cell's key. After a prompt list is corrected, this lookup preserves the scores that do not
+    depend on the prompt.
     """
 
     def __init__(self, store: Store) -> None:
         self._store = store
-        self._rows: dict[str, list[Record]] = {}
+        self._records_by_method: dict[str, list[Record]] = {}
 
     def find(self, cell: Cell) -> Record | None:
-        """Returns the record of a video under the key and with the prompt of a cell that has none."""
+        """Return the video's earlier record with the cell's key and prompt, or None if there is none."""
         video = cell.external
         if video is None or not video.content:
             return None
-        if cell.method not in self._rows:
-            self._rows[cell.method] = self._store.records_of_methods([cell.method])
-        for old in reversed(self._rows[cell.method]):
+        if cell.method not in self._records_by_method:
+            self._records_by_method[cell.method] = self._store.records_of_methods([cell.method])
+        for old in reversed(self._records_by_method[cell.method]):
             if (old.status, old.content, old.seed) != ("ok", video.content, cell.seed):
                 continue
             if old.key == external_key(video, cell.method, old.prompt.identity, old.seed):
-                text = serialize_prompt(
-                    old.prompt.scored_text
-                )  # what earlier releases scored by, and did not write down
+                text = serialize_prompt(old.prompt.scored_text)  # Earlier releases used this prompt without storing it.
                 scores = {name: replace(score, text=score.text or text) for name, score in old.scores.items()}
                 return replace(old, key=cell.key, prompt=cell.prompt, scores=scores)
         return None

@@ -53,7 +53,7 @@ def test_shards_share_no_cell_and_leave_none() -> None:
 
 
 def test_parts_count_from_one() -> None:
-    with pytest.raises(ConfigError, match=r"parts count from 1: give 1/8 to 8/8"):
+    with pytest.raises(ConfigError, match=r"shards are numbered from 1. Use 1/8 to 8/8"):
         parse_shard("0/8")
 
 
@@ -140,7 +140,7 @@ def test_a_new_folder_names_the_run_that_has_most_of_its_videos(
             Store(tmp_path / "results" / name).prepare_video_path(cell).touch()
     capsys.readouterr()
     prepare_run(RunOptions(methods="still,pan", prompts="2"))
-    has = "results/second one has 2 of these 4 videos: with --out 'results/second one' only the others are made"
+    has = "results/second one already has 2 of these 4 videos. To reuse them, pass --out 'results/second one'"
     assert f"note: {has}\n" in capsys.readouterr().err
     for choice in ({"out": "results/third"}, {"redo": "all"}, {"frames": 17}):
         prepare_run(RunOptions(methods="still,pan", prompts="2", **choice))

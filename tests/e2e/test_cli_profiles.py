@@ -81,4 +81,4 @@ def test_a_metric_of_an_earlier_plugin_file_stops_no_later_command(
     Path("plugin.py").write_text(BRIGHTNESS)
     assert score("a", "--profile", "small.toml", "--plugin", "plugin.py") == 0
     assert score("b") == 0
-    assert "metric brightness of this folder is not scored: give its --plugin file" in capsys.readouterr().err
+    assert "metric brightness of this results folder is not scored. Pass its file" in capsys.readouterr().err

@@ -92,7 +92,7 @@ def test_videos_without_prompts_pair_by_their_names_in_the_report_too(rows: Path
 def test_a_reference_that_was_scored_before_is_named_by_its_row(rows: Path) -> None:
     scored(rows, "bf16")
     assert scored(rows, "same", reference="bf16")["same"] == [IDENTICAL_PSNR] * 2
-    with pytest.raises(ConfigError, match="--reference other: name one of the rows, bf16, same, int4"):
+    with pytest.raises(ConfigError, match=r"--reference other: unknown model\. Available: bf16, same, int4"):
         scored(rows, "int4", reference="other")
 
 

@@ -73,7 +73,7 @@ def test_a_metric_that_is_brought_is_scored_unless_others_are_named(
             )
         said = capsys.readouterr()
         assert ("brightness" in said.out) == scored
-        assert ("metric brightness of a --plugin file is not scored" in said.err) != scored
+        assert ("plugin metric brightness is not scored" in said.err) != scored
 
 
 def test_files_folders_and_globs_are_scored(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -180,13 +180,13 @@ def test_prompts_come_one_per_video_or_one_for_all(here: Path) -> None:
         (["--manifest", "pathless.csv"], "pathless.csv, row 2: no `path`"),
         (["--manifest", "plugin.py"], "give a .csv, .tsv, .txt, .json"),
         (["a.mkv", "--prompts", "three.txt"], "three.txt has 3 prompts for 1 videos"),
-        (["a.mkv", "--seams", "0"], "give frame numbers from 1 on"),
+        (["a.mkv", "--seams", "0"], "expected positive frame numbers"),
         (["a.mkv", "--seams", "8", "--chunk", "8"], "not both"),
-        (["a.mkv", "--chunk", "0", "--first", "0"], "must be 1 or more"),
-        (["a.mkv", "--first", "8"], "--first goes with --chunk"),
+        (["a.mkv", "--chunk", "0", "--first", "0"], "must be at least 1"),
+        (["a.mkv", "--first", "8"], "--first requires --chunk"),
         (["a.mkv", "--frames", "1"], "not in the range"),
         (["a.mkv", "--profile", "huge"], "unknown profile"),
-        (["a.mkv", "pictures/0.png", "--title", "Both"], "--title names one row, and these videos are 2"),
+        (["a.mkv", "pictures/0.png", "--title", "Both"], "one model, but the videos belong to 2"),
         (["--manifest", "rows.csv", "--method", "mine"], "names the rows in its column `method`: leave out --method"),
         (["--manifest", "twice.csv"], "a.mkv and b.mkv are both of row 'here', prompt 'a cat' and seed 3"),
         (["--manifest", "seeds.csv"], "a.mkv: seed 'two' is no whole number"),
@@ -261,9 +261,9 @@ def test_a_dry_run_names_the_metrics_whose_weights_are_missing(
     monkeypatch.setattr("bench.planning.readiness.find_weights", lambda *_: None)
     main(["score", "a.mkv", "--metrics", "mawe,scuts,clip", "--dry-run"])
     said = capsys.readouterr().out
-    assert "no score by mawe and clip without their weights: run `python -m bench fetch mawe clip`" in said
+    assert "skipping mawe and clip: weights are missing. Run `python -m bench fetch mawe clip`" in said
     main(["score", "a.mkv", "--metrics", "mawe,scuts", "--flow", "dis", "--dry-run"])
-    assert "no score by" not in capsys.readouterr().out
+    assert "skipping" not in capsys.readouterr().out
 
 
 def test_a_video_that_was_moved_is_away_not_damaged(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -358,7 +358,7 @@ def test_seeds_that_are_not_stated_are_counted(here: Path) -> None:
 def test_the_same_video_twice_counts_once(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     shutil.copy("a.mkv", "copy.mkv")
     assert get_brightness(score("a.mkv", "copy.mkv", "b.mkv")) == [10, 30]
-    assert f"{here}/copy.mkv is the same video as {here}/a.mkv and counts once" in capsys.readouterr().err
+    assert f"{here}/copy.mkv is the same video as {here}/a.mkv and is counted once" in capsys.readouterr().err
 
 
 def test_two_processes_score_as_one_does(here: Path) -> None:
@@ -369,7 +369,7 @@ def test_two_processes_score_as_one_does(here: Path) -> None:
 
 def test_a_setting_that_the_flow_option_would_undo_is_refused(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     score("a.mkv", "--flow", "dis", "--set", "metrics.mawe.flow_weights=w.pth", code=2, metrics="mawe")
-    assert "give --flow NAME --flow-weights FILE alone" in capsys.readouterr().err
+    assert "Use only --flow NAME --flow-weights FILE" in capsys.readouterr().err
 
 
 def test_the_flow_option_leaves_a_network_that_its_source_fixes(here: Path, monkeypatch: pytest.MonkeyPatch) -> None:

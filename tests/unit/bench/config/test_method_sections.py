@@ -107,7 +107,7 @@ def test_a_first_chunk_of_another_class(tmp_path: Path) -> None:
     assert spec.first_chunk["pipeline"] == "WanPipeline"
     other = plan(find_plugins(), load_profile(str(own), ["first_chunk.num_frames=17"]), methods="still", prompts="1")
     assert spec.cells[0].start_key != other.cells[0].start_key
-    with pytest.raises(ConfigError, match="cannot draw first chunks"):
+    with pytest.raises(ConfigError, match="cannot generate first chunks"):
         plan(find_plugins(), load_profile(str(own), ["first_chunk.class=command"]), methods="still", prompts="1")
 
 

@@ -44,7 +44,7 @@ def test_a_program_that_changed_since_its_videos_is_named(
     assert "changed after" not in said + prepared()[1]
     Path("last.pt").touch()
     os.utime("last.pt", (2**32, 2**32))
-    assert "note: last.pt changed after 1 of the videos of Mine were made, and these are kept" in prepared()[1]
+    assert "note: last.pt changed after 1 of the videos of Mine were generated. They are kept" in prepared()[1]
     assert "changed after" not in prepared(redo="all")[1]
 
 

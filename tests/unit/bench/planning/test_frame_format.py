@@ -62,7 +62,7 @@ def test_scores_know_how_frames_were_read(tmp_path: Path, capsys: pytest.Capture
     shown = np.concatenate([*Store(str(out)).frames(records[0])])[11]
     assert (shown.shape, shown[16, 16, 0]) == ((32, 32, 3), 50 + 100 * 11 // 8)
     plain = bench.score(words, metrics="scuts", out=tmp_path / "plain", cache=False)
-    assert "rows differ in make: --size 32x40 --rate 10 (the frame rates have no usable" in capsys.readouterr().err
+    assert "match, pass --size 32x40 --rate 10 (the frame rates have no usable" in capsys.readouterr().err
     same = bench.score(words, metrics="scuts", out=tmp_path / "same", cache=False, size=(32, 32), rate=8, frames=12)
     assert {*same.record.map(lambda path: Path(path).name)} == {f"{record.key}.json" for record in records}
     assert not {*same.record.map(lambda path: Path(path).name)} & {*plain.record.map(lambda path: Path(path).name)}
@@ -73,7 +73,7 @@ def test_scores_know_how_frames_were_read(tmp_path: Path, capsys: pytest.Capture
     [
         (["--size", "576"], "--size: '576' is no size: give width and height in pixels, such as 576x320"),
         (["--rate", "fast"], "--rate: 'fast' is no frame rate"),
-        (["--rate", "8", "--seams", "16"], "--seams and --chunk count frames that --rate leaves out"),
+        (["--rate", "8", "--seams", "16"], "--seams and --chunk cannot be combined with --rate"),
     ],
 )
 def test_what_cannot_be_meant_is_refused(
@@ -97,7 +97,7 @@ def test_a_corrected_rate_picks_other_frames_than_those_in_the_cache(tmp_path: P
 
 def test_videos_without_a_rate_are_not_given_that_of_all() -> None:
     said = suggest_format_options([VideoSpec(32, 32, 16.0, 32), VideoSpec(32, 32, 8.0, 16), VideoSpec(32, 32, 0.0, 16)])
-    assert said == "--rate 8 (with a manifest whose column fps has the rate of those that state none)"
+    assert said == "--rate 8 (some videos have no frame rate; give it in the fps column of a manifest)"
 
 
 def test_plan_and_report_name_the_same_options(
@@ -108,7 +108,7 @@ def test_plan_and_report_name_the_same_options(
         with VideoWriter(tmp_path / f"{name}.mkv", 8) as video:
             video.write(np.zeros((frames, side, side, 3), np.uint8))
     bench.score([tmp_path / "ours", tmp_path / "theirs"], metrics="scuts", out=tmp_path / "out", cache=False)
-    assert "--size 32x32 --frames 18 makes them alike" in capsys.readouterr().err
+    assert "To make them match, pass --size 32x32 --frames 18" in capsys.readouterr().err
     page = bench.report(tmp_path / "out").read_text(encoding="utf-8")
     assert "score them with --size 32x32 --frames 18" in page
     assert "≠ not compared with the other models" in page
@@ -124,5 +124,5 @@ def test_the_plan_names_what_is_left_to_make_rows_alike(tmp_path: Path, capsys: 
     options = ["--size", "32x32", "--rate", "8", "--frames", "20"]
     for given in (0, 2, 4, 6):
         main([*command, *options[:given], "--dry-run"])
-        said = re.findall("rows differ in make: (.*) makes them alike", capsys.readouterr().err)
+        said = re.findall("To make them match, pass (.*)", capsys.readouterr().err)
         assert " ".join(said) == " ".join(options[given:])

@@ -156,7 +156,7 @@ def test_videos_that_end_with_the_shared_first_chunk_are_named(methods: str, fra
         plan(catalog, load_profile("mini", [f"video.num_frames={frames}"]), methods=methods), catalog
     )
     assert len(notes) == said
-    assert all("16 frames lie within" in note and "Still would add no frame" in note for note in notes)
+    assert all("16 frames fit within" in note and "Still would generate nothing" in note for note in notes)
 
 
 def test_groups_and_names_are_chosen(tmp_path: Path) -> None:
@@ -222,7 +222,7 @@ def test_classes_that_are_no_dataclass_or_lack_defaults_are_refused() -> None:
 
 
 def test_wrong_sections_and_settings_stop_before_the_run(grey: str, prompts: str) -> None:
-    with pytest.raises(ConfigError, match=r"\[methods\.gray\] is no method.*a new one says its class: command"):
+    with pytest.raises(ConfigError, match=r"unknown method in \[methods\.gray\].*set `class` to one of: command"):
         grid(grey, prompts, "methods.gray.level=3")
     with pytest.raises(ConfigError, match=r"\[metrics\.mwae\] is no metric"):
         grid(grey, prompts, "metrics.mwae.size=3")
@@ -234,7 +234,7 @@ def test_wrong_sections_and_settings_stop_before_the_run(grey: str, prompts: str
 
 @pytest.mark.parametrize("selection", ["0", "-1", "51"])
 def test_impossible_numbers_of_prompts_are_refused(selection: str) -> None:
-    with pytest.raises(ConfigError, match="has 1 to 50 prompts"):
+    with pytest.raises(ConfigError, match="choose 1 to 50 prompts"):
         choose_prompts(selection, profile("run.prompts=long50"))
 
 

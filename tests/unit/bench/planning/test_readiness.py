@@ -27,9 +27,9 @@ def test_a_method_with_all_it_needs_can_run() -> None:
 def test_what_a_method_lacks_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HF_HUB_CACHE", str(tmp_path))
     found = " ".join(reasons("streaming_t2v", "paper", Machine((), 1e-6), f"run.weights_dir={tmp_path}"))
-    assert 'no CUDA GPU, and the profile paper says device = "cuda"' in found
+    assert 'no CUDA GPU, but the profile paper sets device = "cuda"' in found
     assert "python -m bench fetch" in found
-    assert "GB, 0.0 GB are free here: give --out on another disk" in found
+    assert "GB, but only 0.0 GB are free. Choose another disk with --out" in found
 
 
 def test_what_a_safety_checker_reads_by_itself_is_asked_for_too(
@@ -52,7 +52,7 @@ def test_what_a_safety_checker_reads_by_itself_is_asked_for_too(
 
 def test_a_gpu_that_is_too_small_is_named() -> None:
     (found,) = [r for r in reasons("svd", "paper", Machine((2.0, 4.0), 1e6)) if "GPU memory" in r]
-    assert "the largest GPU here has 4 GB: a run saves memory by itself" in found
+    assert "the largest GPU has 4 GB. If the method has an `offload` setting, the run enables it" in found
     assert not [r for r in reasons("svd", "paper", LARGE) if "GPU" in r]
 
 
@@ -85,4 +85,4 @@ def test_an_unknown_method_is_refused() -> None:
 @pytest.mark.parametrize("name", find_plugins().choose_methods("ablations"))
 def test_a_miniature_network_does_not_go_with_a_released_base_model(name: str) -> None:
     found = reasons(name, "paper", LARGE)
-    assert any("nobody has released such weights: run it with --profile mini" in reason for reason in found)
+    assert any("no such weights have been released. Run it with --profile mini" in reason for reason in found)

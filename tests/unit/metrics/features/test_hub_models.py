@@ -168,4 +168,4 @@ def test_fetch_brings_a_model_of_the_hub_and_refuses_others_before_their_weights
         assert set(hub.sent) == set(held)
         assert ClipScore(model="hub:owner/siglip").begin(PROMPT, 10.0)
         _, doctor = said(capsys, "doctor", "--profile", "paper", *(word.format("siglip2") for word in choose))
-        assert "no score by clip: no owner/siglip2 on this machine: run `python -m bench fetch clip --set" in doctor
+        assert "skipping clip: owner/siglip2 is not on this machine: run `python -m bench fetch clip --set" in doctor
