@@ -113,7 +113,7 @@ def test_memory_hungry_attention_is_compiled(tmp_path: Path, monkeypatch: pytest
     settings = tiny_settings("anyflow_far_14b", tmp_path) | {"compile": SECTIONS["anyflow_far_14b"]["compile"]}
     assert construct(DiffusersVideo, settings, "anyflow")._pipeline
     assert compiled == [diffusers.AnyFlowFARTransformer3DModel]
-    with pytest.raises(ValueError, match="no network of StableVideoDiffusionPipeline can be compiled"):
+    with pytest.raises(ValueError, match="no model in StableVideoDiffusionPipeline can be compiled"):
         compile_blocks(diffusers.StableVideoDiffusionPipeline(*[None] * 5))
 
 

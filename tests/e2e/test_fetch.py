@@ -1,10 +1,11 @@
-"""The first `fetch` of a user, against a hub on this machine: bring, find, resolve, doctor, and one method on it."""
+"""End-to-end tests of `fetch` against a local mock of the Hugging Face Hub."""
 
 from __future__ import annotations
 
 import os
 import re
 import signal
+import socket
 import subprocess
 import sys
 import time
@@ -30,10 +31,11 @@ from tests.mock_hub.table1 import table1_files
 from tests.support.hub import COMMIT, Hub, use_hub
 
 (SVD,) = required_weights("svd")
-(CLIP,), (FLOW,) = required_weights("clip"), required_weights("mawe")
+(CLIP,) = required_weights("clip")
+(FLOW,) = required_weights("mawe")
 LARGEST_FILE = "unet/diffusion_pytorch_model.fp16.safetensors"
 TIMEOUT_SECONDS = 240.0
-"""Seconds a download may take to come to its largest file: a loaded machine is slow to start a command."""
+"""Time for a download to reach its largest file. Starting a command is slow on a busy machine."""
 
 
 def bench(*arguments: str) -> list[str]:
@@ -55,7 +57,7 @@ def wait_until_downloaded(name: str, folder: Path, *, in_cache: bool) -> bool:
 
 
 def generate_frames(weights_dir: str) -> np.ndarray:
-    """Returns the frames that the method makes of the fetched weights."""
+    """Generate frames with SVD from the downloaded weights."""
     method = Svd(
         variant="fp16", weights_dir=weights_dir, num_frames=3, height=64, width=64, parts={},
         arguments={"num_inference_steps": 1, "decode_chunk_size": 3},
@@ -65,145 +67,146 @@ def generate_frames(weights_dir: str) -> np.ndarray:
 
 
 @pytest.mark.parametrize("place", ["", "weights of mine"])
-def test_what_a_fetch_brings_is_found_listed_and_used(place: str, tmp_path: Path) -> None:
+def test_interrupted_fetch_resumes_and_the_weights_are_usable(place: str, tmp_path: Path) -> None:
     folder = str(tmp_path / place) if place else ""
-    into = ["--weights-dir", folder] if folder else []
+    dir_option = ["--weights-dir", folder] if folder else []
     hub = Hub({SVD.repository: table1_files(SVD.repository)}, stalls=LARGEST_FILE)
     with use_hub(hub, tmp_path / "home"):
-        killed = subprocess.Popen(bench("fetch", "svd", *into), stderr=subprocess.DEVNULL, start_new_session=True)
+        killed = subprocess.Popen(bench("fetch", "svd", *dir_option), stderr=subprocess.DEVNULL, start_new_session=True)
         stalled = hub.stalled.wait(TIMEOUT_SECONDS) and wait_until_downloaded(
             "model_index.json", tmp_path, in_cache=not place
         )
         os.killpg(killed.pid, signal.SIGKILL)
         killed.wait()
-        assert stalled, "the download never came to the largest file"
+        assert stalled, "the download never reached the largest file"
         assert find_weights(SVD, folder) is None
         with pytest.raises(MissingWeightsError, match=re.escape(LARGEST_FILE)):
             resolve_weights(f"hub:{SVD.repository}", folder)
 
         hub.go_on.set()
         hub.sent.clear()
-        again = subprocess.run(bench("fetch", "svd", *into), capture_output=True, text=True, check=False)
+        again = subprocess.run(bench("fetch", "svd", *dir_option), capture_output=True, text=True, check=False)
         assert again.returncode == 0, again.stderr
         assert LARGEST_FILE in hub.sent
         assert "README.md" not in hub.sent
         assert "svd_xt.safetensors" not in hub.sent
-        assert "model_index.json" not in hub.sent, "what was complete is kept"
+        assert "model_index.json" not in hub.sent, "complete files must not be downloaded again"
 
-        asked = len(hub.sent)
-        found = find_weights(SVD, folder)
-        assert found is not None
-        assert str(found) in again.stdout
-        assert found == (Path(folder) / SVD.repository if folder else found)
-        assert resolve_weights(f"hub:{SVD.repository}/unet", folder) == found / "unet"
-        doctor = subprocess.run(bench("doctor", *into), capture_output=True, text=True, check=True).stdout
+        num_downloads = len(hub.sent)
+        weights_path = find_weights(SVD, folder)
+        assert weights_path is not None
+        assert str(weights_path) in again.stdout
+        assert weights_path == (Path(folder) / SVD.repository if folder else weights_path)
+        assert resolve_weights(f"hub:{SVD.repository}/unet", folder) == weights_path / "unet"
+        doctor = subprocess.run(bench("doctor", *dir_option), capture_output=True, text=True, check=True).stdout
         (row,) = (line for line in doctor.splitlines() if line.startswith(SVD.repository))
         assert row.endswith("present")
         frames = generate_frames(folder)
         assert frames.shape == (2, 64, 64, 3)
         assert frames.std() > 0
-        assert len(hub.sent) == asked, "only `fetch` asks the hub"
+        assert len(hub.sent) == num_downloads, "only `fetch` may contact the Hub"
 
 
 @pytest.fixture
-def small() -> Weights:
+def small_entry() -> Weights:
     return replace(SVD, repository="owner/name", files=("config.json", "networks/one.bin"), sha256={})
 
 
 FILES = {"config.json": b"{}", "networks/one.bin": b"12345678", "other.bin": b"87654321"}
 
 
-def test_a_name_that_a_repository_lacks_is_said_before_the_first_byte(small: Weights, tmp_path: Path) -> None:
+def test_missing_repository_file_is_reported_before_downloading(small_entry: Weights, tmp_path: Path) -> None:
     with use_hub(Hub({"owner/name": FILES}), tmp_path) as hub:
         with pytest.raises(
             MissingWeightsError, match=r"owner/name \(revision main\) has no file for \*/\*\.txt\. It contains conf"
         ):
-            fetch_weights(replace(small, files=("config.json", "*/*.txt")))
+            fetch_weights(replace(small_entry, files=("config.json", "*/*.txt")))
         assert hub.sent == []
 
 
-def test_a_moved_repository_is_followed(small: Weights, tmp_path: Path) -> None:
+def test_a_moved_repository_is_followed(small_entry: Weights, tmp_path: Path) -> None:
     with use_hub(Hub({"new/place": FILES}, moved={"owner/name": "new/place"}), tmp_path):
-        found = fetch_weights(small)
-        assert find_weights(small) == found
-        assert found.name == COMMIT
+        weights_path = fetch_weights(small_entry)
+        assert find_weights(small_entry) == weights_path
+        assert weights_path.name == COMMIT
 
 
-def test_what_a_package_reads_by_itself_goes_where_it_looks(small: Weights, tmp_path: Path) -> None:
-    entry = replace(small, read_by="a_package")
+def test_weights_loaded_by_a_package_go_to_the_hub_cache(small_entry: Weights, tmp_path: Path) -> None:
+    entry = replace(small_entry, read_by="a_package")
     with use_hub(Hub({"owner/name": FILES}), tmp_path / "home"):
-        found = fetch_weights(entry, str(tmp_path / "weights"))
-        assert found.is_relative_to(constants.HF_HUB_CACHE)
-        assert find_weights(entry, str(tmp_path / "weights")) == found
+        weights_path = fetch_weights(entry, str(tmp_path / "weights"))
+        assert weights_path.is_relative_to(constants.HF_HUB_CACHE)
+        assert find_weights(entry, str(tmp_path / "weights")) == weights_path
 
 
-def test_a_gated_repository_answers_with_the_steps(small: Weights, tmp_path: Path) -> None:
+def test_gated_repository_error_explains_how_to_get_access(small_entry: Weights, tmp_path: Path) -> None:
     with (
         use_hub(Hub({"owner/name": FILES}, gated=frozenset({"owner/name"})), tmp_path),
         pytest.raises(MissingWeightsError, match=r"denied .*owner/name: .*accept its license.*auth login.*fetch svd"),
     ):
-        fetch_weights(small)
+        fetch_weights(small_entry)
 
 
-def test_an_unknown_repository_and_a_hub_that_is_not_there_are_sentences(small: Weights, tmp_path: Path) -> None:
+def test_unknown_repository_and_unreachable_hub_give_clear_errors(small_entry: Weights, tmp_path: Path) -> None:
     with use_hub(Hub({}), tmp_path), pytest.raises(MissingWeightsError, match=r"could not fetch owner/name: .*404"):
-        fetch_weights(small)
-    with use_hub(Hub({}), tmp_path) as hub, pytest.MonkeyPatch.context() as patch:
-        patch.setattr(constants, "ENDPOINT", hub.address.rsplit(":", 1)[0] + ":9")
+        fetch_weights(small_entry)
+    with use_hub(Hub({}), tmp_path), pytest.MonkeyPatch.context() as patch, socket.socket() as closed_port:
+        closed_port.bind(("127.0.0.1", 0))  # reserved but not listening, so connections are refused
+        patch.setattr(constants, "ENDPOINT", f"http://127.0.0.1:{closed_port.getsockname()[1]}")
         with pytest.raises(MissingWeightsError, match=r"could not fetch owner/name: .*check the connection"):
-            fetch_weights(small)
+            fetch_weights(small_entry)
 
 
 @pytest.mark.parametrize(
-    ("status", "way_on"),
+    ("status", "remedy"),
     [(404, "login.* missing from this network's mirror.* copy its .*hub here"), (503, "wait a while")],
 )
-def test_a_hub_that_answers_and_sends_nothing_is_no_lost_connection(
-    small: Weights, tmp_path: Path, status: int, way_on: str, monkeypatch: pytest.MonkeyPatch
+def test_http_errors_are_not_reported_as_connection_errors(
+    small_entry: Weights, tmp_path: Path, status: int, remedy: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("time.sleep", lambda seconds: None)  # the client tries again, ever later
+    monkeypatch.setattr("time.sleep", lambda seconds: None)  # the client retries with backoff
     with (
         use_hub(Hub({"owner/name": FILES}, refuses=status), tmp_path),
-        pytest.raises(MissingWeightsError, match=rf'fetch owner/name: the server responded with "{status} .*{way_on}'),
+        pytest.raises(MissingWeightsError, match=rf'fetch owner/name: the server responded with "{status} .*{remedy}'),
     ):
-        fetch_weights(small)
+        fetch_weights(small_entry)
 
 
 @pytest.mark.parametrize("status", [429, 503])
 @pytest.mark.parametrize("place", ["", "weights"])
-def test_a_part_of_the_files_is_not_taken_for_all_where_the_hub_is_too_busy_to_list_them(
-    small: Weights, tmp_path: Path, place: str, status: int, monkeypatch: pytest.MonkeyPatch
+def test_partial_download_is_not_accepted_when_the_hub_is_busy(
+    small_entry: Weights, tmp_path: Path, place: str, status: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("time.sleep", lambda seconds: None)
     folder = str(tmp_path / place) if place else ""
     hub = Hub({"owner/name": FILES}, refuses=status)
     with use_hub(hub, tmp_path / "home"):
-        begun = Path(folder) / "owner/name" if place else hub_snapshot("owner/name", COMMIT)
-        (begun / "networks").mkdir(parents=True)
-        (begun / "config.json").write_bytes(b"{}")
-        (begun / "networks/one.bin").write_bytes(b"1234")
+        partial = Path(folder) / "owner/name" if place else hub_snapshot("owner/name", COMMIT)
+        (partial / "networks").mkdir(parents=True)
+        (partial / "config.json").write_bytes(b"{}")
+        (partial / "networks/one.bin").write_bytes(b"1234")
         with pytest.raises(MissingWeightsError, match=rf'with "{status} .*": it is busy, so wait a while'):
-            fetch_weights(small, folder)
+            fetch_weights(small_entry, folder)
         hub.refuses = 0
-        assert (fetch_weights(small, folder) / "networks/one.bin").read_bytes() == b"12345678"
+        assert (fetch_weights(small_entry, folder) / "networks/one.bin").read_bytes() == b"12345678"
 
 
-def test_a_repository_cannot_name_files_outside_of_its_folder(
-    small: Weights, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+def test_repository_cannot_touch_files_outside_its_folder(
+    small_entry: Weights, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    own = tmp_path / "w" / "owner" / "own.json"
-    own.parent.mkdir(parents=True)
-    own.write_text("mine")
+    outside_file = tmp_path / "w" / "owner" / "own.json"
+    outside_file.parent.mkdir(parents=True)
+    outside_file.write_text("mine")
     with use_hub(Hub({"owner/name": {**FILES, "../own.json": b"{}"}}), tmp_path / "home"):
         monkeypatch.setattr(huggingface_hub, "snapshot_download", lambda *names, **options: None)
         with pytest.raises(MissingWeightsError, match="could not be downloaded completely"):
-            fetch_weights(replace(small, files=("*.json",)), str(tmp_path / "w"))
-    assert own.read_text() == "mine"
+            fetch_weights(replace(small_entry, files=("*.json",)), str(tmp_path / "w"))
+    assert outside_file.read_text() == "mine"
 
 
 @pytest.mark.parametrize("link", ["file", "parent folder", "repository folder", "file in the cache"])
 @pytest.mark.parametrize("content", [b"a fine-tuned checkpoint", b"samesize"])
-def test_fetch_never_changes_a_file_that_the_user_linked(small, tmp_path, link, content):
+def test_fetch_never_changes_a_file_that_the_user_linked(small_entry, tmp_path, link, content):
     fine_tuned = tmp_path / "mine" / "networks" / "one.bin"
     fine_tuned.parent.mkdir(parents=True)
     fine_tuned.write_bytes(content)
@@ -214,32 +217,32 @@ def test_fetch_never_changes_a_file_that_the_user_linked(small, tmp_path, link, 
         (folder / linked).parent.mkdir(parents=True)
         (folder / linked).symlink_to(tmp_path / "mine" / linked)
         if len(content) == len(FILES["networks/one.bin"]):
-            assert (fetch_weights(small, weights_dir) / "config.json").read_bytes() == b"{}"
+            assert (fetch_weights(small_entry, weights_dir) / "config.json").read_bytes() == b"{}"
         else:
             with pytest.raises(MissingWeightsError, match=r"links to .*mine.*Nothing was changed"):
-                fetch_weights(small, weights_dir)
+                fetch_weights(small_entry, weights_dir)
     assert fine_tuned.read_bytes() == content
     assert (folder / linked).is_symlink()
 
 
-def test_a_truncated_file_in_the_cache_is_downloaded_again(small, tmp_path):
+def test_a_truncated_file_in_the_cache_is_downloaded_again(small_entry, tmp_path):
     with use_hub(Hub({"owner/name": FILES}), tmp_path):
-        file = fetch_weights(small) / "networks/one.bin"
+        file = fetch_weights(small_entry) / "networks/one.bin"
         file.resolve().chmod(0o644)
         file.write_bytes(b"1234")
-        fetch_weights(small)
+        fetch_weights(small_entry)
     assert file.read_bytes() == FILES["networks/one.bin"]
 
 
 @pytest.mark.parametrize("path", ["/revision/", "/tree/"])
-def test_a_silent_hub_times_out(small, tmp_path, monkeypatch, path):
+def test_a_silent_hub_times_out(small_entry, tmp_path, monkeypatch, path):
     monkeypatch.setattr("generators.weights.download.TIMEOUT_SECONDS", 0.2)
     monkeypatch.setattr("time.sleep", lambda seconds: None)
     with (
         use_hub(Hub({"owner/name": FILES}, intercepts=path), tmp_path),
         pytest.raises(MissingWeightsError, match=r"could not fetch owner/name: .*check the connection"),
     ):
-        fetch_weights(small)
+        fetch_weights(small_entry)
 
 
 @pytest.mark.parametrize(
@@ -251,12 +254,12 @@ def test_a_silent_hub_times_out(small, tmp_path, monkeypatch, path):
         ("/tree/", b"<html>Sign in</html>"),
     ],
 )
-def test_a_proxy_page_is_reported_as_such(small, tmp_path, path, page):
+def test_a_proxy_page_is_reported_as_such(small_entry, tmp_path, path, page):
     with (
         use_hub(Hub({"owner/name": FILES}, intercepts=path, page=page), tmp_path),
         pytest.raises(MissingWeightsError, match="A proxy or a login page"),
     ):
-        fetch_weights(small)
+        fetch_weights(small_entry)
 
 
 @pytest.mark.parametrize(
@@ -269,69 +272,71 @@ def test_an_invalid_repository_name_is_rejected_with_the_right_form(tmp_path, ca
     assert f"Write it as {advice}" in capsys.readouterr().err
 
 
-def test_storage_that_refuses_what_the_hub_lists_is_a_sentence(small: Weights, tmp_path: Path) -> None:
+def test_xet_storage_error_suggests_disabling_xet(small_entry: Weights, tmp_path: Path) -> None:
     hub = Hub({"owner/name": FILES}, blocks=frozenset({"networks/one.bin"}))
     with (
         use_hub(hub, tmp_path),
         pytest.raises(MissingWeightsError, match=r"could not fetch owner/name: .*HF_HUB_DISABLE_XET=1.*same command"),
     ):
-        fetch_weights(small)
+        fetch_weights(small_entry)
     assert "networks/one.bin" not in hub.sent
 
 
 @pytest.mark.parametrize("place", ["", "weights"])
-def test_a_full_disk_is_known_before_the_first_byte(small: Weights, place: str, tmp_path: Path) -> None:
+def test_full_disk_is_reported_before_downloading(small_entry: Weights, place: str, tmp_path: Path) -> None:
     folder = str(tmp_path / place) if place else ""
     with use_hub(Hub({"owner/name": FILES}, sizes={"networks/one.bin": 10**18}), tmp_path / "home") as hub:
         with pytest.raises(MissingWeightsError, match=r"GB free in .*1000000000\.0 GB needed"):
-            fetch_weights(small, folder)
+            fetch_weights(small_entry, folder)
         assert hub.sent == []
 
 
-def test_what_is_there_already_needs_no_room(small: Weights, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_complete_files_need_no_free_disk_space(
+    small_entry: Weights, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     with use_hub(Hub({"owner/name": FILES}), tmp_path):
-        path = fetch_weights(small)
+        path = fetch_weights(small_entry)
         monkeypatch.setattr("shutil.disk_usage", lambda path: type("Usage", (), {"free": 0}))
-        assert fetch_weights(small) == path
+        assert fetch_weights(small_entry) == path
 
 
 @pytest.mark.parametrize("place", ["", "weights"])
-def test_a_pattern_is_not_met_by_a_part_of_an_interrupted_download(small: Weights, place: str, tmp_path: Path) -> None:
+def test_interrupted_download_does_not_satisfy_a_wildcard_pattern(
+    small_entry: Weights, place: str, tmp_path: Path
+) -> None:
     folder = str(tmp_path / place) if place else ""
-    entry = replace(small, files=("config.json", "networks/*"))
+    entry = replace(small_entry, files=("config.json", "networks/*"))
     files = {**FILES, "networks/two.bin": b"2"}
-    whole = huggingface_hub.snapshot_download
+    real_download = huggingface_hub.snapshot_download
 
-    def cut(repository: str, **options: object) -> object:
+    def interrupted_download(repository: str, **options: object) -> object:
         if options.get("dry_run"):
-            return whole(repository, **options)  # type: ignore[call-overload]
-        whole(repository, **{**options, "allow_patterns": ["config.json", "networks/one.bin"]})  # type: ignore[call-overload]
+            return real_download(repository, **options)  # type: ignore[call-overload]
+        real_download(repository, **{**options, "allow_patterns": ["config.json", "networks/one.bin"]})  # type: ignore[call-overload]
         raise OSError("connection lost")
 
     with use_hub(Hub({"owner/name": files}), tmp_path / "home"), pytest.MonkeyPatch.context() as patch:
-        patch.setattr(huggingface_hub, "snapshot_download", cut)
+        patch.setattr(huggingface_hub, "snapshot_download", interrupted_download)
         with pytest.raises(MissingWeightsError, match="connection lost"):
             fetch_weights(entry, folder)
         assert find_weights(entry, folder) is None
-        patch.setattr(huggingface_hub, "snapshot_download", whole)
+        patch.setattr(huggingface_hub, "snapshot_download", real_download)
         assert fetch_weights(entry, folder) == find_weights(entry, folder)
 
 
-def test_another_file_under_the_known_name_is_refused(small: Weights, tmp_path: Path) -> None:
+def test_checksum_mismatch_is_rejected(small_entry: Weights, tmp_path: Path) -> None:
     with (
         use_hub(Hub({"owner/name": FILES}), tmp_path),
         pytest.raises(MissingWeightsError, match=r"has SHA-256 [0-9a-f]{64}, not abc"),
     ):
-        fetch_weights(replace(small, sha256={"networks/one.bin": "abc"}))
+        fetch_weights(replace(small_entry, sha256={"networks/one.bin": "abc"}))
 
 
-def test_flow_weights_come_from_their_publisher_into_either_place(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    asked = []
+def test_flow_weights_download_to_the_cache_or_the_weights_dir(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    requests = []
 
     def download(url: str, file: str, hash_prefix: str, progress: bool) -> None:
-        asked.append((url.rsplit("/", 1)[-1], hash_prefix))
+        requests.append((url.rsplit("/", 1)[-1], hash_prefix))
         Path(file).write_bytes(b"flow")
 
     monkeypatch.setattr(torch.hub, "download_url_to_file", download)
@@ -339,10 +344,10 @@ def test_flow_weights_come_from_their_publisher_into_either_place(
     monkeypatch.setattr("generators.weights.download.verify_checksums", lambda path, entry: None)
     for place in ("", str(tmp_path / "w")):
         assert fetch_weights(FLOW, place) == find_weights(FLOW, place)
-    assert asked == [(FLOW.files[0], "ff5fadd5")] * 2
+    assert requests == [(FLOW.files[0], "ff5fadd5")] * 2
 
 
-def test_flow_weights_that_are_refused_are_no_lost_connection(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_http_error_for_flow_weights_is_not_a_connection_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     def download(url: str, *rest: object, **options: object) -> None:
         raise urllib.error.HTTPError(url, 403, "Forbidden", Message(), None)
 
@@ -351,7 +356,7 @@ def test_flow_weights_that_are_refused_are_no_lost_connection(tmp_path: Path, mo
         fetch_weights(FLOW, str(tmp_path))
 
 
-def test_one_repository_that_fails_keeps_no_other_from_coming(
+def test_one_failed_repository_does_not_stop_the_others(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     def download(entry: Weights, weights_dir: str) -> Path:
@@ -360,17 +365,17 @@ def test_one_repository_that_fails_keeps_no_other_from_coming(
         return tmp_path
 
     monkeypatch.setattr("generators.weights.download.fetch_weights", download)
-    with pytest.raises(SystemExit) as ended:
+    with pytest.raises(SystemExit) as exit_info:
         main(["fetch", "clip", "mawe"])
-    said = capsys.readouterr()
-    assert ended.value.code != 0
-    assert f"{FLOW.repository}: {tmp_path}" in said.out
-    assert said.err.splitlines()[-1] == "error: the hub says no"
+    output = capsys.readouterr()
+    assert exit_info.value.code != 0
+    assert f"{FLOW.repository}: {tmp_path}" in output.out
+    assert output.err.splitlines()[-1] == "error: the hub says no"
 
 
-@pytest.mark.parametrize(("name", "said"), [("mawe", True), ("dynamic_degree", False)])
-def test_flow_weights_that_do_not_come_name_the_estimator_without_any(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], name: str, said: bool
+@pytest.mark.parametrize(("name", "suggests_dis"), [("mawe", True), ("dynamic_degree", False)])
+def test_failed_flow_download_suggests_the_weightless_estimator(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], name: str, suggests_dis: bool
 ) -> None:
     def download(entry: Weights, weights_dir: str) -> Path:
         raise MissingWeightsError("no network")
@@ -378,10 +383,10 @@ def test_flow_weights_that_do_not_come_name_the_estimator_without_any(
     monkeypatch.setattr("generators.weights.download.fetch_weights", download)
     with pytest.raises(SystemExit):
         main(["fetch", name])
-    assert ("--flow dis" in capsys.readouterr().err) is said
+    assert ("--flow dis" in capsys.readouterr().err) is suggests_dis
 
 
-def test_metrics_read_released_weights_from_the_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_metrics_load_pretrained_weights_from_the_weights_dir(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(constants, "HF_HUB_CACHE", str(tmp_path / "empty"))
     monkeypatch.setattr(torch.hub, "get_dir", lambda: str(tmp_path / "empty"))
     flow = {"flow": "raft_large", "flow_weights": ""}

@@ -1,4 +1,4 @@
-"""Names that tensors had in the checkpoints of Table 1's systems, from the names they have here."""
+"""Rename our state dicts to the names in the official checkpoints, which is the inverse of the converters."""
 
 from __future__ import annotations
 
@@ -28,18 +28,18 @@ LVDM_OUTSIDE = {
 
 
 def lvdm_name(key: str) -> str:
-    """Returns the first name of a tensor of diffusers' UNet3DConditionModel with two levels of one block each.
+    """Return the lvdm name of a tensor of a `UNet3DConditionModel` that has two levels with one block each.
 
-    The first level has attention, the second has none.
+    Only the first level has attention.
     """
     for new, old in LVDM_OUTSIDE.items():
         if key.startswith(new):
             return old + key[len(new) :]
-    place = next(place for place in LVDM_BLOCKS if key.startswith(place))
-    block, layers = LVDM_BLOCKS[place]
-    kind, layer, rest = key[len(place) + 1 :].split(".", 2)
+    prefix = next(prefix for prefix in LVDM_BLOCKS if key.startswith(prefix))
+    block, layers = LVDM_BLOCKS[prefix]
+    kind, layer, rest = key[len(prefix) + 1 :].split(".", 2)
     if layers == 2:
-        block = f"output_blocks.{2 * int(place[-1]) + int(layer)}."
+        block = f"output_blocks.{2 * int(prefix[-1]) + int(layer)}."
     number = {"attentions": "1", "temp_attentions": "2"}.get(kind, "0" if layers else "03"[int(layer)])
     if kind == "temp_convs":
         rest = f"temopral_conv.{rest}"
@@ -50,11 +50,11 @@ def lvdm_name(key: str) -> str:
 
 
 def to_videocrafter_names(state: Mapping[str, Tensor]) -> Tensors:
-    """Returns the tensors of a `VideoCrafterUNet` or `DynamiCrafterUNet` of two levels as lvdm stores them."""
+    """Rename the state dict of a two-level `VideoCrafterUNet` or `DynamiCrafterUNet` to lvdm's names."""
     renamed = {}
     for key, tensor in state.items():
         plain = re.sub(r"^unet\.|(?<=attn2\.)processor\.", "", key)
-        plain = re.sub(r"^time_embedding\.(time|fps)\.", lambda found: f"{found[1]}_embedding.", plain)
+        plain = re.sub(r"^time_embedding\.(time|fps)\.", lambda match: f"{match[1]}_embedding.", plain)
         renamed[lvdm_name(plain)] = tensor
     return renamed
 
@@ -73,7 +73,7 @@ LDM_AUTOENCODER = (
 
 
 def to_ldm_autoencoder_names(state: Mapping[str, Tensor]) -> Tensors:
-    """Returns the tensors of an `AutoencoderKL` of four levels as Stable Diffusion's own code stores them."""
+    """Rename the state dict of a four-level `AutoencoderKL` to the names in Stable Diffusion's original code."""
     renamed = {}
     for key, tensor in state.items():
         for new, old in LDM_AUTOENCODER:
@@ -93,7 +93,7 @@ RESAMPLER = {
 
 
 def to_resampler_names(state: Mapping[str, Tensor]) -> Tensors:
-    """Returns the tensors of DynamiCrafter's image projection as they are stored."""
+    """Rename the state dict of DynamiCrafter's image projection to the names in the official checkpoint."""
     renamed = {}
     for key, tensor in state.items():
         key = key.removeprefix("projection.")
@@ -109,11 +109,11 @@ def to_resampler_names(state: Mapping[str, Tensor]) -> Tensors:
 
 
 def to_legacy_attention_names(state: Mapping[str, Tensor]) -> Tensors:
-    """Returns the tensors of an `AutoencoderKL` as diffusers stored them until 2023."""
-    older = {"to_q.": "query.", "to_k.": "key.", "to_v.": "value.", "to_out.0.": "proj_attn."}
+    """Rename the attention layers of an `AutoencoderKL` to the names that diffusers used until 2023."""
+    legacy_names = {"to_q.": "query.", "to_k.": "key.", "to_v.": "value.", "to_out.0.": "proj_attn."}
     renamed = {}
     for key, tensor in state.items():
-        for new, old in older.items():
+        for new, old in legacy_names.items():
             key = key.replace(f"mid_block.attentions.0.{new}", f"mid_block.attentions.0.{old}")
         renamed[key] = tensor
     return renamed
@@ -133,14 +133,14 @@ OPEN_CLIP_PARTS = {
 
 
 def to_open_clip_names(state: Mapping[str, Tensor]) -> Tensors:
-    """Returns the tensors of a `CLIPVisionModelWithProjection` as open_clip stores them."""
+    """Rename the state dict of a `CLIPVisionModelWithProjection` to open_clip's names."""
     renamed = {}
     for key, tensor in state.items():
         if key in OPEN_CLIP:
             renamed[OPEN_CLIP[key]] = tensor.T if OPEN_CLIP[key] == "proj" else tensor
         elif joined := re.search(r"self_attn\.q_proj\.(weight|bias)", key):
-            halves = [state[key.replace("q_proj", f"{part}_proj")] for part in "qkv"]
-            renamed[_open_clip_name(key[: joined.start()]) + f"attn.in_proj_{joined[1]}"] = torch.cat(halves)
+            projections = [state[key.replace("q_proj", f"{part}_proj")] for part in "qkv"]
+            renamed[_open_clip_name(key[: joined.start()]) + f"attn.in_proj_{joined[1]}"] = torch.cat(projections)
         elif not re.search(r"self_attn\.[kv]_proj", key):
             renamed[_open_clip_name(key)] = tensor
     return renamed
@@ -159,7 +159,7 @@ STREAMING = {
 
 
 def to_streaming_t2v_names(state: Mapping[str, Tensor]) -> Tensors:
-    """Returns the tensors of a `StreamingNetwork` as `streaming_t2v.ckpt` stores them."""
+    """Rename the state dict of a `StreamingNetwork` to the names in `streaming_t2v.ckpt`."""
     renamed = {}
     for key, tensor in state.items():
         name = key.replace(".attn2.processor.", ".attn2.")
@@ -167,6 +167,6 @@ def to_streaming_t2v_names(state: Mapping[str, Tensor]) -> Tensors:
             merger = f"base_model.cross_attention_merger_down_blocks.{skip[1]}.temporal_transformer."
             renamed[merger + name[skip.end() :]] = tensor
             continue
-        ours = next(ours for ours in STREAMING if name.startswith(ours))
-        renamed[STREAMING[ours] + name[len(ours) :]] = tensor
+        prefix = next(prefix for prefix in STREAMING if name.startswith(prefix))
+        renamed[STREAMING[prefix] + name[len(prefix) :]] = tensor
     return renamed

@@ -1,4 +1,4 @@
-"""Today's systems as they lie on the hub, with tiny networks: names of files, shards, tokenizers, stored solvers."""
+"""Mock Hub repositories of recent models: tiny networks with the real file names, shards, tokenizers and schedulers."""
 
 from __future__ import annotations
 
@@ -22,45 +22,46 @@ LEGACY_PREFIXES = {
     "LlavaForConditionalGeneration": ("vision_tower.", "vision_tower.vision_model."),
     "Gemma3ForConditionalGeneration": ("vision_tower.", "vision_tower.vision_model."),
 }
-"""How the names of a network's tensors begin today, and began when transformers 4 stored the released files."""
+"""Tensor name prefixes by class: (current, as in the official files, which transformers 4 wrote)."""
 
 
 @cache
 def load_layouts() -> dict[str, Any]:
-    """Returns how each repository lies on the hub; pipelines.toml says what the words mean."""
+    """Return the layout of each repository. pipelines.toml describes the keys."""
     return tomllib.loads(Path(__file__).with_name("pipelines.toml").read_text(encoding="utf-8"))
 
 
 def pipeline_files(repository: str, folder: Path) -> dict[str, bytes]:
-    """Returns the files of a repository by name; `folder` keeps the tiny pipelines that several of them are made of."""
+    """Return a repository's files by name. `folder` caches the tiny pipelines that several repositories share."""
     layout = load_layouts()[repository]
-    made = folder / layout["tiny"]
-    if not made.exists():
-        tiny_modern.save(layout["tiny"], made)
+    pipeline_dir = folder / layout["tiny"]
+    if not pipeline_dir.exists():
+        tiny_modern.save(layout["tiny"], pipeline_dir)
     if root := layout.get("root"):
-        return _component_files(made / root, layout["shards"].get(root, 1)) | {"README.md": b"read me"}
+        return _component_files(pipeline_dir / root, layout["shards"].get(root, 1)) | {"README.md": b"read me"}
     files = dict.fromkeys(["README.md", *layout.get("beside", ())], b"not asked for")
-    index = json.loads((made / INDEX).read_text()) | {"_class_name": layout["saved_as"]}
-    for part in sorted(place.name for place in made.iterdir() if place.is_dir()):
+    index = json.loads((pipeline_dir / INDEX).read_text()) | {"_class_name": layout["saved_as"]}
+    for part in sorted(path.name for path in pipeline_dir.iterdir() if path.is_dir()):
         if part not in layout.get("only", [part]):
             del index[part]
-        elif (made / part / "tokenizer_config.json").exists():
-            files |= _in_subfolder(part, tokenizer_files(made / part, slow=part in layout.get("slow", ())))
+        elif (pipeline_dir / part / "tokenizer_config.json").exists():
+            files |= _in_subfolder(part, tokenizer_files(pipeline_dir / part, slow=part in layout.get("slow", ())))
         elif part == "scheduler" and "scheduler" in layout:
-            solver, stored = _scheduler_config(**layout["scheduler"])
-            index[part] = ["diffusers", solver]
+            scheduler_class, stored = _scheduler_config(**layout["scheduler"])
+            index[part] = ["diffusers", scheduler_class]
             files["scheduler/scheduler_config.json"] = stored
         else:
-            files |= _in_subfolder(part, _component_files(made / part, layout.get("shards", {}).get(part, 1)))
+            files |= _in_subfolder(part, _component_files(pipeline_dir / part, layout.get("shards", {}).get(part, 1)))
     return files | {INDEX: json.dumps(index).encode()}
 
 
 def checker_files(repository: str, folder: Path) -> dict[str, bytes]:
-    """Returns the files of a repository that the package cosmos_guardrail reads, and of what it no longer reads."""
+    """Return the files of a repository that cosmos_guardrail loads, including files that it no longer needs."""
     if repository.startswith("nvidia/"):
-        read = ["blocklist/custom/words", "blocklist/whitelist/words", "blocklist/exact_match/words"]
+        blocklists = ["blocklist/custom/words", "blocklist/whitelist/words", "blocklist/exact_match/words"]
         return dict.fromkeys(
-            [*read, "face_blur_filter/Resnet50_Final.pth", "video_content_safety_filter/safety_filter.pt"], b"word"
+            [*blocklists, "face_blur_filter/Resnet50_Final.pth", "video_content_safety_filter/safety_filter.pt"],
+            b"word",
         )
     tokenizer = tiny_modern.tokenizer("qwen2")
     tokenizer.save_pretrained(folder / "guard")
@@ -78,32 +79,40 @@ def _scheduler_config(**stored: Any) -> tuple[str, bytes]:
 
 
 def _component_files(folder: Path, shards: int) -> dict[str, bytes]:
-    """Returns the files of one part, its tensors in as many files as the released ones have."""
+    """Return the files of one component, with as many shards as the official weights have."""
     files = {file.name: file.read_bytes() for file in folder.iterdir()}
-    whole = next((name for name in files if name.endswith(".safetensors")), "")
-    if not whole:
+    weights_name = next((name for name in files if name.endswith(".safetensors")), "")
+    if not weights_name:
         return files
     (class_name,) = json.loads(files["config.json"]).get("architectures", [""])
-    today, then = LEGACY_PREFIXES.get(class_name, ("", ""))
-    stored = load(files.pop(whole))
-    older = {name: then + name.removeprefix(today) if name.startswith(today) else name for name in stored}
-    tensors = {older[name]: stored[name] for name in sorted(stored)}
+    current_prefix, legacy_prefix = LEGACY_PREFIXES.get(class_name, ("", ""))
+    stored = load(files.pop(weights_name))
+    legacy_names = {
+        name: legacy_prefix + name.removeprefix(current_prefix) if name.startswith(current_prefix) else name
+        for name in stored
+    }
+    tensors = {legacy_names[name]: stored[name] for name in sorted(stored)}
     if shards == 1:
-        return files | {whole: save(tensors, {"format": "pt"})}
-    names = [whole.replace(".", f"-{shard:05}-of-{shards:05}.", 1) for shard in range(1, shards + 1)]
-    places = {tensor: names[place % shards] for place, tensor in enumerate(tensors)}
+        return files | {weights_name: save(tensors, {"format": "pt"})}
+    names = [weights_name.replace(".", f"-{shard:05}-of-{shards:05}.", 1) for shard in range(1, shards + 1)]
+    weight_map = {tensor: names[position % shards] for position, tensor in enumerate(tensors)}
     for name in names:
-        files[name] = save({tensor: tensors[tensor] for tensor, at in places.items() if at == name}, {"format": "pt"})
-    index = {"metadata": {"total_size": sum(len(files[name]) for name in names)}, "weight_map": places}
-    return files | {f"{whole}.index.json": json.dumps(index).encode()}
+        files[name] = save(
+            {tensor: tensors[tensor] for tensor, shard_name in weight_map.items() if shard_name == name},
+            {"format": "pt"},
+        )
+    index = {"metadata": {"total_size": sum(len(files[name]) for name in names)}, "weight_map": weight_map}
+    return files | {f"{weights_name}.index.json": json.dumps(index).encode()}
 
 
 def tokenizer_files(folder: Path, *, slow: bool) -> dict[str, bytes]:
-    """Returns the files of a tokenizer as transformers 4 wrote them, without tokenizer.json where it is a slow one."""
+    """Return a tokenizer's files as transformers 4 wrote them. A slow tokenizer has no tokenizer.json."""
     files = {file.name: file.read_bytes() for file in folder.iterdir()}
     config = json.loads(files["tokenizer_config.json"])
-    marks = {name: value for name, value in config.items() if name.endswith("_token") and isinstance(value, str)}
-    files["special_tokens_map.json"] = json.dumps(marks).encode()
+    special_tokens = {
+        name: value for name, value in config.items() if name.endswith("_token") and isinstance(value, str)
+    }
+    files["special_tokens_map.json"] = json.dumps(special_tokens).encode()
     model = json.loads(files.get("tokenizer.json", b'{"model": {"type": ""}}'))["model"]
     if model["type"] == "Unigram":
         files["spiece.model"] = sentencepiece_model()
@@ -117,7 +126,7 @@ def tokenizer_files(folder: Path, *, slow: bool) -> dict[str, bytes]:
 
 @cache
 def sentencepiece_model() -> bytes:
-    """Returns a SentencePiece file of letters, with T5's numbers for padding, end and unknown words."""
+    """Return a character-level SentencePiece model with T5's ids for the padding, end and unknown tokens."""
     from sentencepiece import SentencePieceTrainer
 
     written = io.BytesIO()

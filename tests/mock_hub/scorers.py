@@ -1,6 +1,6 @@
-"""The weights of the metrics as they are released, for networks of the same classes in small.
+"""Mock Hub repositories of the metric models: small networks in the official file formats.
 
-Most released files say no sizes: `patch_small_metric_models` tells the code that opens them those of the small networks.
+Most official files do not specify the architecture, so `patch_small_metric_models` patches the sizes in the loaders.
 """
 
 from __future__ import annotations
@@ -28,14 +28,14 @@ from tests.mock_hub.table1 import UNUSED_FILE, Files, pickle_bytes, safetensors_
 CLIP_CONFIG = {"embed_dim": 768, "quick_gelu": True}
 VISION = {"image_size": 32, "layers": 1, "width": 64, "patch_size": 16}
 TEXT = {"context_length": 77, "vocab_size": 49408, "width": 32, "heads": 2, "layers": 1}
-"""A CLIP in small: the vocabulary is that of the released ones, and the aesthetic head reads 768 features."""
+"""A small CLIP. It keeps the official vocabulary, and the 768 features that the aesthetic head expects."""
 
 SmallMusiq = partial(musiq.Musiq, width=32, mlp=48, heads=2, depth=1)
 
 
 @dataclass(frozen=True)
 class SmallSizes(viclip.Sizes):
-    """Sizes of a ViCLIP in small."""
+    """Sizes of a small ViCLIP."""
 
     width: int = 32
     layers: int = 1
@@ -47,7 +47,7 @@ class SmallSizes(viclip.Sizes):
 
 
 def randomize(network: nn.Module) -> nn.Module:
-    """Returns a network with parameters that are neither all equal nor large."""
+    """Fill a network's parameters with small random values, and return it."""
     torch.manual_seed(0)
     for parameter in network.parameters():
         nn.init.normal_(parameter, std=0.05)
@@ -55,7 +55,7 @@ def randomize(network: nn.Module) -> nn.Module:
 
 
 def clip_files(name: str) -> Files:
-    """Returns a repository of open_clip's; `patch_small_metric_models` registered the sizes under the released name."""
+    """Return an open_clip repository. `patch_small_metric_models` registers its sizes under the official name."""
     network = randomize(open_clip.create_model(name, pretrained=None))
     described = {"model_cfg": open_clip.get_model_config(name), "preprocess_cfg": {}}
     return {
@@ -66,7 +66,7 @@ def clip_files(name: str) -> Files:
 
 
 def timm_files(network: VisionTransformer) -> Files:
-    """Returns a repository of timm's."""
+    """Return a timm repository."""
     return {
         "config.json": b'{"architecture": "vit"}',
         "model.safetensors": safetensors_bytes(randomize(network).state_dict()),
@@ -74,7 +74,7 @@ def timm_files(network: VisionTransformer) -> Files:
 
 
 def dinov2_files() -> Files:
-    """Returns a repository of transformers'."""
+    """Return a transformers repository."""
     config = Dinov2Config(hidden_size=32, num_hidden_layers=1, num_attention_heads=2, image_size=28)
     with TemporaryDirectory() as folder:
         randomize(Dinov2Model(config)).save_pretrained(folder)
@@ -108,7 +108,7 @@ def alexnet_checkpoint() -> bytes:
 
 
 def patch_small_metric_models(patch: pytest.MonkeyPatch) -> None:
-    """Gives the classes behind the metrics small sizes, and puts small files at the address of torchvision's."""
+    """Make the metric models small, and replace torchvision's downloads by small files."""
     for name in ("ViT-B-32-quickgelu", "ViT-L-14-quickgelu"):
         patch.setitem(open_clip.factory._MODEL_CONFIGS, name, {**CLIP_CONFIG, "vision_cfg": VISION, "text_cfg": TEXT})
     patch.setattr(musiq, "Musiq", SmallMusiq)
@@ -118,8 +118,8 @@ def patch_small_metric_models(patch: pytest.MonkeyPatch) -> None:
     def download(url: str, file: str, hash_prefix: str, progress: bool) -> None:
         Path(file).write_bytes(alexnet_checkpoint() if "alexnet" in url else raft_checkpoint())
 
-    def stated(path: Path) -> str:
+    def hash_in_name(path: Path) -> str:
         return path.stem.rsplit("-", 1)[-1]
 
     patch.setattr("torch.hub.download_url_to_file", download)
-    patch.setattr("metrics.runtime.weights.file_sha256", stated)
+    patch.setattr("metrics.runtime.weights.file_sha256", hash_in_name)

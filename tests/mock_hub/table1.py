@@ -1,7 +1,7 @@
-"""The repositories of Table 1's systems as they lie on the hub, with the miniature networks in place of the large ones.
+"""Mock Hub repositories of the models in Table 1, with the toy networks in place of the full-size ones.
 
-Names of files and of tensors, wrapping, shards, variants and stored solvers are the released ones. Where a released
-file says no sizes, the code that opens it knows them: `patch_toy_sizes` tells it those of the miniature networks.
+File names, tensor names, nesting, shards, variants and scheduler configurations match the official repositories. Some
+official files do not specify the architecture, so `patch_toy_sizes` patches the sizes in their loaders.
 """
 
 from __future__ import annotations
@@ -50,11 +50,11 @@ BETAS = {"beta_start": 0.00085, "beta_end": 0.012, "beta_schedule": "scaled_line
 
 
 def table1_files(repository: str) -> Files:
-    """Returns the files of a repository by name."""
+    """Return a repository's files by name."""
     return {"README.md": UNUSED_FILE, ".gitattributes": UNUSED_FILE} | REPOSITORIES[repository]()
 
 
-# -- what repositories are made of -------------------------------------------------------------------------------------
+# -- building blocks ---------------------------------------------------------------------------------------------------
 
 
 def read_config(folder: Path) -> dict[str, Any]:
@@ -78,16 +78,16 @@ def pickle_bytes(content: object) -> bytes:
 
 
 def model_files(folder: Path, state: Tensors | None = None, variant: str = "fp16", **changes: Any) -> Files:
-    """Returns a network's folder: the tensors in the variant that is read, and the others beside it."""
+    """Return a model's folder: real weights in the given variant, and placeholder files for the other variants."""
     stored = read_config(folder) | changes
     name = "diffusion_pytorch_model" if "_class_name" in stored else "model"
-    held = {f"{name}{kind}": UNUSED_FILE for kind in (".safetensors", ".fp16.safetensors", ".fp16.bin", ".bin")}
-    whole = {f"{name}.{variant}.safetensors".replace("..", "."): safetensors_bytes(state or read_state(folder))}
-    return {"config.json": json.dumps(stored).encode()} | held | whole
+    unused = {f"{name}{kind}": UNUSED_FILE for kind in (".safetensors", ".fp16.safetensors", ".fp16.bin", ".bin")}
+    weights = {f"{name}.{variant}.safetensors".replace("..", "."): safetensors_bytes(state or read_state(folder))}
+    return {"config.json": json.dumps(stored).encode()} | unused | weights
 
 
 def text_encoder_files(variant: str = "fp16") -> Files:
-    """Returns the text encoder under the names of transformers 4, with the buffer that older files hold."""
+    """Return the text encoder with the names of transformers 4, including the buffer that older files contain."""
     state = {f"text_model.{key}": value for key, value in read_state(BASE / "text_encoder").items()}
     return model_files(
         BASE / "text_encoder", state | {"text_model.embeddings.position_ids": torch.arange(32)[None]}, variant
@@ -107,10 +107,10 @@ def flatten_folders(parts: Mapping[str, Files]) -> Files:
 
 
 def build_pipeline_files(saved_as: str, parts: Mapping[str, tuple[str, Files]]) -> Files:
-    """Returns a pipeline's folder of parts, each with the class that model_index.json names for it."""
-    index = {part: known.split(".") for part, (known, _) in parts.items()}
-    described = {"_class_name": saved_as, "_diffusers_version": "0.15.0", **index}
-    return {"model_index.json": json.dumps(described).encode()} | flatten_folders(
+    """Return a pipeline folder. `parts` maps each component to its class in model_index.json and its files."""
+    index = {part: class_name.split(".") for part, (class_name, _) in parts.items()}
+    model_index = {"_class_name": saved_as, "_diffusers_version": "0.15.0", **index}
+    return {"model_index.json": json.dumps(model_index).encode()} | flatten_folders(
         {p: files for p, (_, files) in parts.items()}
     )
 
@@ -132,16 +132,20 @@ IMAGE_COMPONENTS = {
 
 
 def modelscope() -> Files:
-    solver = scheduler_files("DDIMScheduler", clip_sample=False, set_alpha_to_one=False, steps_offset=1)
-    return build_pipeline_files("TextToVideoSDPipeline", TEXT_COMPONENTS | {
-        "scheduler": ("diffusers.DDIMScheduler", solver),
-        "unet": ("diffusers.UNet3DConditionModel", model_files(BASE / "unet")),
-        "vae": ("diffusers.AutoencoderKL", autoencoder_files()),
-    })  # fmt: skip
+    scheduler = scheduler_files("DDIMScheduler", clip_sample=False, set_alpha_to_one=False, steps_offset=1)
+    return build_pipeline_files(
+        "TextToVideoSDPipeline",
+        TEXT_COMPONENTS
+        | {
+            "scheduler": ("diffusers.DDIMScheduler", scheduler),
+            "unet": ("diffusers.UNet3DConditionModel", model_files(BASE / "unet")),
+            "vae": ("diffusers.AutoencoderKL", autoencoder_files()),
+        },
+    )
 
 
 def stable_video() -> Files:
-    solver = scheduler_files(
+    scheduler = scheduler_files(
         "EulerDiscreteScheduler", prediction_type="v_prediction", sigma_max=700.0, sigma_min=0.002, steps_offset=1,
         timestep_spacing="leading", timestep_type="continuous", use_karras_sigmas=True,
     )  # fmt: skip
@@ -153,36 +157,52 @@ def stable_video() -> Files:
         "config.json": vae.to_json_string().encode(),
         "diffusion_pytorch_model.fp16.safetensors": safetensors_bytes(vae.half().state_dict()),
     }
-    return {"svd_xt.safetensors": UNUSED_FILE} | build_pipeline_files("StableVideoDiffusionPipeline", IMAGE_COMPONENTS | {
-        "scheduler": ("diffusers.EulerDiscreteScheduler", solver),
-        "unet": ("diffusers.UNetSpatioTemporalConditionModel", model_files(TOY_WEIGHTS / "svd/unet")),
-        "vae": ("diffusers.AutoencoderKLTemporalDecoder", vae_files),
-    })  # fmt: skip
+    return {"svd_xt.safetensors": UNUSED_FILE} | build_pipeline_files(
+        "StableVideoDiffusionPipeline",
+        IMAGE_COMPONENTS
+        | {
+            "scheduler": ("diffusers.EulerDiscreteScheduler", scheduler),
+            "unet": ("diffusers.UNetSpatioTemporalConditionModel", model_files(TOY_WEIGHTS / "svd/unet")),
+            "vae": ("diffusers.AutoencoderKLTemporalDecoder", vae_files),
+        },
+    )
 
 
 def i2vgen() -> Files:
-    solver = scheduler_files(
+    scheduler = scheduler_files(
         "DDIMScheduler", beta_schedule="squaredcos_cap_v2", clip_sample=False, prediction_type="v_prediction",
         rescale_betas_zero_snr=True, set_alpha_to_one=True, steps_offset=1, timestep_spacing="leading",
     )  # fmt: skip
-    return build_pipeline_files("I2VGenXLPipeline", TEXT_COMPONENTS | IMAGE_COMPONENTS | {
-        "scheduler": ("diffusers.DDIMScheduler", solver),
-        "unet": ("diffusers.I2VGenXLUNet", model_files(TOY_WEIGHTS / "i2vgen_xl/unet")),
-        "vae": ("diffusers.AutoencoderKL", model_files(BASE / "vae")),
-    })  # fmt: skip
+    return build_pipeline_files(
+        "I2VGenXLPipeline",
+        TEXT_COMPONENTS
+        | IMAGE_COMPONENTS
+        | {
+            "scheduler": ("diffusers.DDIMScheduler", scheduler),
+            "unet": ("diffusers.I2VGenXLUNet", model_files(TOY_WEIGHTS / "i2vgen_xl/unet")),
+            "vae": ("diffusers.AutoencoderKL", model_files(BASE / "vae")),
+        },
+    )
 
 
 def stable_diffusion() -> Files:
-    solver = scheduler_files(
+    scheduler = scheduler_files(
         "PNDMScheduler", set_alpha_to_one=False, skip_prk_steps=True, steps_offset=1, clip_sample=False
     )
-    return {"v1-5-pruned.safetensors": UNUSED_FILE} | build_pipeline_files("StableDiffusionPipeline", TEXT_COMPONENTS | {
-        "feature_extractor": ("transformers.CLIPImageProcessor", {"preprocessor_config.json": UNUSED_FILE}),
-        "safety_checker": ("stable_diffusion.StableDiffusionSafetyChecker", {"model.fp16.safetensors": UNUSED_FILE}),
-        "scheduler": ("diffusers.PNDMScheduler", solver),
-        "unet": ("diffusers.UNet2DConditionModel", model_files(TOY_WEIGHTS / "text_to_image/unet")),
-        "vae": ("diffusers.AutoencoderKL", autoencoder_files()),
-    })  # fmt: skip
+    return {"v1-5-pruned.safetensors": UNUSED_FILE} | build_pipeline_files(
+        "StableDiffusionPipeline",
+        TEXT_COMPONENTS
+        | {
+            "feature_extractor": ("transformers.CLIPImageProcessor", {"preprocessor_config.json": UNUSED_FILE}),
+            "safety_checker": (
+                "stable_diffusion.StableDiffusionSafetyChecker",
+                {"model.fp16.safetensors": UNUSED_FILE},
+            ),
+            "scheduler": ("diffusers.PNDMScheduler", scheduler),
+            "unet": ("diffusers.UNet2DConditionModel", model_files(TOY_WEIGHTS / "text_to_image/unet")),
+            "vae": ("diffusers.AutoencoderKL", autoencoder_files()),
+        },
+    )
 
 
 def stable_diffusion_14() -> Files:
@@ -198,7 +218,7 @@ def stable_diffusion_14() -> Files:
 
 
 def motion_adapter() -> Files:
-    """Returns AnimateDiff v3's motion modules, which have none in the middle of the network."""
+    """Return AnimateDiff v3's motion modules, which do not include a mid block."""
     state = {
         name: value for name, value in read_state(TOY_WEIGHTS / "motion_adapter").items() if not name.startswith("mid")
     }
@@ -206,16 +226,16 @@ def motion_adapter() -> Files:
 
 
 def adapter_lora() -> Files:
-    """Returns the LoRA of all attention layers, of rank 2, as its trainer stored it."""
-    halves = {}
+    """Return a rank-2 LoRA for all attention layers, in the format of its training code."""
+    factors = {}
     for name, weight in read_state(TOY_WEIGHTS / "text_to_image/unet").items():
         block, _, layer = name.removesuffix(".weight").removesuffix(".0").rpartition(".")
         if block.endswith(("attn1", "attn2")) and layer.startswith("to_") and name.endswith("weight"):
-            kept = f"module.{block}.processor.{layer}_lora"
-            halves[f"{kept}.down.weight"] = torch.full((2, weight.shape[1]), 0.01)
-            halves[f"{kept}.up.weight"] = torch.full((weight.shape[0], 2), 0.01)
+            prefix = f"module.{block}.processor.{layer}_lora"
+            factors[f"{prefix}.down.weight"] = torch.full((2, weight.shape[1]), 0.01)
+            factors[f"{prefix}.up.weight"] = torch.full((weight.shape[0], 2), 0.01)
     return {
-        "v3_sd15_adapter.ckpt": pickle_bytes({"epoch": 1, "global_step": 7, "state_dict": halves}),
+        "v3_sd15_adapter.ckpt": pickle_bytes({"epoch": 1, "global_step": 7, "state_dict": factors}),
         "v3_sd15_mm.ckpt": UNUSED_FILE,
     }
 
@@ -226,7 +246,7 @@ def refiner() -> Files:
 
 
 def lvdm_state(unet: Path, **more: Tensors) -> dict[str, Tensor]:
-    """Returns the tensors of a checkpoint of lvdm: networks by prefix, towers that are not read, tables of noise."""
+    """Return an lvdm checkpoint's state dict: models by prefix, unused CLIP towers, and noise schedule buffers."""
     parts = {
         "model.diffusion_model": checkpoints.to_videocrafter_names(read_state(unet)),
         "first_stage_model": checkpoints.to_ldm_autoencoder_names(read_state(BASE / "vae")),
@@ -253,7 +273,7 @@ def seine() -> Files:
 
 
 def streaming_parts() -> dict[str, torch.nn.Module]:
-    """Returns the networks of StreamingT2V's checkpoint, without their weights."""
+    """Return the models in StreamingT2V's checkpoint, without weights."""
     with torch.device("meta"):
         return {
             "network": StreamingNetwork(streaming_config(TOY_WEIGHTS / "streaming_t2v")),
@@ -266,7 +286,7 @@ def streaming_parts() -> dict[str, torch.nn.Module]:
 
 
 def streaming_t2v() -> Files:
-    whole = load_streaming_network(TOY_WEIGHTS / "streaming_t2v", PipelineSettings(), [BASE])
+    model = load_streaming_network(TOY_WEIGHTS / "streaming_t2v", PipelineSettings(), [BASE])
     parts = {
         "vae": checkpoints.to_legacy_attention_names(read_state(BASE / "vae")),
         "text_encoder.text_model": read_state(BASE / "text_encoder"),
@@ -274,7 +294,7 @@ def streaming_t2v() -> Files:
         "image_encoder": {"mean": torch.zeros(3), "std": torch.ones(3), "model.logit_scale": torch.zeros(())},
     }
     state = {f"{prefix}.{name}": value for prefix, part in parts.items() for name, value in part.items()}
-    state |= checkpoints.to_streaming_t2v_names(whole.state_dict())
+    state |= checkpoints.to_streaming_t2v_names(model.state_dict())
     trainer = {"epoch": 3, "optimizer_states": [{"state": {0: {"exp_avg": torch.zeros(2)}}}], "lr_schedulers": []}
     return {"streaming_t2v.ckpt": pickle_bytes({"state_dict": state, **trainer})}
 
@@ -292,22 +312,25 @@ def stdit3() -> Files:
 
 
 def opensora_vae() -> Files:
-    """Returns both halves of the autoencoder in one file, as released."""
+    """Return the spatial and the temporal autoencoder in one file, as in the official repository."""
     frame = read_config(BASE / "vae")
-    whole = load_opensora_vae(TOY_WEIGHTS / "opensora/vae", "cpu", torch.float32, BASE / "vae")
-    halves = read_config(TOY_WEIGHTS / "opensora/vae") | {
+    model = load_opensora_vae(TOY_WEIGHTS / "opensora/vae", "cpu", torch.float32, BASE / "vae")
+    vae_config = read_config(TOY_WEIGHTS / "opensora/vae") | {
         "vae_2d": {**frame, "type": "VideoAutoencoderKL", "micro_batch_size": 4}
     }
-    return {"config.json": json.dumps(halves).encode(), "model.safetensors": safetensors_bytes(whole.state_dict())}
+    return {"config.json": json.dumps(vae_config).encode(), "model.safetensors": safetensors_bytes(model.state_dict())}
 
 
 def t5() -> Files:
-    """Returns the encoder in two pickles with an index, and a tokenizer of SentencePiece alone."""
+    """Return the encoder as two pickled shards with an index, and a SentencePiece-only tokenizer."""
     state = read_state(TOY_WEIGHTS / "opensora/text_encoder")
     names = [f"pytorch_model-0000{shard}-of-00002.bin" for shard in (1, 2)]
-    places = {key: names[number % 2] for number, key in enumerate(state)}
-    shards = {name: pickle_bytes({key: state[key] for key, at in places.items() if at == name}) for name in names}
-    index = json.dumps({"metadata": {"total_size": 1}, "weight_map": places}).encode()
+    weight_map = {key: names[number % 2] for number, key in enumerate(state)}
+    shards = {
+        name: pickle_bytes({key: state[key] for key, shard_name in weight_map.items() if shard_name == name})
+        for name in names
+    }
+    index = json.dumps({"metadata": {"total_size": 1}, "weight_map": weight_map}).encode()
     return t5_tokenizer_files() | shards | {
         "config.json": json.dumps(read_config(TOY_WEIGHTS / "opensora/text_encoder")).encode(),
         "pytorch_model.bin.index.json": index,
@@ -315,44 +338,50 @@ def t5() -> Files:
 
 
 def mt5() -> Files:
-    """Returns the encoder in one pickle with a decoder that nobody reads."""
-    like = read_config(TOY_WEIGHTS / "opensora_plan/text_encoder")
+    """Return the encoder and an unused decoder in one pickle."""
+    toy_config = read_config(TOY_WEIGHTS / "opensora_plan/text_encoder")
     torch.manual_seed(0)
-    sizes = {name: like[name] for name in ("d_model", "d_kv", "d_ff", "num_layers", "num_heads", "vocab_size")}
-    whole = MT5ForConditionalGeneration(MT5Config(**sizes, tie_word_embeddings=False))
-    stored = whole.config.to_dict() | {
+    sizes = {name: toy_config[name] for name in ("d_model", "d_kv", "d_ff", "num_layers", "num_heads", "vocab_size")}
+    model = MT5ForConditionalGeneration(MT5Config(**sizes, tie_word_embeddings=False))
+    stored = model.config.to_dict() | {
         "architectures": ["MT5ForConditionalGeneration"],
         "tokenizer_class": "T5Tokenizer",
     }
     return t5_tokenizer_files() | {
         "config.json": json.dumps(stored).encode(),
-        "pytorch_model.bin": pickle_bytes(whole.state_dict()),
+        "pytorch_model.bin": pickle_bytes(model.state_dict()),
     }
 
 
 def t5_tokenizer_files() -> Files:
-    marks = {"eos_token": "</s>", "unk_token": "<unk>", "pad_token": "<pad>"}
+    special_tokens = {"eos_token": "</s>", "unk_token": "<unk>", "pad_token": "<pad>"}
     return {
         "spiece.model": sentencepiece_model(),
-        "special_tokens_map.json": json.dumps(marks).encode(),
-        "tokenizer_config.json": json.dumps({**marks, "extra_ids": 0, "tokenizer_class": "T5Tokenizer"}).encode(),
+        "special_tokens_map.json": json.dumps(special_tokens).encode(),
+        "tokenizer_config.json": json.dumps(
+            {**special_tokens, "extra_ids": 0, "tokenizer_class": "T5Tokenizer"}
+        ).encode(),
     }
 
 
 def opensora_plan() -> Files:
     sized = {"_class_name": "OpenSoraInpaint", "use_rope": True, "norm_type": "ada_norm_single"}
     averaged = {f"module.{name}": value for name, value in read_state(TOY_WEIGHTS / "opensora_plan/vae").items()}
-    return flatten_folders({
-        "93x480p_i2v": {
-            "config.json": json.dumps(read_config(TOY_WEIGHTS / "opensora_plan/transformer") | sized).encode(),
-            "diffusion_pytorch_model.safetensors": safetensors_bytes(read_state(TOY_WEIGHTS / "opensora_plan/transformer")),
-        },
-        "29x480p": {"config.json": UNUSED_FILE, "diffusion_pytorch_model.safetensors": UNUSED_FILE},
-        "vae": {
-            "config.json": json.dumps(read_config(TOY_WEIGHTS / "opensora_plan/vae")).encode(),
-            "checkpoint.ckpt": pickle_bytes({"ema_state_dict": averaged}),
-        },
-    })  # fmt: skip
+    return flatten_folders(
+        {
+            "93x480p_i2v": {
+                "config.json": json.dumps(read_config(TOY_WEIGHTS / "opensora_plan/transformer") | sized).encode(),
+                "diffusion_pytorch_model.safetensors": safetensors_bytes(
+                    read_state(TOY_WEIGHTS / "opensora_plan/transformer")
+                ),
+            },
+            "29x480p": {"config.json": UNUSED_FILE, "diffusion_pytorch_model.safetensors": UNUSED_FILE},
+            "vae": {
+                "config.json": json.dumps(read_config(TOY_WEIGHTS / "opensora_plan/vae")).encode(),
+                "checkpoint.ckpt": pickle_bytes({"ema_state_dict": averaged}),
+            },
+        }
+    )
 
 
 REPOSITORIES: Mapping[str, Callable[[], Files]] = {
@@ -378,18 +407,18 @@ REPOSITORIES: Mapping[str, Callable[[], Files]] = {
 
 
 def patch_toy_sizes(patch: pytest.MonkeyPatch) -> None:
-    """Tells the code that opens checkpoints without a configuration the sizes of the miniature networks."""
+    """Make the loaders of checkpoints that have no configuration use the sizes of the toy networks."""
 
-    def sized(known: Callable[..., object], folder: str) -> Callable[..., object]:
+    def sized(model_class: Callable[..., object], folder: str) -> Callable[..., object]:
         stored = read_config(TOY_WEIGHTS / folder)
-        return partial(known, **{name: value for name, value in stored.items() if not name.startswith("_")})
+        return partial(model_class, **{name: value for name, value in stored.items() if not name.startswith("_")})
 
     patch.setattr("baselines.networks.checkpoints.SeineUNet", sized(SeineUNet, "seine/unet"))
     patch.setattr("baselines.networks.checkpoints.VideoCrafterUNet", sized(VideoCrafterUNet, "freenoise/unet"))
     patch.setattr("baselines.networks.checkpoints.AUTOENCODER_CONFIG", read_config(BASE / "vae"))
-    xl = "baselines.networks.checkpoints"
-    patch.setattr(f"{xl}.DynamiCrafterUNet", sized(DynamiCrafterUNet, "dynamicrafter_xl/unet"))
-    patch.setattr(f"{xl}.Resampler", sized(Resampler, "dynamicrafter_xl/image_projection"))
+    module = "baselines.networks.checkpoints"
+    patch.setattr(f"{module}.DynamiCrafterUNet", sized(DynamiCrafterUNet, "dynamicrafter_xl/unet"))
+    patch.setattr(f"{module}.Resampler", sized(Resampler, "dynamicrafter_xl/image_projection"))
     streaming = "generators.streaming_t2v.checkpoint"
     patch.setattr(f"{streaming}.released_modules", streaming_parts)
     patch.setattr(f"{streaming}.refiner_module", lambda: UNet3DConditionModel.from_config(read_config(BASE / "unet")))

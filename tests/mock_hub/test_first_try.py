@@ -1,7 +1,7 @@
-"""The first try of a user with released weights, in small: `fetch`, `doctor`, then `run` or `score`.
+"""A user's first steps with pretrained weights, at a small scale: `fetch`, `doctor`, and then `run` or `score`.
 
-The hub is on this machine. It holds every repository of the table of weights as its owners released it, with networks
-of the same classes in small. Each test begins with an empty cache.
+A local mock Hub serves every repository in the weights table, in the official layout but with small networks. Each test
+starts with an empty cache.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ CHECKER_REPOSITORIES = [entry.repository for entry in weights_table() if entry.r
 WEIGHT_USERS = sorted({name for entry in weights_table() for name in entry.methods} - {"first_chunk"})
 UNRELEASED = "streaming_opensora"
 ABLATIONS = CATALOG.choose_methods("ablations")
-"""Their networks are miniature ones alone, and go with the miniature base."""
+"""The ablations exist only as toy networks, which need the toy base model."""
 METHODS = [name for name in WEIGHT_USERS if name in CATALOG.methods and name not in (UNRELEASED, *ABLATIONS)]
 COMMAND = "breaks"
 METRICS = [name for name in WEIGHT_USERS if name not in (*CATALOG.methods, COMMAND)]
@@ -52,7 +52,7 @@ FIDELITY = ("fidelity", *GROUPS["fidelity"])
 
 
 class LazyRepositories(dict[str, Files]):
-    """The repositories of the hub, each made when it is first asked for."""
+    """The repositories of the mock Hub, each built on first access."""
 
     def __init__(self, folder: Path) -> None:
         super().__init__()
@@ -60,10 +60,10 @@ class LazyRepositories(dict[str, Files]):
 
     def get(self, name: str, default: object = None) -> Files | None:  # type: ignore[override]
         if name not in self and name in {entry.repository for entry in weights_table()}:
-            self[name] = self._made(name)
+            self[name] = self._build(name)
         return super().get(name)
 
-    def _made(self, name: str) -> Files:
+    def _build(self, name: str) -> Files:
         if name in load_layouts():
             return pipeline_files(name, self._folder)
         if name in CHECKER_REPOSITORIES:
@@ -72,7 +72,7 @@ class LazyRepositories(dict[str, Files]):
 
 
 class CosmosSafetyChecker(tiny_modern.CosmosSafetyChecker):
-    """Looks for its files where that of cosmos_guardrail 0.3 does."""
+    """A safety checker that loads the same files as the one in cosmos_guardrail 0.3."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -89,7 +89,7 @@ def released(tmp_path_factory: pytest.TempPathFactory) -> LazyRepositories:
 
 @pytest.fixture(scope="module")
 def results(tmp_path_factory: pytest.TempPathFactory) -> str:
-    """Returns the folder of one run, so that its first chunk is drawn once."""
+    """Return a results folder that the tests share, so that the first chunk is generated only once."""
     return str(tmp_path_factory.mktemp("results") / "run")
 
 
@@ -101,7 +101,7 @@ def hub(released: LazyRepositories, tmp_path: Path) -> Iterator[Hub]:
         patch_small_metric_models(patch)
         patch.setattr(
             "generators.weights.download.verify_checksums", lambda path, entry: None
-        )  # small files have other hashes
+        )  # the mock files have different hashes
         patch.setattr("baselines.adapters.diffusers_pipeline.method.move_to_device", tiny_modern.offload)
         (tmp_path / "cosmos_guardrail.py").touch()
         patch.syspath_prepend(tmp_path)
@@ -122,11 +122,11 @@ def find_record(results: str, method: str) -> Record:
 
 
 @pytest.mark.parametrize("name", METHODS)
-def test_a_method_makes_a_video_of_what_was_fetched(
+def test_method_generates_a_video_from_fetched_weights(
     name: str, hub: Hub, results: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     bench("fetch", "first_chunk", name)
-    asked = len(hub.sent)
+    num_downloads = len(hub.sent)
     monkeypatch.setattr(constants, "HF_HUB_OFFLINE", True)
     assert f"{name}: can run here" in bench("doctor", name, "--profile", SMALL_PROFILE)
     bench("run", "--profile", SMALL_PROFILE, "--methods", name, "--out", results)
@@ -135,21 +135,21 @@ def test_a_method_makes_a_video_of_what_was_fetched(
     frames = np.concatenate(list(read_frames(Store(results).path / "cells" / name / f"{record.key}.mkv")))
     assert frames.shape == (40, 64, 64, 3)
     assert frames[16:].std() > 0
-    assert len(hub.sent) == asked, "only `fetch` asks the hub"
+    assert len(hub.sent) == num_downloads, "only `fetch` may contact the Hub"
 
 
-def test_a_method_whose_weights_nobody_released_says_so(hub: Hub, results: str) -> None:
-    bench("fetch", "first_chunk")  # and nothing for the method: it would be in vain
-    said = bench("doctor", UNRELEASED, "--profile", SMALL_PROFILE)
+def test_method_without_published_weights_is_skipped_with_a_reason(hub: Hub, results: str) -> None:
+    bench("fetch", "first_chunk")  # the method itself has nothing to download
+    output = bench("doctor", UNRELEASED, "--profile", SMALL_PROFILE)
     bench("run", "--profile", SMALL_PROFILE, "--methods", UNRELEASED, "--out", results, code=1)
     record = find_record(results, UNRELEASED)
     assert record.status == "skipped"
     assert record.reason.startswith("nobody has released")
-    assert record.reason in said
+    assert record.reason in output
 
 
 @pytest.mark.parametrize("name", METRICS)
-def test_a_metric_scores_a_video_with_what_was_fetched(
+def test_metric_scores_a_video_with_fetched_weights(
     name: str, hub: Hub, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     bench("fetch", name)
@@ -158,22 +158,20 @@ def test_a_metric_scores_a_video_with_what_was_fetched(
     write_clip(tmp_path / "video.mp4", noise.astype(np.uint8), 8)
     (tmp_path / "reference").mkdir()
     write_clip(tmp_path / "reference" / "video.mp4", (noise // 2).astype(np.uint8), 8)
-    beside = ["--reference", str(tmp_path / "reference")] if name in FIDELITY else []
+    reference_option = ["--reference", str(tmp_path / "reference")] if name in FIDELITY else []
     (tmp_path / "texts.jsonl").write_text('{"prompt": "a red ball", "style": "Van Gogh style"}\n')
-    torch.save(torch.nn.Linear(768, 1).state_dict(), tmp_path / "head.pth")  # no hub has it
+    torch.save(torch.nn.Linear(768, 1).state_dict(), tmp_path / "head.pth")  # this file is not on the Hub
     bench(
         "score", str(tmp_path / "video.mp4"), "--prompts", str(tmp_path / "texts.jsonl"), "--metrics", name,
         "--profile", SMALL_PROFILE, "--out", str(tmp_path / "run"), "--chunk", "8", "--no-cache",
-        "--set", f"metrics.aesthetic_quality.head={tmp_path / 'head.pth'}", *beside,
+        "--set", f"metrics.aesthetic_quality.head={tmp_path / 'head.pth'}", *reference_option,
     )  # fmt: skip
     (record,) = (r for r in Store(str(tmp_path / "run")).records() if Path(r.source) == tmp_path / "video.mp4")
     assert record.scores
     assert {metric: score.reason for metric, score in record.scores.items() if score.value is None} == {}
 
 
-def test_the_list_of_breaks_looks_for_another_subject_with_what_was_fetched(
-    hub: Hub, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_breaks_detects_subject_changes_after_fetch(hub: Hub, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     write_clip(tmp_path / "video.mp4", np.full((16, 128, 128, 3), 90, np.uint8), 8)
     assert f"fetch {COMMAND}" in bench(COMMAND, str(tmp_path / "video.mp4"))
     bench("fetch", COMMAND)

@@ -1,4 +1,4 @@
-"""Refinement arithmetic and randomized blending against the released sampler with a toy denoiser."""
+"""Compare the refiner's solver and randomized blending with recordings of the official sampler on a toy denoiser."""
 
 from __future__ import annotations
 
@@ -21,12 +21,13 @@ FOLDERS = golden_folders("streamingt2v*/blending.safetensors")
 
 
 class Recorded:
-    """One golden: recorded draws, and a process that uses them with the README's toy network."""
+    """One recording: its random samples, and a denoising process that replays them with the toy network."""
 
     def __init__(self, folder: Path) -> None:
         self.data = load_file(folder / "blending.safetensors")
         meta = json.loads((folder / "meta.json").read_text())["blending"]
-        self.chunk, self.overlap = meta["chunk"], meta["overlap"]
+        self.chunk = meta["chunk"]
+        self.overlap = meta["overlap"]
         self.denoiser = SDEdit(
             self.toy, self.noise, refiner_sigmas(), start=int(self.data["t_start"]), steps=meta["steps"],
             guidance_scale=meta["guide_scale"], guidance_rescale=meta["guide_rescale"],
@@ -37,8 +38,10 @@ class Recorded:
         position = torch.linspace(-1, 1, latents.shape[1])[:, None, None]
         base = 0.7 * latents + 0.5 * latents.mean(1, keepdim=True) + 0.1 * position
         texts = (self.data["y_neg"], self.data["y"])
-        without, with_prompt = (torch.tanh(base + y[:, None, None, None]) * math.cos(timestep / 300) for y in texts)
-        return without, with_prompt
+        unconditional, conditional = (
+            torch.tanh(base + y[:, None, None, None]) * math.cos(timestep / 300) for y in texts
+        )
+        return unconditional, conditional
 
     def noise(self, step: int, chunk: LatentChunk) -> Tensor:
         whole: Tensor = self.data["noise"][0] if step < 0 else self.data["sde_noise"][step]
@@ -57,7 +60,8 @@ def recorded(request: pytest.FixtureRequest) -> Recorded:
 
 
 def test_schedule(recorded: Recorded) -> None:
-    data, schedule = recorded.data, refiner_sigmas()
+    data = recorded.data
+    schedule = refiner_sigmas()
     torch.testing.assert_close(schedule, data["schedule_sigmas"], atol=1e-6, rtol=0)
     sigmas = solver_sigmas(schedule, recorded.denoiser.start, recorded.denoiser.steps)
     assert relative(sigmas, data["solver_sigmas"]) < 1e-5

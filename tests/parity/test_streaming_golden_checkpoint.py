@@ -1,4 +1,4 @@
-"""Every tensor of the released checkpoint has a place or a reason; every place has a tensor of its shape."""
+"""Check that every tensor of the official checkpoint is converted with the right shape, or is known to be unused."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def modules() -> dict[str, torch.nn.Module]:
     return released_modules()
 
 
-def test_every_tensor_is_used_or_named_with_a_reason(
+def test_every_tensor_is_mapped_or_listed_as_unused(
     released: dict[str, Tensor], modules: dict[str, torch.nn.Module]
 ) -> None:
     assert len(released) == 3407
@@ -57,7 +57,7 @@ def test_every_tensor_is_used_or_named_with_a_reason(
     assert sum(map(len, mapped.values())) + len(expected) - attention_parts == len(released)
 
 
-def test_trained_parameters_are_the_released_ones(listed: list[dict[str, Any]], modules: dict[str, Any]) -> None:
+def test_trainable_parameters_match_the_official_ones(listed: list[dict[str, Any]], modules: dict[str, Any]) -> None:
     network = modules["network"]
     assert isinstance(network, StreamingNetwork)
     set_trainable(network, "released")
@@ -75,34 +75,36 @@ def test_trained_parameters_are_the_released_ones(listed: list[dict[str, Any]], 
     assert sum(row.trained for row in rows.values()) == sum(counts.values())
 
 
-def test_a_wrong_checkpoint_is_named(released: dict[str, Tensor], modules: dict[str, torch.nn.Module]) -> None:
+def test_wrong_checkpoint_error_names_the_tensors(
+    released: dict[str, Tensor], modules: dict[str, torch.nn.Module]
+) -> None:
     with pytest.raises(CheckpointError, match=r"1 tensors do not belong to StreamingT2V: optimizer\.state"):
         map_checkpoint(released | {"optimizer.state": torch.zeros(1)})
-    damaged = dict(released)
-    del damaged["base_model.cross_attention_merger_mid_block.temporal_transformer.norm.bias"]
-    damaged["unet.conv_in.weight"] = torch.empty(320, 8, 3, 3, device="meta")
-    damaged["base_model.down_blocks.9.what.weight"] = torch.empty(1, device="meta")
+    corrupt = dict(released)
+    del corrupt["base_model.cross_attention_merger_mid_block.temporal_transformer.norm.bias"]
+    corrupt["unet.conv_in.weight"] = torch.empty(320, 8, 3, 3, device="meta")
+    corrupt["base_model.down_blocks.9.what.weight"] = torch.empty(1, device="meta")
     with pytest.raises(CheckpointError) as error:
-        check_state_dict(modules["network"].state_dict(), map_checkpoint(damaged)["network"], "the file")
+        check_state_dict(modules["network"].state_dict(), map_checkpoint(corrupt)["network"], "the file")
     for part in ("1 missing: injector.middle.norm.bias", "1 extra: unet.down_blocks.9.what.weight", "[320, 8, 3, 3]"):
         assert part in str(error.value)
 
 
 @torch.no_grad()
-def test_the_image_encoder_is_open_clips() -> None:
-    """The same tiny tower built by both libraries gives the same embedding through the key map."""
+def test_converted_image_encoder_matches_open_clip() -> None:
+    """A tiny vision tower gives the same embedding in open_clip and, after conversion, in transformers."""
     torch.manual_seed(0)
-    theirs = open_clip.transformer.VisionTransformer(
+    reference = open_clip.transformer.VisionTransformer(
         image_size=32, patch_size=16, width=32, layers=2, heads=4, mlp_ratio=2, output_dim=12
     ).eval()
     config = CLIPVisionConfig(
         image_size=32, patch_size=16, hidden_size=32, num_hidden_layers=2, num_attention_heads=4, intermediate_size=64,
         projection_dim=12, hidden_act="gelu",
     )  # fmt: skip
-    ours = CLIPVisionModelWithProjection(config).eval()
-    released = {f"image_encoder.model.visual.{key}": tensor for key, tensor in theirs.state_dict().items()}
+    converted = CLIPVisionModelWithProjection(config).eval()
+    released = {f"image_encoder.model.visual.{key}": tensor for key, tensor in reference.state_dict().items()}
     state = map_checkpoint(released)["image_encoder"]
-    check_state_dict(ours.state_dict(), state, "open_clip")
-    ours.load_state_dict(state)
+    check_state_dict(converted.state_dict(), state, "open_clip")
+    converted.load_state_dict(state)
     pixels = torch.randn(2, 3, 32, 32)
-    torch.testing.assert_close(ours(pixels).image_embeds, theirs(pixels), atol=1e-5, rtol=1e-4)
+    torch.testing.assert_close(converted(pixels).image_embeds, reference(pixels), atol=1e-5, rtol=1e-4)

@@ -1,4 +1,4 @@
-"""The modules of the streaming stage against recorded outputs of the official ones, through the same key map."""
+"""Compare the streaming network's modules with recorded outputs of the official code."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ MODULE, NOISE, WINDOW = 1e-5, 1e-4, 5e-4  # relative L2 of modules, predicted no
 
 
 def config_from_meta(meta: dict[str, Any]) -> NetworkConfig:
-    """The network the golden describes; every size comes from its meta.json."""
+    """Return the network configuration described by a recording's meta.json."""
     unet = meta["unet"]
     return NetworkConfig(
         unet=VideoUNetConfig(
@@ -52,13 +52,13 @@ def config_from_meta(meta: dict[str, Any]) -> NetworkConfig:
 
 
 class Golden:
-    """One golden folder: the network with its weights, inputs, intermediates."""
+    """One recording: the network with its weights, and its inputs and intermediate outputs."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self.meta = json.loads((folder / "meta.json").read_text())["config"]
         self.inputs = load_file(folder / "inputs.safetensors")
-        self.inside = load_file(folder / "intermediates.safetensors")
+        self.intermediates = load_file(folder / "intermediates.safetensors")
         self.eps = load_file(folder / "outputs.safetensors")["eps"]
         released: dict[str, Tensor] = {}
         for name, prefix in (("unet", "base_model"), ("cam", "unet"), ("resampler", "resampler")):
@@ -85,7 +85,7 @@ def golden(request: pytest.FixtureRequest) -> Golden:
 @torch.no_grad()
 def test_image_tokens_and_context(golden: Golden) -> None:
     tokens = golden.prepared.context[:, golden.inputs["text_tokens"].shape[1] :]
-    assert relative(tokens, golden.inside["resampler.image_tokens"]) < MODULE
+    assert relative(tokens, golden.intermediates["resampler.image_tokens"]) < MODULE
     assert relative(golden.prepared.context, golden.inputs["encoder_hidden_states"]) < MODULE
 
 
@@ -93,30 +93,31 @@ def test_image_tokens_and_context(golden: Golden) -> None:
 def test_conditional_attention_module(golden: Golden) -> None:
     cam = golden.network.cam
     assert golden.prepared.frames is not None
-    assert relative(golden.prepared.frames, golden.inside["cam.cond_embedding"]) < MODULE
+    assert relative(golden.prepared.frames, golden.intermediates["cam.cond_embedding"]) < MODULE
     features = cam(
         golden.inputs["sample"], golden.inputs["timestep"], golden.inputs["text_tokens"], golden.prepared.frames
     )
     for index, feature in enumerate(features.skips):
-        assert relative(feature, golden.inside[f"cam.feature.{index}"]) < MODULE, index
-    assert f"cam.feature.{len(features.skips)}" not in golden.inside
-    assert relative(features.middle, golden.inside["cam.feature.mid"]) < MODULE
+        assert relative(feature, golden.intermediates[f"cam.feature.{index}"]) < MODULE, index
+    assert f"cam.feature.{len(features.skips)}" not in golden.intermediates
+    assert relative(features.middle, golden.intermediates["cam.feature.mid"]) < MODULE
 
 
 @torch.no_grad()
-def test_every_merged_skip_and_the_middle(golden: Golden) -> None:
-    network, inside = golden.network, golden.inside
+def test_merged_skip_and_mid_features(golden: Golden) -> None:
+    network = golden.network
+    intermediates = golden.intermediates
     encoded = encode(network.unet, golden.inputs["sample"], golden.inputs["timestep"], golden.prepared.context)
     for index, skip in enumerate(encoded.skips):
-        assert relative(skip, inside[f"unet.skip_before_merge.{index}"]) < MODULE, index
-    assert relative(encoded.middle, inside["unet.mid_before_merge"]) < MODULE
+        assert relative(skip, intermediates[f"unet.skip_before_merge.{index}"]) < MODULE, index
+    assert relative(encoded.middle, intermediates["unet.mid_before_merge"]) < MODULE
     cam = network.cam
     assert golden.prepared.frames is not None
-    seen = cam(golden.inputs["sample"], golden.inputs["timestep"], golden.prepared.text, golden.prepared.frames)
-    merged = network.injector(encoded, seen)
+    cam_features = cam(golden.inputs["sample"], golden.inputs["timestep"], golden.prepared.text, golden.prepared.frames)
+    merged = network.injector(encoded, cam_features)
     for index, skip in enumerate(merged.skips):
-        assert relative(skip, inside[f"unet.skip_after_merge.{index}"]) < MODULE, index
-    assert relative(merged.middle, inside["unet.mid_after_merge"]) < MODULE
+        assert relative(skip, intermediates[f"unet.skip_after_merge.{index}"]) < MODULE, index
+    assert relative(merged.middle, intermediates["unet.mid_after_merge"]) < MODULE
 
 
 @torch.no_grad()
@@ -127,14 +128,14 @@ def test_projection_block_of_the_first_layer(golden: Golden) -> None:
     assert isinstance(block, AnchoredCrossAttention)
     prefix = "unet.apm.down0_attn0"
     mixed = block.conv(golden.prepared.context)
-    assert relative(mixed, golden.inside[f"{prefix}.conv_out"]) < MODULE
-    assert relative(block.conv_ln(mixed), golden.inside[f"{prefix}.mixed"]) < MODULE
-    assert relative(block.context(golden.prepared.context), golden.inside[f"{prefix}.context"]) < MODULE
+    assert relative(mixed, golden.intermediates[f"{prefix}.conv_out"]) < MODULE
+    assert relative(block.conv_ln(mixed), golden.intermediates[f"{prefix}.mixed"]) < MODULE
+    assert relative(block.context(golden.prepared.context), golden.intermediates[f"{prefix}.context"]) < MODULE
     outputs: list[Tensor] = []
     handle = attention.register_forward_hook(lambda module, args, output: outputs.append(output))
     golden.network(golden.inputs["sample"], golden.inputs["timestep"], golden.prepared)
     handle.remove()
-    assert relative(outputs[0], golden.inside[f"{prefix}.attn2_out"]) < MODULE
+    assert relative(outputs[0], golden.intermediates[f"{prefix}.attn2_out"]) < MODULE
 
 
 @torch.no_grad()
@@ -144,15 +145,16 @@ def test_predicted_noise(golden: Golden) -> None:
 
 
 @torch.no_grad()
-def test_guidance_shares_the_clip_and_changes_nothing(golden: Golden) -> None:
-    """One clip with two texts equals the clip given twice: what is shared really is the same in both branches."""
+def test_sharing_the_clip_between_guidance_branches_changes_nothing(golden: Golden) -> None:
+    """One clip with two prompts gives the same result as the duplicated clip, so sharing the first layers is exact."""
     inputs = golden.inputs
-    one, text = inputs["sample"][:1], inputs["text_tokens"]
+    one = inputs["sample"][:1]
+    text = inputs["text_tokens"]
     shared = golden.network.prepare(text, golden.images, golden.frames[:1])
     doubled = golden.network.prepare(text, golden.images, golden.frames[:1].repeat(2, 1, 1, 1, 1))
-    together = golden.network(one, inputs["timestep"], shared)
-    apart = golden.network(one.repeat(2, 1, 1, 1, 1), inputs["timestep"], doubled)
-    assert relative(together, apart) < MODULE
+    batched = golden.network(one, inputs["timestep"], shared)
+    separate = golden.network(one.repeat(2, 1, 1, 1, 1), inputs["timestep"], doubled)
+    assert relative(batched, separate) < MODULE
 
 
 @pytest.mark.parametrize("folder", FOLDERS, ids=lambda folder: folder.name)
@@ -160,13 +162,13 @@ def test_clip_preprocessing(folder: Path) -> None:
     recorded = load_file(folder / "clip_preprocess.safetensors")
     pixels = clip_pixels(recorded["frame_u8"].float() / 127.5 - 1, 224)
     assert relative(pixels, recorded["preprocessed"]) < MODULE
-    grey = clip_pixels(torch.zeros(1, 3, 256, 256), 224)
-    expected = recorded["preprocessed_zeros_per_channel"][None, :, None, None].expand_as(grey)
-    assert relative(grey, expected) < MODULE
+    gray = clip_pixels(torch.zeros(1, 3, 256, 256), 224)
+    expected = recorded["preprocessed_zeros_per_channel"][None, :, None, None].expand_as(gray)
+    assert relative(gray, expected) < MODULE
 
 
 def released_scheduler() -> DDIMScheduler:
-    """DDIM over the noise schedule of the base model.
+    """Return a DDIM scheduler with the base model's noise schedule.
 
     Source: ali-vilab/text-to-video-ms-1.7b, scheduler/scheduler_config.json.
     """
@@ -178,7 +180,7 @@ def released_scheduler() -> DDIMScheduler:
 
 
 @torch.no_grad()
-def test_one_autoregressive_window_with_the_recorded_draws(golden: Golden) -> None:
+def test_one_window_with_the_recorded_noise(golden: Golden) -> None:
     recorded = load_file(golden.folder / "ar_step.safetensors")
     meta = json.loads((golden.folder / "meta.json").read_text())["ar_step"]
     text = torch.cat([recorded["negative_prompt_embeds"], recorded["prompt_embeds"]])

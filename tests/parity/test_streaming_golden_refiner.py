@@ -1,4 +1,4 @@
-"""The refiner's network against recorded outputs of MS-Vid2Vid-XL's UNet."""
+"""Compare the refiner's U-Net with recorded outputs of MS-Vid2Vid-XL."""
 
 from __future__ import annotations
 
@@ -15,7 +15,8 @@ from tests.parity.goldens import Golden, attention_levels, block_types
 @torch.no_grad()
 def test_refiner_network() -> None:
     golden = Golden("ms_vid2vid_xl")
-    sizes, data = golden.constructor, golden.io
+    sizes = golden.constructor
+    data = golden.io
     unet = UNet3DConditionModel(
         **block_types(attention_levels(sizes)),
         block_out_channels=tuple(sizes["dim"] * factor for factor in sizes["dim_mult"]),

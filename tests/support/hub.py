@@ -1,4 +1,4 @@
-"""A model hub on 127.0.0.1, for tests of `fetch`: the answers that huggingface_hub's client asks for, and no more."""
+"""A mock Hugging Face Hub on 127.0.0.1 that implements only the requests that `fetch` needs."""
 
 from __future__ import annotations
 
@@ -23,16 +23,16 @@ COMMIT = "c0ffee" + "0" * 34
 
 @dataclass
 class Hub:
-    """What the server holds and what it was asked for.
+    """The contents and behavior of the mock server, and a record of the files that it sent.
 
     Attributes:
-        repositories: files by name, by repository.
-        moved: new name of a repository, by its old one.
-        gated: repositories whose files nobody may have.
+        repositories: maps each repository to its files by name.
+        moved: maps old repository names to new ones.
+        gated: repositories whose files are denied to everyone.
         stalls: a file whose second half is sent only after `go_on` is set.
-        blocks: files that lie in the hub's block storage (Xet), which refuses to hand them out.
-        sizes: what the lists say of a file's size, where it is not the true one.
-        refuses: HTTP status for lists of files, though the repository is known; 0 to hand them out.
+        blocks: files in the Hub's Xet storage, which denies all requests.
+        sizes: file sizes to report instead of the true ones.
+        refuses: HTTP status to return for file listings of known repositories; 0 to list the files.
         intercepts: part of a path whose requests get `page` instead of the hub's response, as from a proxy.
         page: body of intercepted responses; None to leave these requests unanswered.
     """
@@ -52,7 +52,7 @@ class Hub:
     address: str = ""
 
     def environment(self, home: Path) -> dict[str, str]:
-        """Returns what sends the client here, and nowhere else, with an empty cache below `home`."""
+        """Return environment variables that direct the client to this server only, with an empty cache in `home`."""
         return {
             "HF_ENDPOINT": self.address,
             "HF_HOME": str(home),
@@ -71,7 +71,7 @@ class Hub:
 
 @contextmanager
 def use_hub(hub: Hub, home: Path) -> Iterator[Hub]:
-    """Returns a context in which this process and its children know no hub but this one."""
+    """Run the mock server, and make this process and its children use it instead of the real Hub."""
     with serve(hub), pytest.MonkeyPatch.context() as patch:
         environment = hub.environment(home)
         for name, value in environment.items():
@@ -91,8 +91,8 @@ def use_hub(hub: Hub, home: Path) -> Iterator[Hub]:
 
 @contextmanager
 def serve(hub: Hub) -> Iterator[Hub]:
-    """Returns a context in which the hub answers at `hub.address`."""
-    handler = type("BoundAnswers", (HubRequestHandler,), {"hub": hub})
+    """Run the mock server at `hub.address` inside the block."""
+    handler = type("BoundHandler", (HubRequestHandler,), {"hub": hub})
     server = ThreadingHTTPServer(("127.0.0.1", 0), handler)
     thread = threading.Thread(target=server.serve_forever, daemon=True)
     thread.start()
@@ -107,22 +107,22 @@ def serve(hub: Hub) -> Iterator[Hub]:
 
 
 class HubRequestHandler(BaseHTTPRequestHandler):
-    """One request."""
+    """Handler for the requests to a mock Hub."""
 
     hub: ClassVar[Hub]
 
     def log_message(self, format: str, *args: object) -> None:
-        """Says nothing."""
+        """Suppress the request log."""
 
     def do_HEAD(self) -> None:
-        self._answer()
+        self._respond()
 
     def do_GET(self) -> None:
-        self._answer()
+        self._respond()
 
-    def _answer(self) -> None:
-        whole = urllib.parse.urlsplit(self.path).path.lstrip("/")
-        path = urllib.parse.unquote(whole)
+    def _respond(self) -> None:
+        raw_path = urllib.parse.urlsplit(self.path).path.lstrip("/")
+        path = urllib.parse.unquote(raw_path)
         if self.hub.intercepts and self.hub.intercepts in path:
             if self.hub.page is None:
                 self.hub.go_on.wait()
@@ -140,9 +140,10 @@ class HubRequestHandler(BaseHTTPRequestHandler):
             storage = {"X-Xet-Cas-Url": f"{self.hub.address}/storage", "X-Xet-Access-Token": "anybody"}
             self._send(200, b"{}", {**storage, "X-Xet-Token-Expiration": str(int(time.time()) + 3600)})
             return
-        # A revision with slashes is one word here: its own are escaped.
-        words = [urllib.parse.unquote(word) for word in whole.removeprefix("api/models/").split("/")]
-        repository, rest = "/".join(words[:2]), words[2:]
+        # Slashes inside a revision are escaped, so split the path before unquoting it.
+        segments = [urllib.parse.unquote(segment) for segment in raw_path.removeprefix("api/models/").split("/")]
+        repository = "/".join(segments[:2])
+        rest = segments[2:]
         files = self.hub.repositories.get(repository)
         if files is None:
             self._send(404, b"", {"X-Error-Code": "RepoNotFound"})
@@ -159,21 +160,28 @@ class HubRequestHandler(BaseHTTPRequestHandler):
         sizes = {name: self.hub.sizes.get(name, len(content)) for name, content in files.items()}
         entries = [{"type": "file", "oid": "0" * 40, "size": size, "path": name} for name, size in sizes.items()]
         siblings = [{"rfilename": name, "size": size} for name, size in sizes.items()]
-        facts = {"_id": "0", "id": repository, "modelId": repository, "sha": COMMIT, "siblings": siblings, "tags": []}
-        self._send(200, json.dumps(entries if tree else facts).encode(), {"Content-Type": "application/json"})
+        model_info = {
+            "_id": "0",
+            "id": repository,
+            "modelId": repository,
+            "sha": COMMIT,
+            "siblings": siblings,
+            "tags": [],
+        }
+        self._send(200, json.dumps(entries if tree else model_info).encode(), {"Content-Type": "application/json"})
 
     def _file(self, name: str, files: Mapping[str, bytes]) -> None:
         if name not in files:
             self._send(404, b"", {"X-Error-Code": "EntryNotFound"})
             return
         content = files[name]
-        entity = {"ETag": f'"{hashlib.sha256(name.encode() + content).hexdigest()}"', "X-Repo-Commit": COMMIT}
+        file_headers = {"ETag": f'"{hashlib.sha256(name.encode() + content).hexdigest()}"', "X-Repo-Commit": COMMIT}
         if name in self.hub.blocks:
             route = f"{self.hub.address}/api/models/owner/name/xet-read-token/{COMMIT}"
-            entity |= {"X-Xet-Hash": "a" * 64, "X-Xet-Refresh-Route": route, "X-Linked-Size": str(len(content))}
+            file_headers |= {"X-Xet-Hash": "a" * 64, "X-Xet-Refresh-Route": route, "X-Linked-Size": str(len(content))}
         if self.command == "GET":
             self.hub.sent.append(name)
-        self._send(200, content, entity, stalls=name == self.hub.stalls)
+        self._send(200, content, file_headers, stalls=name == self.hub.stalls)
 
     def _send(self, status: int, content: bytes, headers: Mapping[str, str], *, stalls: bool = False) -> None:
         self.send_response(status)
@@ -192,4 +200,4 @@ class HubRequestHandler(BaseHTTPRequestHandler):
                 self.hub.go_on.wait()
                 self.wfile.write(content[half:])
         except (BrokenPipeError, ConnectionResetError):
-            self.close_connection = True  # the client was killed, as the test wants
+            self.close_connection = True  # the test killed the client on purpose

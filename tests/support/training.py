@@ -1,4 +1,4 @@
-"""Trains a task in a test, and returns the network itself."""
+"""Run a training task inside a test."""
 
 from __future__ import annotations
 
@@ -13,15 +13,16 @@ from generators.training import TrainingTask, train
 
 
 def run_training(task: TrainingTask, folder: Path, weights: Path, until: int | None = None) -> Any:
-    """Returns the network of a task after its steps; accelerate, which keeps its settings, forgets them."""
-    networks, build = [], task.build
+    """Train a task and return its network. accelerate's global state is reset afterward."""
+    networks = []
+    build = task.build
 
-    def keep() -> nn.Module:
+    def build_and_record() -> nn.Module:
         networks.append(build())
         return networks[0]
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(task, "build", keep)
+        patch.setattr(task, "build", build_and_record)
         try:
             for _ in train(task, folder, weights, until):
                 pass

@@ -1,3 +1,5 @@
+"""Tests of the one-time conversion of official checkpoints."""
+
 from __future__ import annotations
 
 import multiprocessing
@@ -28,7 +30,7 @@ def released(tmp_path: Path) -> Path:
 
 
 def convert_slowly(file: Path, folder: Path) -> None:
-    """Writes slowly, and says in the checkpoint's folder that it did."""
+    """Convert slowly, and leave a marker file next to the checkpoint."""
     (file.parent / f"began-{os.getpid()}").touch()
     (folder / "unet").mkdir()
     time.sleep(0.3)
@@ -43,7 +45,7 @@ def convert_and_read(file: Path, weights_dir: str) -> None:
     assert (convert_once(file, weights_dir, convert_slowly) / "unet" / "config.json").read_bytes() == b"released"
 
 
-def test_of_several_processes_one_converts_and_all_read(released: Path, tmp_path: Path) -> None:
+def test_only_one_of_several_processes_converts(released: Path, tmp_path: Path) -> None:
     context = multiprocessing.get_context("fork")
     processes = [context.Process(target=convert_and_read, args=(released, str(tmp_path / "weights"))) for _ in range(4)]
     for process in processes:
@@ -54,7 +56,7 @@ def test_of_several_processes_one_converts_and_all_read(released: Path, tmp_path
     assert len(list(tmp_path.glob("began-*"))) == 1
 
 
-def test_copies_lie_with_the_weights_and_those_of_the_cache_are_read_too(
+def test_copies_go_to_the_weights_dir_and_cached_ones_are_reused(
     released: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(constants, "HF_HOME", str(tmp_path / "home"))
@@ -69,16 +71,18 @@ def test_copies_lie_with_the_weights_and_those_of_the_cache_are_read_too(
     assert convert_once(released, str(tmp_path / "weights"), convert_slowly) != folder
 
 
-def test_what_a_killed_process_left_is_no_copy(released: Path, tmp_path: Path) -> None:
+def test_unfinished_conversion_is_not_reused(released: Path, tmp_path: Path) -> None:
     folder = convert_once(released, str(tmp_path), convert_slowly)
     folder.rename(folder.with_name(f"{folder.name}.unfinished"))
     assert convert_once(released, str(tmp_path), convert_slowly) == folder
     assert list(folder.parent.glob("[!.]*")) == [folder]
 
 
-def test_the_refiner_is_converted_in_the_same_way(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    own = tiny_unet().state_dict()
-    torch.save({"state_dict": {lvdm_name(key): value for key, value in own.items()}}, tmp_path / "refiner.pth")
+def test_failed_refiner_conversion_leaves_nothing_and_can_be_retried(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    original = tiny_unet().state_dict()
+    torch.save({"state_dict": {lvdm_name(key): value for key, value in original.items()}}, tmp_path / "refiner.pth")
     monkeypatch.setattr(checkpoint, "refiner_module", tiny_unet)
     monkeypatch.setattr(UNet3DConditionModel, "save_pretrained", fail_halfway)
     with pytest.raises(MissingWeightsError, match="No space left"):
@@ -97,7 +101,7 @@ def fail_halfway(self: UNet3DConditionModel, folder: Path) -> None:
     raise SafetensorError("I/O error: No space left on device (os error 28)")
 
 
-def test_a_place_that_cannot_be_written_is_passed_by_and_the_last_one_named(
+def test_unwritable_folder_is_skipped_or_reported(
     released: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (tmp_path / "weights").write_text("a file where the folder should be")
@@ -109,6 +113,6 @@ def test_a_place_that_cannot_be_written_is_passed_by_and_the_last_one_named(
     monkeypatch.setattr(constants, "HF_HOME", str(tmp_path / "weights"))
     with pytest.raises(
         MissingWeightsError, match=r"model\.ckpt cannot be converted into .*weights/longvideo-bench"
-    ) as no:
+    ) as error:
         convert_once(released, str(tmp_path / "weights"), convert_slowly)
-    assert "make that folder writable" in str(no.value)
+    assert "make that folder writable" in str(error.value)

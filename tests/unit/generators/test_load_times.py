@@ -1,4 +1,4 @@
-"""What a method does once, importing its libraries, is no part of the time of its first video."""
+"""Check that the one-time import of a method's libraries counts as loading time and not as generation time."""
 
 from __future__ import annotations
 
@@ -28,10 +28,10 @@ with times.load_times(loading):
     next(method.generate(Request("a red circle", 0, 17, 64, 64, 10.0), InitialChunk(frames, frames)))
 print(sum(loading))
 """
-"""Prints the seconds of loading by a clock on which importing diffusers' networks takes one, and all else none."""
+"""Script that prints the loading time, with a fake clock on which only importing diffusers' models takes a second."""
 
 
-def test_only_a_first_import_is_loading(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_only_the_first_import_counts_as_loading(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "slow_to_import.py").touch()
     monkeypatch.syspath_prepend(tmp_path)
     loading: list[float] = []

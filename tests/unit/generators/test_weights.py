@@ -1,3 +1,5 @@
+"""Tests of the weights table, of resolving weights locations, and of loading pipeline components."""
+
 from __future__ import annotations
 
 import dataclasses
@@ -38,7 +40,7 @@ SVD = "stabilityai/stable-video-diffusion-img2vid-xt"
 
 @pytest.fixture(autouse=True)
 def _no_hub(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    """Gives every test an empty hub cache and empty torch caches."""
+    """Give every test an empty Hub cache and an empty torch cache."""
     monkeypatch.setattr(constants, "HF_HUB_CACHE", str(tmp_path / "hub"))
     monkeypatch.setattr(torch.hub, "get_dir", lambda: str(tmp_path / "torch"))
 
@@ -58,10 +60,10 @@ def create_in_cache(cache: Path, entry: Weights) -> Path:
     return create_files(place / "snapshots" / ("0" * 40), entry)
 
 
-def test_every_system_of_table_1_and_every_scorer_is_listed() -> None:
-    systems = ["streaming_t2v", "svd", "i2vgen_xl", "sparsectrl", "freenoise", "freenoise_animatediff"]
-    systems += ["seine", "dynamicrafter_xl", "opensora", "opensora_plan"]
-    for name in [*systems, "first_chunk", "clip", "mawe"]:
+def test_every_table_1_model_and_metric_is_listed() -> None:
+    models = ["streaming_t2v", "svd", "i2vgen_xl", "sparsectrl", "freenoise", "freenoise_animatediff"]
+    models += ["seine", "dynamicrafter_xl", "opensora", "opensora_plan"]
+    for name in [*models, "first_chunk", "clip", "mawe"]:
         assert required_weights(name), name
     assert required_weights("still") == ()
     assert len({entry.repository for entry in TABLE}) == len(TABLE)
@@ -72,7 +74,7 @@ def test_every_system_of_table_1_and_every_scorer_is_listed() -> None:
         assert entry.sha256.keys() <= set(entry.files), entry.repository
 
 
-def test_a_pattern_in_the_table_stands_beside_names_that_tell_whether_its_folder_is_there() -> None:
+def test_wildcard_patterns_are_accompanied_by_file_names() -> None:
     for entry in read_table("paper.toml"):
         patterns = [name for name in entry.files if "*" in name]
         for pattern in patterns:
@@ -80,7 +82,7 @@ def test_a_pattern_in_the_table_stands_beside_names_that_tell_whether_its_folder
             assert named, f"{entry.repository}: an interrupted download of {pattern} would pass for a complete one"
 
 
-def test_miniature_weights(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_toy_weights(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     (tmp_path / "weights" / "svd" / "unet").mkdir(parents=True)
     monkeypatch.setattr(locations.importlib.resources, "files", lambda package: tmp_path)
     assert resolve_weights("mini:svd") == tmp_path / "weights" / "svd"
@@ -111,11 +113,11 @@ def test_hub_weights_in_the_cache(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("entry", [entry for entry in TABLE if entry.renamed_from], ids=lambda entry: entry.repository)
-def test_weights_under_an_earlier_name_of_their_repository(entry: Weights, tmp_path: Path) -> None:
+def test_weights_are_found_under_a_former_repository_name(entry: Weights, tmp_path: Path) -> None:
     entry = replace(entry, sha256={})
-    kept = create_in_cache(tmp_path / "hub", replace(entry, repository=entry.renamed_from))
-    placed = create_files(tmp_path / "w" / entry.renamed_from, entry)
-    for folder, weights_dir in ((kept, ""), (placed, str(tmp_path / "w"))):
+    in_cache = create_in_cache(tmp_path / "hub", replace(entry, repository=entry.renamed_from))
+    in_weights_dir = create_files(tmp_path / "w" / entry.renamed_from, entry)
+    for folder, weights_dir in ((in_cache, ""), (in_weights_dir, str(tmp_path / "w"))):
         assert find_weights(entry, weights_dir) == folder
         assert [resolve_weights(f"hub:{name}", weights_dir) for name in entry.names] == [folder, folder]
         assert fetch_weights(entry, weights_dir) == folder
@@ -131,7 +133,7 @@ def test_hub_weights_in_a_folder(tmp_path: Path) -> None:
     assert resolve_weights(f"hub:{entry.repository}/model.ckpt", str(tmp_path / "w")) == file
 
 
-def test_missing_weights_say_what_to_do() -> None:
+def test_missing_weights_error_explains_the_remedy() -> None:
     with pytest.raises(MissingWeightsError) as missing:
         resolve_weights(f"hub:{SVD}", "/tmp/my weights")
     for part in (SVD, "`python -m bench fetch svd --weights-dir '/tmp/my weights'`", "4.5 GB", "Community"):
@@ -142,7 +144,7 @@ def test_missing_weights_say_what_to_do() -> None:
         assert part in download_instructions(replace(required_weights("svd")[0], gated=True)), part
 
 
-def test_lacking_reads_patterns(tmp_path: Path) -> None:
+def test_missing_patterns_ignores_hub_metadata(tmp_path: Path) -> None:
     (tmp_path / "unet").mkdir()
     (tmp_path / "unet" / "a.safetensors").touch()
     (tmp_path / ".cache" / "huggingface" / "trees").mkdir(parents=True)
@@ -150,7 +152,7 @@ def test_lacking_reads_patterns(tmp_path: Path) -> None:
     assert missing_patterns(tmp_path, ("unet/*.safetensors", "*.json", "unet/a.safetensors")) == ("*.json",)
 
 
-def test_verify_compares_known_hashes(tmp_path: Path) -> None:
+def test_verify_checksums_compares_known_hashes(tmp_path: Path) -> None:
     (tmp_path / "a.bin").write_bytes(b"abc")
     digest = hashlib.sha256(b"abc").hexdigest()
     entry = replace(TABLE[0], sha256={"a.bin": digest})
@@ -161,7 +163,7 @@ def test_verify_compares_known_hashes(tmp_path: Path) -> None:
         verify_checksums(tmp_path, entry)
 
 
-def test_torchvision_weights_are_found_where_torch_keeps_them(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_torchvision_weights_are_found_in_the_torch_cache(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setattr(torch.hub, "get_dir", lambda: str(tmp_path))
     (entry,) = required_weights("mawe")
     assert find_weights(entry) is None
@@ -187,15 +189,15 @@ def test_the_guide_names_every_repository_and_real_settings() -> None:
             assert setting in {field.name for field in dataclasses.fields(catalog[name].cls)}, (name, setting)
 
 
-def test_a_renamed_class_is_the_one_that_the_pipeline_expects(tmp_path: Path) -> None:
+def test_renamed_class_falls_back_on_the_pipeline_signature(tmp_path: Path) -> None:
     folder = shutil.copytree(resolve_weights("mini:svd") / "unet", tmp_path / "unet")
     config = json.loads((folder / "config.json").read_text())
     (folder / "config.json").write_text(json.dumps(config | {"_class_name": "UNetOfAnEarlierName"}))
-    found = load_part(StableVideoDiffusionPipeline, "unet", folder, PipelineSettings())
-    assert isinstance(found, UNetSpatioTemporalConditionModel)
+    model = load_part(StableVideoDiffusionPipeline, "unet", folder, PipelineSettings())
+    assert isinstance(model, UNetSpatioTemporalConditionModel)
 
 
-def test_a_path_below_a_home_that_nobody_has_is_a_missing_one(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_unexpandable_home_path_is_reported_as_missing(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("HOME", raising=False)
     monkeypatch.setattr("pwd.getpwuid", lambda user: {}[user])
     with pytest.raises(MissingWeightsError, match='no weights at "~/mine"'):
@@ -206,7 +208,7 @@ def test_a_path_below_a_home_that_nobody_has_is_a_missing_one(monkeypatch: pytes
     ("method", "missing"),
     [("cogvideox_5b_i2v", "tokenizer/spiece.model"), ("framepack", "diffusion_pytorch_model.safetensors.index.json")],
 )
-def test_what_a_system_cannot_do_without_is_fetched(method: str, missing: str) -> None:
+def test_essential_files_are_in_the_table(method: str, missing: str) -> None:
     assert any(fnmatch(missing, pattern) for entry in required_weights(method) for pattern in entry.files)
 
 
@@ -218,7 +220,7 @@ def test_a_tokenizer_without_its_vocabulary_is_not_complete(tmp_path: Path) -> N
     assert missing_patterns(tmp_path, entry.files) == ("tokenizer/spiece.model",)
 
 
-def test_animatediffs_last_step_leaves_no_noise() -> None:
+def test_animatediff_last_step_leaves_no_noise() -> None:
     stored = PNDMScheduler(beta_schedule="scaled_linear", set_alpha_to_one=False, steps_offset=1).config
     assert DDIMScheduler.from_config({**stored, **LINEAR_BETAS, **DDIM_SETTINGS}).final_alpha_cumprod == 1
 
@@ -237,23 +239,23 @@ def test_animatediffs_last_step_leaves_no_noise() -> None:
         "LMSDiscrete",
     ],
 )
-def test_animatediff_takes_every_solver_of_noise_schedules(solver: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Each gets AnimateDiff's schedule, and of what AnimateDiff says of DDIM the entries that it has."""
+def test_animatediff_accepts_every_noise_schedule_solver(solver: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Every scheduler gets AnimateDiff's noise schedule, and those of its DDIM settings that it supports."""
     stored = PNDMScheduler(beta_schedule="scaled_linear", beta_start=0.00085, set_alpha_to_one=False)
-    whole = SimpleNamespace(scheduler=stored, vae=SimpleNamespace())
-    for name, answer in (("load_pipeline", whole), ("load_network", None), ("resolve_weights", Path())):
-        monkeypatch.setattr(f"baselines.animatediff.pipeline.{name}", lambda *_, answer=answer: answer)
+    pipeline = SimpleNamespace(scheduler=stored, vae=SimpleNamespace())
+    for name, result in (("load_pipeline", pipeline), ("load_network", None), ("resolve_weights", Path())):
+        monkeypatch.setattr(f"baselines.animatediff.pipeline.{name}", lambda *_, result=result: result)
     monkeypatch.setattr("baselines.animatediff.pipeline.limit_vae_memory", lambda *_: None)
     name = f"{solver}Scheduler" if solver else ""
-    made = load_animatediff(None, AnimateDiffSettings(scheduler=name), {}).scheduler
-    assert type(made).__name__ == (name or "PNDMScheduler")
-    assert (made.config.beta_schedule, made.config.beta_end) == ("linear", 0.012)
-    assert getattr(made, "final_alpha_cumprod", 1) == 1
-    made.set_timesteps(4)
+    scheduler = load_animatediff(None, AnimateDiffSettings(scheduler=name), {}).scheduler
+    assert type(scheduler).__name__ == (name or "PNDMScheduler")
+    assert (scheduler.config.beta_schedule, scheduler.config.beta_end) == ("linear", 0.012)
+    assert getattr(scheduler, "final_alpha_cumprod", 1) == 1
+    scheduler.set_timesteps(4)
 
 
 @pytest.mark.parametrize("name", sorted(find_plugins().methods))
-def test_every_weights_of_the_hub_that_a_method_names_is_in_its_rows(name: str) -> None:
+def test_default_hub_weights_of_each_method_are_in_the_table(name: str) -> None:
     fields = dataclasses.fields(find_plugins().methods[name].cls)
     named = [f.default for f in fields if isinstance(f.default, str) and f.default.startswith("hub:")]
     repositories = {"/".join(location.removeprefix("hub:").split("/")[:2]) for location in named}

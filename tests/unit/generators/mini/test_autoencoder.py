@@ -1,4 +1,4 @@
-"""The narrow autoencoder takes the place of the wide one: the same latents, frames from them."""
+"""Tests of the distillation of the wide toy autoencoder into the narrow one."""
 
 from __future__ import annotations
 
@@ -27,14 +27,14 @@ CAPTION = "a red circle sliding left and right on sand"
 
 
 def fake_latents(frames: Tensor) -> Tensor:
-    """Returns latents [N, 4, 8, 8] of no autoencoder: the halved colours of frames [N, 3, 64, 64], red twice."""
+    """Return stand-in latents [N, 4, 8, 8] for frames [N, 3, 64, 64]: the downsampled R, G, B and R, halved."""
     small = interpolate(frames, (8, 8), mode="area") / 2
     return torch.cat([small, small[:, :1]], dim=1)
 
 
 @pytest.fixture
 def clips(monkeypatch: pytest.MonkeyPatch) -> LatentDataset:
-    """Returns two clips of five frames with latents that no autoencoder made."""
+    """Return two clips of five frames with stand-in latents."""
     frames = np.stack([Clip(parse(CAPTION), seed).render(0, 5) for seed in (1, 2)])
     latents = fake_latents(to_tensor(frames.reshape(-1, 64, 64, 3))).unflatten(0, (2, 5)).half()
     texts = [CAPTION] * 2
@@ -45,7 +45,7 @@ def clips(monkeypatch: pytest.MonkeyPatch) -> LatentDataset:
     return library
 
 
-def test_it_learns_latents_and_frames_and_keeps_the_scaling_factor(clips: LatentDataset, tmp_path: Path) -> None:
+def test_distillation_reduces_both_errors_and_keeps_the_scaling_factor(clips: LatentDataset, tmp_path: Path) -> None:
     task = tasks.NarrowAutoencoderTask()
     task.recipe = tasks.Recipe(steps=12, batch=4, learning_rate=2e-3, ema_decay=0.5)
     _, before = task.loss(task.build(), StepRandom.of("test", 0))
@@ -59,23 +59,24 @@ def test_it_learns_latents_and_frames_and_keeps_the_scaling_factor(clips: Latent
 
 @dataclass
 class ExactEncoder:
-    """A network that encodes as the latents of `clips` were made, and decodes to grey."""
+    """A network that reproduces the stand-in latents exactly, and decodes everything to gray."""
 
     factor: float
-    shown: list[Tensor] = field(default_factory=list)
+    decoded: list[Tensor] = field(default_factory=list)
 
     def encode(self, frames: Tensor) -> Any:
         return SimpleNamespace(latent_dist=SimpleNamespace(mean=fake_latents(frames) / self.factor))
 
     def decode(self, latents: Tensor) -> Any:
-        self.shown.append(latents * self.factor)
+        self.decoded.append(latents * self.factor)
         return SimpleNamespace(sample=torch.zeros(len(latents), 3, 64, 64))
 
 
-def test_frames_and_latents_of_a_batch_belong_together(clips: LatentDataset) -> None:
-    task, network = tasks.NarrowAutoencoderTask(), ExactEncoder(clips.scaling_factor)
-    _, figures = task.loss(network, StepRandom.of("test", 1))
-    assert float(figures["apart"]) < 1e-6
-    known = clips.clips.flatten(0, 1).float()
-    nearest = torch.cdist(network.shown[0].flatten(1), known.flatten(1)).min(dim=1).values
-    assert 0 < nearest.max() <= 4 * task.max_noise * known[0].numel() ** 0.5
+def test_batch_pairs_frames_with_their_own_latents(clips: LatentDataset) -> None:
+    task = tasks.NarrowAutoencoderTask()
+    network = ExactEncoder(clips.scaling_factor)
+    _, logged_values = task.loss(network, StepRandom.of("test", 1))
+    assert float(logged_values["apart"]) < 1e-6
+    teacher_latents = clips.clips.flatten(0, 1).float()
+    nearest = torch.cdist(network.decoded[0].flatten(1), teacher_latents.flatten(1)).min(dim=1).values
+    assert 0 < nearest.max() <= 4 * task.max_noise * teacher_latents[0].numel() ** 0.5

@@ -1,4 +1,4 @@
-"""Injected faults: where they are, how strong, and that the rest of the clip is untouched."""
+"""Tests of injected faults: their position, their strength, and that the rest of the clip is unchanged."""
 
 import numpy as np
 import pytest
@@ -41,16 +41,16 @@ def make_faulty_clip(kind, strength=None, at=8, **options):
 
 
 @pytest.mark.parametrize("kind", sorted(STRENGTH_UNITS))
-def test_frames_differ_from_the_sound_clip_only_where_the_fault_says(kind):
+def test_only_affected_frames_differ_from_the_clean_clip(kind):
     clip = make_faulty_clip(kind)
     changed = (clip.render(0, N) != render_clean()).any(axis=(1, 2, 3))
     assert not changed[~clip.affected].any()
-    # The first frames of a fault that grows may round to the sound ones.
+    # The first frames of a gradual fault may round to the clean ones.
     assert changed[clip.affected].mean() > 0.8
 
 
 @pytest.mark.parametrize("kind", sorted(STRENGTH_UNITS))
-def test_strength_zero_is_the_sound_clip(kind):
+def test_strength_zero_gives_the_clean_clip(kind):
     clip = make_faulty_clip(kind, strength=0)
     np.testing.assert_array_equal(clip.render(0, N), render_clean())
     assert not clip.affected.any()
@@ -58,25 +58,27 @@ def test_strength_zero_is_the_sound_clip(kind):
 
 
 @pytest.mark.parametrize("kind", sorted(STRENGTH_UNITS))
-def test_chunks_make_no_difference_and_frames_repeat(kind):
+def test_rendering_in_chunks_gives_the_same_frames(kind):
     whole = make_faulty_clip(kind).render(0, N)
     np.testing.assert_array_equal(np.concatenate(list(make_faulty_clip(kind).stream(chunk=5))), whole)
 
 
 @pytest.mark.parametrize("kind", sorted(set(STRENGTH_UNITS) - {"loop", "freeze", "seam", "return"}))
-def test_a_stronger_fault_is_further_from_the_sound_clip(kind):
-    weak, strong = (make_faulty_clip(kind, STRENGTH[kind] * share).render(0, N).astype(float) for share in (0.4, 1.0))
+def test_stronger_fault_differs_more_from_the_clean_clip(kind):
+    weak, strong = (
+        make_faulty_clip(kind, STRENGTH[kind] * fraction).render(0, N).astype(float) for fraction in (0.4, 1.0)
+    )
     assert np.abs(strong - render_clean()).mean() > 1.5 * np.abs(weak - render_clean()).mean()
 
 
-def test_freeze_holds_a_frame_and_goes_on_where_it_stopped():
+def test_freeze_holds_a_frame_and_then_resumes():
     frames = make_faulty_clip("freeze").render(0, N)
     for i in range(8, 13):
         np.testing.assert_array_equal(frames[i], render_clean()[7])
     np.testing.assert_array_equal(frames[13:], render_clean()[8 : N - 5])
 
 
-def test_loop_plays_the_same_frames_again():
+def test_loop_repeats_the_same_frames():
     clip = make_faulty_clip("loop", strength=0.75)
     frames = clip.render(0, N)
     np.testing.assert_array_equal(frames[6:12], frames[:6])
@@ -110,7 +112,7 @@ def test_there_is_no_flow_across_a_cut():
         clip.flow(7)
 
 
-def test_drift_shifts_colours_linearly_up_to_its_strength():
+def test_drift_shifts_colors_linearly_up_to_its_strength():
     difference = make_faulty_clip("drift", strength=20).render(0, N).astype(float) - render_clean()
     red, green, blue = difference.mean(axis=(1, 2)).T
     assert red[-1] == pytest.approx(20, abs=1.5)
@@ -119,34 +121,36 @@ def test_drift_shifts_colours_linearly_up_to_its_strength():
     assert blue[-1] < -15
 
 
-def test_flicker_has_the_standard_deviation_asked_for():
+def test_flicker_has_the_requested_standard_deviation():
     levels = FaultyClip(SCENE, 7, Fault("flicker", 5, 1), 200).render(0, 200).astype(float).mean(axis=(1, 2, 3))
-    sound = render_clean(200).astype(float).mean(axis=(1, 2, 3))
-    assert (levels - sound).std() == pytest.approx(5, rel=0.15)
+    clean = render_clean(200).astype(float).mean(axis=(1, 2, 3))
+    assert (levels - clean).std() == pytest.approx(5, rel=0.15)
 
 
-def test_blur_takes_the_fine_detail_and_keeps_the_mean():
-    blurred, sound = make_faulty_clip("blur").render(0, N)[-1].astype(float), render_clean()[-1].astype(float)
-    assert np.abs(np.diff(blurred, axis=1)).max() < 0.6 * np.abs(np.diff(sound, axis=1)).max()
-    assert blurred.mean() == pytest.approx(sound.mean(), abs=1)
+def test_blur_removes_fine_detail_and_keeps_the_mean():
+    blurred = make_faulty_clip("blur").render(0, N)[-1].astype(float)
+    clean = render_clean()[-1].astype(float)
+    assert np.abs(np.diff(blurred, axis=1)).max() < 0.6 * np.abs(np.diff(clean, axis=1)).max()
+    assert blurred.mean() == pytest.approx(clean.mean(), abs=1)
 
 
-def test_the_other_object_moves_as_the_first_one_did():
+def test_replacement_object_keeps_the_motion():
     scene = change_first_object(SCENE, np.random.default_rng(0))
-    before, after = SCENE.things[0], scene.things[0]
+    before = SCENE.things[0]
+    after = scene.things[0]
     assert (before.colour, before.shape) != (after.colour, after.shape)
     assert before.motion == after.motion
     assert scene.background == SCENE.background
     np.testing.assert_allclose(Clip(scene, 7).flow(3)[0][:, 32, 32], Clip(SCENE, 7).flow(3)[0][:, 32, 32])
 
 
-def test_replacements_are_another_place_and_a_visible_object():
+def test_replacements_change_the_background_and_the_color():
     rng = np.random.default_rng(1)
     for _ in range(50):
         scene = random_scene(rng, two_things=0.5)
         assert change_background(scene, rng).background != scene.background
-        thing = change_first_object(scene, rng).things[0]
-        assert thing.colour not in {t.colour for t in scene.things}
+        scene_object = change_first_object(scene, rng).things[0]
+        assert scene_object.colour not in {t.colour for t in scene.things}
 
 
 def test_spliced_clips_follow_each_other():
@@ -157,7 +161,7 @@ def test_spliced_clips_follow_each_other():
 
 
 @pytest.mark.parametrize(
-    ("arguments", "complaint"),
+    ("arguments", "message"),
     [
         (("melt", 1.0), "unknown fault"),
         (("cut", 1.5), "fraction"),
@@ -166,17 +170,17 @@ def test_spliced_clips_follow_each_other():
         (("blur", 1.0, 0), "at >= 1"),
     ],
 )
-def test_senseless_faults_are_refused(arguments, complaint):
-    with pytest.raises(ValueError, match=complaint):
+def test_invalid_faults_are_rejected(arguments, message):
+    with pytest.raises(ValueError, match=message):
         Fault(*arguments)
 
 
-def test_a_fault_behind_the_end_is_refused():
+def test_fault_after_the_last_frame_is_rejected():
     with pytest.raises(ValueError, match="longer clip"):
         FaultyClip(SCENE, 7, Fault("blur", 1.0, 24), 24)
 
 
-def test_a_dip_is_sound_at_both_ends_and_a_return_shows_the_beginning():
+def test_dip_spares_both_ends_and_return_replays_the_start():
     dip = make_faulty_clip("dip")
     assert not dip.affected[:9].any()
     assert not dip.affected[-8:].any()

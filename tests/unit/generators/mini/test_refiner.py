@@ -1,4 +1,4 @@
-"""What the miniature refiner learns from: clips and what a generator makes of them, as a solver shows them."""
+"""Tests of the toy refiner's training data: clean and degraded clips, and the solver inputs derived from them."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -54,26 +54,27 @@ def test_both_sizes_show_the_same_clip() -> None:
     assert (render_pair(3)[0] == large).all()
 
 
-def test_an_outline_is_one_pixel_soft_at_either_size() -> None:
-    """A frame rendered at twice the size is sharper than one enlarged to it."""
+def test_high_resolution_frames_are_sharper_than_upscaled_ones() -> None:
+    """A frame rendered at twice the size is sharper than one upscaled to that size."""
     large, small = render_pair(3)
-    merge_run_info = upscale_frames(to_tensor(small[:1]), StepRandom.of("test", 0))
-    steepest = [float(frame.diff(dim=-1).abs().amax()) for frame in (to_tensor(large[:1]), merge_run_info)]
+    upscaled = upscale_frames(to_tensor(small[:1]), StepRandom.of("test", 0))
+    steepest = [float(frame.diff(dim=-1).abs().amax()) for frame in (to_tensor(large[:1]), upscaled)]
     assert steepest[0] > 1.2 * steepest[1]
 
 
-def test_a_worsened_clip_has_eight_bits_and_depends_on_the_seed_only() -> None:
-    frames, codec = to_tensor(render_pair(0)[1][:3]), LatentCodec(tiny_vae())
-    one, same, other = (degrade_frames(frames, codec, StepRandom.of("test", step)) for step in (0, 0, 1))
-    assert one.shape == frames.shape
-    assert torch.equal(one, same)
-    assert not torch.equal(one, other)
-    levels = (one + 1) * 127.5
+def test_degraded_frames_are_8_bit_and_deterministic() -> None:
+    frames = to_tensor(render_pair(0)[1][:3])
+    codec = LatentCodec(tiny_vae())
+    first, same, other = (degrade_frames(frames, codec, StepRandom.of("test", step)) for step in (0, 0, 1))
+    assert first.shape == frames.shape
+    assert torch.equal(first, same)
+    assert not torch.equal(first, other)
+    levels = (first + 1) * 127.5
     assert torch.allclose(levels, levels.round(), atol=1e-3)
-    assert float(one.abs().max()) <= 1
+    assert float(first.abs().max()) <= 1
 
 
-def test_pairs_are_made_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_pairs_are_cached(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(pairs_module, "parallel_map", map)  # no processes
     tiny_vae().save_pretrained(tmp_path / REFINER_VAE)
     pairs = load_pairs(2, tmp_path / "cache", tmp_path)
@@ -85,46 +86,48 @@ def test_pairs_are_made_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) ->
 
 
 @pytest.mark.parametrize("start", [250, 400, 599])
-def test_v_leads_to_the_clean_clip(start: int) -> None:
-    clean, spoilt, noise = torch.randn(3, 2, 4, 3, 5, 5, generator=torch.Generator().manual_seed(0)).double()
+def test_velocity_target_recovers_the_clean_clip(start: int) -> None:
+    clean, degraded, noise = torch.randn(3, 2, 4, 3, 5, 5, generator=torch.Generator().manual_seed(0)).double()
     sigmas = refiner_sigmas().double()
     levels = sigmas[torch.tensor([start, start // 2])]
-    noisy, velocity = solver_input_and_target(clean, spoilt, noise, sigmas[torch.tensor([start, start])], levels)
+    noisy, velocity = solver_input_and_target(clean, degraded, noise, sigmas[torch.tensor([start, start])], levels)
     level = levels.view(-1, 1, 1, 1, 1)
     assert torch.allclose((1 - level**2).sqrt() * noisy - level * velocity, clean, atol=1e-9)
 
 
-def test_a_training_sample_is_what_the_solver_shows_a_network_that_is_right() -> None:
-    """After each step from the spoilt clip, without noise, as much of the fault is left as training assumes."""
-    clean, spoilt = torch.randn(2, 4, 6, 5, 5, generator=torch.Generator().manual_seed(0))
+def test_training_input_matches_the_solver_with_a_perfect_network() -> None:
+    """After each noise-free solver step, the remaining degradation is the fraction that training assumes."""
+    clean, degraded = torch.randn(2, 4, 6, 5, 5, generator=torch.Generator().manual_seed(0))
     solver = SDEdit(lambda chunk, latents, time: (latents, latents), zero_noise, refiner_sigmas(), start=400, steps=6)
-    chunk = LatentChunk(0, 0, spoilt)  # in the solver's variable, latents over signal
+    chunk = LatentChunk(0, 0, degraded)  # in the solver's variable, latents / alpha
     start = solver.schedule[400][None]
     for step in range(solver.num_steps - 1):
         chunk = solver.advance(replace(chunk, latents=clean, noisy=chunk.latents), step)
         ratio = torch.tensor(solver.sigmas[step + 1])
         sigma = (ratio / (1 + ratio**2).sqrt())[None]
-        noisy, _ = solver_input_and_target(clean[None], spoilt[None], torch.zeros(1, *clean.shape), start, sigma)
+        noisy, _ = solver_input_and_target(clean[None], degraded[None], torch.zeros(1, *clean.shape), start, sigma)
         assert torch.allclose(chunk.latents / (1 + ratio**2).sqrt(), noisy[0], atol=1e-5)
 
 
 @pytest.mark.parametrize("start", [250, 400, 599])
-def test_the_first_call_is_what_the_solver_begins_with(start: int) -> None:
-    """From the released level the solver scales it by sigma, as the released code does; from others not."""
-    clean, spoilt, noise = torch.randn(3, 4, 6, 5, 5, generator=torch.Generator().manual_seed(0))
+def test_training_input_matches_the_first_solver_call(start: int) -> None:
+    """At the official start timestep the solver scales the input by sigma, like the official code. Otherwise not."""
+    clean, degraded, noise = torch.randn(3, 4, 6, 5, 5, generator=torch.Generator().manual_seed(0))
     solver = SDEdit(lambda chunk, latents, time: (latents, latents), lambda step, chunk: noise, refiner_sigmas(), start)
-    chunk = solver.begin(LatentChunk(0, 0, spoilt))
+    chunk = solver.begin(LatentChunk(0, 0, degraded))
     level = solver.schedule[start][None]
-    noisy, _ = solver_input_and_target(clean[None], spoilt[None], noise[None], level, level)
+    noisy, _ = solver_input_and_target(clean[None], degraded[None], noise[None], level, level)
     scale = float(level) if start == 599 else 1.0
     assert torch.allclose(chunk.latents / (1 + solver.sigmas[0] ** 2) ** 0.5, scale * noisy[0], atol=1e-5)
 
 
-def test_training_learns_and_its_export_is_a_refiner(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_training_reduces_the_loss_and_exports_a_loadable_refiner(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     generator = torch.Generator().manual_seed(0)
     clean = torch.randn(2, 1, 4, 16, 16, generator=generator).expand(-1, 2, -1, -1, -1)  # nothing moves
-    spoilt = clean + 0.3 * torch.randn(clean.shape, generator=generator)
-    pairs = RefinerPairs(clean.half(), spoilt.half(), ["a red circle spinning on grass"] * 2)
+    degraded = clean + 0.3 * torch.randn(clean.shape, generator=generator)
+    pairs = RefinerPairs(clean.half(), degraded.half(), ["a red circle spinning on grass"] * 2)
     monkeypatch.setattr(module, "load_pairs", lambda *given: pairs)
     task = RefinerTask(clips=2)
     task.recipe = replace(task.recipe, steps=24, batch=2, ema_decay=0.5)

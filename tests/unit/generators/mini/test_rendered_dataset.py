@@ -1,4 +1,4 @@
-"""Frames the miniature networks learn from: rendered once by all cores, each clip from its own seed."""
+"""Tests of the rendered toy dataset and of sampling clips from it."""
 
 from __future__ import annotations
 
@@ -14,29 +14,29 @@ from generators.mini.latent_dataset import EMBEDDING_STRIDE, LatentDataset
 from generators.training import StepRandom
 
 
-def test_frames_are_those_of_their_seeds_and_made_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_frames_match_their_seeds_and_are_cached(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for name, count in (("NUM_CLIPS", 3), ("CLIP_FRAMES", 4), ("NUM_STILLS", 2)):
         monkeypatch.setattr(rendered, name, count)
     frames = rendered.load_rendered_dataset(tmp_path)
     assert (frames.clips.shape, frames.stills.shape) == ((3, 4, 64, 64, 3), (2, 64, 64, 3))
-    clip, caption, begin = rendered.dataset_clip(1)
-    assert np.array_equal(frames.clips[1].numpy(), clip.render_at(begin + np.arange(4)))
+    clip, caption, start_time = rendered.dataset_clip(1)
+    assert np.array_equal(frames.clips[1].numpy(), clip.render_at(start_time + np.arange(4)))
     assert frames.clip_captions[1] == caption
     assert not torch.equal(frames.stills[0], frames.clips[0, 0])
     monkeypatch.setattr(rendered, "parallel_map_ranges", None)  # the second time nothing is rendered
     assert torch.equal(rendered.load_rendered_dataset(tmp_path).clips, frames.clips)
 
 
-def test_neighbours_are_consecutive_frames() -> None:
+def test_consecutive_frames_selects_ranges() -> None:
     clips = torch.arange(30).view(3, 10)
     assert consecutive_frames(clips, np.array([2, 0]), np.array([7, 1]), 3).tolist() == [[27, 28, 29], [1, 2, 3]]
 
 
-def test_clips_begin_where_the_image_encoder_looked() -> None:
+def test_sampled_clips_start_at_frames_with_an_embedding() -> None:
     time = torch.arange(51.0).view(1, -1, 1, 1, 1).expand(2, -1, 4, 8, 8)
-    looks = EMBEDDING_STRIDE * torch.arange(11.0).view(1, -1, 1).expand(2, -1, 96)
-    library = LatentDataset(time, ["a", "b"], looks, time[:, 0], ["a", "b"], 1.0)
-    clips, captions, rows, columns = sample_clips_with_embeddings(library, StepRandom.of("test", 0), 50, 25)
-    assert torch.equal(clips[:, 0, 0, 0, 0], looks[rows, columns, 0])
+    embeddings = EMBEDDING_STRIDE * torch.arange(11.0).view(1, -1, 1).expand(2, -1, 96)
+    dataset = LatentDataset(time, ["a", "b"], embeddings, time[:, 0], ["a", "b"], 1.0)
+    clips, captions, rows, columns = sample_clips_with_embeddings(dataset, StepRandom.of("test", 0), 50, 25)
+    assert torch.equal(clips[:, 0, 0, 0, 0], embeddings[rows, columns, 0])
     assert captions == ["ab"[row] for row in rows]
     assert columns.max() == (51 - 25) // EMBEDDING_STRIDE

@@ -1,4 +1,4 @@
-"""The miniature world: captions and scenes are one thing, frames are reproducible, flow and occlusion are exact."""
+"""Tests of the toy grammar and renderer: captions round-trip, frames are reproducible, flow and occlusion are exact."""
 
 import json
 import time
@@ -18,22 +18,22 @@ def random_clip(seed: int, two_things: float = 0.5) -> Clip:
 
 
 @given(st.integers(0, 10_000))
-def test_a_caption_is_read_back_as_its_scene(seed):
+def test_parse_inverts_caption(seed):
     scene = random_scene(np.random.default_rng(seed), two_things=0.5)
     assert parse(caption(scene)) == scene
 
 
 @given(st.integers(0, 10_000))
-def test_scenes_can_be_seen_and_move(seed):
+def test_random_scenes_have_visible_objects_and_motion(seed):
     scene = random_scene(np.random.default_rng(seed), two_things=0.5)
-    assert all((thing.colour, scene.background) not in LOW_CONTRAST_PAIRS for thing in scene.things)
-    assert scene.camera != "stays" or any(thing.motion != "standing still" for thing in scene.things)
+    assert all((scene_object.colour, scene.background) not in LOW_CONTRAST_PAIRS for scene_object in scene.things)
+    assert scene.camera != "stays" or any(scene_object.motion != "standing still" for scene_object in scene.things)
 
 
 @pytest.mark.parametrize(
     "text", ["", "a panda on a swing", "a red circle", "a red circle bouncing up and down on mars"]
 )
-def test_other_text_is_refused_with_an_example(text):
+def test_invalid_caption_is_rejected_with_an_example(text):
     with pytest.raises(ValueError, match="write it like"):
         parse(text)
 
@@ -47,7 +47,7 @@ def test_every_prompt_of_the_suite_is_a_caption():
 
 @settings(max_examples=10)
 @given(st.integers(0, 1000), st.integers(0, 1200), st.integers(1, 7))
-def test_frames_do_not_depend_on_how_they_are_asked_for(seed, start, length):
+def test_frames_do_not_depend_on_the_requested_range(seed, start, length):
     clip = random_clip(seed)
     whole = clip.render(start, start + length)
     assert whole.dtype == np.uint8
@@ -55,13 +55,13 @@ def test_frames_do_not_depend_on_how_they_are_asked_for(seed, start, length):
     assert np.array_equal(whole[-1:], random_clip(seed).render(start + length - 1, start + length))
 
 
-def test_a_stream_is_the_same_video():
+def test_stream_equals_render():
     clip = random_clip(3)
     assert np.array_equal(np.concatenate(list(clip.stream(50, chunk=16))), clip.render(0, 50))
 
 
 @pytest.mark.parametrize("motion", MOTIONS)
-def test_flow_carries_each_frame_into_the_next(motion):
+def test_flow_warps_each_frame_to_the_next(motion):
     clip = Clip(Scene((SceneObject("red", "square", "striped", motion),), "snow", "pans left"), seed=5)
     frames = clip.render(20, 22).astype(np.float64)
     flow, occluded = clip.flow(20)
@@ -73,13 +73,14 @@ def test_flow_carries_each_frame_into_the_next(motion):
     assert np.mean(error[inside] ** 2) < 0.35 * np.mean(still[inside] ** 2)
 
 
-def test_occlusion_is_what_the_square_covers_next():
+def test_occlusion_is_the_newly_covered_background():
     clip = Clip(Scene((SceneObject("red", "square", "plain", "sliding left and right"),), "sand", "stays"), seed=1)
     flow, occluded = clip.flow(4)
-    before, after = clip.layers(4), clip.layers(5)
-    ground = before == 0
-    assert np.array_equal(occluded & ground, ground & (after == 1))
-    assert not flow[:, ground].any()
+    before = clip.layers(4)
+    after = clip.layers(5)
+    background = before == 0
+    assert np.array_equal(occluded & background, background & (after == 1))
+    assert not flow[:, background].any()
     assert not occluded[before == 1].any()
 
 
@@ -92,17 +93,20 @@ def test_flow_on_a_finer_grid_is_the_flow_of_enlarged_frames():
     assert np.abs(mean - coarse)[:, inner].max() < 0.05
 
 
-def test_flow_back_undoes_flow_forth_where_nothing_is_hidden():
+def test_backward_flow_inverts_forward_flow_outside_occlusions():
     clip = random_clip(11, two_things=0)
-    forth, occluded = clip.flow(7, 1.0)
-    back, _ = clip.flow(8, -1.0)
-    there = bilinear(np.moveaxis(back, 0, -1), forth)
+    forward, occluded = clip.flow(7, 1.0)
+    backward, _ = clip.flow(8, -1.0)
+    warped = bilinear(np.moveaxis(backward, 0, -1), forward)
     inside = ~occluded & ~edge(clip.layers(7)) & ~edge(clip.layers(8))
-    inside[:3], inside[-3:], inside[:, :3], inside[:, -3:] = False, False, False, False
-    assert np.abs(there + np.moveaxis(forth, 0, -1))[inside].max() < 0.2
+    inside[:3] = False
+    inside[-3:] = False
+    inside[:, :3] = False
+    inside[:, -3:] = False
+    assert np.abs(warped + np.moveaxis(forward, 0, -1))[inside].max() < 0.2
 
 
-@pytest.mark.by_hand  # a rate depends on the core
+@pytest.mark.by_hand  # the speed depends on the CPU
 def test_a_core_renders_300_frames_a_second():
     clip = random_clip(2)
     clip.render(0, 64)
@@ -117,7 +121,7 @@ def _seconds(work) -> float:
 
 
 def edge(layers: np.ndarray) -> np.ndarray:
-    """True within two pixels of a border between layers."""
+    """Return a mask of the pixels within two pixels of a border between layers."""
     near = np.zeros(layers.shape, bool)
     padded = np.pad(layers, 2, mode="edge")
     for dy in range(5):
@@ -127,7 +131,7 @@ def edge(layers: np.ndarray) -> np.ndarray:
 
 
 def bilinear(image: np.ndarray, flow: np.ndarray) -> np.ndarray:
-    """The image [H, W, C] sampled at x + flow(x)."""
+    """Sample the image [H, W, C] at x + flow(x)."""
     x, y = np.meshgrid(np.arange(SIZE), np.arange(SIZE))
     x, y = np.clip(x + flow[0], 0, SIZE - 1.001), np.clip(y + flow[1], 0, SIZE - 1.001)
     left, top = x.astype(int), y.astype(int)

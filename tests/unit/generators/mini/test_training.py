@@ -1,4 +1,4 @@
-"""Training of the miniature networks: a killed run goes on as if nothing had happened; batches are what they say."""
+"""Tests of toy model training: resuming, old checkpoints, the tokenizer and the batches."""
 
 import json
 
@@ -21,7 +21,7 @@ from tests.support.training import run_training
 
 
 class LinearTask(TrainingTask):
-    """A task of one weight: find 3 from noisy targets."""
+    """A task with a single weight, which has to learn the value 3."""
 
     name = "line"
     recipe = Recipe(steps=60, batch=8, learning_rate=0.2, ema_decay=0.9)
@@ -38,12 +38,12 @@ class LinearTask(TrainingTask):
         (weights / "line.json").write_text(json.dumps(network.weight.item()))
 
 
-def test_a_run_that_stopped_ends_where_an_unbroken_one_does(tmp_path):
-    whole = run_training(LinearTask(), tmp_path / "a", tmp_path / "wa")
+def test_resumed_run_equals_an_uninterrupted_one(tmp_path):
+    uninterrupted = run_training(LinearTask(), tmp_path / "a", tmp_path / "wa")
     run_training(LinearTask(), tmp_path / "b", tmp_path / "wb", until=25)
     assert not (tmp_path / "wb").exists()
-    parts = run_training(LinearTask(), tmp_path / "b", tmp_path / "wb")
-    assert torch.equal(whole.weight, parts.weight)
+    resumed = run_training(LinearTask(), tmp_path / "b", tmp_path / "wb")
+    assert torch.equal(uninterrupted.weight, resumed.weight)
     assert json.loads((tmp_path / "wb" / "line.json").read_text()) == pytest.approx(3, abs=0.1)
     log = [json.loads(line) for line in (tmp_path / "b" / "log.jsonl").read_text().splitlines()]
     assert [entry["step"] for entry in log] == list(range(1, 61))
@@ -51,15 +51,15 @@ def test_a_run_that_stopped_ends_where_an_unbroken_one_does(tmp_path):
 
 
 def write_legacy_checkpoint(path, network, averaged):
-    """Writes what release 0.2.0 kept of a network after 59 steps."""
+    """Write a checkpoint at step 59 in the format of release 0.2.0."""
     groups = [{"params": [network.weight], "weight_decay": 0.01}, {"params": [], "weight_decay": 0.0}]
-    optimiser = torch.optim.AdamW(groups, lr=1.0, betas=(0.9, 0.99))
+    optimizer = torch.optim.AdamW(groups, lr=1.0, betas=(0.9, 0.99))
     average = {"weight": torch.full_like(network.weight, averaged)}
-    state = {"network": network.state_dict(), "average": average, "optimiser": optimiser.state_dict()}
+    state = {"network": network.state_dict(), "average": average, "optimiser": optimizer.state_dict()}
     torch.save(state | {"step": 59, "seconds": 1.0}, path)
 
 
-def test_a_checkpoint_of_release_0_2_0_goes_on_with_its_weights_and_their_average(tmp_path):
+def test_checkpoint_of_release_0_2_0_resumes_with_its_weights_and_ema(tmp_path):
     network = nn.Linear(1, 1, bias=False)
     nn.init.constant_(network.weight, 10.0)
     write_legacy_checkpoint(tmp_path / "line.ckpt", network, averaged=20.0)
@@ -67,7 +67,7 @@ def test_a_checkpoint_of_release_0_2_0_goes_on_with_its_weights_and_their_averag
     assert json.loads((tmp_path / "line.json").read_text()) == pytest.approx(19, abs=0.4)
 
 
-def test_such_a_checkpoint_of_another_network_is_refused(tmp_path):
+def test_legacy_checkpoint_of_another_model_is_rejected(tmp_path):
     write_legacy_checkpoint(tmp_path / "line.ckpt", nn.Linear(2, 1, bias=False), averaged=0.0)
     with pytest.raises(ValueError, match=r"line\.ckpt does not match this model"):
         next(train(LinearTask(), tmp_path / "line", tmp_path))
@@ -95,22 +95,22 @@ def test_every_word_of_the_grammar_is_one_token():
     ]  # fmt: skip
 
 
-def test_the_vocabulary_is_always_the_same_one():
+def test_vocabulary_is_deterministic():
     first, *others = (build_tokenizer().get_vocab() for _ in range(8))
     assert all(other == first for other in others)
 
 
 @torch.no_grad()
-def test_captions_have_the_numbers_that_the_frozen_encoder_was_trained_with():
+def test_frozen_encoder_uses_its_training_token_ids():
     folder = WEIGHTS_DIR / "text_to_video"
     encoder = CLIPTextModel.from_pretrained(folder / "text_encoder", torch_dtype=torch.float32).eval()
     tokenizer = CLIPTokenizer.from_pretrained(folder / "tokenizer")
     texts = list(PHRASES)
-    known = encoder(clip_token_ids(tokenizer, texts, "tokenizer")).last_hidden_state
-    torch.testing.assert_close(FrozenTextEncoder().encode(texts), known)
+    expected = encoder(clip_token_ids(tokenizer, texts, "tokenizer")).last_hidden_state
+    torch.testing.assert_close(FrozenTextEncoder().encode(texts), expected)
 
 
-def test_siblings_differ_from_the_first_in_one_word():
+def test_scene_variants_differ_in_one_attribute():
     scenes = sample_scene_family(np.random.default_rng(0))
     assert len(scenes) == FAMILY_SIZE == len(set(scenes))
     for other in scenes[1:]:
@@ -119,14 +119,14 @@ def test_siblings_differ_from_the_first_in_one_word():
         assert sum(a != b for a, b in zip(first, second, strict=True)) == 1
 
 
-def test_batches_have_the_shapes_and_ranges_they_say():
+def test_batches_have_the_documented_shapes_and_ranges():
     rng = np.random.default_rng(0)
     frames = to_tensor(random_clip(rng)[0].render(0, 3))
     assert frames.shape == (3, 3, 64, 64)
     assert frames.abs().max() <= 1
-    leftovers = augment_frames(frames, torch.Generator().manual_seed(0))
-    assert leftovers.abs().max() <= 1
-    assert not torch.equal(leftovers, frames)
+    augmented = augment_frames(frames, torch.Generator().manual_seed(0))
+    assert augmented.abs().max() <= 1
+    assert not torch.equal(augmented, frames)
     first, second, flow, weight = flow_batch(rng, 2)
     assert first.shape == second.shape == (2, 3, 128, 128)
     assert flow.shape == (2, 2, 128, 128)

@@ -1,4 +1,4 @@
-"""Training windows of the miniature: how they are cut, and what conditioning frames are spoilt with."""
+"""Tests of the toy StreamingT2V's training windows and of the noise in their conditioning frames."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ CONFIG = REPOSITORY / "generators" / "mini" / "streaming_t2v.json"
 
 
 class FakeTextEncoder:
-    """Stands for the text encoder: says whether there was a caption."""
+    """A text encoder that returns ones for a caption and zeros for the empty prompt."""
 
     def encode(self, captions: list[str]) -> Tensor:
         return torch.full((1, 32, 96), float(bool(captions[0])))
@@ -30,18 +30,20 @@ class FakeTextEncoder:
 
 @pytest.fixture
 def source() -> WindowSampler:
-    """Two clips whose latents and frames say clip and time, 100 per clip."""
+    """Return a sampler over two clips whose latents and frames have the value 100 * clip + time."""
     number = 100 * torch.arange(2)[:, None] + torch.arange(25)[None]
     latents = number[:, :, None, None, None].expand(-1, -1, 4, 8, 8).half()
     frames = number[:, :17, None, None, None].expand(-1, -1, 3, 64, 64).to(torch.uint8)
-    library = LatentDataset(latents, ["a", "b"], torch.zeros(2, 96), latents[:, 0], ["a", "b"], 1.0)
+    dataset = LatentDataset(latents, ["a", "b"], torch.zeros(2, 96), latents[:, 0], ["a", "b"], 1.0)
     anchors = torch.arange(2.0 * NUM_ANCHORS).reshape(2, NUM_ANCHORS, 1).expand(-1, -1, 96)
-    views = ConditioningCache(latents[:, :17].float() + 0.5, frames, anchors, torch.full((96,), -1.0))
-    return WindowSampler(library, views, FakeTextEncoder(), read_config(CONFIG), dropout=0.3)  # type: ignore[arg-type]
+    cache = ConditioningCache(latents[:, :17].float() + 0.5, frames, anchors, torch.full((96,), -1.0))
+    return WindowSampler(dataset, cache, FakeTextEncoder(), read_config(CONFIG), dropout=0.3)  # type: ignore[arg-type]
 
 
-def test_windows_are_cut_as_streaming_sees_them(source: WindowSampler) -> None:
-    starts, anchors, dropped = set(), set(), 0
+def test_windows_match_the_layout_at_inference(source: WindowSampler) -> None:
+    starts = set()
+    anchors = set()
+    dropped = 0
     for seed in range(200):
         sample = source.sample(np.random.default_rng(seed))
         times = sample.latents[0, :, 0, 0]
@@ -61,7 +63,7 @@ def test_windows_are_cut_as_streaming_sees_them(source: WindowSampler) -> None:
     assert 35 < dropped < 85
 
 
-def test_conditioning_latents_are_spoilt_within_bounds() -> None:
+def test_latent_perturbation_is_bounded() -> None:
     random = torch.Generator().manual_seed(0)
     latents = torch.randn(17, 4, 8, 8, generator=random)
     amounts = []

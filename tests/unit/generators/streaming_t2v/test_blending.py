@@ -1,4 +1,4 @@
-"""Randomized blending: chunks, thresholds, and the wavefront that equals lock-step bit for bit."""
+"""Tests of randomized blending: chunking, thresholds, and the equivalence of wavefront and lock-step denoising."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from generators.streaming_t2v.sdedit import SDEdit, guided_prediction, refiner_s
 
 
 def toy_network(chunk: LatentChunk, latents: Tensor, timestep: int) -> tuple[Tensor, Tensor]:
-    """A network whose frames depend on the whole chunk, so chunks disagree about the frames they share."""
+    """A network whose output depends on the whole chunk, so that chunks disagree in their overlap."""
     mean = latents.mean(1, keepdim=True)
     return torch.tanh(latents + mean), torch.tanh(latents - 0.5 * mean + timestep / 1000)
 
@@ -48,7 +48,7 @@ def noisy_chunks(denoising: ChunkedDenoising, frames: Iterable[Tensor], chunk: i
 
 
 @given(num_frames=st.integers(1, 200), chunk=st.integers(1, 30), data=st.data())
-def test_chunks_cover_the_video_and_every_frame_is_new_once(num_frames: int, chunk: int, data: st.DataObject) -> None:
+def test_chunks_cover_every_frame_exactly_once(num_frames: int, chunk: int, data: st.DataObject) -> None:
     overlap = data.draw(st.integers(0, chunk // 2))
     pieces = list(
         split_into_chunks([torch.full((1, 1, 1), float(index)) for index in range(num_frames)], chunk, overlap)
@@ -65,7 +65,7 @@ def test_chunks_cover_the_video_and_every_frame_is_new_once(num_frames: int, chu
     mode=st.sampled_from(get_args(Blending)), num_frames=st.integers(1, 60), chunk=st.integers(2, 12),
     steps=st.integers(1, 5), data=st.data(),
 )  # fmt: skip
-def test_the_wavefront_is_lock_step_bit_for_bit(
+def test_wavefront_equals_lock_step_exactly(
     mode: Blending, num_frames: int, chunk: int, steps: int, data: st.DataObject
 ) -> None:
     denoising = make_process(mode, steps, data.draw(st.integers(0, chunk // 2)))
@@ -80,22 +80,25 @@ def test_the_wavefront_is_lock_step_bit_for_bit(
     assert torch.equal(streamed, expected)
 
 
-def test_the_paper_s_loop_written_out() -> None:
-    """Eq. 8 after every step: the first frames that two chunks share are the left one's, the others the right one's."""
+def test_lock_step_matches_equation_8() -> None:
+    """Eq. 8 after every step: the first overlapping frames come from the left chunk, and the rest from the right."""
     denoising = make_process("paper", 4, overlap=3)
-    solver, chunks = denoising.solver, list(noisy_chunks(denoising, random_latents(18), 8))
-    made = list(denoising.lock_step(chunks))
+    solver = denoising.solver
+    chunks = list(noisy_chunks(denoising, random_latents(18), 8))
+    result = list(denoising.lock_step(chunks))
     for step in range(solver.num_steps):
         chunks = [solver.advance(solver.predict(chunk, step), step) for chunk in chunks]
         for left, right in pairwise(chunks):
             kept = denoising.thresholds(step, left.index)
             right.latents[:, :kept] = left.latents[:, 5 : 5 + kept]
             left.latents[:, 5 + kept :] = right.latents[:, kept:3]
-    assert all(torch.equal(a.latents, b.latents) for a, b in zip(made, chunks, strict=True))
+    assert all(torch.equal(a.latents, b.latents) for a, b in zip(result, chunks, strict=True))
 
 
 def test_the_wavefront_holds_a_bounded_number_of_chunks() -> None:
-    denoising, taken, held = make_process("released", 3, overlap=2), 0, []
+    denoising = make_process("released", 3, overlap=2)
+    taken = 0
+    held = []
 
     def counted() -> Iterator[LatentChunk]:
         nonlocal taken
@@ -103,14 +106,14 @@ def test_the_wavefront_holds_a_bounded_number_of_chunks() -> None:
             taken += 1
             yield chunk
 
-    for given_back, _ in enumerate(denoising.wavefront(counted()), start=1):
-        held.append(taken - given_back + 1)
-    assert given_back == taken == len(chunk_ranges(200, 6, 2))
+    for yielded, _ in enumerate(denoising.wavefront(counted()), start=1):
+        held.append(taken - yielded + 1)
+    assert yielded == taken == len(chunk_ranges(200, 6, 2))
     assert max(held) == denoising.solver.num_steps + 1
 
 
 @pytest.mark.parametrize(("mode", "count"), [("paper", 9), ("released", 8)])
-def test_thresholds_are_uniform_over_the_variants_range(mode: Blending, count: int) -> None:
+def test_thresholds_are_uniform_over_their_range(mode: Blending, count: int) -> None:
     thresholds = random_thresholds(mode, 8, seed=1)
     drawn = torch.tensor([thresholds(step, boundary) for step in range(40) for boundary in range(100)])
     frequencies = drawn.bincount(minlength=count) / len(drawn)
@@ -120,8 +123,8 @@ def test_thresholds_are_uniform_over_the_variants_range(mode: Blending, count: i
     assert [again(3, boundary) for boundary in range(5)] == [thresholds(3, boundary) for boundary in range(5)]
 
 
-def test_what_each_mode_shares() -> None:
-    """Neighbours agree on shared frames after blending, start alike with shared noise, and not at all independently."""
+def test_overlap_agreement_in_each_mode() -> None:
+    """Blending makes overlaps equal throughout, shared noise only at the start, and independent noise never."""
     table: dict[Blending, tuple[bool, bool]] = {
         "paper": (True, True),
         "released": (True, True),
@@ -130,12 +133,12 @@ def test_what_each_mode_shares() -> None:
     }
     for mode, (same_start, same_end) in table.items():
         denoising = make_process(mode, 3, overlap=3)
-        begun = list(noisy_chunks(denoising, random_latents(13), 8))
-        for (left, right), same in ((begun, same_start), (denoising.lock_step(begun), same_end)):
+        initial = list(noisy_chunks(denoising, random_latents(13), 8))
+        for (left, right), same in ((initial, same_start), (denoising.lock_step(initial), same_end)):
             assert torch.equal(left.latents[:, -3:], right.latents[:, :3]) == same, mode
 
 
-def test_the_two_variants_differ() -> None:
+def test_paper_and_released_blending_differ() -> None:
     modes: tuple[Blending, ...] = ("paper", "released")
     results = []
     for mode in modes:
@@ -147,21 +150,21 @@ def test_the_two_variants_differ() -> None:
 
 
 @pytest.mark.parametrize(("chunk", "overlap"), [(8, 5), (8, -1), (0, 0)])
-def test_impossible_overlaps(chunk: int, overlap: int) -> None:
+def test_invalid_overlaps_are_rejected(chunk: int, overlap: int) -> None:
     with pytest.raises(ValueError, match="cannot overlap"):
         chunk_ranges(20, chunk, overlap)
     with pytest.raises(ValueError, match="cannot overlap"):
         next(split_into_chunks(random_latents(3), chunk, overlap))
 
 
-def test_impossible_steps() -> None:
+def test_invalid_steps_are_rejected() -> None:
     for start, steps in ((599, 0), (999, 3), (-1, 3)):
         with pytest.raises(ValueError, match="need at least 1 step"):
             solver_sigmas(refiner_sigmas(), start, steps)
 
 
 def test_refiner_noise_levels() -> None:
-    """Figures the fact sheet gives for the released schedule and its 30 calls from level 599."""
+    """Check known values of the official schedule and its 30 network calls from timestep 599."""
     schedule = refiner_sigmas()
     for timestep, sigma in ((599, 0.97236), (300, 0.78257), (100, 0.32262)):
         assert float(schedule[timestep]) == pytest.approx(sigma, abs=5e-6)
@@ -171,7 +174,7 @@ def test_refiner_noise_levels() -> None:
     assert bool((sigmas[:-1] > sigmas[1:]).all())
 
 
-def test_rescaled_guidance_keeps_the_prompts_spread() -> None:
+def test_rescaled_guidance_keeps_the_conditional_standard_deviation() -> None:
     negative, positive = torch.randn(2, 4, 50, generator=torch.Generator().manual_seed(0)).unbind(0)
     assert torch.allclose(guided_prediction(negative, positive, 1.0, 0.3), positive)
     full = guided_prediction(negative, positive, 7.5, 1.0)

@@ -1,4 +1,4 @@
-"""Opening released files: hashes, damage, pickles that would run code; conversion of the refiner's names."""
+"""Tests of reading and converting official checkpoints: hashes, corrupt files, unsafe pickles and tensor names."""
 
 from __future__ import annotations
 
@@ -27,26 +27,30 @@ def write_checkpoint(path: Path, state: object) -> Path:
     return path
 
 
-def test_tensors_come_back(tmp_path: Path) -> None:
+def test_read_pickle_returns_the_tensors(tmp_path: Path) -> None:
     file = write_checkpoint(tmp_path / "a.ckpt", OrderedDict(a=torch.arange(3)))
     digest = hashlib.sha256(file.read_bytes()).hexdigest()
     assert torch.equal(read_pickle(file, digest.upper())["a"], torch.arange(3))
 
 
 @pytest.mark.parametrize("zipped", [True, False])
-def test_tensors_may_stand_bare(zipped: bool, tmp_path: Path) -> None:
+def test_state_dict_may_be_at_the_top_level(zipped: bool, tmp_path: Path) -> None:
     torch.save({"a": torch.arange(3)}, tmp_path / "a.pth", _use_new_zipfile_serialization=zipped)
     assert torch.equal(read_pickle(tmp_path / "a.pth")["a"], torch.arange(3))
 
 
-def test_what_a_trainer_left_in_the_file_is_ignored(tmp_path: Path) -> None:
+def test_trainer_state_is_ignored(tmp_path: Path) -> None:
     settings = Namespace(folder=Path("runs"), steps=[1, 2])
-    left = {"hyper_parameters": settings, "callbacks": {Path: {"best": 1.0}}, "optimizer_states": [torch.ones(1)]}
-    torch.save({"state_dict": {"a": torch.arange(3)}, **left}, tmp_path / "a.ckpt")
+    trainer_state = {
+        "hyper_parameters": settings,
+        "callbacks": {Path: {"best": 1.0}},
+        "optimizer_states": [torch.ones(1)],
+    }
+    torch.save({"state_dict": {"a": torch.arange(3)}, **trainer_state}, tmp_path / "a.ckpt")
     assert torch.equal(read_pickle(tmp_path / "a.ckpt")["a"], torch.arange(3))
 
 
-def test_refused_files(tmp_path: Path) -> None:
+def test_invalid_files_are_rejected(tmp_path: Path) -> None:
     with pytest.raises(CheckpointError, match="does not exist"):
         read_pickle(tmp_path / "none.ckpt")
     good = write_checkpoint(tmp_path / "good.ckpt", {"a": torch.zeros(2)})
@@ -86,25 +90,25 @@ def tiny_unet() -> UNet3DConditionModel:
     )  # fmt: skip
 
 
-def test_first_names_become_diffusers_names() -> None:
-    own = tiny_unet().state_dict()
-    first = {lvdm_name(key): value for key, value in own.items()}
-    assert len(first) == len(own)
-    first["input_blocks.0.1.proj_in.weight"] = first["input_blocks.0.1.proj_in.weight"][..., None]
-    converted = convert_lvdm_keys(first)
-    assert converted.keys() == own.keys()
-    assert all(torch.equal(converted[key], own[key]) for key in own)
+def test_lvdm_names_are_converted_to_diffusers_names() -> None:
+    original = tiny_unet().state_dict()
+    lvdm_state = {lvdm_name(key): value for key, value in original.items()}
+    assert len(lvdm_state) == len(original)
+    lvdm_state["input_blocks.0.1.proj_in.weight"] = lvdm_state["input_blocks.0.1.proj_in.weight"][..., None]
+    converted = convert_lvdm_keys(lvdm_state)
+    assert converted.keys() == original.keys()
+    assert all(torch.equal(converted[key], original[key]) for key in original)
     with pytest.raises(ValueError, match=r"2 tensors do not belong to .*: ema\.decay, input_blocks\.1\.7\.x"):
-        convert_lvdm_keys(first | {"ema.decay": torch.zeros(1), "input_blocks.1.7.x": torch.zeros(1)})
+        convert_lvdm_keys(lvdm_state | {"ema.decay": torch.zeros(1), "input_blocks.1.7.x": torch.zeros(1)})
 
 
 def test_the_refiner_is_converted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    own = tiny_unet().state_dict()
-    file = write_checkpoint(tmp_path / "refiner.pth", {lvdm_name(key): value for key, value in own.items()})
+    original = tiny_unet().state_dict()
+    file = write_checkpoint(tmp_path / "refiner.pth", {lvdm_name(key): value for key, value in original.items()})
     monkeypatch.setattr(checkpoint, "refiner_module", tiny_unet)
     out = convert_refiner(file, tmp_path / "out")
-    again = UNet3DConditionModel.from_pretrained(out / "unet", use_safetensors=True).state_dict()
-    assert all(torch.equal(again[key], own[key]) for key in own)
+    loaded = UNet3DConditionModel.from_pretrained(out / "unet", use_safetensors=True).state_dict()
+    assert all(torch.equal(loaded[key], original[key]) for key in original)
 
 
 def test_a_misshapen_refiner_is_not_written(tmp_path: Path) -> None:
@@ -129,13 +133,13 @@ def test_the_streaming_checkpoint_is_converted(tmp_path: Path, monkeypatch: pyte
     monkeypatch.setattr(checkpoint, "released_modules", lambda: {"network": StreamingNetwork(config)})
     file = write_checkpoint(tmp_path / "streaming_t2v.ckpt", to_streaming_t2v_names(network.state_dict()))
     out = convert_streaming(file, tmp_path / "out")
-    again = read_network(out / "network")
-    own = network.state_dict()
-    assert all(torch.equal(value, own[key]) for key, value in again.state_dict().items())
+    loaded = read_network(out / "network")
+    original = network.state_dict()
+    assert all(torch.equal(value, original[key]) for key, value in loaded.state_dict().items())
 
 
-def test_older_names_of_the_autoencoder() -> None:
+def test_legacy_vae_attention_names_are_converted() -> None:
     for old, new in (("query.weight", "to_q.weight"), ("proj_attn.bias", "to_out.0.bias")):
-        place = "decoder.mid_block.attentions.0"
-        assert list(map_checkpoint({f"vae.{place}.{old}": torch.zeros(1)})["vae"]) == [f"{place}.{new}"]
+        prefix = "decoder.mid_block.attentions.0"
+        assert list(map_checkpoint({f"vae.{prefix}.{old}": torch.zeros(1)})["vae"]) == [f"{prefix}.{new}"]
     assert list(map_checkpoint({"vae.quant_conv.bias": torch.zeros(1)})["vae"]) == ["quant_conv.bias"]

@@ -1,4 +1,4 @@
-"""The streaming network: what it computes at initialisation, what its memories change, how it is stored."""
+"""Tests of the streaming network: its output at initialization, the effect of its memories, and saving and loading."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def base_model() -> UNet3DConditionModel:
         block_out_channels=(16, 32), layers_per_block=1, norm_num_groups=8, attention_head_dim=8,
         cross_attention_dim=12,
     ).eval()  # fmt: skip
-    for parameter in unet.parameters():  # temporal convolutions end in zeros otherwise
+    for parameter in unet.parameters():  # otherwise the last temporal convolutions are zero
         parameter.data.add_(0.02 * torch.randn_like(parameter))
     return unet
 
@@ -66,14 +66,14 @@ def make_inputs() -> tuple[Tensor, Tensor, dict[str, Tensor]]:
     return torch.randn(2, 4, 16, 8, 4), torch.tensor([501, 20]), conditioning
 
 
-def prepare_conditioning(network: StreamingNetwork, given: dict[str, Tensor]) -> Conditioning:
-    """The conditioning, with latents in the place of frames where the network reads these."""
-    latents = given["frames"][:, :, :1, ::8, ::8].repeat(1, 1, 4, 1, 1)
-    return network.prepare(**(given | {"frames": latents} if network.reads_latents else given))
+def prepare_conditioning(network: StreamingNetwork, inputs: dict[str, Tensor]) -> Conditioning:
+    """Return the conditioning, with latents instead of frames if the network needs them."""
+    latents = inputs["frames"][:, :, :1, ::8, ::8].repeat(1, 1, 4, 1, 1)
+    return network.prepare(**(inputs | {"frames": latents} if network.reads_latents else inputs))
 
 
 def perturb_parameters(network: StreamingNetwork) -> StreamingNetwork:
-    """The network with every parameter that starts at zero moved away from it."""
+    """Add noise to all parameters, so that zero-initialized layers have an effect."""
     torch.manual_seed(2)
     for parameter in network.parameters():
         parameter.data.add_(0.05 * torch.randn_like(parameter))
@@ -83,31 +83,31 @@ def perturb_parameters(network: StreamingNetwork) -> StreamingNetwork:
 @pytest.mark.parametrize("short_term", get_args(ShortTerm))
 @pytest.mark.parametrize("long_term", [True, False])
 @torch.no_grad()
-def test_at_initialisation_the_output_is_the_base_models_bit_for_bit(short_term: ShortTerm, long_term: bool) -> None:
+def test_initial_output_equals_the_base_model_exactly(short_term: ShortTerm, long_term: bool) -> None:
     unet = base_model()
     config = replace(SIZES, short_term=short_term, long_term=long_term)
     network = new_network(config, unet.state_dict()).eval()
     latents, timestep, conditioning = make_inputs()
-    ours = network(latents, timestep, prepare_conditioning(network, conditioning))
-    assert torch.equal(ours, unet(latents, timestep, conditioning["text"]).sample)
+    output = network(latents, timestep, prepare_conditioning(network, conditioning))
+    assert torch.equal(output, unet(latents, timestep, conditioning["text"]).sample)
 
 
 @pytest.mark.parametrize("short_term", get_args(ShortTerm))
 @torch.no_grad()
-def test_every_memory_reaches_the_output(short_term: ShortTerm) -> None:
+def test_every_conditioning_input_affects_the_output(short_term: ShortTerm) -> None:
     config = replace(SIZES, short_term=short_term)
     network = perturb_parameters(new_network(config, base_model().state_dict()))
     latents, timestep, conditioning = make_inputs()
-    sanitized = network(latents, timestep, prepare_conditioning(network, conditioning))
+    plain = network(latents, timestep, prepare_conditioning(network, conditioning))
     for name, expected in {"text": True, "image_embeddings": True, "frames": short_term != "none"}.items():
         other = prepare_conditioning(network, conditioning | {name: conditioning[name].flip(1) * 0.5})
-        changed = not torch.equal(network(latents, timestep, other), sanitized)
+        changed = not torch.equal(network(latents, timestep, other), plain)
         assert changed == expected, name
 
 
 @torch.no_grad()
-def test_sizes_unlike_the_released_ones() -> None:
-    """Three levels, oblong latents, several anchor frames, another window."""
+def test_non_default_architecture() -> None:
+    """Use three levels, non-square latents, several anchor frames and a different window length."""
     unet = VideoUNetConfig(
         block_out_channels=(32, 32, 64), norm_num_groups=16, attention_head_dim=8, cross_attention_dim=48,
     )  # fmt: skip
@@ -123,7 +123,7 @@ def test_sizes_unlike_the_released_ones() -> None:
     assert bool(out.isfinite().all())
 
 
-def test_the_copied_encoder_is_a_copy() -> None:
+def test_cam_encoder_does_not_share_storage_with_the_unet() -> None:
     unet = base_model()
     network = new_network(SIZES, unet.state_dict())
     storages = {parameter.data_ptr() for parameter in network.parameters()}
@@ -136,17 +136,17 @@ def test_the_copied_encoder_is_a_copy() -> None:
 def test_save_and_load(tmp_path: Path) -> None:
     network = perturb_parameters(StreamingNetwork(SIZES))
     network.save_pretrained(tmp_path)
-    again = read_network(tmp_path)
-    assert again.config == SIZES
-    own = network.state_dict()
-    assert all(torch.equal(value, own[key]) for key, value in again.state_dict().items())
+    loaded = read_network(tmp_path)
+    assert loaded.config == SIZES
+    original = network.state_dict()
+    assert all(torch.equal(value, original[key]) for key, value in loaded.state_dict().items())
     latents, timestep, conditioning = make_inputs()
     with torch.no_grad():
-        prepared = again.prepare(**conditioning)
-        assert torch.equal(again(latents, timestep, prepared), network(latents, timestep, prepared))
+        prepared = loaded.prepare(**conditioning)
+        assert torch.equal(loaded(latents, timestep, prepared), network(latents, timestep, prepared))
 
 
-def test_loading_names_what_does_not_fit(tmp_path: Path) -> None:
+def test_load_error_names_the_mismatched_tensors(tmp_path: Path) -> None:
     StreamingNetwork(SIZES).save_pretrained(tmp_path)
     state = load_file(tmp_path / WEIGHTS_FILE)
     del state["unet.conv_in.bias"]
@@ -160,11 +160,11 @@ def test_loading_names_what_does_not_fit(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("short_term", get_args(ShortTerm))
-def test_what_the_base_model_has_need_not_be_stored_twice(tmp_path: Path, short_term: ShortTerm) -> None:
+def test_base_model_tensors_are_not_stored_twice(tmp_path: Path, short_term: ShortTerm) -> None:
     base = {key: value.half().float() for key, value in base_model().state_dict().items()}
     config = replace(SIZES, short_term=short_term)
     network = new_network(config, base)
-    for name, parameter in network.named_parameters():  # as after training: memories moved, the base model as it was
+    for name, parameter in network.named_parameters():  # simulate training: only the memories change
         if not name.startswith("unet.") or ".attn2.processor." in name:
             parameter.data = (parameter + 0.01 * torch.randn_like(parameter)).half().float()
     network.save_pretrained(tmp_path / "whole")
@@ -174,11 +174,11 @@ def test_what_the_base_model_has_need_not_be_stored_twice(tmp_path: Path, short_
     assert {value.dtype for value in stored.values()} == {torch.float16}
     assert required_base_fingerprint(tmp_path / "small")
     assert not required_base_fingerprint(tmp_path / "whole")
-    again = read_network(tmp_path / "small", base=base).state_dict()
-    assert all(torch.equal(value, again[key]) for key, value in network.state_dict().items())
+    loaded = read_network(tmp_path / "small", base=base).state_dict()
+    assert all(torch.equal(value, loaded[key]) for key, value in network.state_dict().items())
 
 
-def test_a_network_without_its_base_model_or_over_another(tmp_path: Path) -> None:
+def test_missing_or_wrong_base_model_is_rejected(tmp_path: Path) -> None:
     base = base_model().state_dict()
     new_network(SIZES, base).save_pretrained(tmp_path, base=base)
     with pytest.raises(CheckpointError, match="pass the base model as well"):
@@ -201,7 +201,7 @@ def test_only_the_first_ten_names_are_listed(tmp_path: Path) -> None:
     assert "extra.10" not in str(error.value)
 
 
-def test_loading_from_an_empty_folder_and_a_torn_config(tmp_path: Path) -> None:
+def test_empty_folder_and_truncated_config_are_rejected(tmp_path: Path) -> None:
     with pytest.raises(MissingWeightsError, match=r"must contain config\.json"):
         read_network(tmp_path)
     StreamingNetwork(SIZES).save_pretrained(tmp_path)
@@ -214,65 +214,69 @@ def test_loading_from_an_empty_folder_and_a_torn_config(tmp_path: Path) -> None:
     ("changes", "message"),
     [({"short_term": "none of these"}, "short_term"), ({"conditioning_frames": 16}, "less than the window length")],
 )
-def test_impossible_configurations(changes: dict[str, object], message: str) -> None:
+def test_invalid_configurations_are_rejected(changes: dict[str, object], message: str) -> None:
     with pytest.raises(ValueError, match=message):
         replace(SIZES, **changes)  # type: ignore[arg-type]
 
 
 @torch.no_grad()
-def test_the_frame_encoder_starts_with_its_eyes_open() -> None:
-    """What reaches its last, zero-initialised layer differs from frame to frame as much as the frames do."""
+def test_frame_encoder_preserves_variance_at_initialization() -> None:
+    """The input of its zero-initialized last layer varies between frames about as much as the frames do."""
     torch.manual_seed(0)
     encoder = FrameEncoder((8, 16, 32, 64), 32)
-    seen: list[Tensor] = []
-    encoder.conv_out.register_forward_pre_hook(lambda module, inputs: seen.append(inputs[0]))
+    activations: list[Tensor] = []
+    encoder.conv_out.register_forward_pre_hook(lambda module, inputs: activations.append(inputs[0]))
     frames = torch.randn(8, 3, 64, 64)
     assert float(encoder(frames).abs().max()) == 0
-    assert 0.2 < float(seen[0].std(dim=0).mean()) < 5
+    assert 0.2 < float(activations[0].std(dim=0).mean()) < 5
 
 
 @torch.no_grad()
-def test_each_frame_finds_its_counterpart_from_the_first_step_on() -> None:
-    """With CAM reading the same frames and the zero-initialised projection opened, attention picks the right frame."""
+def test_each_frame_attends_to_its_counterpart_at_initialization() -> None:
+    """If CAM sees the same frames and the output projection is the identity, each frame attends to itself."""
     torch.manual_seed(0)
     merger = TemporalAttention(32, head_dim=16, norm_groups=8)
     torch.nn.init.eye_(merger.proj_out.weight)
     features = 2 * torch.randn(8, 32, 4, 4)
-    read = merger(features, features, 8, 8) - features
-    similar = torch.nn.functional.cosine_similarity(read[:, None], features[None], dim=2).mean((2, 3))
+    attended = merger(features, features, 8, 8) - features
+    similar = torch.nn.functional.cosine_similarity(attended[:, None], features[None], dim=2).mean((2, 3))
     assert torch.equal(similar.argmax(dim=1), torch.arange(8))
     assert float(similar.diagonal().min()) > 0.6
 
 
 @torch.no_grad()
-def test_positions_tell_frames_apart_that_look_alike() -> None:
-    """Without them the order of the conditioning frames changes nothing; with them each frame finds its number."""
+def test_positions_distinguish_similar_frames() -> None:
+    """Without positions, the order of the conditioning frames is irrelevant. With them, each frame finds its index."""
     torch.manual_seed(0)
-    sanitized, numbered = (TemporalAttention(32, head_dim=16, norm_groups=8) for _ in range(2))
+    plain, numbered = (TemporalAttention(32, head_dim=16, norm_groups=8) for _ in range(2))
     add_frame_positions(numbered.attention)
-    for merger in (sanitized, numbered):
+    for merger in (plain, numbered):
         torch.nn.init.eye_(merger.proj_out.weight)
-    features, memory = torch.randn(16, 32, 4, 4), torch.randn(8, 32, 4, 4)
-    torch.testing.assert_close(sanitized(features, memory.flip(0), 16, 8), sanitized(features, memory, 16, 8))
+    features = torch.randn(16, 32, 4, 4)
+    memory = torch.randn(8, 32, 4, 4)
+    torch.testing.assert_close(plain(features, memory.flip(0), 16, 8), plain(features, memory, 16, 8))
     assert not torch.allclose(numbered(features, memory.flip(0), 16, 8), numbered(features, memory, 16, 8), atol=0.1)
-    alike = torch.randn(1, 32, 4, 4).repeat(8, 1, 1, 1) + 0.01 * torch.randn(8, 32, 4, 4)
-    read, places = (numbered(alike, alike, 8, 8) - alike).mean((2, 3)), frame_positions(torch.zeros(1, 8, 32))
-    read, places = read - read.mean(dim=0), places - places.mean(dim=0)
-    similar = torch.nn.functional.cosine_similarity(read[:, None], places[None], dim=2)
+    similar_frames = torch.randn(1, 32, 4, 4).repeat(8, 1, 1, 1) + 0.01 * torch.randn(8, 32, 4, 4)
+    attended = (numbered(similar_frames, similar_frames, 8, 8) - similar_frames).mean((2, 3))
+    positions = frame_positions(torch.zeros(1, 8, 32))
+    attended = attended - attended.mean(dim=0)
+    positions = positions - positions.mean(dim=0)
+    similar = torch.nn.functional.cosine_similarity(attended[:, None], positions[None], dim=2)
     assert torch.equal(similar.argmax(dim=1), torch.arange(8))
 
 
-def test_at_initialisation_positions_change_nothing() -> None:
-    state, (latents, times, conditioning) = base_model().state_dict(), make_inputs()
+def test_positions_change_nothing_at_initialization() -> None:
+    state = base_model().state_dict()
+    (latents, times, conditioning) = make_inputs()
     torch.manual_seed(0)
-    sanitized = new_network(SIZES, state).eval()
+    plain = new_network(SIZES, state).eval()
     numbered = new_network(replace(SIZES, cam_positions=True), state).eval()
     with torch.no_grad():
-        expected = sanitized(latents, times, sanitized.prepare(**conditioning))
+        expected = plain(latents, times, plain.prepare(**conditioning))
         assert torch.equal(numbered(latents, times, numbered.prepare(**conditioning)), expected)
 
 
-def test_equations_are_where_the_document_says() -> None:
+def test_names_in_the_documentation_exist() -> None:
     text = (REPOSITORY / "docs" / "streaming-t2v.md").read_text(encoding="utf-8")
     table = text.partition("## From the paper to the code")[2].partition("\n## ")[0]
     names = re.findall(r"`(\w+(?:\.\w+)*)`", table)
@@ -282,6 +286,6 @@ def test_equations_are_where_the_document_says() -> None:
         assert functools.reduce(getattr, parts, importlib.import_module(f"generators.streaming_t2v.{module}"))
 
 
-def test_merger_sizes_that_do_not_divide() -> None:
+def test_indivisible_attention_sizes_are_rejected() -> None:
     with pytest.raises(ValueError, match="merger_head_dim"):
         StreamingNetwork(replace(SIZES, merger_head_dim=5))

@@ -1,4 +1,4 @@
-"""The method on tiny random networks: frames, seeds, resuming, refinement, errors."""
+"""Tests of the StreamingT2V method with tiny random networks: frames, seeds, resuming, refinement and errors."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ METHODS = {
 
 
 def perturb_parameters(network: torch.nn.Module) -> torch.nn.Module:
-    """The network with parameters that start at zero moved, so that every path matters."""
+    """Add noise to all parameters, so that zero-initialized layers have an effect."""
     for parameter in network.parameters():
         parameter.data.add_(0.05 * torch.randn_like(parameter))
     return network
@@ -61,7 +61,7 @@ def perturb_parameters(network: torch.nn.Module) -> torch.nn.Module:
 
 @pytest.fixture(scope="module")
 def weights(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A folder of tiny weights in the layout of real ones."""
+    """Return a folder of tiny weights with the same layout as the pretrained ones."""
     root = tmp_path_factory.mktemp("weights")
     torch.manual_seed(0)
     for name, config in VARIANTS.items():
@@ -119,7 +119,7 @@ def start(size: int = 32, frames: int = 16) -> InitialChunk:
 
 
 @pytest.mark.parametrize("name", METHODS)
-def test_exact_frames_that_seed_and_prompt_fix(weights: Path, name: str) -> None:
+def test_frames_are_determined_by_seed_and_prompt(weights: Path, name: str) -> None:
     runner = build(weights, name)
     chunks = list(runner.generate(request(), start()))
     assert [chunk.shape for chunk in chunks] == [(8, 32, 32, 3), (5, 32, 32, 3)]
@@ -130,32 +130,32 @@ def test_exact_frames_that_seed_and_prompt_fix(weights: Path, name: str) -> None
         assert not np.array_equal(chunks[0], next(runner.generate(other, start())))
 
 
-def test_only_methods_with_memory_see_the_first_chunk(weights: Path) -> None:
-    """The anchor is frame 0 and CAM reads the last eight; frame 3 reaches neither."""
+def test_only_the_memories_read_the_first_chunk(weights: Path) -> None:
+    """APM reads frame 0 and CAM reads the last eight frames. Neither reads frame 3."""
     first = start()
     runners = {name: build(weights, name) for name in ("streaming_t2v", "no_apm", "no_cam")}
-    sanitized = {name: next(runner.generate(request(), first)) for name, runner in runners.items()}
+    plain = {name: next(runner.generate(request(), first)) for name, runner in runners.items()}
     for frame, sees in ((0, {"streaming_t2v", "no_cam"}), (15, {"streaming_t2v", "no_apm"}), (3, set())):
         changed = first.base.copy()
         changed[frame] = 255 - changed[frame]
         for name, runner in runners.items():
             other = next(runner.generate(request(), InitialChunk(changed, changed)))
-            assert np.array_equal(sanitized[name], other) == (name not in sees), (frame, name)
+            assert np.array_equal(plain[name], other) == (name not in sees), (frame, name)
 
 
 def test_no_new_frames(weights: Path) -> None:
     assert list(build(weights).generate(request(16), start())) == []
 
 
-def test_a_stopped_stream_goes_on_from_its_last_state(weights: Path) -> None:
+def test_stream_resumes_from_a_saved_state(weights: Path) -> None:
     stage = build(weights)._stage
-    begun = stage.begin(to_tensor(start().base), seed=7)
-    whole = list(stage.stream("a red ball", begun, 24))
-    stored = whole[0].state
+    initial_state = stage.begin(to_tensor(start().base), seed=7)
+    windows = list(stage.stream("a red ball", initial_state, 24))
+    stored = windows[0].state
     again = StreamState(stored.frames.clone(), stored.anchor.clone(), stored.generator.clone())
     rest = list(stage.stream("a red ball", again, 16))
-    assert len(whole) == 3
-    assert torch.equal(torch.cat([w.frames for w in rest]), torch.cat([w.frames for w in whole[1:]]))
+    assert len(windows) == 3
+    assert torch.equal(torch.cat([w.frames for w in rest]), torch.cat([w.frames for w in windows[1:]]))
 
 
 def test_nothing_is_computed_twice(weights: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -171,7 +171,8 @@ def test_nothing_is_computed_twice(weights: Path, monkeypatch: pytest.MonkeyPatc
 
         monkeypatch.setattr(owner, name, counted)
 
-    vae, network = stage.codec.vae, stage.network
+    vae = stage.codec.vae
+    network = stage.network
     assert stage.encode_image is not None
     for owner, name in ((vae, "encode"), (vae, "decode"), (network, "forward"), (network.cam, "embed")):
         count(owner, name)
@@ -192,12 +193,12 @@ def test_nothing_is_computed_twice(weights: Path, monkeypatch: pytest.MonkeyPatc
 
 
 def test_without_guidance_there_is_one_branch(weights: Path) -> None:
-    """The prompt alone; a scale a hair above one takes both branches and says almost the same."""
-    sanitized, near = (build(weights, guidance_scale=scale)._stage for scale in (1.0, 1.000001))
-    begun = sanitized.begin(to_tensor(start().base), 0)
+    """A scale of 1 runs only the conditional branch. A scale just above 1 runs both, with almost the same result."""
+    plain, near = (build(weights, guidance_scale=scale)._stage for scale in (1.0, 1.000001))
+    initial_state = plain.begin(to_tensor(start().base), 0)
     sizes: list[int] = []
-    sanitized.network.register_forward_hook(lambda module, inputs, output: sizes.append(len(output)))
-    one, two = (next(stage.stream("a ball", begun, 8)).frames for stage in (sanitized, near))
+    plain.network.register_forward_hook(lambda module, inputs, output: sizes.append(len(output)))
+    one, two = (next(stage.stream("a ball", initial_state, 8)).frames for stage in (plain, near))
     assert set(sizes) == {1}
     assert torch.allclose(one, two, atol=1e-3)
 
@@ -218,62 +219,68 @@ def test_larger_videos_are_refined_without_losing_a_frame(weights: Path, blendin
     assert {chunk.shape[1:] for chunk in chunks} == {(64, 64, 3)}
 
 
-def test_refinement_is_fixed_by_the_seed(weights: Path) -> None:
-    wanted = request(21, size=64)
-    one, same = (np.concatenate(list(build(weights).generate(wanted, start(64)))) for _ in range(2))
+def test_refinement_is_determined_by_the_seed(weights: Path) -> None:
+    video_request = request(21, size=64)
+    one, same = (np.concatenate(list(build(weights).generate(video_request, start(64)))) for _ in range(2))
     assert np.array_equal(one, same)
-    other = np.concatenate(list(build(weights).generate(replace(wanted, seed=9), start(64))))
+    other = np.concatenate(list(build(weights).generate(replace(video_request, seed=9), start(64))))
     assert not np.array_equal(one, other)
 
 
 def build_refined(weights: Path, **settings: Any) -> StreamingT2VRefined:
-    sanitized = build(weights)
-    shared = {field.name: getattr(sanitized, field.name) for field in fields(sanitized)}
+    plain = build(weights)
+    shared = {field.name: getattr(plain, field.name) for field in fields(plain)}
     return StreamingT2VRefined(**(shared | REFINED | settings))
 
 
 def test_the_enhanced_method_refines_a_video_of_any_size(weights: Path) -> None:
-    """At its refiner's size it is what the plain method is there; at another one its frames are resized."""
-    wanted = request(21, size=64)
-    large = np.concatenate(list(build_refined(weights).generate(wanted, start(64))))
-    assert np.array_equal(large, np.concatenate(list(build(weights, canvas_width=64).generate(wanted, start(64)))))
+    """At the refiner's resolution it equals the plain method. At other resolutions its output is resized."""
+    video_request = request(21, size=64)
+    large = np.concatenate(list(build_refined(weights).generate(video_request, start(64))))
+    assert np.array_equal(
+        large, np.concatenate(list(build(weights, canvas_width=64).generate(video_request, start(64))))
+    )
     small = np.concatenate(list(build_refined(weights).generate(request(21), start())))
     assert small.shape == (5, 32, 32, 3)
     known = InitialChunk(resize(start().frames, 64, 64), start().base)
-    large = np.concatenate(list(build_refined(weights).generate(wanted, known)))
+    large = np.concatenate(list(build_refined(weights).generate(video_request, known)))
     assert np.array_equal(small, resize(large, 32, 32))
     assert not np.array_equal(small, np.concatenate(list(build(weights).generate(request(21), start()))))
 
 
-def test_without_a_refiner_a_larger_video_is_enlarged(weights: Path) -> None:
-    sanitized = np.concatenate(list(build(weights).generate(request(), start())))
+def test_larger_video_is_resized_without_a_refiner(weights: Path) -> None:
+    plain = np.concatenate(list(build(weights).generate(request(), start())))
     large = np.concatenate(list(build(weights, refiner_weights="").generate(request(size=64), start(64))))
-    assert np.array_equal(large, resize(sanitized, 64, 64))
+    assert np.array_equal(large, resize(plain, 64, 64))
 
 
-@pytest.mark.parametrize("own", [(), ("vae",), ("text_encoder", "tokenizer")])
-def test_what_a_refiner_lacks_is_the_base_model_s(weights: Path, tmp_path: Path, own: tuple[str, ...]) -> None:
+@pytest.mark.parametrize("components", [(), ("vae",), ("text_encoder", "tokenizer")])
+def test_refiner_falls_back_on_base_model_components(
+    weights: Path, tmp_path: Path, components: tuple[str, ...]
+) -> None:
     folder = shutil.copytree(weights / "refiner", tmp_path / "refiner")
-    for name in own:
+    for name in components:
         shutil.copytree(weights / "base" / name, folder / name)
     runner = build(weights, refiner_weights=str(folder))
-    refiner, stage = runner._refiner, runner._stage
-    assert (refiner.codec.vae is stage.codec.vae) == ("vae" not in own)
-    assert (refiner.encode_text is stage.encode_text) == ("text_encoder" not in own)
+    refiner = runner._refiner
+    stage = runner._stage
+    assert (refiner.codec.vae is stage.codec.vae) == ("vae" not in components)
+    assert (refiner.encode_text is stage.encode_text) == ("text_encoder" not in components)
 
 
 @pytest.mark.parametrize("change", [{"refiner_start": 300}, {"refiner_guidance_scale": 1.0}])
-def test_settings_of_the_refiner_reach_it(weights: Path, change: dict[str, Any]) -> None:
-    wanted = request(21, size=64)
-    sanitized, changed = (
-        np.concatenate(list(build(weights, **settings).generate(wanted, start(64)))) for settings in ({}, change)
+def test_refiner_settings_affect_the_output(weights: Path, change: dict[str, Any]) -> None:
+    video_request = request(21, size=64)
+    plain, changed = (
+        np.concatenate(list(build(weights, **settings).generate(video_request, start(64)))) for settings in ({}, change)
     )
-    assert not np.array_equal(sanitized, changed)
+    assert not np.array_equal(plain, changed)
 
 
-def test_guidance_of_one_is_no_guidance(weights: Path) -> None:
-    """Both give what the prompt alone predicts, one of them at half the cost."""
-    refiner, small = build(weights)._refiner, to_tensor(start().base)
+def test_refiner_guidance_scale_of_one_disables_guidance(weights: Path) -> None:
+    """Both scales give the conditional prediction, but a scale of exactly 1 needs only one branch."""
+    refiner = build(weights)._refiner
+    small = to_tensor(start().base)
     off, barely = (
         torch.cat(list(replace(refiner, guidance_scale=scale).refine(small, "a ball", 64, 96, seed=0)))
         for scale in (1.0, 1.0 + 1e-6)
@@ -281,7 +288,7 @@ def test_guidance_of_one_is_no_guidance(weights: Path) -> None:
     assert torch.allclose(off, barely, atol=1e-3)
 
 
-def test_refining_one_clip_alone(weights: Path) -> None:
+def test_refining_a_single_clip(weights: Path) -> None:
     refiner = build(weights)._refiner
     small = to_tensor(start().base)
     pieces = list(refiner.refine(small, "a ball", 64, 96, seed=0))
@@ -292,21 +299,21 @@ def test_refining_one_clip_alone(weights: Path) -> None:
     assert torch.allclose(pinned, decoded, atol=1e-4)
 
 
-def test_the_refiner_goes_on_with_the_text_in_force(weights: Path) -> None:
+def test_refiner_follows_prompt_changes(weights: Path) -> None:
     refiner = build(weights)._refiner
     small = to_tensor(np.concatenate([start().base] * 2))  # chunks of 10 begin at 0, 6, 12 ...
 
     def refined(prompt: str | list[tuple[int, str]]) -> Tensor:
         return torch.cat(list(refiner.refine(small, prompt, 64, 96, seed=0)))
 
-    sanitized = refined("a ball")
-    assert torch.equal(sanitized, refined([(0, "a ball")]))
+    plain = refined("a ball")
+    assert torch.equal(plain, refined([(0, "a ball")]))
     changed = refined([(0, "a ball"), (28, "a storm")])
-    assert torch.equal(sanitized[:12], changed[:12])
-    assert not torch.equal(sanitized[28:], changed[28:])
-    wanted = request(32, prompt="a ball", size=64)
+    assert torch.equal(plain[:12], changed[:12])
+    assert not torch.equal(plain[28:], changed[28:])
+    video_request = request(32, prompt="a ball", size=64)
     videos = [
-        np.concatenate(list(build(weights).generate(replace(wanted, changes=changes), start(64))))
+        np.concatenate(list(build(weights).generate(replace(video_request, changes=changes), start(64))))
         for changes in ((), (TextChange(24, "a storm"),))
     ]
     assert not np.array_equal(videos[0][-8:], videos[1][-8:])
@@ -330,7 +337,7 @@ def test_placement_round_trip() -> None:
     assert float(enlarged.abs().max()) <= 1
 
 
-def test_sizes_the_refiner_cannot_take(weights: Path) -> None:
+def test_unsupported_refiner_sizes_are_rejected(weights: Path) -> None:
     check_latent_size(90, 160, 4)
     with pytest.raises(ValueError, match="even at every level"):
         check_latent_size(92, 160, 4)  # 92 -> 47
@@ -339,7 +346,7 @@ def test_sizes_the_refiner_cannot_take(weights: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("wanted", "first", "message"),
+    ("video_request", "first", "message"),
     [
         (request(12), start(), "num_frames = 12 is less than the 16 frames"),
         (request(), start(frames=12), "has 12 frames but a window has 16"),
@@ -351,12 +358,14 @@ def test_sizes_the_refiner_cannot_take(weights: Path) -> None:
         (request(), InitialChunk(start().frames, start().base[:15]), "15 frames at the base resolution but 16"),
     ],
 )
-def test_bad_first_chunks(weights: Path, wanted: Request, first: InitialChunk, message: str) -> None:
+def test_invalid_first_chunks_are_rejected(
+    weights: Path, video_request: Request, first: InitialChunk, message: str
+) -> None:
     with pytest.raises(ValueError, match=message):
-        list(build(weights).generate(wanted, first))
+        list(build(weights).generate(video_request, first))
 
 
-def test_a_size_the_networks_cannot_take(weights: Path) -> None:
+def test_unsupported_frame_size_is_rejected(weights: Path) -> None:
     base = np.zeros((16, 24, 32, 3), np.uint8)
     with pytest.raises(ValueError, match="multiples of 16"):
         list(build(weights, base_height=24).generate(request(), InitialChunk(base, base)))
@@ -373,21 +382,24 @@ def test_wrong_or_missing_weights(weights: Path) -> None:
         next(build(weights, image_weights="").generate(request(), start()))
 
 
-def test_settings_it_cannot_follow() -> None:
+def test_offloading_is_rejected() -> None:
     with pytest.raises(ValueError, match="not supported by StreamingT2V"):
         StreamingT2V(device="cuda", offload="model")
 
 
 def test_the_refiner_can_run_in_another_precision(weights: Path) -> None:
-    """As released: everything in full precision but the refiner's network."""
+    """As in the official code, everything except the refiner's U-Net runs in float32."""
     mixed = build(weights, refiner_dtype="bfloat16")
-    refiner, stage = mixed._refiner, mixed._stage
+    refiner = mixed._refiner
+    stage = mixed._stage
     assert {refiner.unet.dtype} == {torch.bfloat16}
     assert {next(stage.network.parameters()).dtype, refiner.codec.vae.dtype, refiner.encode_text.model.dtype} == {
         torch.float32
     }
-    wanted = request(21, size=64)
-    exact, half = (np.concatenate(list(runner.generate(wanted, start(64)))) for runner in (build(weights), mixed))
+    video_request = request(21, size=64)
+    exact, half = (
+        np.concatenate(list(runner.generate(video_request, start(64)))) for runner in (build(weights), mixed)
+    )
     assert 0 < np.abs(exact.astype(float) - half).mean() < 5
     assert build(weights, dtype="bfloat16")._refiner.unet.dtype == torch.bfloat16
     with pytest.raises(ValueError, match="refiner_dtype"):
@@ -405,6 +417,6 @@ def test_importing_the_method_does_not_import_torch() -> None:
     assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 0
 
 
-def test_frames_survive_the_trip_through_tensors() -> None:
+def test_frames_round_trip_through_tensors() -> None:
     frames = start().base
     assert np.array_equal(to_frames((to_tensor(frames) + 1) / 2), frames)

@@ -1,4 +1,4 @@
-"""Training: samples, loss, what is trained, and runs that go on where they were stopped."""
+"""Tests of StreamingT2V's training: samples, the loss, trainable parameters and resuming."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ SIZES = NetworkConfig(
 
 
 class GrayClips:
-    """Frame t of clip i is grey level 10 i + t, so that a sample says where it was cut."""
+    """Clips in which frame t of clip i has the gray level 40 i + t, so that a sample reveals where it was cut."""
 
     def __init__(self, length: int = 20) -> None:
         self.length = length
@@ -54,7 +54,7 @@ class GrayClips:
 
 
 class FakeCodec:
-    """Stands for the autoencoder: latents are mean colours."""
+    """A stand-in for the VAE, whose latents are mean colors."""
 
     calls = 0
 
@@ -96,7 +96,7 @@ def to_gray_levels(values: Tensor) -> Tensor:
     return ((values + 1) * 127.5).round()
 
 
-def test_a_sample_is_cut_as_inference_sees_it() -> None:
+def test_samples_match_the_layout_at_inference() -> None:
     data = make_samples()
     for seed in range(20):
         sample = data.sample(np.random.default_rng(seed))
@@ -108,7 +108,7 @@ def test_a_sample_is_cut_as_inference_sees_it() -> None:
         assert 40 * clip <= anchor < float(window[0])  # the anchor lies before the window
 
 
-def test_dropout_takes_caption_and_anchor_away_together() -> None:
+def test_dropout_removes_caption_and_anchor_together() -> None:
     data = make_samples(dropout=0.5)
     samples = [data.sample(np.random.default_rng(seed)) for seed in range(60)]
     dropped = [bool((sample.text == 0).all()) for sample in samples]
@@ -116,7 +116,7 @@ def test_dropout_takes_caption_and_anchor_away_together() -> None:
     assert all(bool((s.anchor == 0).all()) == empty for s, empty in zip(samples, dropped, strict=True))
 
 
-def test_encoded_clips_are_kept_only_on_request() -> None:
+def test_encoded_clips_are_cached_only_on_request() -> None:
     for keep, calls in ((False, 12), (True, 3)):
         data = make_samples(keep=keep)
         for seed in range(12):
@@ -125,14 +125,14 @@ def test_encoded_clips_are_kept_only_on_request() -> None:
         assert data.codec.calls == calls
 
 
-def test_a_clip_that_is_too_short() -> None:
+def test_too_short_clip_is_rejected() -> None:
     with pytest.raises(ValueError, match="has 16 frames; training needs at least 17"):
         make_samples(length=16).sample(np.random.default_rng(0))
 
 
 @pytest.mark.parametrize("prediction", ["epsilon", "v_prediction"])
 def test_the_loss_is_the_error_of_the_prediction(prediction: str) -> None:
-    """For a network that answers zero, the loss is the mean square of what it should have predicted."""
+    """If the network predicts zero, the loss is the mean square of the target."""
 
     class Zero(torch.nn.Module):
         def __init__(self) -> None:
@@ -153,8 +153,8 @@ def test_the_loss_is_the_error_of_the_prediction(prediction: str) -> None:
     assert float(loss) == pytest.approx(float(target.square().mean()))
 
 
-def test_more_draws_mean_more_noise() -> None:
-    class Seen(torch.nn.Module):
+def test_more_noise_draws_give_later_timesteps() -> None:
+    class TimestepRecorder(torch.nn.Module):
         def __init__(self) -> None:
             super().__init__()
             self.unused = torch.nn.Parameter(torch.zeros(1))
@@ -166,7 +166,8 @@ def test_more_draws_mean_more_noise() -> None:
 
     means = []
     for draws_of_noise in (1, 3):
-        network, random = Seen(), torch.Generator().manual_seed(0)
+        network = TimestepRecorder()
+        random = torch.Generator().manual_seed(0)
         samples = [make_samples().sample(np.random.default_rng(0))] * 200
         denoising_loss(network, samples, scheduler(), random, draws_of_noise)
         means.append(np.mean(network.times))
@@ -174,7 +175,7 @@ def test_more_draws_mean_more_noise() -> None:
 
 
 @pytest.mark.parametrize("short_term", ["cam", "sparse", "none"])
-def test_the_frame_encoder_is_warmed_up_alone(short_term: ShortTerm) -> None:
+def test_warm_up_trains_only_the_frame_encoder(short_term: ShortTerm) -> None:
     network = new_network(replace(SIZES, short_term=short_term), make_base_model().state_dict())
     before = {name: parameter.clone() for name, parameter in network.named_parameters()}
     errors = list(warm_up_frame_encoder(network, make_samples(), steps=30, batch=2, seed=0))
@@ -187,7 +188,7 @@ def test_the_frame_encoder_is_warmed_up_alone(short_term: ShortTerm) -> None:
         assert all(".controlnet_cond_embedding." in name for name in moved)
 
 
-def test_what_is_trained() -> None:
+def test_trainable_parameter_sets() -> None:
     network = new_network(SIZES, make_base_model().state_dict())
     set_trainable(network, "memories")
     for row in parameter_table(network):
@@ -205,18 +206,19 @@ def test_what_is_trained() -> None:
     assert not concat.unet.conv_out.weight.requires_grad
 
 
-def test_every_memory_learns_in_two_steps() -> None:
-    """Zero-initialised projections move first; what lies behind them gets its gradient in the next step."""
+def test_gradients_reach_every_memory() -> None:
+    """Zero-initialized projections change first. The layers before them get a gradient in the next step."""
     network = new_network(SIZES, make_base_model().state_dict())
     set_trainable(network, "memories")
-    task, optimiser = WindowPredictor(network), torch.optim.SGD(trainable_parameters(network), lr=0.5)
+    task = WindowPredictor(network)
+    optimizer = torch.optim.SGD(trainable_parameters(network), lr=0.5)
     data = make_samples()
     for call in range(3):
         random = StepRandom.of("test", call)
-        optimiser.zero_grad()
+        optimizer.zero_grad()
         loss = denoising_loss(task, [data.sample(random.scenes)], scheduler(), random.noise)
         loss.backward()  # type: ignore[no-untyped-call]
-        optimiser.step()
+        optimizer.step()
     for name in ("cam.controlnet_cond_embedding.conv_in", "cam.encoder.conv_in", "anchor_tokens.context_embedding.0"):
         gradient = network.get_submodule(name).weight.grad
         assert isinstance(gradient, Tensor)
@@ -237,7 +239,7 @@ def assert_same_network(one: Path, other: Path) -> None:
     assert all(torch.equal(whole[key], parts[key]) for key in whole)
 
 
-def test_a_stopped_run_goes_on_as_if_it_had_not_been_stopped(tmp_path: Path) -> None:
+def test_resumed_run_equals_an_uninterrupted_one(tmp_path: Path) -> None:
     run(tmp_path / "whole")
     run(tmp_path / "parts", stop_after=2)
     run(tmp_path / "parts")
@@ -251,21 +253,21 @@ def test_a_stopped_run_goes_on_as_if_it_had_not_been_stopped(tmp_path: Path) -> 
 
 
 @pytest.mark.parametrize("killed", ["while writing", "between the moves"])
-def test_a_kill_while_saving_loses_nothing(tmp_path: Path, killed: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_interruption_while_saving_loses_nothing(tmp_path: Path, killed: str, monkeypatch: pytest.MonkeyPatch) -> None:
     run(tmp_path / "whole")
     run(tmp_path / "parts", stop_after=2)
 
-    def dies(*_: object, **__: object) -> None:
+    def interrupt(*_: object, **__: object) -> None:
         raise KeyboardInterrupt
 
     real = Path.rename
 
     def rename(path: Path, target: Path) -> Path:
-        return dies() if path.name == "checkpoint.new" else real(path, target)  # type: ignore[func-returns-value]
+        return interrupt() if path.name == "checkpoint.new" else real(path, target)  # type: ignore[func-returns-value]
 
     with monkeypatch.context() as patched:
         if killed == "while writing":
-            patched.setattr("accelerate.accelerator.save_custom_state", dies)
+            patched.setattr("accelerate.accelerator.save_custom_state", interrupt)
         else:
             patched.setattr(Path, "rename", rename)
         with pytest.raises(KeyboardInterrupt):
@@ -276,22 +278,24 @@ def test_a_kill_while_saving_loses_nothing(tmp_path: Path, killed: str, monkeypa
     assert steps == [1, 2, 3, 4]
 
 
-def test_a_run_is_not_continued_as_another(tmp_path: Path) -> None:
+def test_resuming_with_different_settings_is_rejected(tmp_path: Path) -> None:
     run(tmp_path, stop_after=1)
     with pytest.raises(ValueError, match="different settings \\(learning_rate, seed"):
         run(tmp_path, seed=1, learning_rate=1e-3)
-    run(tmp_path, steps=5, stop_after=2)  # a run may become longer
+    run(tmp_path, steps=5, stop_after=2)  # the number of steps may change
 
 
 @pytest.mark.parametrize("stop_after", [2, None])
-def test_a_run_of_release_0_2_0_goes_on(tmp_path: Path, stop_after: int | None) -> None:
+def test_run_of_release_0_2_0_resumes(tmp_path: Path, stop_after: int | None) -> None:
     run(tmp_path / "whole")
-    run(old := tmp_path / "old", stop_after)
+    old = tmp_path / "old"
+    run(old, stop_after)
     settings = json.loads((old / "run.json").read_text())
     del settings["weight_decay"]
     settings["sizes"]["unet"] |= LEGACY_UNET_SETTINGS
     (old / "run.json").write_text(json.dumps(settings))
-    average = torch.load(file := old / "checkpoint" / "custom_checkpoint_0.pkl")
+    file = old / "checkpoint" / "custom_checkpoint_0.pkl"
+    average = torch.load(file)
     torch.save({"steps": average["optimization_step"], "averages": average["shadow_params"]}, file)
     run(old)
     assert_same_network(tmp_path / "whole", old)
@@ -301,14 +305,14 @@ def test_a_run_of_release_0_2_0_goes_on(tmp_path: Path, stop_after: int | None) 
         run(old)
 
 
-def test_what_is_saved_is_the_average(tmp_path: Path) -> None:
+def test_exported_weights_are_the_ema(tmp_path: Path) -> None:
     network = run(tmp_path, steps=2)
     saved = read_network(tmp_path / "network").state_dict()
-    own = network.state_dict()
+    current = network.state_dict()
     start = new_network(SIZES, make_base_model().state_dict()).state_dict()
     name = "injector.middle.proj_out.bias"
-    assert not torch.equal(saved[name], own[name])
-    assert float((saved[name] - start[name]).norm()) < float((own[name] - start[name]).norm())
+    assert not torch.equal(saved[name], current[name])
+    assert float((saved[name] - start[name]).norm()) < float((current[name] - start[name]).norm())
     assert torch.equal(saved["unet.conv_in.weight"], start["unet.conv_in.weight"])
 
 
@@ -317,15 +321,15 @@ def test_mixed_precision(tmp_path: Path) -> None:
     assert all(parameter.dtype == torch.float32 for parameter in network.parameters())
 
 
-def test_the_name_of_a_data_set() -> None:
+def test_load_function_resolves_or_rejects_a_name() -> None:
     assert load_function("json:loads", "--data") is json.loads
     for name in ("no.such.module:clips", "json:no_such_function", "json"):
         with pytest.raises(ValueError, match=r"--samples .*expected module:function"):
             load_function(name, "--samples")
 
 
-def test_what_is_trained_in_miniature() -> None:
-    """Of a copied encoder half only CAM's input convolution; of the base model what reads the memories over time."""
+def test_trainable_parameters_of_the_toy_setting() -> None:
+    """Only CAM's input convolution is trained in a copied encoder, and only some temporal layers in the base model."""
     trained = {}
     for short_term in ("cam", "sparse", "concat", "none"):
         network = new_network(replace(SIZES, short_term=short_term), make_base_model().state_dict())
@@ -341,7 +345,7 @@ def test_what_is_trained_in_miniature() -> None:
     assert [kind for kind, names in trained.items() if "unet.conv_in.weight" in names] == ["concat"]
 
 
-def test_frozen_parts_run_as_they_will_when_frames_are_made() -> None:
+def test_frozen_modules_stay_in_evaluation_mode() -> None:
     network = new_network(SIZES, make_base_model().state_dict())
     set_trainable(network, "memories")
     training_mode(network)
@@ -358,34 +362,35 @@ def test_learning_rates() -> None:
 
 
 def test_settings_from_a_file(tmp_path: Path) -> None:
-    """The miniature's settings are kept as a file of arguments, and every one of them is an option."""
+    """The toy model's settings are stored as an argument file, and the parser accepts all of them."""
     stored = REPOSITORY / "generators" / "mini" / "streaming_t2v.args"
     options = build_parser().parse_args([f"@{stored}", "--out", str(tmp_path), "--short-term", "concat"])
     assert (options.short_term, options.trained, options.batch) == ("concat", "miniature", 8)
 
 
-def test_what_the_command_line_leaves_out_is_the_configurations() -> None:
-    given = replace(SIZES, short_term="concat", long_term=False, cam_positions=True)
+def test_omitted_options_keep_the_configuration_values() -> None:
+    config = replace(SIZES, short_term="concat", long_term=False, cam_positions=True)
     assert (
         apply_config_options(
-            given, build_parser().parse_args(["--base", "b", "--data", "d", "--out", "o", "--steps", "1"])
+            config, build_parser().parse_args(["--base", "b", "--data", "d", "--out", "o", "--steps", "1"])
         )
-        == given
+        == config
     )
-    words = ["--base", "b", "--data", "d", "--out", "o", "--steps", "1", "--short-term", "none", "--no-long-term"]
-    changed = apply_config_options(SIZES, build_parser().parse_args(words))
+    arguments = ["--base", "b", "--data", "d", "--out", "o", "--steps", "1", "--short-term", "none", "--no-long-term"]
+    changed = apply_config_options(SIZES, build_parser().parse_args(arguments))
     assert (changed.short_term, changed.long_term, changed.cam_positions) == ("none", False, False)
 
 
-def test_data_is_encoded_in_its_own_precision(monkeypatch: pytest.MonkeyPatch) -> None:
-    seen, encode = [], FakeCodec.encode
+def test_frozen_encoders_run_without_autocast(monkeypatch: pytest.MonkeyPatch) -> None:
+    seen = []
+    encode = FakeCodec.encode
 
-    def watched(codec: FakeCodec, frames: Tensor, noise: Tensor | None = None) -> Tensor:
+    def recording_encode(codec: FakeCodec, frames: Tensor, noise: Tensor | None = None) -> Tensor:
         seen.append(torch.is_autocast_enabled("cpu"))
         return encode(codec, frames, noise)
 
-    monkeypatch.setattr(FakeCodec, "encode", watched)
-    kept = make_samples()
+    monkeypatch.setattr(FakeCodec, "encode", recording_encode)
+    data = make_samples()
     with torch.autocast("cpu", torch.bfloat16):
-        kept.sample(np.random.default_rng(0))
+        data.sample(np.random.default_rng(0))
     assert seen == [False]
