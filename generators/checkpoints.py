@@ -5,8 +5,8 @@ Instances of classes that torch does not allow are replaced by `IgnoredObject`, 
 a file of many GB unusable.
 
 Example:
-    >>> released = {"to_kv": torch.zeros(4), "betas": torch.zeros(9)}
-    >>> renamed(released, {"to_kv": ("to_k", "to_v"), "betas": ()}, "an attention")
+    >>> state = {"to_kv": torch.zeros(4), "betas": torch.zeros(9)}
+    >>> rename_tensors(state, {"to_kv": ("to_k", "to_v"), "betas": ()}, "an attention")
     {'to_k': tensor([0., 0.]), 'to_v': tensor([0., 0.])}
 """
 

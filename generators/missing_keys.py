@@ -7,7 +7,7 @@ The missing keys are parsed from those warnings. `output_loading_info=True` cann
 `DiffusionPipeline.from_pretrained` does not support it for the components that it loads.
 
 Example:
-    >>> lost("encoder.norm.weight | MISSING | ")
+    >>> parse_missing_keys("encoder.norm.weight | MISSING | ")
     ['encoder.norm.weight']
 """
 

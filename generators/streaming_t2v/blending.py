@@ -10,7 +10,7 @@ Example:
     >>> left, right = torch.zeros(1, 4), torch.ones(1, 4)
     >>> randomized_blending(left, right, overlap=3, threshold=1)
     (tensor([[0., 0., 1., 1.]]), tensor([[0., 1., 1., 1.]]))
-    >>> spans(40, chunk=24, overlap=8)
+    >>> chunk_ranges(40, chunk=24, overlap=8)
     [(0, 24), (16, 40)]
 """
 

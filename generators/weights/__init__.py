@@ -11,7 +11,7 @@ Methods refer to weights by a location string:
 downloads files.
 
 Example:
-    >>> [entry.repository for entry in needed("svd")]
+    >>> [entry.repository for entry in required_weights("svd")]
     ['stabilityai/stable-video-diffusion-img2vid-xt']
 """
 

@@ -9,7 +9,7 @@ Example:
     >>> with tempfile.TemporaryDirectory() as folder:
     ...     checkpoint = Path(folder) / "model.ckpt"
     ...     _ = checkpoint.write_bytes(b"released")
-    ...     converted(checkpoint, folder, lambda file, out: (out / "unet").mkdir()).parent.name
+    ...     convert_once(checkpoint, folder, lambda file, out: (out / "unet").mkdir()).parent.name
     'longvideo-bench'
 """
 
