@@ -67,7 +67,9 @@ class I2vgenXlTask(DenoisingTask):
         prompts = drop_captions(captions, random)
         has_prompt = torch.tensor([bool(text) for text in prompts]).float().view(-1, 1, 1)
         return Batch(
-            clips.transpose(1, 2), prompts, self.library.looks[rows, columns].float().unsqueeze(1) * has_prompt
+            clips.transpose(1, 2),
+            prompts,
+            self.library.image_embeddings[rows, columns].float().unsqueeze(1) * has_prompt,
         )
 
     def predict(self, network: Any, noisy: Tensor, times: Tensor, context: Tensor, clip: Batch) -> Tensor:

@@ -210,8 +210,8 @@ def _overlay_opacity(fault: Fault, num_frames: int) -> FloatArray:
     """Return the opacity of the overlay clip in each frame, [num_frames]."""
     if fault.kind == "identity":
         return _linear_ramp(fault, num_frames)
-    shown = fault.strength if fault.kind == "cut" else 0.0
-    return np.where(np.arange(num_frames) < fault.at, 0, shown).astype(np.float32)
+    opacity = fault.strength if fault.kind == "cut" else 0.0
+    return np.where(np.arange(num_frames) < fault.at, 0, opacity).astype(np.float32)
 
 
 def _color_shift(fault: Fault, num_frames: int, seed: int) -> FloatArray:

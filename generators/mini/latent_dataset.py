@@ -36,14 +36,14 @@ class LatentDataset:
 
     Attributes:
         clips: [NUM_CLIPS, CLIP_FRAMES, 4, 8, 8] float16.
-        looks: [NUM_CLIPS, n, 96] float16, the image embeddings of every `EMBEDDING_STRIDE`-th frame of each clip.
+        image_embeddings: [NUM_CLIPS, n, 96] float16, for every `EMBEDDING_STRIDE`-th frame of each clip.
         stills: [NUM_STILLS, 4, 8, 8] float16.
         scaling_factor: the VAE's scaling factor. Dividing the latents by it gives the encoder's raw output.
     """
 
     clips: Tensor
     clip_captions: list[str]
-    looks: Tensor
+    image_embeddings: Tensor
     stills: Tensor
     still_captions: list[str]
     scaling_factor: float

@@ -46,11 +46,11 @@ class RefinerPairs:
 
     Attributes:
         clean: [clips, CHUNK_FRAMES, 4, REFINED_SIZE / 8, REFINED_SIZE / 8] float16, of the full-resolution clips.
-        spoilt: the same shape, of the degraded and upscaled clips.
+        degraded: the same shape, of the degraded and upscaled clips.
     """
 
     clean: Tensor
-    spoilt: Tensor
+    degraded: Tensor
     captions: list[str]
 
 

@@ -49,13 +49,13 @@ class ConditioningCache:
     """Precomputed outputs of the frozen models for the first clips of the dataset.
 
     Attributes:
-        spoilt: [clips, n, 4, 8, 8], the perturbed latents of the first n frames of each clip.
+        perturbed: [clips, n, 4, 8, 8], the perturbed latents of the first n frames of each clip.
         frames: [clips, n, 3, 64, 64] uint8, decoded from those latents.
         anchors: [clips, NUM_ANCHORS, 96], image embeddings of earlier frames.
         grey: [96], the image embedding of a mid-gray image, which represents a dropped anchor.
     """
 
-    spoilt: Tensor
+    perturbed: Tensor
     frames: Tensor
     anchors: Tensor
     grey: Tensor
@@ -70,24 +70,24 @@ class WindowSampler:
     """
 
     library: LatentDataset
-    views: ConditioningCache
+    cache: ConditioningCache
     text: FrozenTextEncoder
     config: NetworkConfig
     dropout: float = 0.1
 
     def sample(self, rng: np.random.Generator) -> Sample:
         """Return a random sample that depends only on the state of `rng`."""
-        clip = int(rng.integers(len(self.views.frames)))
-        start = int(rng.integers(self.views.frames.shape[1] - self.config.conditioning_frames + 1))
-        anchor = self.views.anchors[clip, rng.integers(NUM_ANCHORS)]
+        clip = int(rng.integers(len(self.cache.frames)))
+        start = int(rng.integers(self.cache.frames.shape[1] - self.config.conditioning_frames + 1))
+        anchor = self.cache.anchors[clip, rng.integers(NUM_ANCHORS)]
         conditioned = rng.random() >= self.dropout
         conditioning_range = slice(start, start + self.config.conditioning_frames)
         return Sample(
             latents=self.library.clips[clip, start : start + self.config.window].float().transpose(0, 1),
-            frames=self.views.frames[clip, conditioning_range].float() / 127.5 - 1,
-            known=self.views.spoilt[clip, conditioning_range].transpose(0, 1),
+            frames=self.cache.frames[clip, conditioning_range].float() / 127.5 - 1,
+            known=self.cache.perturbed[clip, conditioning_range].transpose(0, 1),
             text=self.text.encode([self.library.clip_captions[clip] if conditioned else ""])[0],
-            anchor=anchor if conditioned else self.views.grey,
+            anchor=anchor if conditioned else self.cache.grey,
         )
 
 
@@ -95,9 +95,9 @@ def load_window_sampler(config: NetworkConfig) -> WindowSampler:
     """Return the source of training samples for a network with this configuration."""
     library = load_latent_dataset(CACHE_DIR, WEIGHTS_DIR)
     text = FrozenTextEncoder()
-    views = load_conditioning_cache(library)
-    text.encode(library.clip_captions[: len(views.frames)])  # fill the cache in one batch before training
-    return WindowSampler(library, views, text, config)
+    cache = load_conditioning_cache(library)
+    text.encode(library.clip_captions[: len(cache.frames)])  # fill the cache in one batch before training
+    return WindowSampler(library, cache, text, config)
 
 
 def load_conditioning_cache(
@@ -106,7 +106,8 @@ def load_conditioning_cache(
     """Load the conditioning cache, computing it first (in a few minutes) if it is not in `cache`."""
     networks = (weights / SHARED_VAE, weights / "svd" / "image_encoder")
     name = f"views_{SHARED_VAE.replace('/', '_')}"
-    return ConditioningCache(**load_or_compute(cache, name, networks, partial(_compute_conditioning, library, weights)))
+    tensors = load_or_compute(cache, name, networks, partial(_compute_conditioning, library, weights))
+    return ConditioningCache(tensors["spoilt"], tensors["frames"], tensors["anchors"], tensors["grey"])
 
 
 @torch.no_grad()

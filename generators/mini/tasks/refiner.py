@@ -68,7 +68,7 @@ class RefinerTask(TrainingTask):
         row = torch.as_tensor(rows)
         start = torch.as_tensor(starts)
         time = torch.as_tensor((random.scenes.random(count) * starts).astype(int))
-        clean, degraded = (clips[row].float().transpose(1, 2) for clips in (pairs.clean, pairs.spoilt))
+        clean, degraded = (clips[row].float().transpose(1, 2) for clips in (pairs.clean, pairs.degraded))
         noise = torch.randn(clean.shape, generator=random.noise)
         noisy, velocity = solver_input_and_target(clean, degraded, noise, self.sigmas[start], self.sigmas[time])
         prompts = [

@@ -67,7 +67,7 @@ class SvdTask(DenoisingTask):
         count = self.recipe.batch
         clean, _, rows, columns = sample_clips_with_embeddings(self.library, random, count, CONFIG["num_frames"])
         conditioned = torch.as_tensor(random.scenes.random(count) > 0.1).float()
-        embedding = self.library.looks[rows, columns].float().unsqueeze(1) * conditioned.view(-1, 1, 1)
+        embedding = self.library.image_embeddings[rows, columns].float().unsqueeze(1) * conditioned.view(-1, 1, 1)
         first_frame = clean[:, :1] / self.library.scaling_factor * conditioned.view(-1, 1, 1, 1, 1)
         sigma = torch.exp(0.7 + 1.6 * torch.randn(count, generator=random.noise)).view(-1, 1, 1, 1, 1)
         noisy = clean + sigma * torch.randn(clean.shape, generator=random.noise)

@@ -39,7 +39,7 @@ def small_dataset(monkeypatch: pytest.MonkeyPatch) -> LatentDataset:
     small = LatentDataset(
         clips=torch.randn(5, 25, 4, 8, 8, generator=noise).half(),
         clip_captions=["a red circle on grass"] * 5,
-        looks=torch.randn(5, 5, 96, generator=noise).half(),
+        image_embeddings=torch.randn(5, 5, 96, generator=noise).half(),
         stills=torch.zeros(0, 4, 8, 8).half(),
         still_captions=[],
         scaling_factor=0.5,

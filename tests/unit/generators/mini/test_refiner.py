@@ -78,11 +78,11 @@ def test_pairs_are_cached(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> No
     monkeypatch.setattr(pairs_module, "parallel_map", map)  # no processes
     tiny_vae().save_pretrained(tmp_path / REFINER_VAE)
     pairs = load_pairs(2, tmp_path / "cache", tmp_path)
-    assert pairs.clean.shape == pairs.spoilt.shape == (2, CHUNK_FRAMES, 4, REFINED_SIZE // 8, REFINED_SIZE // 8)
+    assert pairs.clean.shape == pairs.degraded.shape == (2, CHUNK_FRAMES, 4, REFINED_SIZE // 8, REFINED_SIZE // 8)
     assert pairs.captions == [random_clip(StepRandom.of("pairs", number).scenes)[1] for number in range(2)]
-    assert not torch.equal(pairs.clean, pairs.spoilt)
+    assert not torch.equal(pairs.clean, pairs.degraded)
     (tmp_path / REFINER_VAE / "config.json").unlink()
-    assert torch.equal(load_pairs(2, tmp_path / "cache", tmp_path).spoilt, pairs.spoilt)
+    assert torch.equal(load_pairs(2, tmp_path / "cache", tmp_path).degraded, pairs.degraded)
 
 
 @pytest.mark.parametrize("start", [250, 400, 599])
