@@ -14,21 +14,21 @@ from typing import Any, NoReturn
 
 import numpy as np
 import pytest
-from bench.grid.grid import plan
-from tests.unit.test_documents import unknown_words
 
 from baselines.autoregressive import autoregress
 from baselines.svd import Svd
 from bench.config.catalog import find_plugins
 from bench.config.profile import load_profile
 from bench.errors import PluginError
-from generators.api import Request, Start
+from bench.planning.grid import plan
+from generators.api import Request
 from generators.pipelines import encode_penultimate
 from generators.weights import resolve_weights
 from metrics import Score, TrackReader, score_frames
 from metrics._compat.table import NameTable
 from tests.conftest import REPOSITORY
 from tests.releases.test_releases import HERE
+from tests.unit.repository.test_documents import unknown_words
 
 pytestmark = pytest.mark.filterwarnings("ignore:.* is deprecated; use :DeprecationWarning")
 
@@ -133,6 +133,8 @@ def test_a_plain_class_continues_a_video() -> None:
 
         def begin(self, prompt: str) -> Any:
             return lambda conditioning, seed: np.repeat(conditioning // 2, 5, axis=0)
+
+    from generators.api import Start
 
     frames = np.full((16, 8, 8, 3), 200, np.uint8)
     request = Request("a fade", seed=0, num_frames=26, height=8, width=8, fps=8.0)

@@ -6,11 +6,11 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from metrics.clip import ClipScore
-from metrics.mawe import Mawe
-from metrics.seams import Seams
 
 from baselines.seine import Seine
+from metrics.alignment.clip import ClipScore
+from metrics.continuity.seams import Seams
+from metrics.motion.mawe import Mawe
 
 
 @pytest.mark.filterwarnings("ignore:.* is deprecated; use :DeprecationWarning")
