@@ -1,4 +1,4 @@
-"""`python -m bench`: see `bench.cli`."""
+"""The entry point of `python -m bench`. See `bench.cli`."""
 
 import sys
 
@@ -7,7 +7,7 @@ if __name__ == "__main__":
         from bench.cli import main
 
         main()
-    except ModuleNotFoundError as error:  # a clone is found by every Python that is started in it
+    except ModuleNotFoundError as error:  # Inside a clone, Python finds `bench` even without its dependencies.
         sys.exit(
             f"error: {sys.executable} has no module {error.name!r}: activate the environment that the benchmark is "
             "installed in, such as `. .venv/bin/activate`"

@@ -1,6 +1,6 @@
-"""The error tree of the harness, and the one place where foreign errors become ours.
+"""The errors of `bench`, and the conversion of third-party exceptions into them.
 
-Every error says what is wrong, where, and what to do; its class fixes the exit code of the command.
+Every message says what is wrong, where, and what to do. The error's class determines the command's exit code.
 
 Example:
     >>> try:
@@ -48,142 +48,154 @@ __all__ = [
 ]
 
 MAX_MESSAGE_LENGTH = 2000
-"""Characters kept of the text of a foreign error."""
+"""The number of characters that are kept of a third-party exception's message."""
 
 MAX_TRACEBACK_LENGTH = 20000
-"""Characters kept of its traceback, from the end, where the author's own lines are."""
+"""The number of characters that are kept of a traceback. They are counted from the end, where the cause is."""
 
 _ROOT = Path(__file__).parents[1]
 
-_HARNESS = (
+_HARNESS_PATHS = (
     str(_ROOT / "bench"),
     *(str(_ROOT / file) for file in ("generators/api.py", "metrics/api.py", "metrics/scoring.py")),
     str(_ROOT / "metrics" / "features" / "base.py"),
     *(str(_ROOT / file) for file in ("baselines/adapters/program", "generators/pipelines.py")),
     "<",
 )
-"""The harness's own files, adapters of programs and pipelines, and code without a file: no author of a method can mend
-a line in them."""
+"""Path prefixes of our own code and of code without a file. A plugin's author cannot fix an error there."""
 
-_STANDARD = tuple({sysconfig.get_path(name) for name in ("stdlib", "platstdlib")})
-"""Where the files of Python lie."""
+_STDLIB_PATHS = tuple({sysconfig.get_path(name) for name in ("stdlib", "platstdlib")})
+"""The directories of the standard library."""
 
-_PACKAGES = tuple({sysconfig.get_path(name) for name in ("purelib", "platlib")})
-"""Where the files of installed packages lie; below Python's own."""
+_PACKAGE_PATHS = tuple({sysconfig.get_path(name) for name in ("purelib", "platlib")})
+"""The directories of installed packages, which may be inside those of the standard library."""
 
 
 _LINUX_ONLY = (errno.EREMOTEIO,) if hasattr(errno, "EREMOTEIO") else ()
-_OF_DISKS = (errno.EIO, errno.ESTALE, errno.EAGAIN, errno.EBUSY, *_LINUX_ONLY)
-_OF_LIMITS = (errno.EMFILE, errno.ENFILE, errno.ENOMEM)
-_OF_LINKS = (errno.ETIMEDOUT, errno.ENOTCONN, errno.ECONNRESET, errno.ENETDOWN, errno.ENETUNREACH, errno.EHOSTUNREACH)
+_DISK_ERRNOS = (errno.EIO, errno.ESTALE, errno.EAGAIN, errno.EBUSY, *_LINUX_ONLY)
+_RESOURCE_ERRNOS = (errno.EMFILE, errno.ENFILE, errno.ENOMEM)
+_NETWORK_ERRNOS = (
+    errno.ETIMEDOUT,
+    errno.ENOTCONN,
+    errno.ECONNRESET,
+    errno.ENETDOWN,
+    errno.ENETUNREACH,
+    errno.EHOSTUNREACH,
+)
 
-TRANSIENT_ERRNOS = frozenset(_OF_DISKS + _OF_LIMITS + _OF_LINKS)
-"""Errors of the system that may be over soon; nobody has to do anything about them."""
+TRANSIENT_ERRNOS = frozenset(_DISK_ERRNOS + _RESOURCE_ERRNOS + _NETWORK_ERRNOS)
+"""Operating system errors that may go away by themselves, so that a retry can succeed."""
 
 
 class BenchError(Exception):
-    """A sentence for the user; `exit_code` is what the command ends with."""
+    """The base class of errors that are shown to the user as a message. The command exits with `exit_code`."""
 
     exit_code: ClassVar[int] = 1
 
 
 class ConfigError(BenchError):
-    """The command, the profile or a file the user named is wrong."""
+    """An argument, the profile or an input file is invalid."""
 
     exit_code = 2
 
 
 class PluginError(BenchError):
-    """A method or metric cannot be loaded or breaks its contract outside a run."""
+    """A method or metric cannot be loaded, or violates its interface outside a run."""
 
     exit_code = 3
 
 
 class StoreError(BenchError):
-    """A results folder cannot be read or written; the system's own error is the `__cause__`."""
+    """A results folder cannot be read or written. The operating system's error is the `__cause__`."""
 
     exit_code = 4
 
 
 class TransientStorageError(StoreError):
-    """The storage failed at this moment: it says nothing about the file, and the next try may succeed."""
+    """The storage failed temporarily. The file itself may be intact, and a retry may succeed."""
 
 
 class CorruptFileError(StoreError):
-    """A stored file is damaged for certain: it is gone, or its content is not what was written."""
+    """A stored file is missing, or its content differs from what was written. A retry will not help."""
 
 
 class MethodFailure(BenchError):
-    """A method failed on one cell: recorded there, the run goes on."""
+    """A method failed to generate one video. The failure is stored in the video's record, and the run continues."""
 
 
 class MetricFailure(BenchError):
-    """A metric failed on one video: recorded there, the run goes on."""
+    """A metric failed on one video. The failure is stored in the video's record, and the run continues."""
 
 
 def require_supported_platform() -> None:
-    """Raises ConfigError on native Windows, which lacks the process groups and file semantics that runs rely on."""
+    """Raise ConfigError on native Windows, which lacks the process groups and file semantics that runs rely on."""
     if sys.platform == "win32":
         raise ConfigError("native Windows is not supported: run longvideo-bench in WSL (`wsl --install`)")
 
 
 class InterruptHandler:
-    """A handler of Ctrl-C that remembers having been called: an interrupt that nobody sent is some plugin's error."""
+    """A SIGINT handler that records its call, to tell Ctrl-C from a KeyboardInterrupt that a plugin raised."""
 
     def __init__(self) -> None:
         self.seen = False
 
     def __call__(self, number: int, frame: FrameType | None) -> None:
-        """Raises KeyboardInterrupt."""
+        """Record the signal and raise KeyboardInterrupt."""
         self.seen = True
         raise KeyboardInterrupt
 
 
 @contextmanager
 def interruptible() -> Iterator[None]:
-    """Returns a context in which Ctrl-C ends the work even if a plugin swallows it; only a signal counts as Ctrl-C."""
+    """Ensure that Ctrl-C inside the block raises KeyboardInterrupt, even if a plugin swallows the exception."""
     if threading.current_thread() is not threading.main_thread():
         yield
         return
-    watch = InterruptHandler()
-    before = signal.signal(signal.SIGINT, watch)
+    handler = InterruptHandler()
+    previous = signal.signal(signal.SIGINT, handler)
     try:
         yield
     finally:
-        signal.signal(signal.SIGINT, before)
-    if watch.seen:
+        signal.signal(signal.SIGINT, previous)
+    if handler.seen:
         raise KeyboardInterrupt
 
 
 @contextmanager
 def wrap_errors(error: type[BenchError], who: str, passing: tuple[type[Exception], ...] = ()) -> Iterator[None]:
-    """Returns a context in which whatever code of others raises comes out as `error`, from its cause.
+    """Convert any exception of third-party code inside the block into `error`, with the original as its cause.
 
-    `SystemExit`, `GeneratorExit` and a `KeyboardInterrupt` that no signal sent are errors of that code like any other,
-    and what the storage has caused comes out as PassingError. `who` names the code that runs, and classes in `passing`
-    go through untouched.
+    This includes `SystemExit`, `GeneratorExit`, and a `KeyboardInterrupt` that no signal caused. An exception that a
+    temporary storage failure caused becomes TransientStorageError instead.
+
+    Args:
+        error: The class to raise.
+        who: A description of the running code, which starts the message.
+        passing: Exception classes that propagate unchanged.
     """
-    known: tuple[type[BaseException], ...] = (error, TransientStorageError, *passing)
+    unchanged: tuple[type[BaseException], ...] = (error, TransientStorageError, *passing)
     try:
         yield
-    except known:
-        _end_if_interrupted()
+    except unchanged:
+        _raise_if_interrupted()
         raise
-    except BaseException as cause:  # the cell boundary: nothing a method, a metric or a plugin raises may end a run
-        _end_if_interrupted(cause)
+    except BaseException as cause:  # No exception of a method, a metric or a plugin may end the run.
+        _raise_if_interrupted(cause)
         from metrics.errors import (
             missing_package_hint,  # here: a `metrics.py` of the caller's may hide the package, and is named
         )
 
-        sentence = f"{who} {missing_package_hint(cause) or f'raised {_named(cause)}{_place(cause)}'}"
-        raise_if_transient(cause, sentence)
-        raise error(sentence) from cause
+        problem = missing_package_hint(cause) or f"raised {_describe_exception(cause)}{_locate_exception(cause)}"
+        message = f"{who} {problem}"
+        raise_if_transient(cause, message)
+        raise error(message) from cause
 
 
 def raise_if_transient(error: BaseException, sentence: str = "") -> None:
-    """Raises PassingError in place of an error that the storage has caused.
+    """Raise TransientStorageError if a temporary storage failure caused `error`.
 
-    Libraries raise errors of their own where a file of theirs cannot be read; the system's stands behind them.
+    The whole chain of causes is searched, because libraries wrap I/O errors in their own exceptions. `sentence`
+    replaces the message of `error`.
     """
     cause: BaseException | None = error
     while cause is not None:
@@ -194,58 +206,70 @@ def raise_if_transient(error: BaseException, sentence: str = "") -> None:
 
 @contextmanager
 def storage_errors() -> Iterator[None]:
-    """Returns a context out of which an error of the system that may be over soon comes as PassingError."""
+    """Convert transient operating system errors inside the block into TransientStorageError."""
     try:
         yield
     except OSError as error:
         where = f"{error.filename}: " if error.filename else ""
-        raise_if_transient(error, f"{where}{error.strerror}; give the same command again once that is over")
+        raise_if_transient(error, f"{where}{error.strerror}. This may be temporary: run the same command again.")
         raise
 
 
 def sanitize(text: str) -> str:
-    """Returns text that every file and terminal can hold: no half characters, no control characters, not too long."""
-    whole = text.encode("utf-8", "backslashreplace").decode()
-    shown = "".join(c if c.isprintable() or c in "\n\t" else repr(c)[1:-1] for c in whole[: MAX_MESSAGE_LENGTH + 1])
-    return shown if len(whole) <= MAX_MESSAGE_LENGTH else f"{shown[:MAX_MESSAGE_LENGTH]} … ({len(text)} characters)"
+    """Make a message safe to store and print: escape surrogates and control characters, and truncate it."""
+    encodable = text.encode("utf-8", "backslashreplace").decode()
+    escaped = "".join(
+        char if char.isprintable() or char in "\n\t" else repr(char)[1:-1]
+        for char in encodable[: MAX_MESSAGE_LENGTH + 1]
+    )
+    return (
+        escaped
+        if len(encodable) <= MAX_MESSAGE_LENGTH
+        else f"{escaped[:MAX_MESSAGE_LENGTH]} … ({len(text)} characters)"
+    )
 
 
-def _named(cause: BaseException) -> str:
-    """Returns class and text of an error, though its own `__str__` may raise."""
+def _describe_exception(cause: BaseException) -> str:
+    """Return "Class: message" for an exception, even if its `__str__` raises."""
     lines = traceback.format_exception_only(cause)
     line = lines[-1] if isinstance(cause, SyntaxError) else lines[0]
     text = line.partition(": ")[2].strip()
     return f"{type(cause).__name__}: {sanitize(text)}"
 
 
-def _end_if_interrupted(cause: BaseException | None = None) -> None:
-    """Raises KeyboardInterrupt if Ctrl-C came, or may have come where nobody watches for it."""
+def _raise_if_interrupted(cause: BaseException | None = None) -> None:
+    """Raise KeyboardInterrupt if the user pressed Ctrl-C. Without an InterruptHandler, trust the type of `cause`."""
     if threading.current_thread() is not threading.main_thread():
         return
-    watch = signal.getsignal(signal.SIGINT)
-    if watch.seen if isinstance(watch, InterruptHandler) else isinstance(cause, KeyboardInterrupt):
+    handler = signal.getsignal(signal.SIGINT)
+    interrupted = handler.seen if isinstance(handler, InterruptHandler) else isinstance(cause, KeyboardInterrupt)
+    if interrupted:
         raise KeyboardInterrupt from cause
 
 
 def format_traceback(error: BaseException) -> str:
-    """Returns the traceback of what lies behind an error of ours, as Python prints it; empty where nothing does."""
+    """Format the traceback of the exception that caused `error`. Return an empty string if there is no cause."""
     cause = error.__cause__
     if cause is None:
         return ""
     frames = "".join(traceback.format_list(traceback.extract_tb(cause.__traceback__)))
-    text = f"Traceback (most recent call last):\n{frames}{_named(cause)}\n"
+    text = f"Traceback (most recent call last):\n{frames}{_describe_exception(cause)}\n"
     return text[-MAX_TRACEBACK_LENGTH:].encode("utf-8", "backslashreplace").decode()
 
 
-def _place(cause: BaseException) -> str:
-    """Returns " (file, line n)" of the innermost frame that belongs to no library: the author's own line.
+def _locate_exception(cause: BaseException) -> str:
+    """Return " (file, line n)" for the line that a plugin's author should look at, or an empty string.
 
-    Of a plugin that is installed among the packages, the outermost frame; of a file that does not parse, the line that
-    Python names. Empty where there is no frame of others.
+    This is the innermost frame outside the benchmark and all libraries. If the plugin is an installed package, it is
+    the outermost frame in a package. For a syntax error, it is the line that Python reports.
     """
-    if isinstance(cause, SyntaxError) and cause.filename and not cause.filename.startswith(_HARNESS):
+    if isinstance(cause, SyntaxError) and cause.filename and not cause.filename.startswith(_HARNESS_PATHS):
         return f" ({sanitize(Path(cause.filename).name)}, line {cause.lineno})"
-    frames = [f for f in traceback.extract_tb(cause.__traceback__) if not f.filename.startswith(_HARNESS)]
-    packaged = [frame for frame in frames if frame.filename.startswith(_PACKAGES)]
-    own = [f for f in frames if not f.filename.startswith((*_STANDARD, *_PACKAGES))] or packaged[:1]
-    return f" ({sanitize(Path(own[-1].filename).name)}, line {own[-1].lineno})" if own else ""
+    stack = traceback.extract_tb(cause.__traceback__)
+    frames = [frame for frame in stack if not frame.filename.startswith(_HARNESS_PATHS)]
+    in_user_code = [frame for frame in frames if not frame.filename.startswith((*_STDLIB_PATHS, *_PACKAGE_PATHS))]
+    in_packages = [frame for frame in frames if frame.filename.startswith(_PACKAGE_PATHS)]
+    if not in_user_code and not in_packages:
+        return ""
+    frame = in_user_code[-1] if in_user_code else in_packages[0]
+    return f" ({sanitize(Path(frame.filename).name)}, line {frame.lineno})"

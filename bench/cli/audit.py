@@ -37,24 +37,21 @@ def audit(table: str, profile: str, column_names: tuple[str, ...]) -> None:
     from bench.config.protocol import get_protocol, packaged_protocols
     from bench.reporting.terminal.text_table import format_text_table
 
-    protocol, profiles = get_protocol(load_profile(profile)), ", ".join(packaged_protocols())
+    protocol = get_protocol(load_profile(profile))
+    profiles = ", ".join(packaged_protocols())
     if protocol is None:
-        raise ConfigError(f"profile {profile} has no [table]; there are {profiles}")
+        raise ConfigError(f"profile {profile} has no [table]. Profiles that define one: {profiles}")
     name_by_header = {
         header.strip(): name.strip() for header, _, name in (mapping.rpartition("=") for mapping in column_names)
     }
     printed, notes = auditing.match_columns(read_cells(table), protocol, name_by_header)
     checks = [*auditing.audit(printed, protocol)]
     if not checks:
-        advice = f"Other totals are those of --profile {profiles}."
+        advice = f"For other totals, pass --profile with one of: {profiles}."
         raise ConfigError(" ".join([f"{table}: no total of {profile} can be checked.", *notes, advice]))
-    if unchecked := [system for system in printed.index if all(check.system != system for check in checks)]:
-        notes = [*notes, f"Not checked, for lack of a total or of one of its columns: {', '.join(unchecked)}."]
+    if unchecked := [model for model in printed.index if all(check.system != model for check in checks)]:
+        notes = [*notes, f"Not checked, because a total or one of its columns is missing: {', '.join(unchecked)}."]
     mismatches = sum(check.verdict == auditing.MISMATCH for check in checks)
-    result = (
-        f"{mismatches} of {len(checks)} totals do not come out."
-        if mismatches
-        else f"All {len(checks)} totals come out."
-    )
+    result = f"{mismatches} of {len(checks)} totals do not match." if mismatches else f"All {len(checks)} totals match."
     print_output("\n".join([format_text_table([auditing.TotalCheck._fields, *checks]), "", *notes, result]))
     sys.exit(BenchError.exit_code if mismatches else 0)

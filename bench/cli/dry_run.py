@@ -1,4 +1,4 @@
-"""Describes what a command would do: cells that are left, workers, expected time and disk space."""
+"""Build the output of `--dry-run`: pending videos, workers, and the estimated time and disk space."""
 
 from __future__ import annotations
 
@@ -19,77 +19,92 @@ from bench.reporting.terminal.plan_table import format_path
 from bench.reporting.terminal.text_table import format_text_table
 from bench.store.store import Store
 
-MISSING_NAMED = 5
-"""Most missing videos that are named."""
+MAX_LISTED_VIDEOS = 5
+"""The maximum number of missing videos to list."""
 
-MODELS_NAMED = 20
-"""Maximum number of models that one line names."""
+MAX_LISTED_MODELS = 20
+"""The maximum number of models to list in one line."""
 
 
-class Cost(NamedTuple):
-    """Mean cost of the finished videos of a row: seconds to make and score one, to score it again, and megabytes."""
+class MeanCost(NamedTuple):
+    """The mean cost of a model's finished videos. `total_seconds` covers generation and scoring."""
 
-    making: float
-    scoring: float
+    total_seconds: float
+    scoring_seconds: float
     megabytes: float
 
 
 def describe_dry_run(work: PreparedWork) -> Iterator[str]:
-    """Yields the lines of `--dry-run`; the folder need not exist."""
-    grid, store = work.part, work.store
-    left = find_pending_work(grid, work.catalog, store)
-    missing = [task.cell.external for task in left.tasks if task.cell.external and not task.cell.external.content]
-    left.tasks = [task for task in left.tasks if task.cell.external is None or task.cell.external.content]
-    yield from left.damage
-    making = Counter(task.cell.method for task in left.tasks if task.kind == "video")
-    scoring = Counter(task.cell.method for task in left.tasks if task.kind == "scores")
-    costs, brought = _costs(store), all(cell.external is not None for cell in grid.cells)
-    names = grid.titles if brought else {method: method for method in grid.titles}
-    verb = "score" if brought else "make"
-    rows = [("method", "cells", f"to {verb}", "to score again", "s/cell", "MB/cell")]
+    """Yield the lines of `--dry-run`. The results folder does not have to exist."""
+    grid = work.part
+    store = work.store
+    pending = find_pending_work(grid, work.catalog, store)
+    missing = [task.cell.external for task in pending.tasks if task.cell.external and not task.cell.external.content]
+    pending.tasks = [task for task in pending.tasks if task.cell.external is None or task.cell.external.content]
+    yield from pending.damage
+
+    new = Counter(task.cell.method for task in pending.tasks if task.kind == "video")
+    rescored = Counter(task.cell.method for task in pending.tasks if task.kind == "scores")
+    costs = _average_costs(store)
+    is_external = all(cell.external is not None for cell in grid.cells)
+    names = grid.titles if is_external else {method: method for method in grid.titles}
+    verb = "score" if is_external else "generate"
+    rows = [("model", "videos", f"to {verb}", "to score again", "s/video", "MB/video")]
     for method, count in Counter(cell.method for cell in grid.cells).items():
         cost = costs.get(method)
-        figures = (f"{cost.making:.1f}", f"{cost.megabytes:.1f}") if cost else ("-", "-")
-        rows.append((names[method], str(count), str(making[method]), str(scoring[method]), *figures))
+        figures = (f"{cost.total_seconds:.1f}", f"{cost.megabytes:.1f}") if cost else ("-", "-")
+        rows.append((names[method], str(count), str(new[method]), str(rescored[method]), *figures))
     yield format_text_table(rows)
-    tasks = making.total() + scoring.total()
-    workers, words = describe_workers(grid.profile.run, tasks)
-    if work.scale_workers and (budget := plan_workers(grid, store, left.tasks)):
+
+    num_tasks = new.total() + rescored.total()
+    workers, worker_text = describe_workers(grid.profile.run, num_tasks)
+    if work.scale_workers and (budget := plan_workers(grid, store, pending.tasks)):
         workers = budget.count_workers()
-        words = f"up to {workers} process{'es' * (workers > 1)} of this machine"
-    yield f"{making.total()} videos to {verb}, {scoring.total()} to score again, by {words}"
-    if why := left.explain_rescoring():
-        yield why
-    for reason, count in Counter(reason for _, reason in left.skipped).items():
+        worker_text = f"up to {workers} process{'es' * (workers > 1)} of this machine"
+    yield f"{new.total()} videos to {verb}, {rescored.total()} to score again, by {worker_text}"
+    if explanation := pending.explain_rescoring():
+        yield explanation
+    for reason, count in Counter(reason for _, reason in pending.skipped).items():
         yield f"{count} videos to skip, because weights are missing: {reason}"
-    if not brought and grid.profile.run.executor != "ray":  # of a cluster nobody here knows
+    if not is_external and grid.profile.run.executor != "ray":  # A cluster's hardware is unknown here.
         machine = Machine.detect(grid.profile.run.device, Path(store.location))
-        yield from (
-            f"{method}: {reason}" for method in making for reason in describe_missing_hardware(method, grid, machine)
-        )
-    if idle := note_idle_gpus(grid.profile.run, tasks):
-        yield f"note: {idle}"
-    if tasks:
-        seconds = sum(cost.making * making[row] + cost.scoring * scoring[row] for row, cost in costs.items()) / workers
-        megabytes = sum(cost.megabytes * making[row] for row, cost in costs.items())
-        rest = sorted(names[row] for row in {*making, *scoring} - costs.keys())
-        spent = f"{format_duration(seconds)} on {workers} workers, {megabytes:.1f} MB" if seconds else "unknown"
-        unknown = (
-            f"; {store.location} has no finished cell of them yet: {abbreviate(rest, MODELS_NAMED)}" if rest else ""
-        )
-        yield f"expected: {spent}{unknown}"
+        for method in new:
+            for reason in describe_missing_hardware(method, grid, machine):
+                yield f"{method}: {reason}"
+    if idle_note := note_idle_gpus(grid.profile.run, num_tasks):
+        yield f"note: {idle_note}"
+
+    if num_tasks:
+        estimate = f"expected: {_estimate_total(costs, new, rescored, workers)}"
+        if unmeasured := sorted(names[method] for method in {*new, *rescored} - costs.keys()):
+            estimate += f"; {store.location} has no timings yet for: "
+            estimate += abbreviate(unmeasured, MAX_LISTED_MODELS)
+        yield estimate
         yield from metrics_without_weights(grid.metrics, grid.profile.run.weights_dir)
     if missing:
-        paths = abbreviate([escape_text(format_path(video.path)) for video in missing], MISSING_NAMED)
+        paths = abbreviate([escape_text(format_path(video.path)) for video in missing], MAX_LISTED_VIDEOS)
         yield f"{len(missing)} videos are missing or cannot be read: {paths}; check the paths"
 
 
-def _costs(store: Store) -> dict[str, Cost]:
-    """Returns the mean cost of every method that has finished cells."""
-    found: dict[str, list[tuple[float, float, float]]] = defaultdict(list)
+def _estimate_total(costs: dict[str, MeanCost], new: Counter[str], rescored: Counter[str], workers: int) -> str:
+    """Describe the time and disk space of the pending videos, for the models whose cost is known."""
+    seconds = 0.0
+    megabytes = 0.0
+    for method, cost in costs.items():
+        seconds += cost.total_seconds * new[method] + cost.scoring_seconds * rescored[method]
+        megabytes += cost.megabytes * new[method]
+    if not seconds:
+        return "unknown"
+    return f"{format_duration(seconds / workers)} on {workers} workers, {megabytes:.1f} MB"
+
+
+def _average_costs(store: Store) -> dict[str, MeanCost]:
+    """Return the mean cost of each model that has finished videos."""
+    samples: dict[str, list[tuple[float, float, float]]] = defaultdict(list)
     for record in store.records_without_series():
         if record.status == "ok":
-            scoring, size = record.cost.get("metric_seconds") or 0.0, 0 if record.source else record.video_bytes
-            making = record.cost.get("generation_seconds") or 0.0
-            found[record.method].append((making + scoring, scoring, size / 1e6))
-    return {method: Cost(*map(fmean, zip(*costs, strict=True))) for method, costs in found.items()}
+            generation_seconds = record.cost.get("generation_seconds") or 0.0
+            scoring_seconds = record.cost.get("metric_seconds") or 0.0
+            size = 0 if record.source else record.video_bytes  # External videos are not copied.
+            samples[record.method].append((generation_seconds + scoring_seconds, scoring_seconds, size / 1e6))
+    return {method: MeanCost(*map(fmean, zip(*costs, strict=True))) for method, costs in samples.items()}

@@ -1,4 +1,4 @@
-"""The tables that `list` prints: methods, metrics, prompt sets and profiles to choose from."""
+"""Build the tables that `list` prints."""
 
 from __future__ import annotations
 
@@ -25,25 +25,26 @@ UNKNOWN = "unknown"
 
 
 def list_methods(catalog: Catalog, profile: Profile) -> Rows:
-    """Returns a head and one row per method."""
-    rows: Rows = [("name", "title", "state", "group", "paper", "licence of the weights")]
+    """Return a header and one row per method."""
+    rows: Rows = [("name", "title", "state", "group", "paper", "license of the weights")]
     for name, plugin in catalog.methods.items():
-        info, state = plugin.info, _state(plugin, profile.methods.get(name, {}), profile.run)
+        info = plugin.info
+        state = _describe_state(plugin, profile.methods.get(name, {}), profile.run)
         rows.append((name, info.title, state, info.group, info.paper or "-", info.licence))
-    return rows + [(name, "-", f"broken: {reason}", "-", "-", "-") for name, reason in _broken(catalog, "method")]
+    return rows + [(name, "-", f"broken: {reason}", "-", "-", "-") for name, reason in _list_broken(catalog, "method")]
 
 
 def list_metrics(catalog: Catalog) -> Rows:
-    """Returns a header and one row per metric, with the pretrained models that it needs and their download size."""
+    """Return a header and one row per metric, with the pretrained models that it needs and their download size."""
     rows: Rows = [("name", "title", "unit", "better", "version", "weights")]
     for name, plugin in catalog.metrics.items():
         info = plugin.info
         rows.append((name, info.title, info.unit, info.better, info.version, _describe_weights(plugin)))
-    return rows + [(name, f"broken: {reason}", "-", "-", "-", "-") for name, reason in _broken(catalog, "metric")]
+    return rows + [(name, f"broken: {reason}", "-", "-", "-", "-") for name, reason in _list_broken(catalog, "metric")]
 
 
 def _describe_weights(plugin: Plugin[MetricInfo]) -> str:
-    """Returns a text such as "0.62 GB: CLIP (optional), RAFT", or "-" for a metric without weights."""
+    """Return a string such as "0.62 GB: CLIP (optional), RAFT", or "-" for a metric without weights."""
     name = plugin.info.name
     entries = required_weights(name)
     if not entries:
@@ -52,18 +53,19 @@ def _describe_weights(plugin: Plugin[MetricInfo]) -> str:
     if part := getattr(plugin.cls, "optional_part", None):
         defaults = resolve_settings(plugin.cls, {}, {}, f"metrics.{name}")
         optional = [entry for setting, entry in list_named_weights(name, defaults) if setting == part.setting]
-    models = [_model_family(entry) + (" (optional)" if entry in optional else "") for entry in entries]
+    models = [_shorten_model_name(entry) + (" (optional)" if entry in optional else "") for entry in entries]
     return f"{sum(entry.size_gb for entry in entries):.2g} GB: {', '.join(models)}"
 
 
-def _model_family(entry: Weights) -> str:
-    """Returns the short name of a model, such as "CLIP" for "OpenAI CLIP ViT-B/32 (CLIP score)"."""
+def _shorten_model_name(entry: Weights) -> str:
+    """Return the short name of a model, such as "CLIP" for "OpenAI CLIP ViT-B/32 (CLIP score)"."""
     return entry.system.removeprefix("OpenAI ").split()[0].rstrip(",")
 
 
 def describe_metric(plugin: Plugin[MetricInfo]) -> str:
-    """Returns what a metric measures, and its settings with their defaults and meaning, as its class documents them."""
-    name, meanings = plugin.info.name, dict[str, str]()
+    """Return a metric's definition, and its settings with their defaults and their descriptions from the docstring."""
+    name = plugin.info.name
+    meanings: dict[str, str] = {}
     for cls in reversed(plugin.cls.__mro__):
         documented = (inspect.cleandoc(cls.__doc__ or "")).partition("Attributes:\n")[2]
         meanings |= dict(re.findall(r"^ {4}(\w+): (.+(?:\n {6,}.+)*)", documented, re.MULTILINE))
@@ -76,27 +78,27 @@ def describe_metric(plugin: Plugin[MetricInfo]) -> str:
 
 
 def list_prompt_sets() -> Rows:
-    """Returns a head and one row per packaged prompt set."""
+    """Return a header and one row per built-in prompt set."""
     rows: Rows = [("name", "prompts", "first")]
     for name in list_packaged_sets():
-        chosen = load_prompts(name)
-        rows.append((name, str(len(chosen.prompts)), chosen.prompts[0].text))
+        prompt_set = load_prompts(name)
+        rows.append((name, str(len(prompt_set.prompts)), prompt_set.prompts[0].text))
     return rows
 
 
 def list_profiles() -> Rows:
-    """Returns a head and one row per packaged profile: what a protocol asks for, else what `run` makes."""
+    """Return a header and one row per built-in profile: a protocol's requirements, otherwise what `run` generates."""
     rows: Rows = [("name", "about", "length", "size", "fps", "prompts", "videos of each")]
     for name in packaged_profiles():
         profile = load_profile(name)
         protocol = get_protocol(profile)
-        facts = _made(profile) if protocol is None else _asked(protocol.asked)
-        rows.append((name, profile.about, *facts))
+        cells = _describe_generation(profile) if protocol is None else _describe_requirements(protocol.asked)
+        rows.append((name, profile.about, *cells))
     return rows
 
 
-def _state(plugin: Plugin[MethodInfo], section: Settings, run: RunSettings) -> str:
-    """Returns what a method says of itself, else whether its weights are here; `doctor` looks at the rest, too."""
+def _describe_state(plugin: Plugin[MethodInfo], section: Settings, run: RunSettings) -> str:
+    """Return a method's note if it has one, otherwise whether its weights are present. `doctor` checks more."""
     name = plugin.info.name
     if plugin.info.note:
         return plugin.info.note
@@ -107,29 +109,38 @@ def _state(plugin: Plugin[MethodInfo], section: Settings, run: RunSettings) -> s
     return "weights missing" if describe_missing_weights(name, settings, run.weights_dir) else "ready"
 
 
-def _made(profile: Profile) -> tuple[str, ...]:
-    video, run = profile.video, profile.run
+def _describe_generation(profile: Profile) -> tuple[str, ...]:
+    video = profile.video
+    run = profile.run
     prompts = f"{run.num_prompts or 'all'} of {run.prompts}"
     size = f"{video.width}x{video.height}"
     return f"{video.num_frames} frames", size, f"{video.fps:g}", prompts, str(len(run.seeds))
 
 
-def _asked(asked: VideoRequirements) -> tuple[str, ...]:
-    """Returns what a protocol asks of videos; "unknown" is what no source says."""
+def _describe_requirements(required: VideoRequirements) -> tuple[str, ...]:
+    """Return the table cells for a protocol's requirements, with "unknown" where no source specifies a value."""
     length = UNKNOWN
-    if asked.frames:
-        length = f"{join_words([str(frames) for frames in asked.frames])} frames"
-    elif asked.seconds:
-        length = f"{join_words([f'{seconds:g}' for seconds in asked.seconds], 'or')} s"
-    elif asked.under_seconds:
-        length = f"under {asked.under_seconds:g} s"
-    elif asked.from_seconds:
-        length = f"{asked.from_seconds:g} s or more"
-    size = "x".join(map(str, asked.size)) or UNKNOWN
-    prompts = " or ".join(dict.fromkeys(asked.prompts.values())) or ("not published" if asked.number else "any")
-    number = f"{asked.number}: " if asked.number else ""
-    return length, size, f"{asked.fps:g}" if asked.fps else UNKNOWN, number + prompts, str(asked.per_prompt or UNKNOWN)
+    if required.frames:
+        length = f"{join_words([str(frames) for frames in required.frames])} frames"
+    elif required.seconds:
+        length = f"{join_words([f'{seconds:g}' for seconds in required.seconds], 'or')} s"
+    elif required.under_seconds:
+        length = f"under {required.under_seconds:g} s"
+    elif required.from_seconds:
+        length = f"{required.from_seconds:g} s or more"
+    size = "x".join(map(str, required.size)) or UNKNOWN
+    prompts = " or ".join(dict.fromkeys(required.prompts.values())) or ("not published" if required.number else "any")
+    number = f"{required.number}: " if required.number else ""
+    return (
+        length,
+        size,
+        f"{required.fps:g}" if required.fps else UNKNOWN,
+        number + prompts,
+        str(required.per_prompt or UNKNOWN),
+    )
 
 
-def _broken(catalog: Catalog, word: str) -> list[tuple[str, str]]:
-    return [(n.removeprefix(f"{word} "), why) for n, why in catalog.broken.items() if n.startswith(f"{word} ")]
+def _list_broken(catalog: Catalog, kind: str) -> list[tuple[str, str]]:
+    """Return the name and the import error of each broken "method" or "metric"."""
+    prefix = f"{kind} "
+    return [(key.removeprefix(prefix), reason) for key, reason in catalog.broken.items() if key.startswith(prefix)]

@@ -1,4 +1,4 @@
-"""Reports what this machine can run: packages and versions, GPU, weights and their licences, methods."""
+"""Build the output of `doctor`: package versions, the GPU, weights and their licenses, and usable methods."""
 
 from __future__ import annotations
 
@@ -17,40 +17,42 @@ from generators.weights import Weights, fetch_command, find_weights, weights_tab
 from metrics.errors import FULL_INSTALL_HINT
 
 WIDTH = 100
-"""Columns of the table of weights."""
+"""The line width of the weights table."""
 
 
 def describe_machine(catalog: Catalog, profile: Profile) -> Iterator[str]:
-    """Yields a report on packages, GPU, released weights and every method, in parts of whole lines."""
-    facts, weights_dir = collect_provenance(), profile.run.weights_dir
-    yield f"python {facts['python']} on {facts['platform']} ({facts['machine']}), {facts['cpus']} cores"
-    yield f"{_gpu()}\n"
+    """Yield the sections of a report on packages, the GPU, pretrained weights and every method."""
+    provenance = collect_provenance()
+    weights_dir = profile.run.weights_dir
+    yield "python {python} on {platform} ({machine}), {cpus} cores".format_map(provenance)
+    yield f"{_describe_gpu()}\n"
     yield (
         format_text_table(
             [("package", "version"), *((name, installed_version(name) or "MISSING") for name in PACKAGES)]
         )
         + "\n"
     )
-    yield from _released(weights_dir)
+    yield from _describe_weights_table(weights_dir)
     yield from (f"broken: {name}: {reason}" for name, reason in catalog.broken.items())
     machine = Machine.detect(profile.run.device)
     names = sorted(catalog.with_sections(profile.methods).methods)
-    rows = [(name, _first_obstacle(name, catalog, profile, machine)) for name in names]
+    rows = [(name, _summarize_obstacles(name, catalog, profile, machine)) for name in names]
     yield format_text_table([("method", f"with profile {profile.name}"), *rows])
     yield from metrics_without_weights(metric_settings(catalog, profile), weights_dir)
 
 
 def describe_readiness(catalog: Catalog, profile: Profile, names: Sequence[str]) -> Iterator[str]:
-    """Yields all that these methods lack here, for as many videos as the profile makes."""
-    grid, machine = plan(catalog, profile, methods=",".join(names)), Machine.detect(profile.run.device)
+    """Yield everything that these methods lack on this machine, for the profile's number of videos."""
+    grid = plan(catalog, profile, methods=",".join(names))
+    machine = Machine.detect(profile.run.device)
     for name in grid.methods:
         reasons = list_obstacles(name, grid, machine)
         yield f"{name}: " + ("cannot run here" if reasons else "can run here")
         yield from (f"  {reason}" for reason in reasons)
-        yield f"  its videos take {disk_gb(name, grid):.3g} GB at most"
+        yield f"  its videos need at most {disk_gb(name, grid):.3g} GB of disk space"
 
 
-def _first_obstacle(name: str, catalog: Catalog, profile: Profile, machine: Machine) -> str:
+def _summarize_obstacles(name: str, catalog: Catalog, profile: Profile, machine: Machine) -> str:
     try:
         reasons = list_obstacles(name, plan(catalog, profile, methods=name), machine) or ["can run"]
     except BenchError as error:
@@ -58,32 +60,37 @@ def _first_obstacle(name: str, catalog: Catalog, profile: Profile, machine: Mach
     return reasons[0] + (f" (and {len(reasons) - 1} more: `doctor {name}`)" if len(reasons) > 1 else "")
 
 
-def _gpu() -> str:
+def _describe_gpu() -> str:
     if not find_spec("torch"):
-        return f"no torch, so no network runs: {FULL_INSTALL_HINT}"
+        return f"PyTorch is not installed, so no neural network can run: {FULL_INSTALL_HINT}"
     import torch
 
     if not torch.cuda.is_available():
-        return "no CUDA GPU: profile mini runs here, profile paper needs one"
+        return "no CUDA GPU: the mini profile runs without one, the paper profile does not"
     properties = torch.cuda.get_device_properties(0)
     return f"GPU {properties.name}, {properties.total_memory / 1e9:.0f} GB"
 
 
-def _released(weights_dir: str) -> Iterator[str]:
-    """Yields the table of released weights, with what each is and its licence below its row."""
+def _describe_weights_table(weights_dir: str) -> Iterator[str]:
+    """Yield the table of pretrained weights, with a description and the license below each row."""
     rows = [
-        (e.repository, f"{e.size_gb:g}", e.methods[0], "present" if find_weights(e, weights_dir) else "missing")
-        for e in weights_table()
+        (
+            entry.repository,
+            f"{entry.size_gb:g}",
+            entry.methods[0],
+            "present" if find_weights(entry, weights_dir) else "missing",
+        )
+        for entry in weights_table()
     ]
-    head, *lines = format_text_table([("released weights", "GB", "NAME", "state"), *rows]).splitlines()
-    yield head
+    header, *lines = format_text_table([("pretrained weights", "GB", "NAME", "state"), *rows]).splitlines()
+    yield header
     for line, entry in zip(lines, weights_table(), strict=True):
         yield line
-        yield textwrap.fill(_about(entry), WIDTH, initial_indent="    ", subsequent_indent="    ")
-    yield f"What is missing comes with `{fetch_command(['NAME'], weights_dir)}`.\n"
+        yield textwrap.fill(_describe_entry(entry), WIDTH, initial_indent="    ", subsequent_indent="    ")
+    yield f"Download missing weights with `{fetch_command(['NAME'], weights_dir)}`.\n"
 
 
-def _about(entry: Weights) -> str:
-    memory = f"; {entry.gpu_gb:g} GB of GPU memory (authors)" if entry.gpu_gb else ""
+def _describe_entry(entry: Weights) -> str:
+    memory = f"; {entry.gpu_gb:g} GB of GPU memory according to the authors" if entry.gpu_gb else ""
     gated = "; accept it on the model page first" if entry.gated else ""
-    return f"{entry.system}{memory}; licence: {entry.licence}{gated}; commercial use: {entry.commercial}"
+    return f"{entry.system}{memory}; license: {entry.licence}{gated}; commercial use: {entry.commercial}"

@@ -1,4 +1,4 @@
-"""The progress of a run: a bar on a terminal, one line per cell elsewhere, and the results table as it grows."""
+"""Show the progress of a run: a bar on a terminal, otherwise one line per video, and interim results tables."""
 
 from __future__ import annotations
 
@@ -17,34 +17,41 @@ from bench.reporting.terminal.plan_table import SCREEN_VIDEOS, format_path
 if TYPE_CHECKING:
     from rich.progress import Progress as Bar
 
-TABLE_SHARE = 0.05
-"""Largest share of the time of a run that goes into tables on the way: a large grid takes seconds to read."""
+TABLE_TIME_FRACTION = 0.05
+"""The largest fraction of the run time to spend on interim tables. Reading a large run takes seconds."""
 
 
 class ProgressDisplay(Progress):
-    """Shows on standard error what is done, how fast it goes and how long it still takes.
+    """A display of finished tasks, speed and remaining time on standard error.
 
     Args:
-        table: returns the results table as it is now; printed whenever a part of it is complete and more will come.
+        table: A function that formats the current results table. The table is printed whenever a part of the run is
+            complete and more work remains.
     """
 
     def __init__(self, table: Callable[[], str] | None = None) -> None:
-        self._table, self._next_table = table, 0.0
+        self._table = table
+        self._next_table = 0.0
         self._bar: Bar | None = None
 
     @contextmanager
     def phase(self, name: str, tasks: Sequence[Task], workers: int) -> Iterator[None]:
-        """Shows tasks while they run; with a bar, below all that is printed, if standard error is a terminal."""
-        self._name, self._total, self._workers = name, len(tasks), workers
+        """Show the progress of `tasks` inside the block. On a terminal, a bar stays below all other output."""
+        self._name = name
+        self._total = len(tasks)
+        self._workers = workers
         self._parts = Counter(task.part for task in tasks if task.kind != "start")
-        self._count, self._frames, self._seconds, self._began = 0, 0, 0.0, time.perf_counter()
+        self._count = 0
+        self._frames = 0
+        self._seconds = 0.0
+        self._began = time.perf_counter()
         self._lists_all = sum(task.cell.external is not None for task in tasks) <= SCREEN_VIDEOS
-        self._bar = _bar() if stderr_is_terminal() else None
+        self._bar = _create_bar() if stderr_is_terminal() else None
         if self._bar is None:
             yield
             return
         self._bar.add_task(name, total=self._total, speed="", left="")
-        with suppress(OSError):  # the terminal may go away, as after a disconnect
+        with suppress(OSError):  # The terminal may be gone, for example after an SSH disconnect.
             self._bar.start()
         try:
             yield
@@ -53,32 +60,34 @@ class ProgressDisplay(Progress):
                 self._bar.stop()
 
     def done(self, outcome: Outcome) -> None:
-        """Shows a finished task."""
+        """Show a finished task."""
         self._count += 1
         self._seconds += outcome.seconds
         self._frames += outcome.record.num_frames if outcome.record is not None else 0
-        each, rest = self._seconds / self._count, self._total - self._count  # all methods of a prompt, then the next
-        speed, left = f"{each:.1f} s each", f"{format_duration(each * rest / min(self._workers, max(1, rest)))} left"
+        mean_seconds = self._seconds / self._count
+        remaining = self._total - self._count
+        speed = f"{mean_seconds:.1f} s each"
+        time_left = f"{format_duration(mean_seconds * remaining / min(self._workers, max(1, remaining)))} left"
         if self._frames:
             speed += f" · {self._frames / max(time.perf_counter() - self._began, 1e-9):.1f} frames/s"
-        line = f"{_title(outcome.task)}: {outcome.status}, {outcome.seconds:.1f} s"
+        line = f"{_describe_task(outcome.task)}: {outcome.status}, {outcome.seconds:.1f} s"
         line = escape_text(line + (f" ({outcome.reason})" if outcome.reason else ""))
         if self._bar is not None:
-            self._bar.update(self._bar.task_ids[0], completed=self._count, speed=speed, left=left)
+            self._bar.update(self._bar.task_ids[0], completed=self._count, speed=speed, left=time_left)
             if self._lists_all or outcome.status == "failed":
                 self._print(line)
         else:
-            self._print(f"[{self._count}/{self._total} {self._name}] {line} · {speed} · {left}")
+            self._print(f"[{self._count}/{self._total} {self._name}] {line} · {speed} · {time_left}")
         self._parts[outcome.task.part] -= 1
         if not self._parts[outcome.task.part] and self._count < self._total:
             self._show_table()
 
     def note(self, sentence: str) -> None:
-        """Shows a sentence between the tasks."""
+        """Show a note between the tasks."""
         self._print(f"note: {escape_text(sentence)}")
 
     def _print(self, text: str) -> None:
-        """Prints above the bar, if there is one."""
+        """Print above the bar, if there is one."""
         if self._bar is None:
             log_message(text)
             return
@@ -86,18 +95,18 @@ class ProgressDisplay(Progress):
             self._bar.console.print(escape_lines(text), markup=False, highlight=False)
 
     def _show_table(self) -> None:
-        """Prints the table; not so often that the run would feel it."""
+        """Print the interim table, unless that would exceed `TABLE_TIME_FRACTION`."""
         began = time.perf_counter()
         if self._table is None or began < self._next_table:
             return
-        with suppress(BenchError, OSError):  # the run itself says what is wrong with its folder
+        with suppress(BenchError, OSError):  # The run itself reports problems with its folder.
             if table := self._table():
                 self._print(f"\n{table}\n")
         now = time.perf_counter()
-        self._next_table = now + (now - began) / TABLE_SHARE
+        self._next_table = now + (now - began) / TABLE_TIME_FRACTION
 
 
-def _bar() -> Bar:
+def _create_bar() -> Bar:
     from rich.console import Console
     from rich.progress import BarColumn, MofNCompleteColumn, TextColumn, TimeElapsedColumn
     from rich.progress import Progress as Bar
@@ -107,22 +116,23 @@ def _bar() -> Bar:
     return Bar(*columns, console=Console(stderr=True))
 
 
-def show_spinner(what: str) -> AbstractContextManager[Any]:
-    """Returns a context that shows on a terminal what a step without a count of its own does."""
+def show_spinner(description: str) -> AbstractContextManager[Any]:
+    """Show a spinner on a terminal inside the block, for a step of unknown length."""
     from rich.console import Console
 
-    return Console(stderr=True).status(what)
+    return Console(stderr=True).status(description)
 
 
-def _title(task: Task) -> str:
+def _describe_task(task: Task) -> str:
     cell = task.cell
     if cell.external is not None:
         return format_path(cell.external.path)
-    return f"{'' if task.kind == 'start' else f'{cell.method} · '}{cell.prompt.id} · seed {cell.seed}"
+    sample = f"{cell.prompt.id} · seed {cell.seed}"
+    return sample if task.kind == "start" else f"{cell.method} · {sample}"
 
 
 def format_duration(seconds: float) -> str:
-    """Returns seconds as "minutes:seconds", with hours where there are any."""
+    """Format a duration as M:SS, or as H:MM:SS from one hour on."""
     minutes, rest = divmod(round(seconds), 60)
     hours, minutes = divmod(minutes, 60)
     return f"{hours}:{minutes:02}:{rest:02}" if hours else f"{minutes}:{rest:02}"

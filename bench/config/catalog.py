@@ -1,8 +1,8 @@
-"""Finds methods and metrics: the entry points of installed packages, plugin files, and sections of a profile.
+"""Find methods and metrics in installed packages, plugin files and sections of a profile.
 
-Packages register them in the entry-point groups `bench.methods` and `bench.metrics`; the benchmark's own metrics are
-listed in `metrics.named`. A plugin that cannot be imported is listed with the reason, and only choosing it is an error.
-A section `[methods.NAME]` with `class = "..."` defines a method; the class is an entry point of the group
+Packages register them in the entry-point groups `bench.methods` and `bench.metrics`. The built-in metrics are listed
+in `metrics.registry`. A plugin that cannot be imported is listed with the reason, and raises an error only if it is
+selected. A `[methods.NAME]` section with `class = "..."` defines a method, whose class is an entry point in the group
 `bench.method_classes`.
 
 Example:
@@ -34,18 +34,18 @@ from metrics.api import MetricInfo
 from metrics.registry import GROUPS, RESERVED_METRICS, find_entry_points, metric_entry_points
 
 DEFAULT_GROUPS = ("table", "floor")
-"""The groups that `all` means in every profile."""
+"""The method groups that `all` selects in every profile: the compared models and the trivial baselines."""
 
 Info = TypeVar("Info", MethodInfo, MetricInfo)
 
 CLASS_KEY = "class"
-"""Key of a section that defines a method."""
+"""The key that makes a section of a profile define a method."""
 
 DESCRIPTION_KEYS = ("title", "paper", "licence", "group", "note")
-"""Keys of such a section that describe the method and are no settings."""
+"""The keys in such a section that describe the method and are not settings."""
 
 RESERVED_WORDS = ("all", "first_chunk")
-"""Names that no method or group may have: `all` selects methods, `first_chunk` has a section of its own."""
+"""Names that no method or group may have. `all` selects methods, and `first_chunk` is a section of the profile."""
 
 
 @dataclass(frozen=True)
@@ -53,11 +53,11 @@ class Plugin(Generic[Info]):
     """A method or metric, and where it was found.
 
     Attributes:
-        cls: the class; constructing it loads nothing.
-        info: its `info`, as `@method` or `@metric` set it.
-        origin: the entry point or the file.
-        digest: part of the cache key: SHA-256 of a plugin file, the name of the class for a section of a profile, empty
-            for installed packages.
+        cls: The class. Instantiating it loads no weights.
+        info: The description that `@method` or `@metric` attached to the class.
+        origin: The entry point, the file or the section.
+        digest: Part of the cache key: the SHA-256 of a plugin file, or the `class` of a section. Empty for installed
+            packages.
     """
 
     cls: type[Any]
@@ -67,7 +67,7 @@ class Plugin(Generic[Info]):
 
     @property
     def is_built_in(self) -> bool:
-        """Whether the benchmark itself registers this method or metric."""
+        """True if the benchmark itself registers this method or metric."""
         return not self.digest and self.origin.startswith(BUILT_IN_PREFIXES)
 
 
@@ -89,10 +89,10 @@ def find_section(plugin: Plugin[Any], profile: Profile) -> Settings:
 
 
 def strip_description(section: Settings) -> Settings:
-    """Returns the settings of a section, without its class and its description.
+    """Return the settings in a section, without `class` and the keys that describe the method.
 
     Example:
-        >>> own_settings({"class": "command", "title": "Mine", "takes": "image"})
+        >>> strip_description({"class": "command", "title": "Mine", "takes": "image"})
         {'takes': 'image'}
     """
     if CLASS_KEY not in section:
@@ -119,11 +119,11 @@ BUILT_IN_PREFIXES = ("baselines.", "generators.", "metrics.")
 
 @dataclass(frozen=True)
 class Catalog:
-    """All methods and metrics that a run can choose from.
+    """All methods and metrics that a run can select.
 
     Attributes:
-        broken: entry points that cannot be imported, as "method NAME" or "metric NAME", with the reason.
-        classes: classes of methods that are sections of a profile, by name.
+        broken: The reasons why entry points cannot be imported, by "method NAME" or "metric NAME".
+        classes: The classes that a section of a profile can name with `class`.
     """
 
     methods: Mapping[str, Plugin[MethodInfo]]
@@ -132,54 +132,59 @@ class Catalog:
     classes: Mapping[str, type[Any]] = field(default_factory=dict)
 
     def with_sections(self, sections: Mapping[str, Settings]) -> Catalog:
-        """Returns the catalog with the methods that sections [methods.NAME] of a profile define."""
-        own = {name: section for name, section in sections.items() if CLASS_KEY in section}
-        for name in sorted(own.keys() & self.methods.keys()):
+        """Return a copy of the catalog that includes the methods which `[methods.NAME]` sections define."""
+        definitions = {name: section for name, section in sections.items() if CLASS_KEY in section}
+        for name in sorted(definitions.keys() & self.methods.keys()):
             existing = self.methods[name]
             if name in RESERVED_NAMES or not (existing.is_built_in or name in packaged_sections()):
                 raise ConfigError(f"[methods.{name}]: the name is taken by {existing.origin}; choose another")
             if not existing.is_built_in:
-                del own[name]  # a plugin takes precedence over a method of a packaged profile
-        methods = {**self.methods, **{name: self._defined(name, section) for name, section in own.items()}}
-        _refuse_group_names(methods)
+                del definitions[name]  # A plugin takes precedence over a method of a built-in profile.
+        methods = {
+            **self.methods,
+            **{name: self._define_method(name, section) for name, section in definitions.items()},
+        }
+        _check_group_names(methods)
         return replace(self, methods=methods)
 
     def hashes(self, files: Sequence[str]) -> dict[str, str]:
-        """Returns the SHA-256 of plugin files by path, as they were when they were imported."""
-        found = {plugin.origin: plugin.digest for plugin in self.methods.values()}
-        found |= {plugin.origin: plugin.digest for plugin in self.metrics.values()}
-        return {file: found[file] for file in files if file in found}
+        """Return the SHA-256 that each plugin file had when it was imported, by path."""
+        digests = {plugin.origin: plugin.digest for plugin in self.methods.values()}
+        digests |= {plugin.origin: plugin.digest for plugin in self.metrics.values()}
+        return {file: digests[file] for file in files if file in digests}
 
     def method_class(self, section: Settings, where: str) -> type[Any]:
-        """Returns the class that a section names."""
+        """Return the class that a section names. `where` is the section's name, for error messages."""
         name = section[CLASS_KEY]
         if not isinstance(name, str):
-            raise ConfigError(f'[{where}]: class must be a text such as "diffusers_video", not {name!r}')
+            raise ConfigError(f'[{where}]: class must be a string such as "diffusers_video", got {name!r}')
         self._require(name, self.classes, "method class", [])
         return self.classes[name]
 
-    def _defined(self, name: str, section: Settings) -> Plugin[MethodInfo]:
+    def _define_method(self, name: str, section: Settings) -> Plugin[MethodInfo]:
         where = f"methods.{name}"
         cls = self.method_class(section, where)
-        about = {key: convert_setting(str, section.get(key, ""), f"{where}.{key}") for key in DESCRIPTION_KEYS}
-        continues, follows = cls.class_info.continues_start(section), cls.class_info.follows_prompts
+        description = {key: convert_setting(str, section.get(key, ""), f"{where}.{key}") for key in DESCRIPTION_KEYS}
+        continues = cls.class_info.continues_start(section)
+        follows = cls.class_info.follows_prompts
         info = MethodInfo(
             name=name,
-            title=to_one_line(about["title"]) or name,
-            paper=about["paper"],
-            licence=about["licence"] or "not said",
+            title=to_one_line(description["title"]) or name,
+            paper=description["paper"],
+            licence=description["licence"] or "not said",
             continues_start=continues,
-            group=about["group"] or "sections",
+            group=description["group"] or "sections",
             follows_prompts=follows(section) if callable(follows) else follows and continues,
-            note=about["note"],
+            note=description["note"],
         )
-        return Plugin(cls, _checked(info, f"[{where}]"), f"[{where}]", section[CLASS_KEY])
+        return Plugin(cls, _validate_info(info, f"[{where}]"), f"[{where}]", section[CLASS_KEY])
 
     def choose_methods(self, selection: str, also: Sequence[str] = ()) -> list[str]:
-        """Returns the names of the selected methods, in order and without repeats.
+        """Return the names of the selected methods, in order and without duplicates.
 
-        "all" are systems and floors, and those that the profile names in `also`; a group such as "ablations" is all of
-        it.
+        Args:
+            selection: Comma-separated names of methods or groups, or "all".
+            also: Methods that "all" selects in addition to `DEFAULT_GROUPS`.
         """
         if not self.methods:
             raise ConfigError("no methods found: install this package, for example with `pip install -e .`")
@@ -189,18 +194,18 @@ class Catalog:
             if plugin.info.group in DEFAULT_GROUPS or name in also:
                 groups["all"].append(name)
         if not split_commas(selection):
-            raise ConfigError("nothing selected; give names separated by commas, or all")
-        return self._chosen(split_commas(selection), self.methods, "method", groups)
+            raise ConfigError("no method selected. Pass comma-separated names, or all.")
+        return self._expand_selection(split_commas(selection), self.methods, "method", groups)
 
     def choose_metrics(self, names: Iterable[str]) -> list[str]:
-        """Returns the metrics of names, groups of `metrics.GROUPS` or "all", in this order and without repeats."""
-        return self._chosen(names, self.metrics, "metric", {**GROUPS, "all": tuple(self.metrics)})
+        """Expand metric names, groups in `metrics.GROUPS` and "all" into names, in order and without duplicates."""
+        return self._expand_selection(names, self.metrics, "metric", {**GROUPS, "all": tuple(self.metrics)})
 
     def named_metrics(self, named: Iterable[str]) -> tuple[str, ...]:
-        """Returns those of the words that name one metric; the others are groups."""
+        """Return the metrics that were requested by their own name, not through a group."""
         return tuple(word for word in dict.fromkeys(named) if word in self.metrics)
 
-    def _chosen(
+    def _expand_selection(
         self, named: Iterable[str], known: Mapping[str, Any], kind: str, groups: Mapping[str, Sequence[str]]
     ) -> list[str]:
         """Expand group names and drop repeats. A method or metric takes precedence over a group of the same name."""
@@ -211,92 +216,107 @@ class Catalog:
         return chosen
 
     def _require(self, name: str, known: Mapping[str, Any], kind: str, groups: Sequence[str]) -> None:
+        """Raise an error with the reason or with suggestions if `name` is not in `known`."""
         if name in known:
             return
         if f"{kind} {name}" in self.broken:
             raise PluginError(f"{kind} {name!r} cannot be used: {self.broken[f'{kind} {name}']}")
-        names = ", ".join([*groups, *sorted(known)]) or "none: install this package with `pip install -e .`"
-        near = difflib.get_close_matches(name, [*groups, *known], 1)
-        meant = f"; did you mean {near[0]}?" if near else ""
-        brought = f"; a {kind} of your own needs --plugin FILE.py" if kind != "method class" and not near else ""
-        raise ConfigError(f"unknown {kind} {name!r}; there are {names}{meant}{brought}")
+        available = ", ".join([*groups, *sorted(known)]) or "none (install this package with `pip install -e .`)"
+        message = f"unknown {kind} {name!r}. Available: {available}"
+        if similar := difflib.get_close_matches(name, [*groups, *known], 1):
+            message += f". Did you mean {similar[0]}?"
+        elif kind != "method class":
+            message += f". To use your own {kind}, pass --plugin FILE.py"
+        raise ConfigError(message)
 
 
 def find_plugins(files: Sequence[str] = ()) -> Catalog:
-    """Returns the installed methods and metrics and those of plugin files."""
+    """Return a catalog of the installed methods and metrics, plus those in the plugin files `files`."""
     broken: dict[str, str] = {}
     entries: dict[str, EntryPoint] = {}
     for entry in find_entry_points("bench.methods"):
         # An installed method takes precedence over a built-in one, unless the name is reserved.
         if entry.name not in entries or entry.module.startswith(BUILT_IN_PREFIXES) == (entry.name in RESERVED_NAMES):
             entries[entry.name] = entry
-    methods = _described("method", entries, MethodInfo, broken)
-    metrics = _described("metric", metric_entry_points(), MetricInfo, broken)
-    classes = _installed("method class", find_entry_points("bench.method_classes"), broken)
+    methods = _load_plugins("method", entries, MethodInfo, broken)
+    metrics = _load_plugins("metric", metric_entry_points(), MetricInfo, broken)
+    classes = _load_entry_points("method class", find_entry_points("bench.method_classes"), broken)
     for file in files:
         found_methods, found_metrics = load_plugin_file(file)
-        _add(methods, found_methods, file)
-        _add(metrics, found_metrics, file)
-    _refuse_group_names(methods)
+        _add_plugins(methods, found_methods, file)
+        _add_plugins(metrics, found_metrics, file)
+    _check_group_names(methods)
     return Catalog(methods, metrics, broken, classes)
 
 
 def load_plugin_file(file: str) -> tuple[list[Plugin[MethodInfo]], list[Plugin[MetricInfo]]]:
-    """Returns the methods and the metrics of a plugin file that this user has named, which is remembered."""
+    """Import a plugin file and return its methods and metrics. The file is trusted from then on.
+
+    Raises:
+        PluginError: The file cannot be imported, or defines no valid method or metric.
+    """
     path = Path(file)
     if path.suffix != ".py":
-        raise PluginError(f"plugin {file}: not a Python file; give one that ends in .py")
+        raise PluginError(f"plugin {file}: not a Python file. The name must end in .py")
     try:
         source = path.read_bytes()
     except OSError as cause:
         raise PluginError(f"plugin {file}: cannot be read ({cause.strerror}); check the path") from cause
     digest = hashlib.sha256(source).hexdigest()
-    if (mark := _mark(path, digest)) is not None:
-        with contextlib.suppress(OSError):  # without it, `report` asks for the file again
-            mark.parent.mkdir(parents=True, exist_ok=True)
-            mark.touch()
+    if (marker := _trust_marker_path(path, digest)) is not None:
+        with contextlib.suppress(OSError):  # Without the marker, `report` asks for the file again.
+            marker.parent.mkdir(parents=True, exist_ok=True)
+            marker.touch()
     name = f"bench_plugin_{digest[:16]}"
     module = ModuleType(name)
     module.__file__ = str(path)
-    sys.modules[name] = module  # dataclasses and pickle look a class's module up there
-    beside = (str(path.resolve().parent), str(Path.cwd()))
-    sys.path += [folder for folder in dict.fromkeys(beside) if folder not in sys.path]  # for what the file imports
+    sys.modules[name] = module  # dataclasses and pickle look up a class's module there.
+    search_dirs = (str(path.resolve().parent), str(Path.cwd()))
+    sys.path += [
+        folder for folder in dict.fromkeys(search_dirs) if folder not in sys.path
+    ]  # For the file's own imports.
     with contextlib.chdir(Path.cwd()), wrap_errors(PluginError, f"plugin {file}: import"):
-        exec(compile(source, str(path), "exec"), vars(module))  # noqa: S102 - an import would miss an edit of this second
-    classes = dict.fromkeys(c for c in vars(module).values() if isinstance(c, type) and c.__module__ == name)
-    described = [(c, vars(c).get("info")) for c in classes]
-    methods = [Plugin(c, _checked(info, file), file, digest) for c, info in described if isinstance(info, MethodInfo)]
+        exec(compile(source, str(path), "exec"), vars(module))  # noqa: S102 - cached bytecode can be stale
+    classes = dict.fromkeys(cls for cls in vars(module).values() if isinstance(cls, type) and cls.__module__ == name)
+    described = [(cls, vars(cls).get("info")) for cls in classes]
+    methods = [
+        Plugin(cls, _validate_info(info, file), file, digest) for cls, info in described if isinstance(info, MethodInfo)
+    ]
     metrics = [
-        Plugin(c, dataclasses.replace(_checked(info, file), version=f"{info.version}+{digest[:8]}"), file, digest)
-        for c, info in described
+        Plugin(
+            cls, dataclasses.replace(_validate_info(info, file), version=f"{info.version}+{digest[:8]}"), file, digest
+        )
+        for cls, info in described
         if isinstance(info, MetricInfo)
     ]
     if not methods and not metrics:
         raise PluginError(f"plugin {file}: has no class with @method or @metric; see docs/adding-a-method.md")
-    required = [(p.cls, "generate") for p in methods] + [(p.cls, name) for p in metrics for name in ("begin", "window")]
+    required = [(plugin.cls, "generate") for plugin in methods] + [
+        (plugin.cls, name) for plugin in metrics for name in ("begin", "window")
+    ]
     for cls, function in required:
         if not callable(getattr(cls, function, None)):
-            raise PluginError(f"plugin {file}: class {cls.__name__} has no `{function}`; write it")
+            raise PluginError(f"plugin {file}: class {cls.__name__} has no `{function}` method. Implement it.")
     return methods, metrics
 
 
 def is_trusted_plugin(file: str) -> bool:
-    """Returns whether this user has named a plugin file on this machine before, with the content that it has now.
+    """Return whether this user has loaded a plugin file before, at the same path and with the same content.
 
-    A run.json names files, too, and may come from somebody else: importing a file runs it.
+    A run.json lists plugin files too, but it may come from someone else, and importing a file executes it.
     """
     path = Path(file)
     if not path.is_absolute() or not path.is_file():
         return False
     try:
-        mark = _mark(path, hashlib.sha256(path.read_bytes()).hexdigest())
+        marker = _trust_marker_path(path, hashlib.sha256(path.read_bytes()).hexdigest())
     except OSError:
         return False
-    return mark is not None and mark.is_file()
+    return marker is not None and marker.is_file()
 
 
-def _mark(path: Path, digest: str) -> Path | None:
-    """Returns the empty file that stands for a plugin file that was named; None where the user has no cache folder."""
+def _trust_marker_path(path: Path, digest: str) -> Path | None:
+    """Return the path of the empty file that marks a plugin file as trusted, or None without a cache directory."""
     from metrics.features.cache import default_folder
 
     features = default_folder()
@@ -304,52 +324,53 @@ def _mark(path: Path, digest: str) -> Path | None:
     return None if features is None else features.parent / "plugins" / name
 
 
-def _installed(word: str, entries: Iterable[EntryPoint], broken: dict[str, str]) -> dict[str, Any]:
-    """Returns the classes of entry points by name; `broken` takes the reasons why others cannot be imported."""
-    found = {}
+def _load_entry_points(kind: str, entries: Iterable[EntryPoint], broken: dict[str, str]) -> dict[str, Any]:
+    """Import entry points and return their classes by name. Record import errors in `broken`."""
+    classes = {}
     for entry in sorted(entries, key=lambda entry: entry.name):
         try:
             with wrap_errors(PluginError, f"entry point {entry.value}: import"):
-                found[entry.name] = entry.load()
+                classes[entry.name] = entry.load()
         except PluginError as error:
-            broken[f"{word} {entry.name}"] = str(error)
-    return found
+            broken[f"{kind} {entry.name}"] = str(error)
+    return classes
 
 
-def _described(
-    word: str, entries: Mapping[str, EntryPoint], kind: type[Info], broken: dict[str, str]
+def _load_plugins(
+    kind: str, entries: Mapping[str, EntryPoint], info_type: type[Info], broken: dict[str, str]
 ) -> dict[str, Plugin[Info]]:
-    """Returns installed methods or metrics by name."""
-    found = {}
-    for name, cls in _installed(word, entries.values(), broken).items():
-        origin, info = entries[name].value, vars(cls).get("info") if isinstance(cls, type) else None
+    """Load and validate installed methods or metrics, and return them by name. Record errors in `broken`."""
+    plugins = {}
+    for name, cls in _load_entry_points(kind, entries.values(), broken).items():
+        origin = entries[name].value
+        info = vars(cls).get("info") if isinstance(cls, type) else None
         try:
-            if not isinstance(info, kind) or info.name != name:
+            if not isinstance(info, info_type) or info.name != name:
                 raise PluginError(f"entry point {origin}: not a method or metric with the name {name!r}")
-            found[name] = Plugin(cls, _checked(info, f"entry point {origin}"), origin)
+            plugins[name] = Plugin(cls, _validate_info(info, f"entry point {origin}"), origin)
         except PluginError as error:
-            broken[f"{word} {name}"] = str(error)
-    return found
+            broken[f"{kind} {name}"] = str(error)
+    return plugins
 
 
-def _checked(info: Info, where: str) -> Info:
-    """Returns an `info` whose fields have been checked, since names become paths and words of the command line."""
+def _validate_info(info: Info, where: str) -> Info:
+    """Validate and return a plugin's `info`. Names are restricted because they appear in paths and on command lines."""
     try:
         convert_setting(type(info), vars(info), "`info`")
     except ConfigError as error:
         raise PluginError(f"{where}: {error}") from None
     for name, value in vars(info).items():
         if isinstance(value, str) and not value.isprintable():
-            raise PluginError(f"{where}: `info`.{name} is {value!r}; give a text on one line")
+            raise PluginError(f"{where}: `info`.{name} is {value!r}, but must be a single line of printable text")
     for word, name in (("name", info.name), ("group", info.group if isinstance(info, MethodInfo) else "table")):
         if not re.fullmatch(NAME_PATTERN, name):
-            raise PluginError(f"{where}: {word} {name!r}: give 1 to 64 lower case letters, digits and underscores")
+            raise PluginError(f"{where}: {word} {name!r} must be 1 to 64 lower case letters, digits and underscores")
     return info
 
 
-def _add(known: dict[str, Plugin[Info]], found: Iterable[Plugin[Info]], file: str) -> None:
-    """Adds the plugins of a file; one that has the name of a method or metric of a later release replaces it."""
-    for plugin in found:
+def _add_plugins(known: dict[str, Plugin[Info]], plugins: Iterable[Plugin[Info]], file: str) -> None:
+    """Add a file's plugins to `known`. A plugin replaces an installed one of the same name, unless that is reserved."""
+    for plugin in plugins:
         name = plugin.info.name
         same = name in known and (known[name].digest, known[name].cls.__name__) == (plugin.digest, plugin.cls.__name__)
         if name in known and not same and (name in RESERVED_NAMES or known[name].digest):
@@ -357,7 +378,7 @@ def _add(known: dict[str, Plugin[Info]], found: Iterable[Plugin[Info]], file: st
         known[name] = plugin
 
 
-def _refuse_group_names(methods: Mapping[str, Plugin[MethodInfo]]) -> None:
+def _check_group_names(methods: Mapping[str, Plugin[MethodInfo]]) -> None:
     """Raise PluginError if a method has a reserved name, or the name of a group that the user defined."""
     groups = {
         plugin.info.group: plugin.origin
@@ -372,5 +393,5 @@ def _refuse_group_names(methods: Mapping[str, Plugin[MethodInfo]]) -> None:
         (methods[name].origin, "method", name) for name in names & {*user_groups, *RESERVED_GROUPS, *RESERVED_WORDS}
     ]
     taken += [(groups[name], "group", name) for name in groups.keys() & {*RESERVED_WORDS}]
-    for origin, what, name in sorted(taken):
-        raise PluginError(f"{origin}: a {what} {name!r} has the name of a group that is there already; choose another")
+    for origin, kind, name in sorted(taken):
+        raise PluginError(f"{origin}: the {kind} name {name!r} is already used by a group. Choose another name.")

@@ -1,4 +1,4 @@
-"""What surrounds our Python: the network, and files of the user's that would be imported in place of our packages."""
+"""Control the process environment: offline mode, and user files that would shadow the benchmark's packages."""
 
 from __future__ import annotations
 
@@ -11,47 +11,51 @@ from pathlib import Path
 from bench.errors import ConfigError
 
 OFFLINE_VARIABLE = "HF_HUB_OFFLINE"
-"""Variable that keeps the client of the Hugging Face hub from the network: only `fetch` downloads."""
+"""The environment variable that keeps the Hugging Face client offline. Only `fetch` downloads."""
 
 OUR_PACKAGES = ("baselines", "generators", "metrics", "prompts")
-"""Our packages beside `bench`, which itself has been found when this is asked."""
+"""The benchmark's top-level packages other than `bench`."""
 
 PACKAGE_ROOT = Path(__file__).resolve().parents[2]
 """The folder that contains our packages."""
 
-SAFE_PATH, MARK = "PYTHONSAFEPATH", "bench"
-"""Variable that keeps Python from searching the working folder, and its value where we have set it."""
+SAFE_PATH_VARIABLE = "PYTHONSAFEPATH"
+"""The environment variable that keeps the working directory off `sys.path`."""
+
+SAFE_PATH_MARKER = "bench"
+"""The value that tells `bench/__init__.py` in a child process that we set the variable, not the user."""
 
 
 def stay_offline() -> None:
-    """Keeps this process, which has not imported the client yet, and its workers offline to the end."""
+    """Keep this process and its workers offline for good. Call this before `huggingface_hub` is imported."""
     os.environ[OFFLINE_VARIABLE] = "1"
 
 
 @contextmanager
 def offline() -> Iterator[None]:
-    """Returns a context in which this process and the workers it starts are offline; the caller's choice returns."""
+    """Keep this process and any new workers offline inside the block, and restore the previous state afterwards."""
     from huggingface_hub import constants
 
-    constant, constants.HF_HUB_OFFLINE = constants.HF_HUB_OFFLINE, True
+    was_offline = constants.HF_HUB_OFFLINE
+    constants.HF_HUB_OFFLINE = True
     try:
         with temporary_env(**{OFFLINE_VARIABLE: "1"}):
             yield
     finally:
-        constants.HF_HUB_OFFLINE = constant
+        constants.HF_HUB_OFFLINE = was_offline
 
 
 def safe_path_env() -> AbstractContextManager[None]:
-    """Returns a context in which a Python that starts does not search the working folder, whose files may be anybody's.
+    """Keep Python processes that start inside the block from importing untrusted files in the working directory.
 
-    There `bench` takes the variable away again, so that programs of plugins find what lies beside them.
+    Importing `bench` in the child removes the variable again, so that a plugin's scripts still find their own modules.
     """
-    return temporary_env(**{SAFE_PATH: os.environ.get(SAFE_PATH) or MARK})
+    return temporary_env(**{SAFE_PATH_VARIABLE: os.environ.get(SAFE_PATH_VARIABLE) or SAFE_PATH_MARKER})
 
 
 @contextmanager
 def temporary_env(**values: str) -> Iterator[None]:
-    """Returns a context in which variables of the environment have these values, for programs that start there too."""
+    """Set environment variables inside the block, and restore their previous values afterwards."""
     before = {name: os.environ[name] for name in values if name in os.environ}
     os.environ.update(values)
     try:
@@ -71,7 +75,7 @@ def find_shadowing_file(package: str) -> str:
 
 
 def reject_shadowed_packages() -> None:
-    """Raises ConfigError if a file hides one of our packages: Python searches the folder of a script first."""
+    """Raise ConfigError if a user file shadows one of our packages. Python searches the script's directory first."""
     for name in OUR_PACKAGES:
         if file := find_shadowing_file(name):
             raise ConfigError(

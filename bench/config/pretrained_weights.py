@@ -1,7 +1,7 @@
-"""Released weights that metrics choose by name: finds them in the folder `--weights-dir`, and fetches others.
+"""Find and download the pretrained weights that metrics use.
 
-The libraries behind these metrics look in caches of their own, which may be empty; settings that choose weights by name
-are replaced by the path of the file. A metric that compares pictures with texts also takes any such model of the hub.
+Some metrics select weights by name, and their libraries then search their own caches. To honor `--weights-dir`, such
+names are replaced with file paths. Image-text metrics also accept any compatible model from the Hugging Face Hub.
 """
 
 from __future__ import annotations
@@ -24,32 +24,32 @@ from generators.weights import (
 )
 from metrics.features.hub_models import HUB, needed_files, refusal
 
-CLIP_SETTINGS = ("", "clip_")
-"""Prefixes of the settings `model`, `pretrained` and `weights` of CLIP networks."""
+CLIP_PREFIXES = ("", "clip_")
+"""The prefixes that a metric may put before its CLIP settings `model`, `pretrained` and `weights`."""
 
 SEE_MODEL_CARD = "licence: see its model card"
 
 
 def find_weight_files(metric: str, settings: Settings, weights_dir: str) -> dict[str, str]:
-    """Returns the settings to replace, so that a metric reads its weights from a folder of released weights."""
+    """Return the paths, by setting, of the weights that a metric selects by name and that exist in `weights_dir`."""
     if not weights_dir:
         return {}
-    found = {}
+    paths = {}
     for setting, entry in list_named_weights(metric, settings):
-        place = find_in_weights_dir(entry, weights_dir)
-        if place is not None:
-            found[setting] = str(place if place.is_file() else place / _network(entry))
-    return found
+        path = find_in_weights_dir(entry, weights_dir)
+        if path is not None:
+            paths[setting] = str(path if path.is_file() else path / _find_checkpoint_name(entry))
+    return paths
 
 
 def list_named_weights(metric: str, settings: Settings) -> list[tuple[str, Weights]]:
-    """Returns the released weights that a metric's settings choose by name, each with the setting that takes a file."""
+    """Return the weights that a metric's settings select by name, each with the setting that accepts its path."""
     names = {}
     if settings.get("flow_weights") == "":
         names["flow_weights"] = str(settings.get("flow"))
-    for start in CLIP_SETTINGS:
-        if settings.get(f"{start}weights") == "" and settings.get(f"{start}model"):
-            names[f"{start}pretrained"] = f"{settings[f'{start}model']}/{settings.get(f'{start}pretrained')}"
+    for prefix in CLIP_PREFIXES:
+        if settings.get(f"{prefix}weights") == "" and settings.get(f"{prefix}model"):
+            names[f"{prefix}pretrained"] = f"{settings[f'{prefix}model']}/{settings.get(f'{prefix}pretrained')}"
     return [
         (setting, entry)
         for setting, name in names.items()
@@ -59,13 +59,17 @@ def list_named_weights(metric: str, settings: Settings) -> list[tuple[str, Weigh
 
 
 def list_hub_models(settings: Settings) -> dict[str, str]:
-    """Returns the models of the hub that compare pictures with texts for a metric, by setting."""
-    named = {f"{start}model": settings.get(f"{start}model") for start in CLIP_SETTINGS}
-    return {name: value for name, value in named.items() if isinstance(value, str) and value.startswith(HUB)}
+    """Return the image-text models from the Hugging Face Hub that a metric's settings name, by setting."""
+    models = {f"{prefix}model": settings.get(f"{prefix}model") for prefix in CLIP_PREFIXES}
+    return {name: value for name, value in models.items() if isinstance(value, str) and value.startswith(HUB)}
 
 
 def resolve_weights_path(metric: str, settings: Settings, setting: str, weights_dir: str) -> str:
-    """Returns the path of the weights that a metric's setting names by location."""
+    """Return the local path of the weights that a setting names with a location such as "hub:OWNER/NAME".
+
+    Raises:
+        MissingWeightsError: The weights have not been downloaded. The message gives the command that does so.
+    """
     location = str(settings[setting])
     try:
         return str(resolve_weights(location, weights_dir))
@@ -74,21 +78,21 @@ def resolve_weights_path(metric: str, settings: Settings, setting: str, weights_
             raise
         if missing.entry in required_weights(metric):  # the plain `fetch METRIC` downloads it
             raise
-        chosen = shlex.quote(f"metrics.{metric}.{setting}={location}")
-        fetch = f"{fetch_command([metric], weights_dir)} --set {chosen}"
+        override = shlex.quote(f"metrics.{metric}.{setting}={location}")
+        fetch = f"{fetch_command([metric], weights_dir)} --set {override}"
         raise MissingWeightsError(f"no {location.removeprefix(HUB)} on this machine: run `{fetch}`") from missing
 
 
 def fetch_model(location: str, metric: str, weights_dir: str) -> Path:
-    """Downloads a model that compares pictures with texts, "hub:OWNER/NAME[@REVISION]", which a metric reads.
+    """Download an image-text model, given as "hub:OWNER/NAME[@REVISION]", and return its directory.
 
-    Its configuration comes first: where that says that it is none, nothing else is downloaded.
+    The configuration is downloaded and checked first, so that an unsuitable model costs no large download.
     """
     from generators.weights.download import fetch_weights, repository_info
 
     repository, _, revision = location.removeprefix(HUB).partition("@")
 
-    def entry(*files: str) -> Weights:
+    def describe_files(*files: str) -> Weights:
         return Weights(
             repository=repository,
             revision=revision or "main",
@@ -100,8 +104,8 @@ def fetch_model(location: str, metric: str, weights_dir: str) -> Path:
             size_gb=0,
         )
 
-    described = fetch_weights(entry("config.json"), weights_dir)
-    config_file = described / "config.json"
+    config_dir = fetch_weights(describe_files("config.json"), weights_dir)
+    config_file = config_dir / "config.json"
     try:
         config = msgspec.json.decode(config_file.read_bytes(), type=dict[str, Any])
     except msgspec.DecodeError as error:
@@ -111,13 +115,15 @@ def fetch_model(location: str, metric: str, weights_dir: str) -> Path:
         ) from error
     if problem := refusal(config):
         raise ConfigError(f"{repository} {problem}")
-    held = [file.rfilename for file in repository_info(entry()).siblings or ()]
-    if not (files := needed_files(held)):
-        raise ConfigError(f"{repository} has no weights in safetensors, which alone are read: name another repository")
-    return fetch_weights(entry(*files), weights_dir)
+    available = [file.rfilename for file in repository_info(describe_files()).siblings or ()]
+    if not (files := needed_files(available)):
+        raise ConfigError(
+            f"{repository} has no weights in safetensors, the only supported format. Choose another model."
+        )
+    return fetch_weights(describe_files(*files), weights_dir)
 
 
-def _network(entry: Weights) -> str:
-    """Returns the one file of an entry that holds a network."""
+def _find_checkpoint_name(entry: Weights) -> str:
+    """Return the name of the only .safetensors file of a weights entry."""
     (name,) = (name for name in entry.files if PurePosixPath(name).suffix == ".safetensors")
     return name

@@ -1,6 +1,6 @@
-"""Prompts and named lists of them.
+"""Prompts and named prompt sets.
 
-The list of 50 prompts that the StreamingT2V paper used is not ours to ship; it is recognised by its fingerprint.
+We cannot redistribute the 50 prompts of the StreamingT2V paper, so that list is recognized by its fingerprint.
 
 Example:
     >>> Prompt("p001", "a red ball").text_hash == Prompt("p007", "a red ball").text_hash
@@ -22,15 +22,15 @@ from metrics.api import PromptSchedule, StyledPrompt
 
 @dataclass(frozen=True)
 class Prompt:
-    """One text to make videos of.
+    """The prompt of a video, which may change over time.
 
     Attributes:
-        id: short name, unique in its set; shown in tables and on contact sheets.
-        text: what the video shows.
-        tags: what the prompt exercises, such as "camera" or "two objects".
-        changes: the texts that follow, by rising frame; `text` is the first one.
-        score_prompt: text that scores the video, where it was made from another one; empty for the prompt itself.
-        style: phrase of the text that names its style, such as "oil painting"; empty for none.
+        id: A short name that is unique in its set. Tables and contact sheets show it.
+        text: The prompt at the start of the video.
+        tags: Categories, such as "camera" or "two objects".
+        changes: The later prompts, ordered by their first frame.
+        score_prompt: The prompt to score against, if it differs from the one that generated the video.
+        style: The phrase in the prompt that names its style, such as "oil painting"; empty for none.
     """
 
     id: str
@@ -42,25 +42,25 @@ class Prompt:
 
     @property
     def texts(self) -> tuple[str, ...]:
-        """All texts, in their order; one if the prompt does not change."""
+        """The initial prompt, followed by all later ones."""
         return (self.text, *(change.text for change in self.changes))
 
     @property
     def text_hash(self) -> str:
-        """16 hex digits of the SHA-256 of the text that scores, as `normalize_prompt`; the id does not enter.
+        """The first 16 hex digits of the SHA-256 of the normalized scoring prompt. It does not depend on `id`.
 
-        Systems extend the prompts of a benchmark each in its own way: their videos pair by the text that they share.
+        Models often extend a benchmark's prompts in their own ways. Their videos are paired by the shared original.
         """
-        return _text_hash(self.score_prompt) if self.score_prompt else _text_hash(self.text, self.changes)
+        return _hash_prompt(self.score_prompt) if self.score_prompt else _hash_prompt(self.text, self.changes)
 
     @property
     def identity(self) -> str | list[object]:
-        """Part of the cache key: the text, or the texts with their first frames."""
+        """The prompt's part of the cache key: the text, followed by any changes with their first frames."""
         return [self.text, *([change.at, change.text] for change in self.changes)] if self.changes else self.text
 
     @property
     def scored_text(self) -> str:
-        """The text for metrics, changes or style included."""
+        """The prompt that metrics receive: a string that also carries the changes or the style."""
         if self.style:
             return StyledPrompt(self.score_prompt or self.text, self.style)
         if self.score_prompt:
@@ -69,14 +69,14 @@ class Prompt:
         return PromptSchedule(self.text, changes) if changes else self.text
 
 
-@lru_cache(maxsize=100_000)  # every row and seed has the same texts
-def _text_hash(text: str, changes: tuple[TextChange, ...] = ()) -> str:
+@lru_cache(maxsize=100_000)  # All models and seeds share the same prompts.
+def _hash_prompt(text: str, changes: tuple[TextChange, ...] = ()) -> str:
     later = "".join(f"\n{change.at}\n{normalize_prompt(change.text)}" for change in changes)
     return hashlib.sha256((normalize_prompt(text) + later).encode()).hexdigest()[:16]
 
 
 def normalize_prompt(text: str) -> str:
-    r"""Returns a text as it compares with others: composed letters (NFC), one blank for any white space.
+    r"""Normalize a prompt for comparisons: apply Unicode NFC and collapse whitespace to single spaces.
 
     Example:
         >>> comparable("a  red\u00a0ball\n")
@@ -86,10 +86,10 @@ def normalize_prompt(text: str) -> str:
 
 
 def serialize_prompt(text: str) -> str:
-    r"""Returns a text that scored a video as records keep it; later texts, and a style, stand on lines of their own.
+    r"""Format a scoring prompt as records store it. Each change, or the style, gets its own line.
 
     Example:
-        >>> stored_text(ChangingText("rain", ((240, "sun"),)))
+        >>> serialize_prompt(PromptSchedule("rain", ((240, "sun"),)))
         'rain\n[240] sun'
     """
     if isinstance(text, StyledPrompt):
@@ -99,27 +99,27 @@ def serialize_prompt(text: str) -> str:
 
 
 DIMENSION_PREFIX = "dimension:"
-"""How a tag begins that names a dimension of VBench which the prompt is for."""
+"""The prefix of a tag that assigns a prompt to a VBench dimension."""
 
 
 PAPER_LABEL = "paper-50 (StreamingT2V, appendix A.5)"
-"""Label of the list of prompts behind the published Table 1."""
+"""The label of the prompt list behind Table 1 of the StreamingT2V paper."""
 
 
 PAPER_SHA256 = "934dbe7b4beb7f84d1993eed7c28ea9998c272d3bc8a20fc78ca847169b7d56f"
 """`prompts_fingerprint` of the 50 prompts in appendix A.5. Source: arXiv:2403.14773, hashed as there."""
 
 
-_STRAIGHT = str.maketrans({"‘": "'", "’": "'", "‚": "'", "‛": "'", "“": '"', "”": '"', "„": '"', "‟": '"'})
+_STRAIGHT_QUOTES = str.maketrans({"‘": "'", "’": "'", "‚": "'", "‛": "'", "“": '"', "”": '"', "„": '"', "‟": '"'})
 
 
 @dataclass(frozen=True)
 class PromptSet:
-    """A list of prompts and the name it goes by in tables.
+    """A named list of prompts.
 
     Attributes:
-        label: packaged name, `PAPER_LABEL`, or the name of the user's file.
-        prompts: at least one, with unique ids, in the order of the file.
+        label: The name in tables: that of a built-in set, `PAPER_LABEL`, or the name of the user's file.
+        prompts: At least one prompt, with unique ids, in the order of the file.
     """
 
     label: str
@@ -127,10 +127,10 @@ class PromptSet:
 
 
 def prompts_fingerprint(texts: Iterable[str]) -> str:
-    """Returns the SHA-256 (hex) of a list of prompts; spacing, quote style and empty lines do not change it.
+    """Return the SHA-256 (hex) of a prompt list, ignoring spacing, quote style and empty lines, but not order.
 
-    Each text gets Unicode NFKC, straight quotes, white space collapsed to one blank, and is stripped; empty ones are
-    dropped; the rest is joined with a newline and encoded as UTF-8. The order counts.
+    Each prompt gets Unicode NFKC, straight quotes and collapsed whitespace. The non-empty prompts are then joined with
+    newlines and encoded as UTF-8.
     """
-    lines = (" ".join(unicodedata.normalize("NFKC", text).translate(_STRAIGHT).split()) for text in texts)
+    lines = (" ".join(unicodedata.normalize("NFKC", text).translate(_STRAIGHT_QUOTES).split()) for text in texts)
     return hashlib.sha256("\n".join(line for line in lines if line).encode()).hexdigest()

@@ -1,7 +1,7 @@
-"""Protocols: the part of a profile that says what a published table holds, `[table]` and `[[published]]`.
+"""Evaluation protocols: the `[table]` and `[[published]]` sections of a profile, which describe a published table.
 
 Example:
-    >>> protocol = protocol_of(load_profile("reward-forcing-60s"))
+    >>> protocol = get_protocol(load_profile("reward-forcing-60s"))
     >>> protocol.columns["drift"].metric, protocol.columns["drift"].reading
     ('imaging_quality', 'std_2s_sample')
     >>> protocol.published[0].rows["SkyReels-V2"]["total"]
@@ -24,24 +24,24 @@ from metrics.aggregation.totals import Formula
 from metrics.vbench.totals import DIMENSIONS, LONG, QUALITY, SEMANTIC, weighted
 
 VBENCH_TOTALS = {"quality": QUALITY, "semantic": SEMANTIC, "long": LONG}
-"""Dimensions of VBench's totals, by the value of `vbench` in a profile, which may list others."""
+"""The dimensions in each VBench total, by the value of a total's `vbench` key. That key may also list dimensions."""
 
 
 class Column(Struct, frozen=True, forbid_unknown_fields=True):
     """A column of a published table.
 
     Attributes:
-        title: its head.
-        metric: metric that measures it; empty for totals, and for what only imported results or papers have.
-        reading: which reading of that metric (see `bench.analysis.temporal.windows.read_windows`); "moving" for the share
-            of videos that move.
-        segment: with the reading "segment", its number from 1.
-        times: what the metric's mean is multiplied by to stand in the table.
-        speed: for a column that no metric measures: "throughput" is new frames a second over the whole video, "latency"
-            seconds to the first new ones.
-        rated: dimension of Helios whose rating from 1 to 10 stands in the table in place of the mean; empty for none.
-        decimals: as printed.
-        note: how our column differs from what the paper measured; empty if it does not.
+        title: The column's header.
+        metric: The metric that measures it. Empty for totals, and for values that can only be imported.
+        reading: How the metric is aggregated over time; see `bench.analysis.temporal.windows`. "moving" is the
+            fraction of videos that move.
+        segment: The segment's number, from 1, if `reading` is "segment".
+        times: The factor by which the metric's mean is multiplied.
+        speed: For a speed column: "throughput" is new frames per second over the whole video, and "latency" is the
+            time in seconds until the first new frames.
+        rated: The Helios dimension whose rating from 1 to 10 replaces the mean; empty for none.
+        decimals: The number of decimals in the published table.
+        note: How our measurement differs from the paper's; empty if it does not.
     """
 
     title: str
@@ -56,18 +56,20 @@ class Column(Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class VideoRequirements(Struct, frozen=True, forbid_unknown_fields=True):
-    """What a protocol asks of the videos; zero or empty where no source says it.
+    """The requirements that a protocol places on videos. A value is zero or empty if no source specifies it.
 
     Attributes:
-        prompts: fingerprints of the lists that count, and what each is; see `prompts_fingerprint`.
-        number: how many prompts.
-        per_prompt: videos of each.
-        frames: lengths that the videos have.
-        seconds: where frames are not said, lengths of which all videos have one: a table for each.
-        from_seconds: the shortest length that counts.
-        under_seconds: lengths from here on do not count.
-        shorter_side: height of videos that are wider than high, where a source says no more: 480 for 480p.
-        gpu: a word in the name of the one GPU that speeds were measured on.
+        prompts: Descriptions of the accepted prompt lists, by `prompts_fingerprint`.
+        number: The number of prompts.
+        per_prompt: The number of videos per prompt.
+        frames: The video lengths in frames.
+        seconds: The accepted durations, if `frames` is not specified. Each duration has its own table.
+        from_seconds: The minimum duration.
+        under_seconds: The exclusive maximum duration.
+        fps: The frame rate.
+        size: The width and height.
+        shorter_side: The height of landscape videos, if the source gives only that: 480 for 480p.
+        gpu: A word in the name of the GPU on which speed was measured.
     """
 
     prompts: Mapping[str, str] = msgspec.field(default_factory=dict)
@@ -84,13 +86,13 @@ class VideoRequirements(Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class PublishedRows(Struct, frozen=True):
-    """Rows of one published table.
+    """The results in one published table.
 
     Attributes:
-        source: where they are printed.
-        rows: values by column, by system; a column that was not printed is absent.
-        videos: length, rate and size of their videos, where the source says more than the protocol asks for.
-        groups: systems by the name of their group, where the table has any.
+        source: The paper and table number.
+        rows: Values by model and then by column. Values that were not published are absent.
+        videos: The format of these videos, if the source is more specific than the protocol.
+        groups: The models in each group, if the table has groups.
     """
 
     source: str
@@ -101,19 +103,19 @@ class PublishedRows(Struct, frozen=True):
 
 @dataclass(frozen=True)
 class Protocol:
-    """A published table: what it asks for, its columns, its totals and its rows.
+    """An evaluation protocol: requirements on the videos, columns, totals and published results.
 
     Attributes:
-        name: of the profile.
-        title: of the table.
-        columns: by name, in the order of the table.
-        totals: formulas of the totals among them, each after those that it builds on.
-        full: highest value of the scores: 100 for percent.
-        asked: what it asks of the videos.
-        unknown: what no source says.
-        differs: in what columns here are always computed otherwise.
-        own_prompts: whether a column is the mean over the videos of its own prompts, tagged "dimension:COLUMN".
-        published: rows, with their source.
+        name: The name of the profile.
+        title: The title of the table.
+        columns: The columns by name, in order.
+        totals: The formulas of the total columns. Each follows the totals that it uses.
+        full: The maximum score, such as 100 for percentages.
+        asked: The requirements on the videos.
+        unknown: Details that no source specifies.
+        differs: Ways in which our computation always differs from the source.
+        published: The published results.
+        own_prompts: Whether each column averages only the videos whose prompt has the tag "dimension:COLUMN".
     """
 
     name: str
@@ -129,42 +131,48 @@ class Protocol:
 
 
 def packaged_protocols() -> dict[str, Protocol]:
-    """Returns the protocols that travel with the package, by name of their profile."""
-    found = {name: get_protocol(load_profile(name)) for name in packaged_profiles()}
-    return {name: protocol for name, protocol in found.items() if protocol is not None}
+    """Return the built-in protocols by profile name."""
+    protocols = {name: get_protocol(load_profile(name)) for name in packaged_profiles()}
+    return {name: protocol for name, protocol in protocols.items() if protocol is not None}
 
 
 def get_protocol(profile: Profile) -> Protocol | None:
-    """Returns the protocol that a profile holds in `[table]` and `[[published]]`, or None."""
+    """Return a profile's protocol, or None if the profile has no `[table]`."""
     return read_protocol(profile.name, profile.table, profile.published)
 
 
 def read_protocol(name: str, table: Settings, published: Sequence[Settings]) -> Protocol | None:
-    """Returns a protocol from the sections of a profile, or None if there is no `[table]`; raises as `get_protocol`."""
+    """Parse a protocol from the sections of the profile `name`. Return None if `table` is empty.
+
+    Raises:
+        ConfigError: A key or value is invalid.
+    """
     if not table:
         return None
     try:
-        read = convert_setting(_Table, {**table, "asked": _with_lists(table.get("asked", {}))}, "table")
-        if strange := [column.rated for column in read.columns.values() if column.rated not in ("", *THRESHOLDS)]:
-            raise ConfigError(f"table.columns: rated = {strange[0]!r} is none; there are {', '.join(THRESHOLDS)}")
+        section = convert_setting(_Table, {**table, "asked": _wrap_single_lengths(table.get("asked", {}))}, "table")
+        for column in section.columns.values():
+            if column.rated not in ("", *THRESHOLDS):
+                available = ", ".join(THRESHOLDS)
+                raise ConfigError(f"table.columns: unknown dimension rated = {column.rated!r}. Available: {available}")
         return Protocol(
             name,
-            read.title or name,
-            read.columns,
-            tuple(_formula(total, about, read.full) for total, about in read.totals.items()),
-            read.full,
-            read.asked,
-            read.unknown,
-            read.differs,
-            tuple(_published(rows, read.columns) for rows in published),
-            read.own_prompts,
+            section.title or name,
+            section.columns,
+            tuple(_build_formula(total_name, total, section.full) for total_name, total in section.totals.items()),
+            section.full,
+            section.asked,
+            section.unknown,
+            section.differs,
+            tuple(_parse_published(rows, section.columns) for rows in published),
+            section.own_prompts,
         )
     except ConfigError as error:
         raise ConfigError(f"profile {name}: {error}") from None
 
 
 class _Total(Struct, frozen=True, forbid_unknown_fields=True):
-    """A total as a profile writes it: one of VBench's, or a weighted sum."""
+    """A total in `[table.totals]`: either a VBench total or a weighted sum."""
 
     vbench: str | tuple[str, ...] = ""
     of: Mapping[str, float] = msgspec.field(default_factory=dict)
@@ -186,7 +194,7 @@ class _Table(Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class _Published(Struct, frozen=True, forbid_unknown_fields=True):
-    """A section `[[published]]`; a row is a system and a value for every column, "" where none is printed."""
+    """A `[[published]]` section. Each row is a model name and one value per column, with "" for a missing value."""
 
     source: str = ""
     columns: tuple[str, ...] = ()
@@ -195,15 +203,18 @@ class _Published(Struct, frozen=True, forbid_unknown_fields=True):
     groups: Mapping[str, tuple[str, ...]] = msgspec.field(default_factory=dict)
 
 
-def _with_lists(asked: Any) -> Any:
-    """Returns what is asked of videos with lists of lengths; a single one needs none in a profile."""
-    if not isinstance(asked, Mapping):
-        return asked
-    lengths = {name: [asked[name]] for name in ("frames", "seconds") if isinstance(asked.get(name), int | float)}
-    return {**asked, **lengths}
+def _wrap_single_lengths(requirements: Any) -> Any:
+    """Wrap a single number under `frames` or `seconds` in a list. A profile may give either form."""
+    if not isinstance(requirements, Mapping):
+        return requirements
+    wrapped = dict(requirements)
+    for name in ("frames", "seconds"):
+        if isinstance(wrapped.get(name), int | float):
+            wrapped[name] = [wrapped[name]]
+    return wrapped
 
 
-def _formula(name: str, total: _Total, full: float) -> Formula:
+def _build_formula(name: str, total: _Total, full: float) -> Formula:
     where = f"table.totals.{name}"
     if total.vbench:
         dimensions = VBENCH_TOTALS.get(total.vbench, ()) if isinstance(total.vbench, str) else total.vbench
@@ -218,16 +229,16 @@ def _formula(name: str, total: _Total, full: float) -> Formula:
     return Formula(name, total.of, total.divisor, full=full, steps=total.steps)
 
 
-def _published(raw: Settings, columns: Mapping[str, Column]) -> PublishedRows:
-    about = convert_setting(_Published, {**raw, "videos": _with_lists(raw.get("videos", {}))}, "published")
-    if strange := [name for name in about.columns if name not in columns]:
-        raise ConfigError(
-            f"published.columns: {strange[0]!r} is no column of the table; there are {', '.join(columns)}"
-        )
+def _parse_published(raw: Settings, columns: Mapping[str, Column]) -> PublishedRows:
+    section = convert_setting(_Published, {**raw, "videos": _wrap_single_lengths(raw.get("videos", {}))}, "published")
+    for name in section.columns:
+        if name not in columns:
+            raise ConfigError(f"published.columns: unknown column {name!r}. Available: {', '.join(columns)}")
     rows = {}
-    for system, *values in about.rows:
-        if len(values) != len(about.columns) or not all(value == "" or isinstance(value, float) for value in values):
-            wanted = f'a system and {len(about.columns)} numbers, "" for none'
-            raise ConfigError(f"published.rows: write {wanted}, not {[system, *values]}")
-        rows[str(system)] = {n: v for n, v in zip(about.columns, values, strict=True) if isinstance(v, float)}
-    return PublishedRows(about.source, rows, about.videos, about.groups)
+    for model, *values in section.rows:
+        if len(values) != len(section.columns) or not all(value == "" or isinstance(value, float) for value in values):
+            expected = f'a model name and {len(section.columns)} numbers ("" for a missing one)'
+            raise ConfigError(f"published.rows: expected {expected}, got {[model, *values]}")
+        cells = zip(section.columns, values, strict=True)
+        rows[str(model)] = {name: value for name, value in cells if isinstance(value, float)}
+    return PublishedRows(section.source, rows, section.videos, section.groups)

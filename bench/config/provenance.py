@@ -1,4 +1,4 @@
-"""Collects versions, machine and commit for run.json, without importing the packages."""
+"""Collect package versions, machine details and the commit for run.json, without importing the packages."""
 
 from __future__ import annotations
 
@@ -32,50 +32,48 @@ PACKAGES = (
 
 @cache
 def current_release() -> str:
-    """Returns the version of this package and the commit it was installed from, such as "0.2.0 (1a2b3c4d5e6f)".
-
-    The commit is missing where only the package index knows it.
-    """
-    commit = _commit()
-    return f"{installed_version('longvideo-bench') or 'unknown'}{f' ({commit})' if commit else ''}"
+    """Return this package's version and commit, such as "0.2.0 (1a2b3c4d5e6f)". The commit is omitted if unknown."""
+    commit = _find_commit()
+    number = installed_version("longvideo-bench") or "unknown"
+    return f"{number} ({commit})" if commit else number
 
 
 def collect_provenance() -> dict[str, Any]:
-    """Returns the field `collect_provenance` of run.json."""
+    """Return the `provenance` field of run.json."""
     return {
         "packages": {name: installed_version(name) for name in PACKAGES},
         "python": platform.python_version(),
         "platform": platform.platform(terse=True),
         "machine": platform.machine(),
         "cpus": count_usable_cores(),
-        "commit": _commit(),
+        "commit": _find_commit(),
     }
 
 
 @cache
 def installed_version(distribution: str) -> str | None:
-    """Returns the version of an installed distribution, or None."""
+    """Return the version of a distribution, or None if it is not installed."""
     try:
         return version(distribution)
     except PackageNotFoundError:
         return None
 
 
-def _commit() -> str | None:
-    """Returns the commit of this checkout, or that of the git address an installed copy came from; None if unknown."""
+def _find_commit() -> str | None:
+    """Return the commit of this checkout or of the git URL that it was installed from, or None if unknown."""
     root = Path(__file__).resolve().parents[2]
     if not (root / ".git").exists():
-        return _installed_commit()
+        return _read_installed_commit()
     command = ["git", "-C", str(root), "rev-parse", "--short=12", "HEAD"]
     try:
-        answer = subprocess.run(command, capture_output=True, text=True, timeout=5, check=False)  # noqa: S603
+        result = subprocess.run(command, capture_output=True, text=True, timeout=5, check=False)  # noqa: S603
     except (OSError, subprocess.TimeoutExpired):
         return None
-    return answer.stdout.strip() or None
+    return result.stdout.strip() or None
 
 
-def _installed_commit() -> str | None:
-    """Returns the commit that pip noted when it installed this package from a git address (PEP 610)."""
+def _read_installed_commit() -> str | None:
+    """Return the commit that pip recorded when it installed this package from a git URL (PEP 610)."""
     try:
         text = distribution("longvideo-bench").read_text("direct_url.json")
     except PackageNotFoundError:

@@ -1,7 +1,7 @@
-"""Resolves the settings of methods, metrics and the first chunk, and selects those that are part of the cache key.
+"""Resolve the settings of methods, metrics and the first chunk, and select those that enter the cache key.
 
-Settings are the fields of a dataclass. A section of the profile sets them by name; `device`, `dtype` and `weights_dir`
-come from [run] where the class has such a field and its own section does not set it.
+Settings are the fields of a dataclass, and a section of the profile sets them by name. `device`, `dtype` and
+`weights_dir` are inherited from `[run]` unless the section sets them.
 
 Example:
     >>> import dataclasses
@@ -34,35 +34,43 @@ from metrics.api import MetricInfo, SupportsResolvedSettings
 from metrics.runtime.availability import OMITTED
 
 OFFLOAD = "offload"
-"""Setting of methods that trades time for GPU memory and draws the same frames, see `generators.pipelines`."""
+"""A method setting that trades time for GPU memory without changing the frames. See `generators.pipelines`."""
 
 NOT_INSTALLED = "not installed"
-"""Version of a package that is missing here."""
+"""The placeholder for the version of a package that is not installed."""
 
 UNRECORDED_VERSIONS = ("opencv",)
-"""Versions of libraries that scores of earlier releases do not state, though they depend on them."""
+"""Libraries whose version affects scores, but was not recorded by earlier releases."""
 
 WEIGHT_SCHEMES = ("mini:", "hub:", "unreleased:")
 """Prefixes of settings that name weights; see `generators.weights`."""
 
 
 ADDED_KEY = "added"
-"""Key in the metadata of a dataclass field: the release that added the setting, such as "0.2.0"."""
+"""The key in a dataclass field's metadata that names the release which added the setting, such as "0.2.0"."""
 
 
 def shared_settings(run: RunSettings) -> Settings:
-    """Returns the settings of [run] that fill the fields of the same names in every class."""
+    """Return the settings in `[run]` that every class with a field of the same name inherits."""
     return {"device": run.device, "dtype": run.dtype, "weights_dir": run.weights_dir}
 
 
 def resolve_settings(cls: type[Any], section: Settings, offered: Settings, where: str) -> dict[str, Any]:
-    """Returns every setting of a class by name: its defaults, then what [run] offers, then its own section.
+    """Return the value of every setting of a class.
 
-    A setting that is a table keeps the default of every key that the section does not set.
+    Args:
+        cls: A dataclass. Its defaults have the lowest precedence.
+        section: The class's section of the profile, which has the highest. A dictionary is merged with its default.
+        offered: The settings inherited from `[run]`.
+        where: The name of the section, for error messages.
+
+    Raises:
+        ConfigError: The section has an unknown setting or a value of the wrong type.
+        PluginError: The class is not a dataclass, or a setting has no value.
     """
     if not dataclasses.is_dataclass(cls):
         raise PluginError(f"{where}: {cls.__name__} is not a dataclass; decorate it with @dataclasses.dataclass")
-    fields = {f.name: f for f in dataclasses.fields(cls) if f.init and not f.name.startswith("_")}
+    fields = {field.name: field for field in dataclasses.fields(cls) if field.init and not field.name.startswith("_")}
     try:
         section = rename_arguments(cls.__name__, section, getattr(cls, "renamed", {}))
     except TypeError as error:
@@ -70,17 +78,17 @@ def resolve_settings(cls: type[Any], section: Settings, offered: Settings, where
     unknown = sorted(section.keys() - fields.keys())
     if unknown:
         valid = ", ".join(sorted(fields)) or "none"
-        near = difflib.get_close_matches(unknown[0], [*fields, *DESCRIPTION_KEYS], 1)
-        meant = f"; did you mean {near[0]}?" if near else ""
-        raise ConfigError(f"{where}: unknown setting {unknown[0]!r}; there are {valid}{meant}")
+        similar = difflib.get_close_matches(unknown[0], [*fields, *DESCRIPTION_KEYS], 1)
+        suggestion = f". Did you mean {similar[0]}?" if similar else ""
+        raise ConfigError(f"{where}: unknown setting {unknown[0]!r}. Available: {valid}{suggestion}")
     settings: dict[str, Any] = {}
     for name, field in fields.items():
-        default = _default(field)
+        default = _get_default(field)
         if name in section:
             value = section[name]
             if default in (None, dataclasses.MISSING):
                 value = tuple(value) if isinstance(value, list) else value
-            elif value is not None:  # as JSON has an infinite number
+            elif value is not None:  # JSON stores an infinite number as null.
                 value = convert_setting(type(default), value, f"{where}.{name}")
             settings[name] = {**default, **value} if isinstance(default, dict) else value
         elif offered.get(name, "") != "":
@@ -93,114 +101,117 @@ def resolve_settings(cls: type[Any], section: Settings, offered: Settings, where
 
 
 def drop_added_defaults(cls: type[Any], settings: Settings) -> Settings:
-    """Returns the settings that may enter a key: a setting that a release added does not while it has its default.
+    """Remove the settings that a later release added and that have their default value.
 
-    So what was made before has the same key after. The field says which release added it.
+    This keeps the cache keys of earlier results valid. Such fields are marked with `ADDED_KEY` in their metadata.
 
     Example:
         >>> @dataclasses.dataclass
         ... class Hold:
         ...     chunk: int = 8
         ...     fade: bool = dataclasses.field(default=False, metadata={"added": "0.2.0"})
-        >>> keyed_settings(Hold, {"chunk": 8, "fade": False}), keyed_settings(Hold, {"chunk": 8, "fade": True})
-        ({'chunk': 8}, {'chunk': 8, 'fade': True})
+        >>> drop_added_defaults(Hold, {"chunk": 8, "fade": False})
+        {'chunk': 8}
+        >>> drop_added_defaults(Hold, {"chunk": 8, "fade": True})
+        {'chunk': 8, 'fade': True}
     """
     added = {field.name: field for field in dataclasses.fields(cls) if ADDED_KEY in field.metadata}
-    return {name: value for name, value in settings.items() if name not in added or value != _default(added[name])}
+    return {name: value for name, value in settings.items() if name not in added or value != _get_default(added[name])}
 
 
-def _default(field: dataclasses.Field[Any]) -> Any:
+def _get_default(field: dataclasses.Field[Any]) -> Any:
     return field.default_factory() if callable(field.default_factory) else field.default
 
 
 def cache_key_settings(settings: Settings) -> dict[str, Any]:
-    """Returns the settings that are part of the cache key: no folders, no device index, no `offload`.
+    """Return the settings that enter a cache key.
 
-    These change no result. Packaged weights are identified by a hash of their files, since training them again keeps
-    the name; hub weights by repository and revision; files by their path.
+    `weights_dir`, `offload` and the device index are dropped, because they do not change results. Bundled weights are
+    identified by a hash of their files, because retraining keeps their name. Hub weights are identified by repository
+    and revision, and other files by their path.
     """
     kept = {name: value for name, value in settings.items() if name not in ("weights_dir", OFFLOAD)}
     if isinstance(kept.get("device"), str):
         kept["device"] = kept["device"].partition(":")[0]
-    return {name: _with_content(value) for name, value in kept.items()}
+    return {name: _append_weights_hash(value) for name, value in kept.items()}
 
 
 def matches_settings(stored: Settings, wanted: Settings) -> bool:
-    """Returns whether a score was computed with these settings; a package that is missing here matches any version.
+    """Return whether a score with the `stored` settings is valid for the `wanted` settings.
 
-    Otherwise a valid score would be replaced by a skipped one. What a score of an earlier release does not state, from
-    `UNRECORDED_VERSIONS`, matches too. An optional part that was omitted is not a setting; see `Wanted.stale`.
+    A package that is not installed matches any stored version. Otherwise a valid score would be replaced by a skipped
+    one. A version in `UNRECORDED_VERSIONS` matches if it was not stored. The marker of an omitted optional part is not
+    a setting and is ignored here.
     """
-    known = {
+    expected = {
         name: stored.get(name) if value == NOT_INSTALLED else value
         for name, value in wanted.items()
         if name in stored or name not in UNRECORDED_VERSIONS
     }
-    return known == {name: value for name, value in stored.items() if name != OMITTED}
+    return expected == {name: value for name, value in stored.items() if name != OMITTED}
 
 
 def score_settings(metric: Plugin[MetricInfo], settings: Settings) -> dict[str, Any]:
-    """Returns the settings that are stored with a score: `resolve_key_settings` and the version of the metric's package.
-
-    The version is `NOT_INSTALLED` if the package is missing.
-    """
+    """Return the settings to store with a score: `resolve_key_settings`, plus the version of the metric's package."""
     package = metric.info.package
     version = {package: installed_version(package) or NOT_INSTALLED} if package else {}
     return resolve_key_settings(metric, drop_added_defaults(metric.cls, settings)) | version
 
 
 def resolve_key_settings(metric: Plugin[MetricInfo], settings: Settings) -> dict[str, Any]:
-    """Returns `cache_key_settings` as it reads after JSON, and what the metric adds or says instead: `metrics.api.SupportsResolvedSettings`."""
-    own: dict[str, Any] = json.loads(json.dumps(cache_key_settings(settings), default=list))
+    """Return `cache_key_settings` as JSON values, updated with the settings that the metric resolves itself.
+
+    See `metrics.api.SupportsResolvedSettings`.
+    """
+    key_settings: dict[str, Any] = json.loads(json.dumps(cache_key_settings(settings), default=list))
     if not issubclass(metric.cls, SupportsResolvedSettings):
-        return own
+        return key_settings
     try:
         local = with_local_weights(metric.info.name, settings, "")
-    except MissingWeightsError:  # what weights decide is open without them, and a score cannot be computed either
+    except MissingWeightsError:  # Settings that depend on the weights stay open. No score can be computed anyway.
         local = dict(settings)
-    made: SupportsResolvedSettings = construct(metric.cls, local, metric.info.name)
-    return own | dict(made.resolved())
+    instance: SupportsResolvedSettings = construct(metric.cls, local, metric.info.name)
+    return key_settings | dict(instance.resolved())
 
 
 def construct(cls: type[Any], settings: Settings, where: str) -> Any:
-    """Returns an instance with these settings; cheap, since plugins load nothing before they are used."""
+    """Instantiate a method or metric. This is cheap, because plugins load their weights on first use."""
     with wrap_errors(ConfigError, f"{where}: its settings"):
         return cls(**settings)
 
 
 def with_local_weights(metric: str, settings: Settings, weights_dir: str) -> dict[str, Any]:
-    """Returns the settings of a metric with local paths in place of "mini:…", "hub:…" and names of released weights."""
-    known = {**settings, **find_weight_files(metric, settings, weights_dir)}
-    return {
-        name: resolve_weights_path(metric, known, name, weights_dir)
-        if isinstance(value, str) and value.startswith(WEIGHT_SCHEMES)
-        else value
-        for name, value in known.items()
-    }
+    """Return a metric's settings with local paths in place of "mini:...", "hub:..." and names of pretrained weights."""
+    located = {**settings, **find_weight_files(metric, settings, weights_dir)}
+    local = dict(located)
+    for name, value in located.items():
+        if isinstance(value, str) and value.startswith(WEIGHT_SCHEMES):
+            local[name] = resolve_weights_path(metric, located, name, weights_dir)
+    return local
 
 
 def list_weight_locations(sections: Mapping[str, Settings]) -> dict[str, str]:
-    """Returns the weights that settings name, as "owner.setting" -> location."""
-    found: dict[str, str] = {}
+    """Return all weight locations in these sections, by "section.setting". Nested tables are included."""
+    locations: dict[str, str] = {}
     for owner, settings in sections.items():
         for name, value in settings.items():
             if isinstance(value, dict):
-                found |= list_weight_locations({f"{owner}.{name}": value})
+                locations |= list_weight_locations({f"{owner}.{name}": value})
             elif isinstance(value, str) and value.startswith(WEIGHT_SCHEMES):
-                found[f"{owner}.{name}"] = value
-    return found
+                locations[f"{owner}.{name}"] = value
+    return locations
 
 
-def _with_content(value: Any) -> Any:
-    """Returns a setting with the hash of the files appended to names of packaged weights, in tables too."""
+def _append_weights_hash(value: Any) -> Any:
+    """Append the hash of their files to names of bundled weights, also inside nested tables."""
     if isinstance(value, dict):
-        return {key: _with_content(inner) for key, inner in value.items()}
+        return {key: _append_weights_hash(inner) for key, inner in value.items()}
     if isinstance(value, str) and value.startswith("mini:"):
-        return f"{value}#{_fingerprint(value)}"
+        return f"{value}#{_hash_weights(value)}"
     return value
 
 
-def _fingerprint(location: str) -> str:
+def _hash_weights(location: str) -> str:
     try:
         folder = resolve_weights(location)
     except MissingWeightsError:

@@ -1,4 +1,4 @@
-"""Runs one call of `Monitor.log` in a child process.
+"""Run one call of `Monitor.log` in a child process.
 
 A separate process has its own modules, random number generators and GPU memory. Scoring therefore cannot change the
 training run, and the training repository may use package names such as `metrics`.

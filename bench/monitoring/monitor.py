@@ -1,4 +1,4 @@
-"""Scores what a model makes while it trains: each step is a row of one folder, which `report` shows.
+"""Score a model's videos during training. Each step becomes one model in a results folder, which `report` shows.
 
 Example:
     >>> from bench import Monitor
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from generators.api import Frames
 
 VIDEO_NDIM = 4
-"""Dimensions of an array that is a whole video: T, H, W, 3."""
+"""The number of dimensions of one video: [T, H, W, 3]."""
 
 
 @dataclass(frozen=True)
@@ -66,7 +66,7 @@ class Monitor:
         A metric that is undefined for all videos is left out of the result.
 
         Args:
-            step: the training step, which names the row in the results.
+            step: the training step, which becomes the model's name in the results.
             frames: one video, uint8 RGB [T, H, W, 3], or several as a list or as one array [N, T, H, W, 3]. A rank
                 without videos may pass an empty list.
             prompt: the prompt of all videos, or a list with one prompt per video.
@@ -118,17 +118,17 @@ def _resolve_device(device: str) -> str:
 
 
 def split_videos(frames: Frames | Iterable[Frames]) -> list[Iterable[Frames]]:
-    """Returns the videos that somebody logs: a list of videos holds several, a list or an iterator of frames is one.
+    """Split the `frames` argument of `Monitor.log` into videos. A list or iterator of single frames is one video.
 
     Example:
         >>> import numpy as np
         >>> video = np.zeros((8, 32, 32, 3), np.uint8)
-        >>> [len(videos_of(given)) for given in (video, [video, video], np.stack([video] * 3), list(video))]
+        >>> [len(split_videos(frames)) for frames in (video, [video, video], np.stack([video] * 3), list(video))]
         [1, 2, 3, 1]
-        >>> videos_of([])
+        >>> split_videos([])
         []
     """
-    import numpy as np  # `import bench` answers at once without it
+    import numpy as np  # Imported late to keep `import bench` fast.
 
     if isinstance(frames, np.ndarray):
         return list(frames) if frames.ndim > VIDEO_NDIM or frames.shape == (0,) else [frames]

@@ -72,7 +72,7 @@ def _receive(stream: IO[bytes], path: Path, prompt: str, fps: float) -> NewVideo
 
 
 def _score(request: Request, videos: Sequence[VideoEntry]) -> dict[str, float]:
-    """Make `videos` the row of the step, compute the missing scores, and return the mean of each metric."""
+    """Register `videos` as the step's videos, compute the missing scores, and return the mean of each metric."""
     if not videos:
         return {}
     options = ScoreOptions(

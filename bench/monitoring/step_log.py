@@ -1,6 +1,6 @@
-"""Keeps track of which videos count for a training step, and of which process logged them.
+"""Keep track of which videos count for a training step, and of which process logged them.
 
-The videos of a step are stored in `logged/<row>/`, together with `log.json`, which has one entry per logged video.
+The videos of a step are stored in `logged/<step name>/`. The file `log.json` there has one entry per logged video.
 """
 
 from __future__ import annotations
@@ -60,10 +60,10 @@ class LogEntry:
 class StepLog:
     """The videos of one step. The caller holds the lock `lock_path` while it reads or changes them."""
 
-    def __init__(self, out: Path, row: str) -> None:
+    def __init__(self, out: Path, step_name: str) -> None:
         self._out = out
-        self._row = row
-        self.folder = (out / "logged" / row).absolute()
+        self._step_name = step_name
+        self.folder = (out / "logged" / step_name).absolute()
         self.lock_path = self.folder / ".lock"
         self._path = self.folder / "log.json"
 
@@ -71,7 +71,7 @@ class StepLog:
         """Return the videos that count for the step, each once."""
         entries = {entry.file_name: entry for entry in self._read()}
         return [
-            VideoEntry(str(self.folder / name), entry.prompt, self._row, str(entry.seed))
+            VideoEntry(str(self.folder / name), entry.prompt, self._step_name, str(entry.seed))
             for name, entry in entries.items()
         ]
 
@@ -123,7 +123,7 @@ class StepLog:
 
     def _entries_from_records(self) -> list[LogEntry]:
         """Return the entries of a step that an earlier release logged."""
-        records = open_store(str(self._out)).records_of_methods([self._row])
+        records = open_store(str(self._out)).records_of_methods([self._step_name])
         entries = [LogEntry(record.prompt.text, record.seed, record.video_sha256) for record in records]
         latest = {entry.file_name: entry for entry in entries}
         return [entry for name, entry in latest.items() if (self.folder / name).exists()]

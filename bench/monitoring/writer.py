@@ -1,4 +1,4 @@
-"""Identifies the training process that logs a video, and detects whether an earlier one has ended."""
+"""Identify the training process that logs a video, and detect whether an earlier one has ended."""
 
 from __future__ import annotations
 

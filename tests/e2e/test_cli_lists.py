@@ -123,4 +123,4 @@ def test_fetch_knows_what_there_is(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit) as ended:
         main(["fetch", "still"])
     assert ended.value.code == 2
-    assert "nothing to fetch for 'still'; there are weights for" in capsys.readouterr().err
+    assert "nothing to fetch for 'still'. Weights are available for" in capsys.readouterr().err

@@ -91,8 +91,8 @@ def test_a_dry_run_says_what_is_left_and_changes_nothing(here: Path, capsys: pyt
     before = sorted(Path().rglob("*"))
     assert call("--dry-run") == 0
     said = capsys.readouterr().out
-    assert "6 videos to make, 0 to score again, by this process" in said
-    assert "no finished cell of them yet: pan, still" in said
+    assert "6 videos to generate, 0 to score again, by this process" in said
+    assert "no timings yet for: pan, still" in said
     assert sorted(Path().rglob("*")) == before
     assert call("--methods", "still") == 0
     corrupt = next(iter(Path("out").glob("cells/still/*.json")))
@@ -102,12 +102,12 @@ def test_a_dry_run_says_what_is_left_and_changes_nothing(here: Path, capsys: pyt
     assert call("--dry-run", "--executor", "processes", "--workers", "2") == 0
     said = capsys.readouterr().out
     assert "corrupt" in said
-    assert "4 videos to make, 0 to score again, by 2 processes of this machine" in said
+    assert "4 videos to generate, 0 to score again, by 2 processes of this machine" in said
     assert [line.split()[:4] for line in said.splitlines() if line.startswith(("still", "pan "))] == [
         ["still", "3", "1", "0"],
         ["pan", "3", "3", "0"],
     ]
-    assert "no finished cell of them yet: pan" in said
+    assert "no timings yet for: pan" in said
     assert before == {path: path.stat().st_mtime_ns for path in Path().rglob("*")}
 
 

@@ -87,7 +87,7 @@ def test_videos_made_elsewhere_are_scored_and_reported(here: Path) -> None:
 @pytest.mark.parametrize(
     ("arguments", "words"),
     [
-        ({"methods": "nobody"}, "a method of your own needs --plugin FILE.py"),
+        ({"methods": "nobody"}, "To use your own method, pass --plugin FILE.py"),
         ({"seeds": -1}, "seed -1"),
         ({"set": {"video.colour": 3}}, "unknown key 'colour'"),
         ({"set": {"video.fps": None}}, "video.fps"),

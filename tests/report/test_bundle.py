@@ -384,7 +384,7 @@ def test_the_answers_of_a_file_can_be_removed(store: Store, tmp_path: Path, caps
     assert len(load_saved_judgements([store.path], store.records())[0]) == 3
     for file, removed, left in ((named, 1, 2), (table, 1, 1), (table, 0, 1), (later, 1, 0)):
         main(["judge", "--remove", str(file), "--out", str(store.path)])
-        assert f"{removed} judgements of {file} removed" in capsys.readouterr().out
+        assert f"{removed} judgments of {file} removed" in capsys.readouterr().out
         assert len(load_saved_judgements([store.path], store.records())[0]) == left
 
 

@@ -80,14 +80,14 @@ def test_a_run_of_the_profiles_own_prompts_ends_with_where_the_whole_table_is(
     Path("tiny.toml").write_text(table + Path("tiny.toml").read_text().replace('"long50"', '"p.txt"'))
     lay_starts(here)
     own = ("run", "--methods", "walk", "--out", "out", "--profile", "tiny.toml", "--plugin", "plugin.py", "--metrics")
-    end = "all 50.zip: python -m bench report 'all 50.zip' --out page\n"
+    end = "python -m bench report 'all 50.zip' --out page\n"
     assert call(*own, "brightness") == 0
-    assert "whole table" not in capsys.readouterr().out  # the file is not here
+    assert "precomputed" not in capsys.readouterr().out  # the file is not here
     Path("all 50.zip").touch()
     assert call(*own, "brightness") == 0
-    assert capsys.readouterr().out.endswith(f"--out out\nThe whole table is in {end}")
+    assert capsys.readouterr().out.endswith(f"--out out\nFor precomputed results on all prompts: {end}")
     assert call(*own, "brightness", "--prompts", "p.txt") == 0
-    assert "whole table" not in capsys.readouterr().out
+    assert "precomputed" not in capsys.readouterr().out
 
 
 NETWORK = """
@@ -383,7 +383,7 @@ def test_a_start_longer_than_the_video_is_cut(here: Path) -> None:
         (["--frames", "-4"], 2, "video.num_frames: Expected 'int' >= 1"),
         (["--frames", "many"], 2, "is not a valid integer"),
         (["--seeds", str(2**64)], 2, f"give whole numbers from 0 to {2**64 - 1}"),
-        (["--seeds", "9" * 5000], 2, "give whole numbers"),
+        (["--seeds", "9" * 5000], 2, "expected integers"),
         (["--seeds", "-1"], 2, "--seeds '-1': give whole numbers"),
         (["--executor", "threads"], 2, "run.executor: Invalid enum value 'threads'; there are serial, processes, ray"),
         (["--set", "x"], 2, "write it as section.key=value"),

@@ -241,7 +241,7 @@ def test_a_dry_run_says_what_would_be_scored_and_changes_nothing(
     main([*words, "--dry-run"])
     said = capsys.readouterr().out
     assert "2 videos to score, 0 to score again, by this process" in said
-    assert "results/scores has no finished cell of them yet" in said
+    assert "results/scores has no timings yet for" in said
     main([*words, "--dry-run", "--shard", "2/2"])
     assert "1 videos to score" in capsys.readouterr().out
     assert sorted(Path().rglob("*")) == before

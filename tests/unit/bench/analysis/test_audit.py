@@ -180,7 +180,7 @@ def test_the_command(tmp_path, capsys):
     with pytest.raises(SystemExit) as ended:
         main(["audit", str(table), "--profile", "self-forcing"])
     assert ended.value.code == 1
-    assert "1 of 2 totals do not come out." in capsys.readouterr().out
+    assert "1 of 2 totals do not match." in capsys.readouterr().out
 
 
 def test_heads_of_a_table_reach_the_terminal_as_text(tmp_path, capsys):
@@ -207,4 +207,4 @@ def test_a_row_that_cannot_be_checked_is_named(tmp_path, capsys):
     table.write_text("Model,Total,Quality,Semantic\nA,84.26,85.30,80.09\nB,84.62,85.30,-\n")
     with pytest.raises(SystemExit):
         main(["audit", str(table)])
-    assert "Not checked, for lack of a total or of one of its columns: B." in capsys.readouterr().out
+    assert "Not checked, because a total or one of its columns is missing: B." in capsys.readouterr().out

@@ -265,7 +265,7 @@ def test_a_known_list_that_repeats_prompts_is_no_deviation(tmp_path: Path, monke
 def test_a_wrong_table_is_refused(change: dict[str, Any], words: str) -> None:
     with pytest.raises(ConfigError, match=words):
         read_protocol("mine", {"title": "Mine", **change}, ())
-    with pytest.raises(ConfigError, match="is no column"):
+    with pytest.raises(ConfigError, match="unknown column"):
         read_protocol("mine", {"title": "Mine"}, [{"columns": ["b"], "rows": []}])
 
 

@@ -174,7 +174,7 @@ def test_groups_and_names_are_chosen(tmp_path: Path) -> None:
         ConfigError, match=r"unknown method 'stil'; there are all, .*ablations, .*extras, .*; did you mean still\?"
     ):
         catalog.choose_methods("stil")
-    with pytest.raises(ConfigError, match="nothing selected"):
+    with pytest.raises(ConfigError, match="no method selected"):
         catalog.choose_methods(",")
     with pytest.raises(ConfigError, match=r"unknown metric 'mwae'; there are .*mawe"):
         catalog.choose_metrics(["mwae"])
@@ -293,7 +293,7 @@ def test_plugin_files_must_be_python_files(tmp_path: Path) -> None:
     with pytest.raises(PluginError, match="cannot be read"):
         find_plugins([str(tmp_path / "missing.py")])
     (tmp_path / "plugin.txt").write_text("")
-    with pytest.raises(PluginError, match=r"ends in \.py"):
+    with pytest.raises(PluginError, match=r"end in \.py"):
         find_plugins([str(tmp_path / "plugin.txt")])
 
 
