@@ -1,29 +1,31 @@
-"""The interface of a metric: implement it to add a column to the table.
+"""The metric interface. Implement it to add a column to the results table.
 
-One that is a number per frame takes ten lines, see `metrics.PerFrame`. Any other is a dataclass decorated with
-`@metric(...)`: its fields are its settings, and profiles set them by name (a field called `device` is filled from the
-profile). `begin` returns a fresh accumulator for one video; the weights live in the metric and are loaded on the first
-`begin`, the state lives in the accumulator. The score keeps per-frame series, and `window` reads any stretch of the
-video out of them, so curves over time cost nothing.
+A metric that averages one number per frame only needs to subclass `metrics.PerFrame`. Any other metric is a dataclass
+decorated with `@metric(...)`. Its fields are its settings, which profiles set by name. A field named `device` is filled
+in from the profile.
+
+`begin` returns a new accumulator for each video. The metric owns the weights and loads them on the first call, and the
+accumulator owns the per-video state. A score includes per-frame series. `window` computes the score of any frame range
+from these series, so curves over time do not require scoring the video again.
 
 Example:
     >>> import dataclasses
     >>> @metric(name="brightness", title="Brightness", unit="0..255", better="higher", version="1")
     ... @dataclasses.dataclass
     ... class Brightness:
-    ...     '''Mean grey level.'''
+    ...     '''Mean gray level.'''
     ...     def begin(self, prompt, fps):
     ...         return _Sum(self)
     ...     def window(self, series, start, stop):
-    ...         return mean_or_none(series["grey"][start:stop])
+    ...         return mean_or_none(series["gray"][start:stop])
     >>> class _Sum:
     ...     def __init__(self, metric):
-    ...         self.metric, self.grey = metric, []
+    ...         self.metric, self.gray = metric, []
     ...     def update(self, frames):
-    ...         self.grey += [float(f.mean()) for f in frames]
+    ...         self.gray += [float(f.mean()) for f in frames]
     ...     def compute(self, seams=()):
-    ...         series = {"grey": self.grey}
-    ...         return Score(self.metric.window(series, 0, len(self.grey)), {}, series)
+    ...         series = {"gray": self.gray}
+    ...         return Score(self.metric.window(series, 0, len(self.gray)), {}, series)
     >>> accumulator = Brightness().begin("a prompt", fps=10.0)
     >>> accumulator.update(np.full((2, 4, 4, 3), 100, np.uint8))
     >>> accumulator.compute().value
@@ -33,17 +35,19 @@ Example:
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import ClassVar, Literal, Protocol, TypeVar, runtime_checkable
 
 import numpy as np
 from numpy.typing import NDArray
 
+from metrics.errors import SettingError
+
 __all__ = [
-    "BESIDE",
+    "DEFAULT_INPUTS",
     "DIRECTIONS",
-    "INPUTS",
+    "REFERENCE_INPUTS",
     "Accumulator",
     "AssumedFps",
     "Frames",
@@ -62,27 +66,31 @@ __all__ = [
 ]
 
 Frames = NDArray[np.uint8]
-"""RGB video frames [T, H, W, 3], uint8 in 0..255, T >= 1: the only array that packages exchange."""
+"""RGB video frames: uint8 [T, H, W, 3] with T >= 1. All packages exchange videos in this format."""
 
 Series = Mapping[str, Sequence[float | None]]
-"""Named per-frame, per-pair or per-event numbers of one video, plain lists that JSON can hold (None = undefined)."""
+"""Per-frame, per-pair or per-event values of one video by name, as JSON-serializable lists. None means undefined."""
 
 Part = float | int | str | bool | None
+"""A scalar in `Score.parts`."""
 
 DIRECTIONS = ("lower", "higher", "neither")
-"""Values of `better`."""
+"""The valid values of `MetricInfo.better`."""
 
-INPUTS = "prompt, fps"
-"""What a metric may read beside the frames."""
+DEFAULT_INPUTS = "prompt, fps"
+"""The default of `MetricInfo.reads`: the score may depend on the prompt and on the frame rate."""
 
-BESIDE = "fps, reference"
-"""Inputs of a metric that compares a video with that of a reference run; see `metrics.fidelity`."""
+REFERENCE_INPUTS = "fps, reference"
+"""The value of `MetricInfo.reads` for a full-reference metric. See `metrics.reference.fidelity`."""
 
 
 class PromptSchedule(str):
-    """A prompt that changes during the video; as a string it is the first text, so that every metric can read it.
+    """A prompt that changes during the video.
 
-    `changes` holds (first frame, text) of every later one, by rising frame.
+    As a string it equals the first prompt, so metrics that do not support schedules can still use it.
+
+    Attributes:
+        changes: The first frame and the text of each later prompt, in frame order.
 
     Example:
         >>> text = ChangingText("rain", ((2, "sunshine"),))
@@ -93,30 +101,30 @@ class PromptSchedule(str):
     changes: tuple[tuple[int, str], ...]
 
     def __new__(cls, first: str, changes: tuple[tuple[int, str], ...]) -> PromptSchedule:
-        made = super().__new__(cls, first)
-        made.changes = changes
-        return made
+        instance = super().__new__(cls, first)
+        instance.changes = changes
+        return instance
 
     def __getnewargs__(self) -> tuple[str, tuple[tuple[int, str], ...]]:  # type: ignore[override]
         return str(self), self.changes
 
     def __repr__(self) -> str:
-        return f"ChangingText({str(self)!r}, {self.changes!r})"
+        return f"PromptSchedule({str(self)!r}, {self.changes!r})"
 
     @property
     def texts(self) -> tuple[str, ...]:
-        """All texts in order, the first one included."""
+        """All prompts in order, including the first."""
         return (str(self), *(text for _, text in self.changes))
 
     def active_text_index(self, num_frames: int) -> list[int]:
-        """Returns for each frame of a video the index in `texts` of the text that describes it."""
+        """Return, for each frame, the index in `texts` of the prompt that applies to it."""
         return [sum(at <= frame for at, _ in self.changes) for frame in range(num_frames)]
 
     in_force = active_text_index  # the name of earlier releases, which plugins may call
 
 
 class StyledPrompt(str):
-    """A prompt with the phrase that names its style; as a string it is the prompt, so that every metric can read it.
+    """A prompt together with the phrase that names its style. As a string it equals the whole prompt.
 
     Example:
         >>> text = StyledText("a boat, Van Gogh style", "Van Gogh style")
@@ -127,21 +135,21 @@ class StyledPrompt(str):
     style: str
 
     def __new__(cls, prompt: str, style: str) -> StyledPrompt:
-        made = super().__new__(cls, prompt)
-        made.style = style
-        return made
+        instance = super().__new__(cls, prompt)
+        instance.style = style
+        return instance
 
     def __getnewargs__(self) -> tuple[str, str]:  # type: ignore[override]
         return str(self), self.style
 
     def __repr__(self) -> str:
-        return f"StyledText({str(self)!r}, {self.style!r})"
+        return f"StyledPrompt({str(self)!r}, {self.style!r})"
 
 
 class AssumedFps(float):
-    """The rate assumed for a video that states none; as a number it is that rate, so that every metric can read it.
+    """A fallback frame rate for a video that does not specify one. It behaves like a float.
 
-    Metrics whose value depends on the rate return None with a reason.
+    Metrics that depend on the frame rate check for this type and return an undefined score.
 
     Example:
         >>> AssumedRate(10.0) == 10.0, isinstance(10.0, AssumedRate)
@@ -151,20 +159,21 @@ class AssumedFps(float):
 
 @dataclass(frozen=True)
 class MetricInfo:
-    """Description of a metric, as `list metrics` prints it.
+    """The description of a metric, as printed by `list metrics` and stored in results folders.
 
     Attributes:
-        name: identifier on the command line: 1 to 64 lower case letters, digits, underscores.
-        title: column head in tables.
-        unit: unit of the value, such as "cuts" or "100 x cosine".
-        better: "lower", "higher", or "neither" for a diagnosis that does not rank.
-        version: changes whenever the same frames would give another value; stale scores are recomputed.
-        definition: the measured quantity, in one line for readers of the table.
-        package: installed distribution that decides the values, empty for none; its version is kept among the settings
-            of a score, so that scores by another one are stale.
-        reads: which of `INPUTS` decide the value, such as "fps"; empty for none. Where the user states another one, the
-            score is stale.
-        same_series: earlier versions whose stored series mean the same, so that scores over time are read from them.
+        name: Identifier on the command line: 1 to 64 lowercase letters, digits and underscores.
+        title: Column header in tables.
+        unit: Unit of the value, such as "cuts" or "100 x cosine".
+        better: "lower", "higher", or "neither" for a diagnostic metric that does not rank models.
+        version: Change it whenever the same frames would get a different value. Scores of other versions are
+            recomputed.
+        definition: A one-line explanation for readers of the results table.
+        package: An installed distribution that affects the values, if any. Its version is stored with each score, and
+            scores from a different version are recomputed.
+        reads: The comma-separated inputs other than the frames that affect the value: "prompt", "fps", both or neither.
+            A score is recomputed when one of them changes. Use `inputs` to test for an input.
+        same_series: Earlier versions whose stored series have the same meaning, so that `window` can still use them.
     """
 
     name: str
@@ -174,19 +183,34 @@ class MetricInfo:
     version: str
     definition: str = ""
     package: str = ""
-    reads: str = INPUTS
+    reads: str = DEFAULT_INPUTS
     same_series: tuple[str, ...] = ()
+
+    @property
+    def inputs(self) -> frozenset[str]:
+        """The names in `reads` as a set. `reads` itself is a string, because results folders store it."""
+        return _parse_inputs(self.reads)
+
+    @property
+    def needs_reference(self) -> bool:
+        """True for a full-reference metric, which compares a video with a reference video."""
+        return "reference" in self.inputs
+
+
+def _parse_inputs(reads: str | Iterable[str]) -> frozenset[str]:
+    """Return the input names in a comma-separated string or a collection."""
+    return frozenset(reads.replace(",", " ").split() if isinstance(reads, str) else reads)
 
 
 @dataclass(frozen=True)
 class Score:
-    """Result of a metric on one video.
+    """The result of one metric on one video.
 
     Attributes:
-        value: the number in the table, or None where it is undefined.
-        parts: named scalars and settings behind it (counts of unusual frames, mode, model, library versions).
-        series: per-frame, per-pair or per-event values; their index convention is in the metric's docstring.
-        reason: why `value` is None, in a sentence; empty otherwise.
+        value: The score, or None if it is undefined.
+        parts: Details of the score by name, such as counts of unusual frames, settings and library versions.
+        series: Per-frame, per-pair or per-event values. Each metric's docstring describes its series.
+        reason: A sentence that explains why `value` is None. Empty otherwise.
     """
 
     value: float | None
@@ -196,72 +220,75 @@ class Score:
 
 
 class Accumulator(Protocol):
-    """State of one metric on one video; fresh per video, never reset.
+    """The state of one metric on one video. Each video gets a new accumulator.
 
     An accumulator receives its own copy of the frames. One that never modifies them can avoid that copy by setting the
     class attribute `preserves_frames = True`.
     """
 
     def update(self, frames: Frames) -> None:
-        """Takes the next frames. How a video is cut into calls never changes the score."""
+        """Process the next frames. The score must not depend on how the video is split into calls."""
         ...
 
     def compute(self, seams: Sequence[int] = ()) -> Score:
-        """Returns the score of all frames so far; called once, after the last `update`.
+        """Return the score of the video. Called once, after the last `update`.
 
         Args:
-            seams: first frame of every chunk but the first, where the maker of the video is known to have joined
-                chunks; empty if unknown.
+            seams: The first frame of every chunk except the first, if the video was generated in chunks. Empty if
+                unknown.
         """
         ...
 
 
 class Metric(Protocol):
-    """A measure of a video. The decorator `@metric` sets `info`."""
+    """A video metric. The `@metric` decorator sets `info`."""
 
     info: ClassVar[MetricInfo]
 
     def begin(self, prompt: str, fps: float) -> Accumulator:
-        """Returns a fresh accumulator for one video.
+        """Return a new accumulator for one video.
 
         Args:
-            prompt: the text the video was made from; may be empty, and a metric that needs it then gives None.
-            fps: frames per second, > 0; an `AssumedFps` where the video states none.
+            prompt: The video's prompt. If it is empty, a metric that needs a prompt returns an undefined score.
+            fps: The frame rate, greater than 0. An `AssumedFps` if the video does not specify one.
         """
         ...
 
     def window(self, series: Series, start: int, stop: int) -> float | None:
-        """Returns the value of the metric on frames start <= i < stop of a video with this series, or None.
+        """Compute the score of frames start <= i < stop from a video's series, or None if it is undefined.
 
-        Loads no weights and reads nothing but `series` and the metric's settings. On the whole video it equals
-        `Score.value`.
+        This must use only `series` and the metric's settings, and must not load weights. For the whole video, the
+        result
+        equals `Score.value`.
         """
         ...
 
 
 @runtime_checkable
 class SupportsBatchedWindows(Protocol):
-    """Optional second form of `Metric.window`, for reports of thousands of videos; a metric without it is complete."""
+    """An optional, vectorized form of `Metric.window` that speeds up reports on thousands of videos."""
 
     def windows(self, series: Mapping[str, NDArray[np.float64]], start: int, stop: int) -> NDArray[np.float64]:
-        """Returns what `window` returns for each of several videos, NaN for None.
+        """Compute `window` for several videos at once. Undefined scores are NaN.
 
         Args:
-            series: arrays [videos, values] without undefined values.
-            start: first frame.
-            stop: the frame after the last one.
+            series: Arrays of shape [videos, values] that contain no undefined values.
+            start: The first frame.
+            stop: One past the last frame.
         """
         ...
 
 
 @runtime_checkable
 class SupportsResolvedSettings(Protocol):
-    """Optional part of a metric whose settings do not say all that decides its values."""
+    """An optional interface for a metric whose values depend on more than its literal settings."""
 
     def resolved(self) -> Mapping[str, str]:
-        """Returns what is stored with a score in place of the settings of these names, or beside them; loads nothing.
+        """Return entries that replace or extend the settings stored with a score. Must not load weights.
 
-        Such as the meaning of a setting that is left to a model, or the version of a library behind one estimator.
+        Examples are the effective value of a setting whose default depends on the model, and the version of the library
+        that
+        implements a flow estimator.
         """
         ...
 
@@ -278,37 +305,40 @@ def metric(
     version: str,
     definition: str = "",
     package: str = "",
-    reads: str = INPUTS,
+    reads: str | Iterable[str] = DEFAULT_INPUTS,
     same_series: tuple[str, ...] = (),
 ) -> Callable[[type[MetricT]], type[MetricT]]:
-    """Declares a class as a metric: sets its `info` (see `MetricInfo` for the arguments).
+    """Declare a class as a metric by setting its `info` attribute. See `MetricInfo` for the arguments.
+
+    `reads` may be a collection of input names, such as `{"prompt", "fps"}`, or a comma-separated string.
 
     Raises:
-        ValueError: `name` has other characters than allowed, `better` is not one of `DIRECTIONS`, or `reads` holds
-            something else than `INPUTS`.
+        SettingError: If `name`, `better` or `reads` is invalid. This is both a `MetricError` and a `ValueError`.
     """
     if not re.fullmatch("[a-z0-9_]{1,64}", name):
-        raise ValueError(f"name {name!r}: give 1 to 64 lower case letters, digits and underscores")
+        raise SettingError(f"invalid metric name {name!r}: use 1 to 64 lowercase letters, digits and underscores")
     if better not in DIRECTIONS:
-        raise ValueError(f"metric {name!r}: better must be one of {', '.join(DIRECTIONS)}, not {better!r}")
-    if reads not in ("", "prompt", "fps", INPUTS, BESIDE):
-        raise ValueError(f"metric {name!r}: reads must be {INPUTS!r}, one of them, or empty, not {reads!r}")
-    info = MetricInfo(name, title, unit, better, version, definition, package, reads, same_series)
+        raise SettingError(f"metric {name!r}: better must be one of {', '.join(DIRECTIONS)}, not {better!r}")
+    inputs = _parse_inputs(reads) if isinstance(reads, Iterable) else None
+    if inputs is None or not (inputs <= _parse_inputs(DEFAULT_INPUTS) or inputs == _parse_inputs(REFERENCE_INPUTS)):
+        raise SettingError(f"metric {name!r}: reads must be {DEFAULT_INPUTS!r}, one of them, or empty, not {reads!r}")
+    stored_reads = ", ".join(key for key in ("prompt", "fps", "reference") if key in inputs)
+    info = MetricInfo(name, title, unit, better, version, definition, package, stored_reads, same_series)
 
-    def stamp(cls: type[MetricT]) -> type[MetricT]:
+    def decorate(cls: type[MetricT]) -> type[MetricT]:
         cls.info = info  # type: ignore[attr-defined]
         return cls
 
-    return stamp
+    return decorate
 
 
 def row_means(values: NDArray[np.float64]) -> NDArray[np.float64]:
-    """Returns the mean of each row, NaN where there are no columns."""
+    """Return the mean of each row of a 2-D array, or NaN if the rows are empty."""
     return values.mean(axis=1) if values.shape[1] else np.full(len(values), np.nan)
 
 
 def mean_or_none(values: Sequence[float | None]) -> float | None:
-    """Returns the arithmetic mean in float64, or None if there is no value or one of them is undefined."""
+    """Return the mean in float64, or None if `values` is empty or contains None."""
     if not values or any(v is None for v in values):
         return None
     return float(np.mean(np.asarray(values, dtype=np.float64)))

@@ -8,6 +8,7 @@ from types import MappingProxyType
 from typing import Any
 
 from metrics.api import Metric, MetricInfo
+from metrics.cards import load_cards
 from metrics.errors import SettingError, WeightsError
 
 __all__ = [
@@ -35,43 +36,10 @@ PROFILE_ENTRY_POINT_GROUP = "bench.profiles"
 Its entries are functions: `metrics_of(profile, names)` returns metrics by name, those of the profile if `names` is
 empty, with a `WeightsError` in place of each that lacks its weights."""
 
-BUILT_IN: Mapping[str, str] = MappingProxyType(
-    {
-        "aesthetic_quality": "metrics.vbench.quality:AestheticQuality",
-        "appearance_style": "metrics.vbench.text:AppearanceStyle",
-        "background_consistency": "metrics.vbench.consistency:BackgroundConsistency",
-        "background_consistency_long": "metrics.vbench.long:BackgroundConsistencyLong",
-        "chunk_discontinuity": "metrics.motion.chunk_discontinuity:ChunkDiscontinuity",
-        "clip": "metrics.alignment.clip:ClipScore",
-        "collapse": "metrics.continuity.repetition:SinkCollapse",
-        "color_drift": "metrics.appearance.color_drift:ColorDrift",
-        "degradation": "metrics.stability.degradation:Degradation",
-        "dynamic_degree": "metrics.vbench.dynamic_degree:DynamicDegree",
-        "exposure": "metrics.appearance.exposure:Exposure",
-        "flickering": "metrics.vbench.flickering:Flickering",
-        "imaging_quality": "metrics.vbench.quality:ImagingQuality",
-        "lpips": "metrics.reference.fidelity:Lpips",
-        "mawe": "metrics.motion.mawe:Mawe",
-        "motion_drift": "metrics.motion.motion_drift:MotionDrift",
-        "motion_smoothness": "metrics.vbench.smoothness:MotionSmoothness",
-        "overall_consistency": "metrics.vbench.text:OverallConsistency",
-        "psnr": "metrics.reference.fidelity:Psnr",
-        "repetition": "metrics.continuity.repetition:Repetition",
-        "scuts": "metrics.continuity.scuts:SceneCuts",
-        "seams": "metrics.continuity.seams:Seams",
-        "ssim": "metrics.reference.fidelity:Ssim",
-        "stable_time": "metrics.stability.stable_time:StableTime",
-        "stagnation": "metrics.stability.stagnation:Stagnation",
-        "stillness": "metrics.motion.stillness:Stillness",
-        "subject_consistency": "metrics.vbench.consistency:SubjectConsistency",
-        "subject_consistency_long": "metrics.vbench.long:SubjectConsistencyLong",
-        "tcuts": "metrics.continuity.tcuts:TransNetCuts",
-    }
-)
-"""The metrics of this package by name, as `module:class`; the class has the paper's settings as defaults.
+BUILT_IN: Mapping[str, str] = MappingProxyType({name: card.class_path for name, card in sorted(load_cards().items())})
+"""The built-in metrics as "module:Class" by name, read from `cards.toml`. Class defaults are the published settings.
 
-This is their only list. It is not among the entry points of the package, so that metrics are found where the package
-lies on the path without being installed."""
+They are not entry points, so they are also found when the package is on the path without being installed."""
 
 GROUPS: Mapping[str, tuple[str, ...]] = MappingProxyType(
     {

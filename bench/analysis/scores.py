@@ -49,7 +49,7 @@ from bench.errors import PluginError, wrap_errors
 from bench.planning.grid import content_key
 from bench.store.bundles import open_records
 from bench.store.records import Record, StoredScore, read_record
-from metrics.api import BESIDE, MetricInfo
+from metrics.api import MetricInfo
 from metrics.reference.fidelity import IDENTICAL_PSNR
 from metrics.vbench.scale import RANGES, final_scale
 
@@ -152,7 +152,7 @@ def _window_blocks(
         if cls.info.unit == DECIBELS:  # identical frames have no level, so there is no difference from theirs
             levels = read_windows(reader(below=IDENTICAL_PSNR), len(videos), layout, prefixes)
             found = [other if one[0] in DIFFERENCES else one for one, other in zip(found, levels, strict=True)]
-        if cls.info.reads == BESIDE:
+        if cls.info.needs_reference:
             found += first_seconds(reader(), layout.num_frames, fps)
         for reading, windows, values in found:
             yield _Block(metric, reading, videos, windows, values)
@@ -295,7 +295,7 @@ def load_scores(folders: Sequence[str | Path], methods: str = "") -> Scores:
 @gc_disabled()
 def build_tidy_scores(sources: Sources) -> Scores:
     """Returns the tidy table of what a report shows."""
-    reads, own = {metric.name: metric.reads for metric in sources.info.metrics}, sources.info.reference
+    reads, own = {metric.name: metric.inputs for metric in sources.info.metrics}, sources.info.reference
     found = [(at, *score) for at, r in enumerate(sources.records) for score in _score_rows(r, reads, r.method == own)]
     parts = ["metric", "value", "status", "reason", "settings_hash"]
     scores = pd.DataFrame(found, columns=["at", *parts]).astype({**dict.fromkeys(parts, "str"), "value": "float64"})
@@ -311,7 +311,7 @@ def build_tidy_scores(sources: Sources) -> Scores:
 
 
 def _score_rows(
-    record: Record, reads: Mapping[str, str], is_reference: bool
+    record: Record, reads: Mapping[str, frozenset[str]], is_reference: bool
 ) -> Iterator[tuple[str, float | None, str, str, str]]:
     """Yields metric, value, status, reason and hash of the settings of every score that a video has or lacks.
 
@@ -321,7 +321,7 @@ def _score_rows(
         score = record.scores.get(metric)
         if score is None:
             status = record.status if record.status != "ok" else "skipped"
-            why = IS_REFERENCE if is_reference and reads[metric] == BESIDE else NOT_SCORED
+            why = IS_REFERENCE if is_reference and "reference" in reads[metric] else NOT_SCORED
             yield metric, None, status, record.reason or why, ""
         else:
             yield metric, score.value, score.status, score.reason, settings_hash(score)

@@ -62,8 +62,8 @@ class Scorer:
                 None,
                 version=metric.info.version,
                 settings=score_settings(metric, settings),
-                text=serialize_prompt(prompt) if "prompt" in metric.info.reads else "",
-                stated_fps=stated_fps if "fps" in metric.info.reads else 0.0,
+                text=serialize_prompt(prompt) if "prompt" in metric.info.inputs else "",
+                stated_fps=stated_fps if "fps" in metric.info.inputs else 0.0,
                 profile=self._profile,
             )
         video, loaded = IsolatedVideoScorer(unscored, prompt, fps, self.warnings, features), len(self._metrics)

@@ -37,7 +37,6 @@ from bench.planning.variants import select_variant
 from bench.store.records import Record
 from bench.store.run_info import RunInfo
 from bench.store.store import Store, open_store
-from metrics.api import BESIDE
 from metrics.registry import GROUPS
 
 
@@ -219,7 +218,7 @@ def _modification_time(path: Path) -> float:
 def with_fidelity(profile: Profile, catalog: Catalog, reference: str) -> Profile:
     """Add the fidelity metrics to the profile if there is a reference and the profile has none of them."""
     chosen = catalog.choose_metrics(profile.run.metrics)
-    if not reference or any(catalog.metrics[name].info.reads == BESIDE for name in chosen):
+    if not reference or any(catalog.metrics[name].info.needs_reference for name in chosen):
         return profile
     return profile.with_metrics((*profile.run.metrics, *GROUPS["fidelity"]))
 

@@ -12,7 +12,6 @@ from bench.planning.grid import Grid
 from bench.store.cell import Cell, ExternalVideo
 from bench.store.records import Record
 from bench.store.store import Store
-from metrics.api import BESIDE
 
 
 @dataclass(frozen=True)
@@ -30,7 +29,7 @@ class ReferencePairs:
 
 def needs_reference(catalog: Catalog, metrics: Mapping[str, Settings]) -> dict[str, Settings]:
     """Return the metrics that compare a video with a reference."""
-    return {name: settings for name, settings in metrics.items() if catalog.metrics[name].info.reads == BESIDE}
+    return {name: settings for name, settings in metrics.items() if catalog.metrics[name].info.needs_reference}
 
 
 def plan_pairs(grid: Grid, catalog: Catalog, store: Store) -> ReferencePairs:

@@ -127,8 +127,8 @@ class TaskPlanner:
                 reasons[name] = f"{name} changed from version {score.version} to {info.version}"
             elif (
                 not self.is_current(name, score)
-                or ("fps" in info.reads and score.stated_fps != fps)
-                or ("prompt" in info.reads and _scored_prompt(score, record) != text)
+                or ("fps" in info.inputs and score.stated_fps != fps)
+                or ("prompt" in info.inputs and _scored_prompt(score, record) != text)
             ):
                 reasons[name] = f"the settings of {name} changed"
             elif OMITTED in score.parts and name in self._completable:

@@ -1,4 +1,4 @@
-"""The metrics and flow estimators under validation, by the weights on this machine, and the numbers read from them.
+"""The metrics and flow estimators under validation, derived from the metric cards in `metrics.cards`.
 
 Example:
     >>> sorted({*instruments(network=True)} - {*instruments()})[:3]
@@ -12,31 +12,15 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass
+from pkgutil import resolve_name
 from typing import Literal
 
+from bench.config.provenance import installed_version
 from generators.mini.renderer import FPS
 from generators.weights import find_weights, resolve_weights, weights_table
 from metrics.aggregation.drift import DRIFTS
-from metrics.alignment.clip import ClipScore
 from metrics.api import Metric, Score, mean_or_none
-from metrics.appearance.color_drift import ColorDrift
-from metrics.appearance.exposure import Exposure
-from metrics.continuity.repetition import Repetition, SinkCollapse
-from metrics.continuity.scuts import SceneCuts
-from metrics.continuity.seams import Seams
-from metrics.continuity.tcuts import TransNetCuts
-from metrics.features.networks import transnet_version
-from metrics.motion.chunk_discontinuity import ChunkDiscontinuity
-from metrics.motion.mawe import Mawe
-from metrics.motion.motion_drift import MotionDrift
-from metrics.motion.stillness import Stillness
-from metrics.stability.degradation import Degradation
-from metrics.stability.stable_time import StableTime
-from metrics.stability.stagnation import Stagnation
-from metrics.vbench.consistency import BackgroundConsistency, SubjectConsistency
-from metrics.vbench.dynamic_degree import DynamicDegree
-from metrics.vbench.flickering import Flickering
-from metrics.vbench.long import BackgroundConsistencyLong, SubjectConsistencyLong
+from metrics.cards import load_cards
 
 FLOW_SIZE = 128
 """Side in pixels that frames are resized to for optical flow, as in the mini profile."""
@@ -82,40 +66,22 @@ class Measurement:
         return float(value) if isinstance(value, int | float) and math.isfinite(value) else math.nan
 
 
-MEASUREMENTS = (
-    Measurement("mawe", "mawe", "MAWE (official, DIS flow)", "lower", "", "mawe"),
-    Measurement("mawe_mini", "mawe", "MAWE (official, mini RAFT)", "lower", "", "mawe_mini"),
-    Measurement("mawe_paper", "mawe", "MAWE (paper, DIS flow)", "lower", "paper", "mawe"),
-    Measurement("warp_error", "mawe", "warp error alone (DIS flow)", "lower", "mean_warp_error", "mawe"),
-    Measurement("scuts", "scuts", "SCuts", "lower", "", "scuts", 0.5),
-    Measurement("clip", "clip", "CLIP score", "higher", "", "clip", 0.5),
-    Measurement("seams", "seams", "seam contrast", "lower", "", "seams", 0.1),
-    Measurement("stillness", "stillness", "frozen pairs, %", "lower", "", "stillness", 2.0),
-    Measurement("repeated", "stillness", "repeated share", "lower", "repeated_share", "stillness", 0.1),
-    Measurement("degradation", "degradation", "degradation (pixels)", "lower", "", "degradation", 0.25),
-    Measurement("stable_time", "stable_time", "stable time, s (pixels)", "higher", "", "stable_time", 0.5),
-    Measurement("stagnation", "stagnation", "stagnation, %", "lower", "", "stagnation", 5.0),
-    Measurement("exposure", "exposure", "exposure drift", "lower", "", "exposure", 1.0),
-    Measurement("flickering", "flickering", "flickering (VBench)", "higher", "", "flickering", 0.002),
-    Measurement("collapse", "collapse", "sink collapse, %", "lower", "", "collapse", 5.0),
-    Measurement("repetition", "repetition", "largest return, %", "lower", "", "repetition", 5.0),
-    Measurement("tcuts", "tcuts", "TCuts (TransNetV2)", "lower", "", "tcuts", 0.5),
-    Measurement("subject", "subject_consistency", "subject consistency (mini)", "higher", "", "subject", 0.002),
-    Measurement("subject_long", "subject_consistency_long", "subject, long (mini)", "higher", "", "subject_long"),
-    Measurement("background", "background_consistency", "background consistency (mini)", "higher", "", "background"),
-    Measurement(
-        "background_long", "background_consistency_long", "background, long (mini)", "higher", "", "background_long"
-    ),
-    Measurement("dynamic", "dynamic_degree", "dynamic degree (mini RAFT)", "higher", "", "dynamic", 0.02),
-    Measurement("colours", "color_drift", "hues kept, %", "higher", "", "colours", 1.0),
-    Measurement("moving", "motion_drift", "motion kept (mini RAFT)", "higher", "", "moving"),
-    Measurement("jumps", "chunk_discontinuity", "chunk jumps (mini RAFT)", "lower", "", "jumps", 0.1),
-    *(
-        Measurement(f"luma_{name}", "exposure", f"luma by `{name}`", "lower", "", "exposure", 0.0, name)
-        for name in DRIFTS
-    ),
-)
-"""Rows of the dose-response table."""
+def _list_measurements() -> tuple[Measurement, ...]:
+    """Return the measurements that the metric cards ask for, followed by one for each definition of drift."""
+    measurements = []
+    for name, card in load_cards().items():
+        for spec in card.validation:
+            better = spec.better or resolve_name(card.class_path).info.better
+            tool = spec.score_from or spec.name
+            measurements.append(Measurement(spec.name, name, spec.title, better, spec.part, tool, spec.min_change))
+    for drift in DRIFTS:
+        title = f"luma by `{drift}`"
+        measurements.append(Measurement(f"luma_{drift}", "exposure", title, "lower", "", "exposure", drift=drift))
+    return tuple(measurements)
+
+
+MEASUREMENTS = _list_measurements()
+"""The rows of the table that shows how each metric responds to each corruption."""
 
 READINGS = {reading.name: reading for reading in MEASUREMENTS}
 
@@ -128,40 +94,30 @@ def _drift_of_luma(score: Score, name: str) -> float | None:
 
 
 def instruments(network: bool = False) -> dict[str, Metric]:
-    """Returns the metrics by the name of their tool, with the miniature networks in place of the released ones.
+    """Create the metrics under validation, by `Measurement.tool`. Toy models replace the pretrained ones.
+
+    A metric whose optional package is not installed is skipped.
 
     Args:
-        network: whether those of a slow network are among them: RAFT, TransNetV2, the encoder between long clips.
+        network: Whether to include the metrics that run a slow model, such as RAFT or TransNetV2.
     """
-    raft, clip, encoder = (str(resolve_weights(place)) for place in (RAFT, CLIP, ENCODER))
-    found: dict[str, Metric] = {
-        "mawe": Mawe(flow="dis", size=FLOW_SIZE),
-        "scuts": SceneCuts(),
-        "seams": Seams(flow="dis", size=FLOW_SIZE, clip_model=ClipScore.model, clip_weights=clip),
-        "stillness": Stillness(flow="dis", size=FLOW_SIZE),
-        "degradation": Degradation(),
-        "stable_time": StableTime(),
-        "stagnation": Stagnation(),
-        "exposure": Exposure(),
-        "flickering": Flickering(),
-        "collapse": SinkCollapse(),
-        "repetition": Repetition(),
-        "colours": ColorDrift(),
-        "clip": ClipScore(weights=clip),
-        "background": BackgroundConsistency(weights=clip),
-        "background_long": BackgroundConsistencyLong(weights=clip),
-        "subject": SubjectConsistency(weights=encoder),
+    placeholders = {
+        "$flow_size": FLOW_SIZE,
+        "$raft": str(resolve_weights(RAFT)),
+        "$clip": str(resolve_weights(CLIP)),
+        "$encoder": str(resolve_weights(ENCODER)),
     }
-    if network:
-        found |= {
-            "subject_long": SubjectConsistencyLong(weights=encoder, long_weights=encoder),
-            "mawe_mini": Mawe(flow="mini", flow_weights=raft, size=FLOW_SIZE),
-            "dynamic": DynamicDegree(flow="mini", flow_weights=raft),
-            "moving": MotionDrift(flow="mini", flow_weights=raft),
-            "jumps": ChunkDiscontinuity(flow="mini", flow_weights=raft),
-        }
-        found |= {"tcuts": TransNetCuts()} if transnet_version() != "missing" else {}
-    return found
+    metrics: dict[str, Metric] = {}
+    for card in load_cards().values():
+        for spec in card.validation:
+            if spec.score_from or (spec.slow and not network):
+                continue
+            metric_class = resolve_name(card.class_path)
+            if metric_class.info.package and not installed_version(metric_class.info.package):
+                continue
+            settings = {key: placeholders.get(value, value) for key, value in spec.settings.items()}
+            metrics[spec.name] = metric_class(**settings)
+    return metrics
 
 
 def estimators() -> dict[str, str]:

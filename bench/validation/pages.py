@@ -12,7 +12,6 @@ from typing import Any, NamedTuple
 import pandas as pd
 
 from bench.config.provenance import installed_version
-from bench.reporting.definitions import definitions
 from bench.validation import verdicts
 from bench.validation.cuts import CUT_FRAMES, KINDS, MOST_CUTS
 from bench.validation.figures import drawn_readings
@@ -22,6 +21,7 @@ from bench.validation.metrics_under_test import FLOW_SIZE, READINGS
 from bench.validation.severity_sweep import DOSE_FRAMES, STRENGTHS
 from generators.mini.faults import STRENGTH_UNITS
 from metrics.aggregation.drift import DRIFTS
+from metrics.cards import load_cards
 from metrics.continuity.scuts import MIN_SCENE_LEN
 
 MEASURED_WITH = ("numpy", "opencv-python-headless", "scenedetect-headless", "torch", "open_clip_torch", "av")
@@ -62,7 +62,7 @@ def write_pages(tables: Tables, out: Path, *, quick: bool = False) -> None:
         "drift.md": page("drift", drifts=DRIFTS, sentences=sentences),
         "flow.md": _flow_page(tables.flow),
     }
-    for metric, card in definitions().items():
+    for metric, card in load_cards().items():
         drawn = drawn_readings(tables.answers, metric)
         texts[f"{metric}.md"] = page(
             "card",
@@ -108,7 +108,7 @@ def _index(tables: Tables, versions: dict[str, str], quick: bool) -> str:
         strengths=STRENGTHS,
         units=STRENGTH_UNITS,
         signs=pd.DataFrame(signs, index=[*STRENGTHS]).T,
-        unmeasured={name: card for name, card in definitions().items() if name not in measured},
+        unmeasured={name: card for name, card in load_cards().items() if name not in measured},
         rule=verdicts,
         readings=READINGS.values(),
         changes=changes,

@@ -22,7 +22,7 @@ from typing import TYPE_CHECKING, ClassVar
 import numpy as np
 from numpy.typing import NDArray
 
-from metrics.api import BESIDE, AssumedFps, Frames, Part, Score, metric
+from metrics.api import REFERENCE_INPUTS, AssumedFps, Frames, Part, Score, metric
 from metrics.errors import WeightsError
 from metrics.features.base import FrameBuffer, batches
 from metrics.features.buffers import FrameRows
@@ -201,17 +201,18 @@ def _describe_frame_mismatch(frames: Frames, reference: Frames, smallest: int) -
     better="higher",
     version="1",
     definition="Peak signal-to-noise ratio to the reference run, of the mean error of all its frames.",
-    reads=BESIDE,
+    reads=REFERENCE_INPUTS,
 )
 @dataclass
 class Psnr(Fidelity):
-    """PSNR of the mean squared error of a window or of the whole video, over all pixels and channels.
+    """PSNR of the mean squared error over all frames, pixels and channels of a video or window.
 
-    A mean of the frames' own values has no end once one frame is equal, and the usual way out, a cap, makes the same
-    video 18 dB better or worse; the mean error needs neither. Equal videos have `IDENTICAL_PSNR`. `parts` holds the capped
-    mean as `mean_of_frames`, for tables that print it.
+    Averaging per-frame PSNR gives infinity as soon as one frame is identical. The usual workaround is a cap, but the
+    choice
+    of cap can change a video's score by 18 dB. Averaging the error first avoids both problems. Identical videos score
+    `IDENTICAL_PSNR`. For comparison with papers, `parts["mean_of_frames"]` is the capped mean of per-frame PSNR.
 
-    Series: `error`, the mean squared difference of each frame in squared grey levels.
+    Series: `error`, the mean squared error of each frame, in squared gray levels.
     """
 
     column: ClassVar[str] = "error"
@@ -238,7 +239,7 @@ class Psnr(Fidelity):
     better="higher",
     version="1",
     definition="Structural similarity to the reference run, mean of all frames.",
-    reads=BESIDE,
+    reads=REFERENCE_INPUTS,
 )
 @dataclass
 class Ssim(Fidelity):
@@ -272,7 +273,7 @@ class Ssim(Fidelity):
     version="1",
     definition="Learned distance to the reference run as people see it, mean of all frames.",
     package="lpips",
-    reads=BESIDE,
+    reads=REFERENCE_INPUTS,
 )
 @dataclass
 class Lpips(Fidelity):

@@ -128,7 +128,7 @@ def test_given_videos_are_scored_by_the_text_that_holds(here: Path, capsys: pyte
     found = score("a.mkv", "b.mkv", "--prompts", lists, "--switch-every", "2s")
     assert found["a.mkv"].scores["words"].text == "rain\n[16] sun"
     assert found["b.mkv"].scores["words"].text == "a\n[8] b"
-    assert found["a.mkv"].scores["words"].parts["prompt"] == "ChangingText('rain', ((16, 'sun'),))"
+    assert found["a.mkv"].scores["words"].parts["prompt"] == "PromptSchedule('rain', ((16, 'sun'),))"
     found = score("a.mkv", "b.mkv", "--prompts", lists, "--switch-every", "2s", "--fps", "4")
     assert found["a.mkv"].scores["words"].text == "rain\n[8] sun"
 

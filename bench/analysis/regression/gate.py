@@ -46,7 +46,7 @@ from bench.analysis.stats.significance import (
 )
 from bench.analysis.temporal.derived_scores import BLUR, EXPOSURE, NOISE
 from bench.errors import ConfigError
-from metrics.api import BESIDE, MetricInfo
+from metrics.api import MetricInfo
 
 __all__ = [
     "Change",
@@ -64,7 +64,7 @@ MIN_VISIBLE_LOSS = {EXPOSURE: 0.4, NOISE.name: 0.25, BLUR.name: 0.1}
 """Smallest loss that counts, in the metric's unit: nobody sees less, and coding a video again may cost as much."""
 
 MIN_RESOLVABLE_LOSS = {"degradation": 0.2, "stagnation": 5.0, "stable_time": 0.5}
-"""Like `MIN_VISIBLE_LOSS`, but not for plugins of these names. Smaller losses are below what these metrics can resolve."""
+"""Like `MIN_VISIBLE_LOSS`, but not for plugins of these names. These metrics cannot resolve smaller losses."""
 
 NO_GAIN_METRICS = frozenset({NOISE.name, BLUR.name})
 """Faults of which less is no gain by itself: compression takes noise out, too."""
@@ -377,7 +377,7 @@ def choose_metrics(results: Results, options: CompareOptions) -> list[MetricInfo
         name
         for name, metric in known.items()
         if metric.better != "neither" and not sides.is_always_undefined(results, name)
-        if metric.reads != BESIDE or name in scored
+        if not metric.needs_reference or name in scored
     ]
     chosen = list(dict.fromkeys((*(options.metrics or ranking), *options.margins)))
     for name in chosen:

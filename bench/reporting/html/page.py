@@ -23,7 +23,6 @@ from bench.analysis.leaderboard.inline_code import split_code
 from bench.analysis.leaderboard.report import Report
 from bench.analysis.temporal.breaks import KINDS
 from bench.analysis.temporal.breaks_table import summarize_break_kinds
-from bench.reporting.definitions import definitions
 from bench.reporting.figures.plots import SavedFigure, get_method_style
 from bench.reporting.figures.survival_chart import choose_ticks, trace_survival
 from bench.reporting.figures.time_curves import MAX_LINES
@@ -37,6 +36,7 @@ from bench.reporting.tables.first_seconds import FIRST_SECONDS_CAPTION, build_fi
 from bench.reporting.tables.stability import find_lower_bounds
 from bench.reporting.templates import create_environment
 from bench.store.external_videos import stated_rate
+from metrics.cards import load_cards
 
 SCRIPTS = ("tables.js", "players.js", "compare.js", "judge.js")
 """The page's scripts in execution order. They are not ES modules, which browsers do not load from disk."""
@@ -110,7 +110,7 @@ def render_page(
         break_summaries=[*summarize_break_kinds(results.breaks).itertuples()],
         protocol=None if report.protocol is None else protocol.build_template_context(report.protocol),
         settings={name: value for name, value in report.info.settings.items() if name not in ("table", "published")},
-        definitions=definitions(),
+        definitions=load_cards(),
         colors={row.method: get_method_style(report, row.method)[0] for row in report.rows},
         viewer=to_script_json(build_viewer_data(report, previews)),
         css=_read_asset("page.css"),

@@ -10,7 +10,6 @@ import pytest
 from click.testing import CliRunner
 
 from bench.cli import cli
-from bench.reporting.definitions import definitions
 from bench.validation.cuts import CUT_FRAMES, KINDS, cut_rows, cut_table, random_cuts
 from bench.validation.figures import draw_dose_figures
 from bench.validation.flow_error import WARPS, flow_table
@@ -37,7 +36,6 @@ def dead_links(page):
 
 
 def test_every_metric_and_every_fault_has_its_place():
-    assert set(definitions()) == set(BUILT_IN)
     assert {reading.metric for reading in MEASUREMENTS} <= set(BUILT_IN)
     assert set(STRENGTHS) == set(STRENGTH_UNITS)
     for kind, strengths in STRENGTHS.items():

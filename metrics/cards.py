@@ -1,0 +1,82 @@
+"""Metric cards: the class, description and validation settings of every built-in metric.
+
+`cards.toml` is the only place where a built-in metric is registered. `metrics.BUILT_IN`, the pages in
+docs/metric-cards, the notes in reports and the measurements of `python -m bench validate` are all derived from it.
+
+Example:
+    >>> card = load_cards()["mawe"]
+    >>> card.title, card.class_path
+    ('MAWE: motion-aware warp error', 'metrics.motion.mawe:Mawe')
+"""
+
+from __future__ import annotations
+
+import tomllib
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, Literal
+
+
+@dataclass(frozen=True)
+class ValidationSpec:
+    """One number that `python -m bench validate` measures on toy videos with known corruptions.
+
+    Attributes:
+        name: Identifier in tables and JSON files. Defaults to the name of the metric.
+        title: Label in tables and figures.
+        better: The good direction. Defaults to the metric's direction.
+        part: Key in `Score.parts` to read instead of the score's value.
+        min_change: Smallest change that matters, in the number's unit. If 0, only the spread among clean videos counts.
+        settings: Constructor arguments of the metric. A value such as "$raft" is a placeholder that
+            `bench.validation.metrics_under_test` replaces.
+        score_from: Name of another spec whose score is reused, so that the metric runs only once.
+        slow: Whether the metric runs a slow model, and is therefore measured on fewer videos.
+    """
+
+    name: str
+    title: str
+    better: Literal["lower", "higher"] | None = None
+    part: str = ""
+    min_change: float = 0.0
+    settings: Mapping[str, Any] = field(default_factory=dict)
+    score_from: str = ""
+    slow: bool = False
+
+
+@dataclass(frozen=True)
+class MetricCard:
+    """The registration and description of a built-in metric.
+
+    Attributes:
+        title: Heading of the card, with abbreviations spelled out.
+        text: A short explanation of the measured quantity.
+        formula: The exact definition, in Markdown with LaTeX math.
+        source: The paper or code that defines the metric.
+        range: Unit, range and good direction of the score.
+        advice: Guidance on interpreting the score, including known blind spots.
+        real: Results on real videos, in Markdown. Empty if there are none.
+        class_path: The metric's class as "module:Class".
+        validation: The numbers to validate. Empty if the metric cannot run on toy videos.
+    """
+
+    title: str
+    text: str
+    formula: str
+    source: str
+    range: str
+    advice: str
+    real: str = ""
+    class_path: str = ""
+    validation: tuple[ValidationSpec, ...] = ()
+
+
+def load_cards() -> dict[str, MetricCard]:
+    """Return the card of every built-in metric by name, in display order."""
+    text = Path(__file__).with_suffix(".toml").read_text(encoding="utf-8")
+    return {name: _parse_card(name, fields) for name, fields in tomllib.loads(text).items()}
+
+
+def _parse_card(name: str, fields: dict[str, Any]) -> MetricCard:
+    specs = tuple(ValidationSpec(**{"name": name, **spec}) for spec in fields.pop("validation", ()))
+    return MetricCard(class_path=fields.pop("class"), validation=specs, **fields)
