@@ -30,7 +30,8 @@ from bench.errors import ConfigError, StoreError
 from bench.reporting import write_report
 from bench.reporting.folder import FILE_LIST
 from bench.reporting.html.page_data import to_script_json
-from bench.reporting.html.previews import KEYFRAME_INTERVAL, compute_preview_size, encode_preview
+from bench.reporting.html.previews import compute_preview_size
+from bench.reporting.html.transcode import KEYFRAME_INTERVAL, encode_preview, wrap_rgb_frames
 from bench.store.bundles import unpack
 from bench.store.ffv1 import VideoWriter
 from bench.store.files import file_digest
@@ -94,7 +95,7 @@ def test_previews_are_enlarged_by_whole_factors_or_shrunk_and_even(
 def test_a_preview_starts_at_once_and_seeks_in_short_groups(tmp_path: Path) -> None:
     frames = np.zeros((40, 32, 40, 3), np.uint8)
     frames[np.arange(40), :, np.arange(40)] = 255  # a white column that moves by one pixel a frame
-    encode_preview([frames[:7], frames[7:]], tmp_path / "a.mp4", (128, 160), 10.0)
+    encode_preview(wrap_rgb_frames([frames[:7], frames[7:]]), tmp_path / "a.mp4", (128, 160), 10.0)
     raw = (tmp_path / "a.mp4").read_bytes()
     assert raw.index(b"moov") < raw.index(b"mdat")
     with av.open(str(tmp_path / "a.mp4")) as video:

@@ -70,6 +70,7 @@ RC_PARAMS = {
     "axes.titleweight": "bold",
     "axes.titlelocation": "left",
     "axes.titlepad": 10.0,
+    "axes.titley": 1.0,  # Automatic placement would measure every tick label again in each draw.
     "grid.color": "#e2e8f0",
     "text.color": "#0f172a",
     "xtick.color": "#475569",

@@ -16,9 +16,8 @@ import shutil
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
-from fractions import Fraction
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING
 
 import numpy as np
 
@@ -27,26 +26,21 @@ from bench._system.resources import count_usable_cores
 from bench.analysis.sources import Sources, preview_file
 from bench.errors import BenchError, StoreError
 from bench.reporting.folder import ReportFolder
+from bench.reporting.html.transcode import decode_plain_video, encode_preview, is_plain_video, wrap_rgb_frames
 from bench.store.ffv1 import pick_frames
 from bench.store.records import Record
 from generators.api import Frames
 from metrics.decoding.reader import VideoReader
 from metrics.errors import VideoError
 
+if TYPE_CHECKING:
+    from av import VideoFrame
+
 PREVIEW_SIDE = 384
 """Longest side of a preview in pixels, so that four players fit side by side on a desktop screen."""
 
 MAX_UPSCALE = 2
 """Nearest-neighbor upscaling factor for small videos, which preserves their colors under 4:2:0 chroma subsampling."""
-
-MIN_FRAME_RATE = Fraction(1, 1001)
-"""Lowest frame rate of a preview, limited by the denominator of its time base."""
-
-KEYFRAME_INTERVAL = 12
-"""Frames between keyframes. A seek decodes at most this many frames."""
-
-PREVIEW_CRF = "28"
-"""Constant rate factor of x264, chosen so that compression artifacts are weaker than the models' own artifacts."""
 
 STRIP_FRAMES = 9
 """Number of frames in a filmstrip, including the first and the last frame of the video."""
@@ -158,75 +152,32 @@ def _write_preview(sources: Sources, record: Record, preview: Preview, folder: R
         raise StoreError(f"{preview.file}: cannot create this preview ({cause}). The page omits it.") from cause
 
 
-def _decode_for_preview(sources: Sources, record: Record) -> Iterator[Frames]:
-    """Yield the frames that were scored. External videos are scaled down while decoding, which halves the time."""
+def _decode_for_preview(sources: Sources, record: Record) -> Iterator[VideoFrame]:
+    """Yield the frames that were scored, by the fastest route that the video allows."""
     store, stored = sources.places[record.key]
     if not stored.source or (stored.wanted and stored.wanted.width):
-        yield from sources.frames(record)
+        yield from wrap_rgb_frames(sources.frames(record))
         return
     path = store.verified_video(stored)
+    is_resampled = stored.wanted is not None and stored.wanted.rate > 0
+    if not is_resampled and not stored.damaged and is_plain_video(path, stored.height, stored.width):
+        yield from decode_plain_video(path, stored.num_frames)
+        return
     try:
         reader = VideoReader(path, draft_side=PREVIEW_SIDE)
-        yield from reader.frames(num_frames=stored.num_frames, wanted=stored.wanted)
+        yield from wrap_rgb_frames(reader.frames(num_frames=stored.num_frames, wanted=stored.wanted))
     except VideoError as error:
         raise StoreError(f"{escape_text(str(path))}: {error}") from error
 
 
 def _collect_thumbnails(
-    chunks: Iterable[Frames], indices: Collection[int], thumbnails: dict[int, Frames]
-) -> Iterator[Frames]:
-    """Pass chunks of frames through, and store a thumbnail of each frame in `indices` in `thumbnails`."""
-    start = 0
-    for chunk in chunks:
-        for index in indices:
-            if start <= index < start + len(chunk):
-                thumbnails[index] = _make_thumbnail(chunk[index - start])
-        start += len(chunk)
-        yield chunk
-
-
-def encode_preview(chunks: Iterable[Frames], preview: Path, size: tuple[int, int], fps: float) -> None:
-    """Encode frames as H.264 in an MP4 file, with frequent keyframes for fast seeking.
-
-    Args:
-        chunks: Arrays of RGB frames, each [t, H, W, 3].
-        preview: The file to write.
-        size: The (height, width) of the preview.
-        fps: The frame rate.
-    """
-    import av
-    from av.video.reformatter import VideoReformatter
-
-    converter = VideoReformatter()  # Reused, because its setup takes longer than encoding a small frame.
-    rate = max(Fraction(fps), MIN_FRAME_RATE).limit_denominator(1001)
-    height, width = size
-    options = {"movflags": "faststart", "fflags": "bitexact"}
-    with av.open(str(preview), "w", format="mp4", options=options) as target:
-        stream = _add_h264_stream(target, height, width, rate)
-        for number, pixels in enumerate(frame for chunk in chunks for frame in chunk):
-            image = av.VideoFrame.from_ndarray(pixels, format="rgb24")
-            interpolation = "POINT" if height >= image.height else "BILINEAR"
-            image = converter.reformat(image, width, height, "yuv420p", interpolation=interpolation, threads=1)
-            image.pts = number
-            image.time_base = 1 / rate
-            target.mux(stream.encode(image))
-        target.mux(stream.encode())
-
-
-def _add_h264_stream(target: Any, height: int, width: int, rate: Fraction) -> Any:
-    stream = target.add_stream("libx264", rate=rate)
-    stream.height = height
-    stream.width = width
-    stream.pix_fmt = "yuv420p"
-    stream.codec_context.thread_count = 1  # The output must not depend on the number of CPU cores.
-    stream.codec_context.gop_size = KEYFRAME_INTERVAL
-    stream.codec_context.options = {
-        "preset": "superfast",
-        "crf": PREVIEW_CRF,
-        "bf": "0",  # Without B-frames, stepping one frame forward decodes one frame.
-        "flags": "bitexact",
-    }
-    return stream
+    frames: Iterable[VideoFrame], indices: Collection[int], thumbnails: dict[int, Frames]
+) -> Iterator[VideoFrame]:
+    """Pass frames through, and store a thumbnail of each frame in `indices` in `thumbnails`."""
+    for index, frame in enumerate(frames):
+        if index in indices:
+            thumbnails[index] = _make_thumbnail(np.asarray(frame.to_ndarray(format="rgb24"), np.uint8))
+        yield frame
 
 
 def _make_thumbnail(frame: Frames) -> Frames:

@@ -1,0 +1,129 @@
+"""Encode previews as H.264, either from RGB frames or directly from an ordinary video file.
+
+Most external videos are upright 8-bit YUV, like their previews. Scaling such a video in YUV takes half the CPU time of
+a round trip through RGB. Every other video is read by `metrics.decoding`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from fractions import Fraction
+from itertools import islice
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from generators.api import Frames
+
+if TYPE_CHECKING:
+    from av import VideoFrame
+
+MIN_FRAME_RATE = Fraction(1, 1001)
+"""Lowest frame rate of a preview, limited by the denominator of its time base."""
+
+KEYFRAME_INTERVAL = 12
+"""Frames between keyframes. A seek decodes at most this many frames."""
+
+X264_OPTIONS = {
+    "preset": "ultrafast",
+    "x264-params": "cabac=1:deblock=0,0",  # Off in the preset, but cheap, and they keep files small and smooth.
+    "crf": "28",  # Compression artifacts stay weaker than the models' own artifacts.
+    "bf": "0",  # Without B-frames, stepping one frame forward decodes one frame.
+    "flags": "bitexact",
+}
+
+PLAIN_EXTENSIONS = frozenset({".mkv", ".mov", ".mp4", ".webm"})
+"""Containers whose frames `metrics.decoding` yields one by one, without repeating any."""
+
+
+def is_plain_video(path: Path, height: int, width: int) -> bool:
+    """Return whether a file is a single stream of 8-bit YUV frames of the given size, neither rotated nor mirrored."""
+    import av
+    from av.sidedata.sidedata import SideDataContainer
+
+    if path.suffix.lower() not in PLAIN_EXTENSIONS or not path.is_file():
+        return False
+    try:
+        with _open_video(path) as container:
+            if len(container.streams.video) != 1:
+                return False
+            frame = next(container.decode(video=0), None)
+    except av.FFmpegError:
+        return False  # The general reader either copes with the file or explains what is wrong with it.
+    return (
+        frame is not None
+        and (frame.format.name, frame.height, frame.width) == ("yuv420p", height, width)
+        and SideDataContainer(frame).get("DISPLAYMATRIX") is None  # type: ignore[call-arg]
+    )
+
+
+def decode_plain_video(path: Path, num_frames: int) -> Iterator[VideoFrame]:
+    """Yield the first frames of a file that passes `is_plain_video`, without converting them."""
+    with _open_video(path) as container:
+        yield from islice(container.decode(video=0), num_frames)
+
+
+def wrap_rgb_frames(chunks: Iterable[Frames]) -> Iterator[VideoFrame]:
+    """Yield the frames of RGB arrays [t, H, W, 3] as PyAV frames."""
+    import av
+
+    for chunk in chunks:
+        for pixels in chunk:
+            yield av.VideoFrame.from_ndarray(pixels, format="rgb24")
+
+
+def encode_preview(frames: Iterable[VideoFrame], path: Path, size: tuple[int, int], fps: float) -> None:
+    """Encode frames as H.264 in an MP4 file, with frequent keyframes for fast seeking.
+
+    Args:
+        frames: RGB or YUV frames of any size.
+        path: The file to write.
+        size: The (height, width) of the preview.
+        fps: The frame rate.
+    """
+    import av
+    from av.video.frame import PictureType
+    from av.video.reformatter import ColorRange, Colorspace, VideoReformatter
+
+    converter = VideoReformatter()  # Reused, because its setup takes longer than encoding a small frame.
+    rate = max(Fraction(fps), MIN_FRAME_RATE).limit_denominator(1001)
+    height, width = size
+    options = {"movflags": "faststart", "fflags": "bitexact"}
+    with av.open(str(path), "w", format="mp4", options=options) as container:
+        stream = _add_h264_stream(container, height, width, rate)
+        for index, frame in enumerate(frames):
+            scaled = converter.reformat(
+                frame,
+                width,
+                height,
+                "yuv420p",
+                dst_colorspace=Colorspace.ITU601,
+                dst_color_range=ColorRange.MPEG,
+                interpolation="POINT" if height >= frame.height else "BILINEAR",
+                threads=1,
+            )
+            scaled.pts = index
+            scaled.time_base = 1 / rate
+            scaled.pict_type = PictureType.NONE  # Otherwise x264 would copy the frame types of the source.
+            container.mux(stream.encode(scaled))
+        container.mux(stream.encode())
+
+
+def _open_video(path: Path) -> Any:
+    import av
+
+    container = av.open(str(path), options={"protocol_whitelist": "file"}, metadata_errors="replace")
+    for stream in container.streams.video:
+        if stream.codec_context is not None:
+            stream.codec_context.thread_count = 1  # Previews are already written in parallel.
+    return container
+
+
+def _add_h264_stream(container: Any, height: int, width: int, rate: Fraction) -> Any:
+    stream = container.add_stream("libx264", rate=rate)
+    stream.height = height
+    stream.width = width
+    stream.pix_fmt = "yuv420p"
+    stream.codec_context.thread_count = 1  # The output must not depend on the number of CPU cores.
+    stream.codec_context.gop_size = KEYFRAME_INTERVAL
+    stream.codec_context.options = dict(X264_OPTIONS)
+    return stream
