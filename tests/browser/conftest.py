@@ -1,4 +1,4 @@
-"""Debian's Chromium, driven headless, and a small report to open in it: hostile prompts, a floor, seams and a cut."""
+"""Fixtures for headless Chromium and a small report with HTML in its prompts, a trivial baseline, seams and a cut."""
 
 from __future__ import annotations
 
@@ -49,8 +49,8 @@ METRICS = (
 )
 
 
-def missing(what: str) -> None:
-    """Skips the tests without a browser; where the environment says `CI=true` they fail instead."""
+def skip_or_fail(what: str) -> None:
+    """Skip the test because a tool is missing. With `CI=true`, fail instead."""
     sentence = f"{what} is not here: run tests/browser/install (Debian: chromium, chromium-driver, axe-core)"
     if os.environ.get("CI") == "true":
         pytest.fail(sentence)
@@ -59,7 +59,7 @@ def missing(what: str) -> None:
 
 @pytest.fixture(scope="session")
 def run(tmp_path_factory: pytest.TempPathFactory) -> Store:
-    """A finished run of four methods on three prompts; nothing of it was made by a network."""
+    """A finished run of four methods on three prompts, with synthetic videos."""
     store = Store(tmp_path_factory.mktemp("browser") / "run")
     cells = tuple(f"{method}/{method}-{prompt.id}" for method in METHODS for prompt in PROMPTS)
     store.open(
@@ -70,11 +70,11 @@ def run(tmp_path_factory: pytest.TempPathFactory) -> Store:
     )  # fmt: skip
     for number, method in enumerate(METHODS):
         for place, prompt in enumerate(PROMPTS):
-            store.save(filmed(store, made(method, number, prompt, place), number))
+            store.save(write_video(store, create_record(method, number, prompt, place), number))
     return store
 
 
-def made(method: str, number: int, prompt: Prompt, place: int) -> Record:
+def create_record(method: str, number: int, prompt: Prompt, place: int) -> Record:
     cosines = [0.3 - 0.02 * number * (place + 1) - 0.001 * t * number for t in range(FRAMES)]
     scores = {
         "clip": StoredScore(100 * float(np.mean(cosines)), series={"cosine": cosines}, version="1"),
@@ -86,7 +86,7 @@ def made(method: str, number: int, prompt: Prompt, place: int) -> Record:
     )  # fmt: skip
 
 
-def filmed(store: Store, record: Record, number: int) -> Record:
+def write_video(store: Store, record: Record, number: int) -> Record:
     path = store.video_path(record)
     with VideoWriter(path, FPS) as video:
         for t in range(FRAMES):
@@ -99,7 +99,7 @@ def filmed(store: Store, record: Record, number: int) -> Record:
 
 @pytest.fixture(scope="session")
 def report(run: Store) -> Path:
-    """The report's page; beside the run lies the bundle of it."""
+    """The report's page. A bundle is written next to the results folder."""
     return write_report(run, options=ReportOptions(bundle=run.path.parent / "run.zip"))
 
 
@@ -109,7 +109,7 @@ def browser(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Chrome]:
     selenium = pytest.importorskip("selenium.webdriver")
     binary, driver = shutil.which("chromium"), shutil.which("chromedriver")
     if binary is None or driver is None:
-        missing("Chromium or its driver")
+        skip_or_fail("Chromium or its driver")
     options = selenium.ChromeOptions()
     options.binary_location = binary
     profile = tmp_path_factory.mktemp("profile")
@@ -128,12 +128,12 @@ def browser(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Chrome]:
 
 @pytest.fixture
 def page(browser: Chrome, report: Path) -> Chrome:
-    """The report, freshly opened from disk at a desk's width in light colours."""
-    return opened(browser, report)
+    """The report, opened from disk at desktop width with the light color scheme."""
+    return open_page(browser, report)
 
 
-def opened(browser: Chrome, report: Path, hash_: str = "", width: int = 1400, dark: bool = False) -> Chrome:
-    """Returns the browser with a page of a width and a colour scheme."""
+def open_page(browser: Chrome, report: Path, hash_: str = "", width: int = 1400, dark: bool = False) -> Chrome:
+    """Open a page at the given width and color scheme, and return the browser."""
     metrics = {"width": width, "height": 1000, "deviceScaleFactor": 1, "mobile": False}
     browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", metrics)
     scheme = [{"name": "prefers-color-scheme", "value": "dark" if dark else "light"}]

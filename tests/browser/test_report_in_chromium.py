@@ -1,4 +1,4 @@
-"""The page as its reader has it: opened from disk in a browser without a network."""
+"""Test the report's page in a browser, opened from disk and without a network."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ import pytest
 from bench.analysis.leaderboard.report import ReportOptions
 from bench.reporting import write_report
 from bench.store.store import Store
-from tests.browser.conftest import AXE, FPS, FRAMES, METHODS, PROMPTS, missing, opened
+from tests.browser.conftest import AXE, FPS, FRAMES, METHODS, PROMPTS, open_page, skip_or_fail
 
 if TYPE_CHECKING:
     from selenium.webdriver import Chrome
@@ -37,17 +37,17 @@ while (texts.nextNode()) {
   if (text.parentElement.tagName !== "OPTION") text.data = text.data.replace("FreeNoise", "a_long_name_".repeat(8));
 }
 """
-"""Gives a row the title of a checkpoint's file."""
+"""A script that gives a model a title as long as a checkpoint's file name."""
 
 AS_DRAWN = """
 const done = arguments[arguments.length - 1];
 requestAnimationFrame(() => done([...document.querySelectorAll("#grid video")].map((v) => v.currentTime)));
 """
-"""Gives the times of the videos when the page draws a frame: between two, on a loaded machine, nothing holds them."""
+"""A script that reads the videos' times in an animation frame. On a busy machine they drift between frames."""
 
 
-def wait(page: Chrome, script: str, seconds: float = 240.0) -> Any:
-    """Returns what a script returns as soon as it is true."""
+def wait_for_script(page: Chrome, script: str, seconds: float = 240.0) -> Any:
+    """Poll a script until it returns a truthy value, and return that value."""
     end = time.monotonic() + seconds
     while not (found := page.execute_script(script)):
         assert time.monotonic() < end, f"still not true: {script}"
@@ -55,12 +55,12 @@ def wait(page: Chrome, script: str, seconds: float = 240.0) -> Any:
     return found
 
 
-def ready(page: Chrome) -> None:
-    wait(page, "const v = [...document.querySelectorAll('#grid video')];"
+def wait_for_videos(page: Chrome) -> None:
+    wait_for_script(page, "const v = [...document.querySelectorAll('#grid video')];"
                "return v.length > 0 && v.every((e) => e.readyState === 4)")  # fmt: skip
 
 
-def dead_links(page: Chrome, report: Path) -> list[str]:
+def find_dead_links(page: Chrome, report: Path) -> list[str]:
     links, pictures = page.execute_script(LINKS)
     anchors = [link[1:] for link in links if link.startswith("#") and "?" not in link]
     dead = [a for a in anchors if not page.execute_script("return !!document.getElementById(arguments[0])", a)]
@@ -68,18 +68,18 @@ def dead_links(page: Chrome, report: Path) -> list[str]:
     return dead + [link for link in files if not (report.parent / link).is_file()]
 
 
-def test_it_opens_and_every_link_and_picture_is_there(page: Chrome, report: Path) -> None:
+def test_the_page_opens_and_all_links_and_images_exist(page: Chrome, report: Path) -> None:
     assert "benchmark" in page.title
-    assert dead_links(page, report) == []
+    assert find_dead_links(page, report) == []
     page.execute_script("document.querySelectorAll('details').forEach((d) => (d.open = true));"
                         "document.querySelectorAll('img').forEach((i) => (i.loading = 'eager'))")  # fmt: skip
-    wait(page, "return [...document.images].every((i) => i.complete && i.naturalWidth > 0)")
+    wait_for_script(page, "return [...document.images].every((i) => i.complete && i.naturalWidth > 0)")
     errors = [entry for entry in page.get_log("browser") if entry["level"] == "SEVERE"]
     assert errors == []
 
 
-def test_hostile_prompts_run_nothing(page: Chrome) -> None:
-    ready(page)
+def test_html_in_prompts_is_not_executed(page: Chrome) -> None:
+    wait_for_videos(page)
     page.execute_script("document.getElementById('prompt').value = '0/0';"
                         "document.getElementById('prompt').dispatchEvent(new Event('change'))")  # fmt: skip
     assert page.execute_script("return document.getElementById('said').textContent") == PROMPTS[0].text
@@ -92,9 +92,9 @@ def test_hostile_prompts_run_nothing(page: Chrome) -> None:
 
 
 def test_videos_play_within_one_frame_of_each_other(page: Chrome) -> None:
-    ready(page)
+    wait_for_videos(page)
     page.execute_script("document.getElementById('play').click()")
-    wait(page, "return compareClock.frame > 4")
+    wait_for_script(page, "return compareClock.frame > 4")
     for _ in range(10):
         times = page.execute_async_script(AS_DRAWN)
         assert len(times) == len(METHODS)
@@ -107,21 +107,21 @@ def test_videos_play_within_one_frame_of_each_other(page: Chrome) -> None:
 
 
 def test_a_click_on_a_curve_seeks_all_players(page: Chrome) -> None:
-    ready(page)
+    wait_for_videos(page)
     page.execute_script("""
         const svg = document.querySelector("svg.curve"), box = svg.getBoundingClientRect();
         const place = { clientX: box.left + box.width * 0.51, clientY: box.top + 5, bubbles: true };
         svg.dispatchEvent(new PointerEvent("pointerdown", place));
     """)
-    wait(page, "return [...document.querySelectorAll('#grid video')].every((v) => !v.seeking)")
+    wait_for_script(page, "return [...document.querySelectorAll('#grid video')].every((v) => !v.seeking)")
     times = page.execute_script("return [...document.querySelectorAll('#grid video')].map((v) => v.currentTime)")
     assert times == pytest.approx([(FRAMES // 2 + 0.5) / FPS] * len(METHODS), abs=0.6 / FPS)
     assert f"f={FRAMES // 2}" in page.current_url
 
 
-def test_the_address_shows_what_its_sender_saw(browser: Chrome, report: Path) -> None:
-    page = opened(browser, report, "#compare?p=2&s=0&m=mine,still&k=scuts&f=20&w=mine,still,25")
-    ready(page)
+def test_a_shared_url_restores_the_view(browser: Chrome, report: Path) -> None:
+    page = open_page(browser, report, "#compare?p=2&s=0&m=mine,still&k=scuts&f=20&w=mine,still,25")
+    wait_for_videos(page)
     state = page.execute_script("""
         const methods = [...document.querySelectorAll(".player")].map((p) => p.dataset.method);
         const wiped = document.querySelectorAll("#wipe video");
@@ -138,7 +138,7 @@ def test_the_address_shows_what_its_sender_saw(browser: Chrome, report: Path) ->
     assert "w=mine%2Cstill%2C60" in page.current_url
 
 
-def test_columns_sort_and_floors_stay_below(page: Chrome) -> None:
+def test_columns_sort_and_trivial_baselines_stay_at_the_bottom(page: Chrome) -> None:
     rows = "document.querySelectorAll('#table-1 tbody th[scope=row]')"
     names = f"return [...{rows}].map((head) => head.firstChild.textContent.trim())"
     click = "document.querySelector('#table-1 thead th[data-better] button').click()"
@@ -155,15 +155,15 @@ def test_columns_sort_and_floors_stay_below(page: Chrome) -> None:
 
 
 @pytest.mark.parametrize("width", [1400, 390])
-def test_navigation_lands(browser: Chrome, report: Path, width: int) -> None:
-    page = opened(browser, report, width=width)
-    ready(page)
+def test_navigation_links_scroll_to_their_sections(browser: Chrome, report: Path, width: int) -> None:
+    page = open_page(browser, report, width=width)
+    wait_for_videos(page)
     page.execute_script("document.querySelectorAll('img').forEach((i) => (i.loading = 'eager'))")
     for anchor in page.execute_script(
         "return [...document.querySelectorAll('nav a')].map((a) => a.getAttribute('href'))"
     ):
         page.execute_script("document.querySelector(`nav a[href='${arguments[0]}']`).click()", anchor)
-        wait(
+        wait_for_script(
             page,
             f"""
             const top = document.querySelector("{anchor}").getBoundingClientRect().top;
@@ -176,8 +176,8 @@ def test_navigation_lands(browser: Chrome, report: Path, width: int) -> None:
 
 @pytest.mark.parametrize("width", [1400, 820, 390])
 def test_nothing_is_wider_than_the_window(browser: Chrome, report: Path, width: int) -> None:
-    page = opened(browser, report, width=width)
-    ready(page)
+    page = open_page(browser, report, width=width)
+    wait_for_videos(page)
     assert page.execute_script("return document.documentElement.scrollWidth") <= width
     page.execute_script(LONG_TITLE)
     page.execute_script(MORE_COLUMNS)
@@ -186,9 +186,9 @@ def test_nothing_is_wider_than_the_window(browser: Chrome, report: Path, width: 
     assert page.execute_script(end) <= width, "the titles leave no room for the numbers"
 
 
-def test_a_phone_shows_when_and_how_systems_break(browser: Chrome, report: Path) -> None:
-    page = opened(browser, report, "#breaks", width=390)
-    wait(page, "return document.getElementById('breaks').open")
+def test_the_table_of_breaks_is_readable_on_a_phone(browser: Chrome, report: Path) -> None:
+    page = open_page(browser, report, "#breaks", width=390)
+    wait_for_script(page, "return document.getElementById('breaks').open")
     heads = (
         "return [...document.querySelectorAll('#break-list th')].filter((h) => h.getBoundingClientRect().right < 390)"
     )
@@ -199,9 +199,9 @@ def test_a_phone_shows_when_and_how_systems_break(browser: Chrome, report: Path)
 @pytest.mark.parametrize(("width", "dark"), [(1400, False), (1400, True), (390, False), (390, True)])
 def test_axe_finds_nothing_serious(browser: Chrome, report: Path, width: int, dark: bool) -> None:
     if not AXE.is_file():
-        missing("axe-core")
-    page = opened(browser, report, "#compare?w=mine,still,50", width=width, dark=dark)
-    ready(page)
+        skip_or_fail("axe-core")
+    page = open_page(browser, report, "#compare?w=mine,still,50", width=width, dark=dark)
+    wait_for_videos(page)
     page.execute_script("document.querySelectorAll('details').forEach((d) => (d.open = true))")
     page.execute_script(AXE.read_text(encoding="utf-8"))
     found = page.execute_async_script("axe.run().then(arguments[0], (error) => arguments[0](String(error)))")
@@ -215,7 +215,7 @@ def test_axe_finds_nothing_serious(browser: Chrome, report: Path, width: int, da
     assert serious == []
 
 
-def test_blind_judging_exports_what_was_answered(page: Chrome) -> None:
+def test_the_blind_comparison_exports_the_answers(page: Chrome) -> None:
     page.execute_script("localStorage.clear(); document.getElementById('judge-start').click()")
     text = page.execute_script("return document.getElementById('judge-stage').innerText")
     assert not any(name in text for name in ("StreamingT2V", "FreeNoise", "Mine"))
@@ -233,11 +233,11 @@ def test_blind_judging_exports_what_was_answered(page: Chrome) -> None:
     for answer in content["answers"]:
         methods = [answer[side].rpartition("-")[0] for side in "ab"]
         assert len(set(methods)) == 2
-        assert "still" not in methods  # floors are not judged
+        assert "still" not in methods  # Trivial baselines are not judged.
         assert answer["a"].rpartition("-")[2] == answer["b"].rpartition("-")[2]
 
 
-def test_keys_judge_only_what_is_in_view_and_only_once(page: Chrome) -> None:
+def test_judging_shortcuts_work_only_while_visible_and_ignore_key_repeat(page: Chrome) -> None:
     page.execute_script("document.getElementById('judge').open = true; localStorage.clear()")
     page.execute_script("document.getElementById('judge-start').click(); scrollTo(0, 0)")
     press = "dispatchEvent(new KeyboardEvent('keydown', {key: 'a', repeat: arguments[0], bubbles: true}))"
@@ -252,8 +252,8 @@ def test_keys_judge_only_what_is_in_view_and_only_once(page: Chrome) -> None:
     assert page.execute_script(count) == before
 
 
-def test_a_link_to_a_moment_goes_there_at_any_rate_and_shows_its_method(page: Chrome) -> None:
-    ready(page)
+def test_a_link_to_a_frame_seeks_at_any_frame_rate_and_shows_its_model(page: Chrome) -> None:
+    wait_for_videos(page)
     page.execute_script("""
         for (const video of pageData.videos) if (pageData.methods[video.method].name !== "mine") video.fps = 24;
         document.querySelector("#methods input[value=mine]").click();
@@ -261,14 +261,14 @@ def test_a_link_to_a_moment_goes_there_at_any_rate_and_shows_its_method(page: Ch
         document.getElementById("prompt").dispatchEvent(new Event("change"));
         location.hash = "#compare?v=mine-plain&f=20&k=clip";
     """)
-    wait(page, "return document.querySelector('.player[data-method=mine]') !== null")
+    wait_for_script(page, "return document.querySelector('.player[data-method=mine]') !== null")
     assert page.execute_script("return document.getElementById('said').textContent") == PROMPTS[2].text
     assert page.execute_script("return compareClock.fps") == 24
     assert page.execute_script("return compareClock.time") == pytest.approx(20.5 / FPS, abs=0.5 / 24)
 
 
-def test_play_begins_again_at_the_end(page: Chrome) -> None:
-    ready(page)
+def test_play_restarts_from_the_last_frame(page: Chrome) -> None:
+    wait_for_videos(page)
     last = FRAMES - 1
     page.execute_script(
         "document.getElementById('loop').click(); document.getElementById('speed').value = 4;"
@@ -277,13 +277,13 @@ def test_play_begins_again_at_the_end(page: Chrome) -> None:
     )
     play = "document.getElementById('play').click()"
     page.execute_script(play)
-    wait(page, "return !compareClock.playing")
+    wait_for_script(page, "return !compareClock.playing")
     assert page.execute_script("return compareClock.frame") == last
     assert page.execute_script(f"{play}; return [compareClock.playing, compareClock.frame]") == [True, 0]
 
 
-def test_arrows_step_while_a_button_has_the_focus_and_no_field_loses_its_own(page: Chrome) -> None:
-    ready(page)
+def test_arrow_keys_step_frames_unless_a_form_field_has_focus(page: Chrome) -> None:
+    wait_for_videos(page)
     frame = "return compareClock.frame"
     page.find_element("id", "play").click()
     page.find_element("id", "play").click()
@@ -298,18 +298,18 @@ def test_arrows_step_while_a_button_has_the_focus_and_no_field_loses_its_own(pag
     assert page.execute_script("return document.getElementById('speed').value") == "2"
 
 
-def test_a_page_of_drifts_opens_with_curves(browser: Chrome, run: Store, tmp_path: Path) -> None:
+def test_a_drift_report_opens_with_curves(browser: Chrome, run: Store, tmp_path: Path) -> None:
     copy = Store(tmp_path / "run")
     shutil.copytree(run.path, copy.path, ignore=shutil.ignore_patterns("report"))
-    page = opened(browser, write_report(copy, options=ReportOptions(drift="start_end_15")))
-    ready(page)
+    page = open_page(browser, write_report(copy, options=ReportOptions(drift="start_end_15")))
+    wait_for_videos(page)
     menu = page.execute_script("return [...document.querySelectorAll('#curve option')].map((o) => o.value)")
     assert sorted(menu) == ["clip", "scuts"]
     assert page.execute_script("return document.querySelectorAll('svg.curve').length") == len(METHODS)
 
 
-def test_an_undone_answer_brings_its_pair_back(page: Chrome) -> None:
-    # Videos of equal content share a preview, so a pair is told by its prompt, too.
+def test_undo_shows_the_pair_again(page: Chrome) -> None:
+    # Identical videos share a preview, so the prompt is needed to identify a pair.
     files = "[...document.querySelectorAll('#judge-stage video')].map((v) => v.getAttribute('src')).join()"
     seen = f"return {files} + document.getElementById('judge-prompt').textContent"
     answer = "document.querySelector('#judge [data-answer=a]').click();"
@@ -332,16 +332,16 @@ def test_an_undone_answer_brings_its_pair_back(page: Chrome) -> None:
     page.execute_script("localStorage.clear()")
 
 
-def test_two_tabs_keep_the_answers_of_both(browser: Chrome, report: Path) -> None:
+def test_answers_from_two_tabs_are_merged(browser: Chrome, report: Path) -> None:
     kept = "return JSON.parse(Object.values(localStorage)[0]).map((answer) => answer.answer)"
     begin = "document.getElementById('judge-start').click()"
-    opened(browser, report).execute_script("localStorage.clear()")
+    open_page(browser, report).execute_script("localStorage.clear()")
     first, switch = browser.current_window_handle, browser.switch_to
-    page = opened(browser, report)
+    page = open_page(browser, report)
     page.execute_script(begin)
     switch.new_window("tab")
     try:
-        opened(browser, report).execute_script(f"{begin}; document.querySelector('#judge [data-answer=b]').click()")
+        open_page(browser, report).execute_script(f"{begin}; document.querySelector('#judge [data-answer=b]').click()")
         switch.window(first)
         page.execute_script("document.querySelector('#judge [data-answer=a]').click()")
         assert page.execute_script(kept) == ["b", "a"]
@@ -370,15 +370,15 @@ def test_the_clock_lasts_as_long_as_the_slowest_video(page: Chrome) -> None:
 def test_a_bundle_unpacked_elsewhere_has_no_dead_link(browser: Chrome, report: Path, tmp_path: Path) -> None:
     with zipfile.ZipFile(report.parent.parent.parent / "run.zip") as bundle:
         bundle.extractall(tmp_path)
-    page = opened(browser, tmp_path / "report" / "index.html")
-    ready(page)
-    assert dead_links(page, tmp_path / "report" / "index.html") == []
+    page = open_page(browser, tmp_path / "report" / "index.html")
+    wait_for_videos(page)
+    assert find_dead_links(page, tmp_path / "report" / "index.html") == []
 
 
-def test_without_scripts_tables_and_pictures_are_shown(browser: Chrome, report: Path) -> None:
+def test_tables_and_images_are_visible_without_javascript(browser: Chrome, report: Path) -> None:
     browser.execute_cdp_cmd("Emulation.setScriptExecutionDisabled", {"value": True})
     try:
-        page = opened(browser, report)
+        page = open_page(browser, report)
         body = page.find_element("tag name", "body").text
     finally:
         browser.execute_cdp_cmd("Emulation.setScriptExecutionDisabled", {"value": False})
@@ -386,7 +386,7 @@ def test_without_scripts_tables_and_pictures_are_shown(browser: Chrome, report: 
     assert "Blind comparison" not in body
 
 
-def test_seeds_beyond_javascripts_numbers_stay_two_videos(browser: Chrome, run: Store, tmp_path: Path) -> None:
+def test_seeds_above_53_bits_stay_distinct(browser: Chrome, run: Store, tmp_path: Path) -> None:
     copy, seeds = Store(tmp_path / "run"), (2**64 - 2, 2**64 - 1)
     videos = [record for record in run.records() if record.method in METHODS[:2] and record.prompt.id != "rtl"]
     info = replace(run.info(), cells=tuple(f"{r.method}/{r.key}" for r in videos), prompts=PROMPTS[2:], seeds=seeds)
@@ -395,8 +395,8 @@ def test_seeds_beyond_javascripts_numbers_stay_two_videos(browser: Chrome, run: 
         seed = seeds[record.prompt.id == "plain"]
         shutil.copy(run.video_path(record), copy.video_path(record))
         copy.save(replace(record, prompt=PROMPTS[2], seed=seed))
-    page = opened(browser, write_report(copy), f"#compare?p=0&s={seeds[1]}")
-    ready(page)
+    page = open_page(browser, write_report(copy), f"#compare?p=0&s={seeds[1]}")
+    wait_for_videos(page)
     chosen = "return document.getElementById('prompt').value"
     assert page.execute_script(chosen) == f"0/{seeds[1]}"
     menu = page.execute_script("return [...document.querySelectorAll('#prompt option')].map((o) => o.value)")

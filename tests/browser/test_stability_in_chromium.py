@@ -1,4 +1,4 @@
-"""The survival chart, the filmstrips and the sorted table, as a reader has them in a browser."""
+"""Test the survival chart, the filmstrips and the sorted table in a browser."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ import pytest
 from bench.reporting import write_report
 from bench.store.records import StoredScore
 from bench.store.store import Store
-from tests.browser.conftest import AXE, missing, opened
-from tests.browser.test_report_in_chromium import dead_links, ready, wait
-from tests.report.sample import FPS, NUM_FRAMES, film
+from tests.browser.conftest import AXE, open_page, skip_or_fail
+from tests.browser.test_report_in_chromium import find_dead_links, wait_for_script, wait_for_videos
+from tests.report.sample import FPS, NUM_FRAMES, write_video
 from tests.report.stable_runs import stability_run, stability_scores
 
 VIDEOS = {
@@ -31,7 +31,9 @@ def index(tmp_path_factory):
     store.open(info)
     cut = {"scuts": StoredScore(1.0, series={"cuts": [float(CUT_FRAME)]}, version="1")}
     for record in records:
-        store.save(film(store, replace(record, scores=record.scores | cut) if record.method == "blurry" else record))
+        store.save(
+            write_video(store, replace(record, scores=record.scores | cut) if record.method == "blurry" else record)
+        )
     return write_report(store)
 
 
@@ -46,7 +48,7 @@ def center(page, selector):
 
 @pytest.mark.parametrize("width", [1400, 820, 390])
 def test_the_first_screen_names_the_best_and_the_worst_model_and_when_it_fails(browser, index, width):
-    page = opened(browser, index, width=width)
+    page = open_page(browser, index, width=width)
     assert texts(page, ".lane[data-method] .who b") == ["Steady", "Garish", "Blurry"]
     assert texts(page, ".lane .outcome b") == ["Holds up for 12 s", "Degrades after 8.0 s", "Degrades after 3.0 s"]
     assert page.execute_script("return document.querySelector('.lane.axis').getBoundingClientRect().bottom") < 700
@@ -54,8 +56,8 @@ def test_the_first_screen_names_the_best_and_the_worst_model_and_when_it_fails(b
 
 
 def test_the_players_open_on_the_last_frame_and_a_click_on_a_frame_seeks_them_all(browser, index):
-    page = opened(browser, index)
-    ready(page)
+    page = open_page(browser, index)
+    wait_for_videos(page)
     assert page.execute_script(PLAYER_TIMES) == pytest.approx([(NUM_FRAMES - 0.5) / FPS] * 3)
     for selector, frame in ((".frames a:nth-child(4)", 9), (".onset", 6), (".jump", CUT_FRAME)):
         link = page.find_element("css selector", f"{BLURRY} {selector}")
@@ -66,13 +68,13 @@ def test_the_players_open_on_the_last_frame_and_a_click_on_a_frame_seeks_them_al
 
 @pytest.mark.parametrize("width", [1400, 390])
 def test_the_onset_is_marked_under_the_frame_at_which_it_happens(browser, index, width):
-    page = opened(browser, index, width=width)
+    page = open_page(browser, index, width=width)
     onset, frame = center(page, f"{BLURRY} .onset"), center(page, f"{BLURRY} .frames a[data-frame='6']")
     assert onset == pytest.approx(frame, abs=0.02 * width)
 
 
 def test_the_filmstrips_follow_the_prompt_selector(browser, index):
-    page = opened(browser, index)
+    page = open_page(browser, index)
     assert texts(page, "#prompt option") == ["Prompt number 0", "Prompt number 1"]
     assert texts(page, ".filmstrip .more") == ["holds up", "oversaturation after 8.0 s", "blur after 3.0 s"]
     page.find_element("css selector", "#prompt option[value='1/0']").click()
@@ -80,13 +82,15 @@ def test_the_filmstrips_follow_the_prompt_selector(browser, index):
 
 
 def test_a_typical_video_in_the_chart_leads_to_its_filmstrip(browser, index):
-    page = opened(browser, index, "#compare?p=1&s=0")
+    page = open_page(browser, index, "#compare?p=1&s=0")
     page.execute_script("document.querySelector('.lane[data-method=blurry] a.example').click()")
-    assert wait(page, "return document.querySelector('.filmstrips[open] .chosen')?.dataset.key") == "blurry-p0"
+    assert (
+        wait_for_script(page, "return document.querySelector('.filmstrips[open] .chosen')?.dataset.key") == "blurry-p0"
+    )
 
 
 def test_the_table_is_sorted_by_stable_time_and_explains_its_columns(browser, index):
-    page = opened(browser, index)
+    page = open_page(browser, index)
     assert texts(page, "#table-1 tbody th") == ["Steady", "Garish", "Blurry"]
     heads = page.find_elements("css selector", "#table-1 th[data-better]")
     assert heads[0].get_attribute("title").startswith("Seconds until")
@@ -97,7 +101,7 @@ def test_the_table_is_sorted_by_stable_time_and_explains_its_columns(browser, in
 def test_without_scripts_every_prompt_has_filmstrips_that_link_into_the_videos(browser, index):
     browser.execute_cdp_cmd("Emulation.setScriptExecutionDisabled", {"value": True})
     try:
-        page = opened(browser, index)
+        page = open_page(browser, index)
         assert len(texts(page, ".filmstrip")) == 3
         page.find_element("css selector", ".filmstrips:not([open]) summary").click()
         assert len(texts(page, ".filmstrip")) == 6
@@ -109,9 +113,9 @@ def test_without_scripts_every_prompt_has_filmstrips_that_link_into_the_videos(b
 @pytest.mark.parametrize("dark", [False, True])
 def test_no_link_is_dead_and_axe_finds_nothing_serious(browser, index, dark):
     if not AXE.is_file():
-        missing("axe-core")
-    page = opened(browser, index, dark=dark)
-    assert dead_links(page, index) == []
+        skip_or_fail("axe-core")
+    page = open_page(browser, index, dark=dark)
+    assert find_dead_links(page, index) == []
     page.execute_script(AXE.read_text(encoding="utf-8"))
     violations = page.execute_async_script("axe.run().then(arguments[0])")["violations"]
     serious = [violation for violation in violations if violation["impact"] in ("serious", "critical")]

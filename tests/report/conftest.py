@@ -1,4 +1,4 @@
-"""The small run of `tests/report/sample.py`, its data and its report, made once for all."""
+"""Shared fixtures: the small run of `tests/report/sample.py`, its `Report` and its written report."""
 
 from __future__ import annotations
 
@@ -12,13 +12,13 @@ from bench.config.catalog import find_plugins
 from bench.reporting import write_report
 from bench.store.records import StoredScore
 from bench.store.store import Store
-from tests.report.sample import NUM_FRAMES, PLUGIN, PROMPTS, film, record, run_info
+from tests.report.sample import NUM_FRAMES, PLUGIN, PROMPTS, record, run_info, write_video
 from tests.support.reports import report_of
 
 
 @pytest.fixture(scope="module")
 def store(tmp_path_factory: pytest.TempPathFactory) -> Store:
-    """alpha and beta are whole; gamma has a failed, a skipped and an unmade video; delta has another start."""
+    """alpha and beta are complete. gamma has a failed, a skipped and a pending video. delta has its own first chunk."""
     folder = tmp_path_factory.mktemp("run")
     plugin = folder / "plugin.py"
     plugin.write_text(PLUGIN)
@@ -31,7 +31,7 @@ def store(tmp_path_factory: pytest.TempPathFactory) -> Store:
         if prompt.id == "crane":
             alpha = replace(alpha, scores={**alpha.scores, "wobble": undefined})
         for made in (alpha, record("beta", prompt, 4.0), record("delta", prompt, 0.5, start="elsewhere")):
-            store.save(film(store, made))
+            store.save(write_video(store, made))
     for prompt, status in zip(PROMPTS, ("failed", "skipped"), strict=False):
         reason = f"gamma {status}: weights & <b>bytes</b>"
         store.save(record("gamma", prompt, 9.0, status=status, reason=reason, scores={}, cost={}, num_frames=0))

@@ -1,4 +1,4 @@
-"""A small run with everything a report has to deal with: failures, gaps, another start, and hostile texts."""
+"""A small run with failures, missing scores, a different first chunk, and text that needs escaping."""
 
 from __future__ import annotations
 
@@ -91,8 +91,8 @@ def run_info(methods: tuple[str, ...], plugin: Path) -> RunInfo:
     )
 
 
-def film(store: Store, made: Record) -> Record:
-    """Writes a video whose red channel is ten times the frame's index."""
+def write_video(store: Store, made: Record) -> Record:
+    """Write a video whose red channel is ten times the frame index."""
     with VideoWriter(store.video_path(made), FPS) as video:
         for t in range(NUM_FRAMES):
             video.write(np.full((1, 16, 16, 3), (10 * t, 40, 90), np.uint8))

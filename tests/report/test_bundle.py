@@ -1,4 +1,4 @@
-"""Previews, the data of the players, bundles, and judgements folded into a run."""
+"""Test previews, the players' data, bundles, and the import of human judgements."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ METHODS = ("one", "two")
 
 @pytest.fixture
 def store(tmp_path: Path) -> Store:
-    """Two methods on two prompts, with a metric of no plugin: no curves, everything else."""
+    """Two methods on two prompts. The metric is not registered, so the report has no curves."""
     store = Store(tmp_path / "run")
     cells = tuple(f"{method}/{method}-{prompt.id}" for method in METHODS for prompt in PROMPTS)
     metric = MetricInfo("wobble", "Wobble", "px", "lower", "1", "How much it wobbles.")
@@ -86,13 +86,13 @@ def store(tmp_path: Path) -> Store:
         ((384, 9), (384, 10)),
     ],
 )
-def test_previews_are_enlarged_by_whole_factors_or_shrunk_and_even(
+def test_preview_sizes_are_even_and_upscaled_by_integer_factors(
     size: tuple[int, int], preview: tuple[int, int]
 ) -> None:
     assert compute_preview_size(*size) == preview
 
 
-def test_a_preview_starts_at_once_and_seeks_in_short_groups(tmp_path: Path) -> None:
+def test_a_preview_has_faststart_and_frequent_keyframes(tmp_path: Path) -> None:
     frames = np.zeros((40, 32, 40, 3), np.uint8)
     frames[np.arange(40), :, np.arange(40)] = 255  # a white column that moves by one pixel a frame
     encode_preview(wrap_rgb_frames([frames[:7], frames[7:]]), tmp_path / "a.mp4", (128, 160), 10.0)
@@ -111,7 +111,7 @@ def test_a_preview_starts_at_once_and_seeks_in_short_groups(tmp_path: Path) -> N
     assert [int(row.reshape(40, 4).mean(axis=1).argmax()) for row in grey] == list(range(40))
 
 
-def test_previews_are_made_once_and_stale_ones_go(store: Store) -> None:
+def test_previews_are_reused_and_stale_ones_are_deleted(store: Store) -> None:
     write_report(store)
     videos = store.path / "report" / "videos"
     before = {path.name: path.stat().st_mtime_ns for path in videos.iterdir()}
@@ -122,7 +122,7 @@ def test_previews_are_made_once_and_stale_ones_go(store: Store) -> None:
     assert len(list(videos.iterdir())) == 2
 
 
-def test_nothing_in_the_data_can_close_its_script() -> None:
+def test_embedded_json_cannot_close_its_script_element() -> None:
     text = to_script_json({"a": "</script><!-- & \u2028", "b": [None, 1.5]})
     assert not {"<", ">", "&", "\u2028"} & set(text)
     assert json.loads(text) == {"a": "</script><!-- & \u2028", "b": [None, 1.5]}
@@ -131,7 +131,7 @@ def test_nothing_in_the_data_can_close_its_script() -> None:
 # -- bundles -----------------------------------------------------------------------------------------------------------
 
 
-def test_a_bundle_reads_back_as_the_run_it_packed(store: Store, tmp_path: Path) -> None:
+def test_a_bundle_round_trips_the_run(store: Store, tmp_path: Path) -> None:
     write_report(store, options=ReportOptions(bundle=tmp_path / "run.zip"))
     with zipfile.ZipFile(tmp_path / "run.zip") as bundle:
         names = bundle.namelist()
@@ -157,7 +157,7 @@ def test_a_bundle_reads_back_as_the_run_it_packed(store: Store, tmp_path: Path) 
 
 @pytest.mark.parametrize("outer", ["", "ours/"])
 def test_a_bundle_that_was_unpacked_and_zipped_again_opens(store: Store, tmp_path: Path, outer: str) -> None:
-    """Desktops put the folder itself into the archive, entries for folders, and files of their own."""
+    """Desktop ZIP tools add a top-level folder, directory entries and metadata files."""
     write_report(store, options=ReportOptions(bundle=tmp_path / "run.zip"))
     with zipfile.ZipFile(tmp_path / "run.zip") as bundle, zipfile.ZipFile(tmp_path / "again.zip", "w") as again:
         for folder in ("", "report/", "cells/", "cells/one/"):
@@ -170,8 +170,8 @@ def test_a_bundle_that_was_unpacked_and_zipped_again_opens(store: Store, tmp_pat
     assert unpack(tmp_path / "again.zip", tmp_path / "scratch").records() == store.records()
 
 
-def test_a_bundle_names_videos_and_plugins_but_no_folder_of_this_machine(store: Store, tmp_path: Path) -> None:
-    """Given videos, reasons, tracebacks and settings hold paths; here all lie below a folder that has an owner."""
+def test_a_bundle_contains_file_names_but_no_local_directories(store: Store, tmp_path: Path) -> None:
+    """Video paths, reasons, tracebacks and settings all contain a directory that identifies its owner."""
     home = tmp_path / "home of Ada & <Bob>"
     home.mkdir()
     given, broken = store.records()[0], store.records()[1]
@@ -213,7 +213,7 @@ def test_a_user_without_a_home_can_pack_a_bundle(store: Store, tmp_path: Path, m
     ("name", "words"),
     [("run", "a folder"), ("bundle", "name it FILE"), ("run.ZIP", "name it FILE"), ("kept.zip", "a folder lies there")],
 )
-def test_a_bundle_goes_under_no_name_that_is_taken_or_ends_otherwise(
+def test_a_bundle_path_that_is_taken_or_not_a_zip_is_rejected(
     store: Store, tmp_path: Path, name: str, words: str
 ) -> None:
     (tmp_path / "kept.zip").mkdir()
@@ -224,7 +224,7 @@ def test_a_bundle_goes_under_no_name_that_is_taken_or_ends_otherwise(
 
 
 @pytest.mark.parametrize("damage", ["changed", "extra", "upward", "no zip"])
-def test_a_damaged_bundle_is_refused(store: Store, tmp_path: Path, damage: str) -> None:
+def test_a_corrupt_bundle_is_rejected(store: Store, tmp_path: Path, damage: str) -> None:
     write_report(store, options=ReportOptions(bundle=tmp_path / "run.zip"))
     with zipfile.ZipFile(tmp_path / "run.zip") as bundle:
         files = {name: bundle.read(name) for name in bundle.namelist()}
@@ -248,19 +248,19 @@ def test_a_damaged_bundle_is_refused(store: Store, tmp_path: Path, damage: str) 
 # -- judgements --------------------------------------------------------------------------------------------------------
 
 
-def test_strengths_are_the_odds_of_the_wins() -> None:
+def test_strengths_match_the_odds_of_winning() -> None:
     first, second = fit_strengths(np.array([[0.0, 300.0], [100.0, 0.0]]))
     assert first - second == pytest.approx(math.log(3), abs=0.01)  # the prior pulls a little
     winner, loser = fit_strengths(np.array([[0.0, 5.0], [0.0, 0.0]]))
     assert 1 < winner - loser < 10
 
 
-def test_intervals_draw_whole_prompts() -> None:
+def test_confidence_intervals_resample_whole_prompts() -> None:
     agreed = {f"p{i}": {("a", "b"): 1.0} for i in range(20)}
     nearly = agreed | {"p0": {("b", "a"): 1.0}}
     split = {f"p{i}": {("a", "b"): float(i % 2), ("b", "a"): float(1 - i % 2)} for i in range(6)}
     sure, unsure = estimate_strengths(nearly)["a"], estimate_strengths(split)["a"]
-    assert estimate_strengths(agreed)["a"].low is None  # unanimous votes say nothing of how far others might differ
+    assert estimate_strengths(agreed)["a"].low is None  # unanimous votes give no estimate of the variance
     assert sure.low is not None
     assert unsure.low is not None
     assert unsure.high is not None
@@ -269,22 +269,24 @@ def test_intervals_draw_whole_prompts() -> None:
     assert estimate_strengths({"p": {("a", "b"): 1.0}})["a"].low is None
 
 
-def test_agreement_is_the_share_of_pairs_in_the_same_order() -> None:
+def test_agreement_is_the_fraction_of_pairs_ordered_alike() -> None:
     assert pairwise_accuracy({"a": 3.0, "b": 2.0, "c": 1.0}, {"a": 9.0, "b": 7.0, "c": 8.0}) == pytest.approx(2 / 3)
     assert pairwise_accuracy({"a": 1.0, "b": 1.0}, {"a": 1.0, "b": 2.0}) == 0.5
     assert pairwise_accuracy({"a": 1.0}, {"a": 1.0}) is None
 
 
-def export(path: Path, *answers: dict[str, object], form: str = JUDGEMENT_FORMAT) -> Path:
+def write_export(path: Path, *answers: dict[str, object], form: str = JUDGEMENT_FORMAT) -> Path:
     path.write_text(json.dumps({"format": form, "run": "run", "judge": "", "answers": list(answers)}))
     return path
 
 
-def test_judge_folds_exports_into_the_report(store: Store, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_judge_adds_exported_answers_to_the_report(
+    store: Store, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     answers = [
         {"a": f"one-{p.id}", "b": f"two-{p.id}", "answer": word} for p, word in zip(PROMPTS, ("a", "tie"), strict=True)
     ]
-    file = export(tmp_path / "j.json", *answers)
+    file = write_export(tmp_path / "j.json", *answers)
     for _ in range(2):  # the same export counts once
         main(["judge", str(file), "--out", str(store.path)])
     said = capsys.readouterr().out
@@ -296,7 +298,7 @@ def test_judge_folds_exports_into_the_report(store: Store, tmp_path: Path, capsy
     assert (first[0], second[0]) == ("one", "two")
 
 
-def test_answers_that_a_spreadsheet_saved_count_as_the_export_does(
+def test_answers_saved_by_a_spreadsheet_count_like_the_export(
     store: Store, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     rows = [f"{number};one-{p.id};two-{p.id};A" for number, p in enumerate(PROMPTS)]
@@ -312,11 +314,11 @@ def test_an_answer_in_several_exports_of_one_judge_counts_once(store: Store, tmp
         for number, p in enumerate(PROMPTS)
     ]
     for name, given in (("early", answers[:1]), ("late", answers)):
-        main(["judge", str(export(tmp_path / f"{name}.json", *given)), "--out", str(store.path)])
+        main(["judge", str(write_export(tmp_path / f"{name}.json", *given)), "--out", str(store.path)])
     assert len(load_saved_judgements([store.path], store.records())[0]) == len(PROMPTS)
 
 
-def test_a_report_of_fewer_rows_leaves_no_picture_of_the_others(store: Store) -> None:
+def test_a_report_of_fewer_models_deletes_the_images_of_the_others(store: Store) -> None:
     write_report(store)
     report = store.path / "report"
     before = set((report / "videos").iterdir())
@@ -326,7 +328,7 @@ def test_a_report_of_fewer_rows_leaves_no_picture_of_the_others(store: Store) ->
     assert not (report / "together.png").exists()
 
 
-def test_a_bundle_holds_what_this_report_wrote_and_nothing_else(store: Store, tmp_path: Path) -> None:
+def test_a_bundle_contains_only_the_files_of_this_report(store: Store, tmp_path: Path) -> None:
     write_report(store, folder=tmp_path / "page")
     own = ("curve-mine.svg", "videos/mine.jpg", "videos/mine.mp4")
     for name in own:
@@ -348,7 +350,7 @@ def test_a_bundle_holds_what_this_report_wrote_and_nothing_else(store: Store, tm
 
 
 @pytest.mark.parametrize("damage", ["{", "{}", '{"files": 3}'])
-def test_a_damaged_list_of_files_is_made_anew(store: Store, damage: str) -> None:
+def test_a_corrupt_file_list_is_rewritten(store: Store, damage: str) -> None:
     listing = write_report(store).parent / FILE_LIST
     before = listing.read_text()
     listing.write_text(damage)
@@ -358,7 +360,7 @@ def test_a_damaged_list_of_files_is_made_anew(store: Store, damage: str) -> None
 
 @pytest.mark.parametrize("says", [{}, {"taken_back": f"{1:016x}"}], ids=["earlier page", "today's page"])
 @pytest.mark.parametrize("shared", [True, False])
-def test_an_answer_that_was_taken_back_is_gone_after_the_next_export(
+def test_an_undone_answer_is_removed_by_the_next_export(
     store: Store, tmp_path: Path, says: dict[str, object], shared: bool
 ) -> None:
     if not (shared or says):
@@ -367,8 +369,8 @@ def test_an_answer_that_was_taken_back_is_gone_after_the_next_export(
         {"id": f"{number:016x}", "a": f"one-{prompt.id}", "b": f"two-{prompt.id}", "answer": word}
         for number, prompt, word in ((1, PROMPTS[0], "b"), (2, PROMPTS[1], "a"), (3, PROMPTS[0], "a"))
     )
-    first = export(tmp_path / "first.json", slip, *([other] if shared else []))
-    second = export(tmp_path / "second.json", better, *([other] if shared else []))
+    first = write_export(tmp_path / "first.json", slip, *([other] if shared else []))
+    second = write_export(tmp_path / "second.json", better, *([other] if shared else []))
     second.write_text(json.dumps({**json.loads(second.read_text()), **says}))
     for file in (first, second, *([first] if says else [])):
         main(["judge", str(file), "--out", str(store.path)])
@@ -378,9 +380,9 @@ def test_an_answer_that_was_taken_back_is_gone_after_the_next_export(
 
 def test_the_answers_of_a_file_can_be_removed(store: Store, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     answers = [{"a": f"one-{p.id}", "b": f"two-{p.id}", "answer": "a"} for p in PROMPTS[:2]]
-    named = export(tmp_path / "named.json", {"id": "1", **answers[0]})
-    later = export(tmp_path / "later.json", {"id": "1", **answers[0]}, {"id": "2", **answers[1]})
-    table = export(tmp_path / "table.json", answers[1])
+    named = write_export(tmp_path / "named.json", {"id": "1", **answers[0]})
+    later = write_export(tmp_path / "later.json", {"id": "1", **answers[0]}, {"id": "2", **answers[1]})
+    table = write_export(tmp_path / "table.json", answers[1])
     main(["judge", str(named), str(later), str(table), "--out", str(store.path)])
     assert len(load_saved_judgements([store.path], store.records())[0]) == 3
     for file, removed, left in ((named, 1, 2), (table, 1, 1), (table, 0, 1), (later, 1, 0)):
@@ -389,11 +391,11 @@ def test_the_answers_of_a_file_can_be_removed(store: Store, tmp_path: Path, caps
         assert len(load_saved_judgements([store.path], store.records())[0]) == left
 
 
-def test_judgements_of_videos_that_are_not_shown_do_not_count_and_are_named(
+def test_judgements_of_hidden_videos_are_excluded_and_reported(
     store: Store, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     answers = [{"a": f"one-{p.id}", "b": f"two-{p.id}", "answer": "a"} for p in PROMPTS]
-    main(["judge", str(export(tmp_path / "j.json", *answers)), "--out", str(store.path)])
+    main(["judge", str(write_export(tmp_path / "j.json", *answers)), "--out", str(store.path)])
     (kept,) = (store.path / "judgements").iterdir()
     kept.write_text(kept.read_text().replace(f'"two-{PROMPTS[0].id}"', '"made anew since"'))
     found, others = load_saved_judgements([store.path], store.records())
@@ -414,20 +416,20 @@ def test_judgements_of_videos_that_are_not_shown_do_not_count_and_are_named(
         ({"a": "one-fox", "b": "two-fox", "answer": "maybe"}, "not one of this version"),
     ],
 )
-def test_judgements_of_something_else_are_refused(
+def test_invalid_judgement_files_are_rejected(
     store: Store, tmp_path: Path, answer: dict[str, object], words: str
 ) -> None:
     with pytest.raises(ConfigError, match=words):
-        read_judgements(export(tmp_path / "j.json", answer), store.records())
+        read_judgements(write_export(tmp_path / "j.json", answer), store.records())
     with pytest.raises(ConfigError, match="not judgements of version"):
-        read_judgements(export(tmp_path / "k.json", form="other"), store.records())
+        read_judgements(write_export(tmp_path / "k.json", form="other"), store.records())
 
 
-def test_an_outdated_answer_keeps_no_other_from_counting(
+def test_an_outdated_answer_does_not_block_the_others(
     store: Store, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     known = {"a": "one-fox", "b": "two-fox", "answer": "a"}
-    file = export(tmp_path / "j.json", {"a": "one-fox", "b": "made anew", "answer": "b"}, known)
+    file = write_export(tmp_path / "j.json", {"a": "one-fox", "b": "made anew", "answer": "b"}, known)
     main(["judge", str(file), "--out", str(store.path)])
     said = capsys.readouterr().out
     assert "One: +" in said
@@ -437,7 +439,7 @@ def test_an_outdated_answer_keeps_no_other_from_counting(
 @pytest.mark.parametrize("known_by", [{"id": "1"}, {}])
 def test_a_judgement_in_two_folders_counts_once(store: Store, tmp_path: Path, known_by: dict[str, object]) -> None:
     shutil.copytree(store.path, tmp_path / "copy")
-    file = export(tmp_path / "j.json", {**known_by, "a": "one-fox", "b": "two-fox", "answer": "a"})
+    file = write_export(tmp_path / "j.json", {**known_by, "a": "one-fox", "b": "two-fox", "answer": "a"})
     folders = [store.path, tmp_path / "copy"]
     for folder in folders:
         save_judgements(file, folder)
@@ -445,7 +447,7 @@ def test_a_judgement_in_two_folders_counts_once(store: Store, tmp_path: Path, kn
     assert (len(found), others) == (1, 0)
 
 
-def test_what_a_page_of_two_runs_exports_is_folded_into_both(
+def test_judgements_from_a_combined_report_are_added_to_both_runs(
     store: Store, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     shutil.copytree(store.path, tmp_path / "other")
@@ -459,7 +461,7 @@ def test_what_a_page_of_two_runs_exports_is_folded_into_both(
     main(["report", *map(str, split), "--out", str(page.parent)])
     named = " ".join(f"--out …/{folder.name}" for folder in split)
     assert f"bench judge judgements.json {named}</code>" in page.read_text()
-    file = export(tmp_path / "j.json", {"a": "one-fox", "b": "two-fox", "answer": "a"})
+    file = write_export(tmp_path / "j.json", {"a": "one-fox", "b": "two-fox", "answer": "a"})
     with pytest.raises(SystemExit):
         main(["judge", str(file), "--out", str(store.path)])
     assert "every run of a page of several" in capsys.readouterr().err

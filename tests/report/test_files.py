@@ -1,4 +1,4 @@
-"""The report's files for programs and papers: CSV, Parquet, Markdown and LaTeX, with every text escaped."""
+"""Test the report's CSV, Parquet, Markdown and LaTeX files, including their escaping."""
 
 from __future__ import annotations
 
@@ -40,20 +40,20 @@ from tests.report.sample import NUM_FRAMES, PROMPTS, read_csv, record, row, run_
 from tests.support.reports import report_of
 
 
-def test_a_return_in_a_text_does_not_end_a_row_of_the_videos_file() -> None:
+def test_a_carriage_return_does_not_split_a_row_of_videos_csv() -> None:
     told = pd.DataFrame({"text": ["one\rtwo"], "value": [1.5], "video": [""], "record": ["a/k1.json"]})
     row = {"text": "one\ntwo", "value": "1.5", "key": "k1"}
     assert list(csv.DictReader(io.StringIO(format_csv(tabulate_video_scores(told)), newline=""))) == [row]
 
 
 @pytest.mark.parametrize("as_pandas_2", [False, True])
-def test_what_a_row_lacks_of_a_further_column_is_missing_not_the_text_nan(tmp_path: Path, as_pandas_2: bool) -> None:
+def test_a_missing_value_in_an_extra_column_is_not_written_as_nan(tmp_path: Path, as_pandas_2: bool) -> None:
     store = Store(tmp_path / "run")
     store.open(run_info(("alpha", "beta"), Path("/none.py")))
     store.save(record("alpha", PROMPTS[0], 1.0, extra={"author": "Ada"}, video_bytes=1))
     store.save(record("beta", PROMPTS[0], 1.0, video_bytes=1))
     with warnings.catch_warnings():
-        warnings.simplefilter("ignore")  # a setting of the past for pandas 3
+        warnings.simplefilter("ignore")  # restores the behavior of pandas 2
         with pd.option_context("future.infer_string", not as_pandas_2):
             table = load(store.path)
             assert table["extra.author"].isna().tolist() == [False, False, True, True]
@@ -140,7 +140,7 @@ def test_latex_compiles_without_an_overfull_box(data: Report, tmp_path: Path, pa
     assert "Overfull" not in made.stdout, made.stdout
 
 
-def test_latex_leaves_out_a_metric_that_no_row_has_a_value_of(data: Report) -> None:
+def test_latex_omits_a_metric_without_any_value(data: Report) -> None:
     empty = Summary(None, None, None, None, None, 0, 3)
     rows = tuple(replace(row, scores={**row.scores, "match": empty}) for row in data.rows)
     text = format_results_latex(replace(data, rows=rows))
@@ -148,13 +148,13 @@ def test_latex_leaves_out_a_metric_that_no_row_has_a_value_of(data: Report) -> N
     assert r"& Match" not in text
 
 
-def test_many_rows_fit_on_a_page_without_their_intervals(data: Report) -> None:
+def test_latex_omits_intervals_to_fit_many_models_on_a_page(data: Report) -> None:
     rows = tuple(replace(data.rows[0], method=f"m{i}", title=f"M {i}") for i in range(40))
     assert r"\tiny [" in format_results_latex(replace(data, rows=rows[:8]))
     assert r"\tiny [" not in format_results_latex(replace(data, rows=rows))
 
 
-def test_a_protocol_in_latex_has_arrows_and_marks_what_is_imported() -> None:
+def test_protocol_latex_has_arrows_and_marks_imported_values() -> None:
     vbench = packaged_protocols()["vbench"]
     ours = ProtocolRow("Ours", {"total": 81.2, "color": 90.1}, {}, ("color",))
     text = protocol.format_protocol_latex(
@@ -175,7 +175,7 @@ def test_parquet_is_long_and_complete(report: Path) -> None:
     assert any(r["name"] == "frames" and r["value"] == NUM_FRAMES for r in rows)
 
 
-def test_text_of_others_is_no_link_no_entity_and_no_code(data: Report) -> None:
+def test_untrusted_text_is_not_parsed_as_markdown(data: Report) -> None:
     title = "[Fast](javascript:alert(1)) b &lt;i&gt; \\*x_y `z`"
     rows = [replace(row, title=title, own_start=True) for row in data.rows]
     found = [*write_footnotes(rows, data.columns, data.comparisons, data.results.records)]
@@ -197,7 +197,7 @@ def test_a_note_of_several_lines_stays_a_comment_in_latex() -> None:
     assert [line[0] for line in text.splitlines() if "input" in line or "document" in line] == ["%"]
 
 
-def test_heads_are_text_in_markdown_and_csv(data: Report) -> None:
+def test_headers_are_escaped_in_markdown_and_csv(data: Report) -> None:
     columns = (replace(data.columns[0], title="A | [b](c)", unit="*"), *data.columns[1:])
     text = format_results_markdown(replace(data, columns=columns))
     assert r"| A \| \[b\](c) ↓ |" in text
@@ -210,7 +210,7 @@ def test_heads_are_text_in_markdown_and_csv(data: Report) -> None:
 def test_latex_escapes() -> None:
     assert escape_latex("a `b`") == r"a \textasciigrave{}b\textasciigrave{}"
     assert escape_latex("[ours] SVD") == "{[}ours] SVD"
-    assert escape_latex("*new*") == "{*}new{*}"  # a line break before it would take the star for its own
+    assert escape_latex("*new*") == "{*}new{*}"  # a preceding line break would consume the star
     assert escape_latex("50% of $x_1 & {y}~\\") == r"50\% of \$x\_1 \& \{y\}\textasciitilde{}\textbackslash{}"
 
 

@@ -1,4 +1,4 @@
-"""Options of `report` together, on runs with real metrics."""
+"""Test combinations of `report` options on runs with real metrics."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def test_vbenchs_scale_shows_imported_scores_that_only_some_videos_have(tmp_path
     assert numbers["value"][numbers["metric"] == "aesthetic_quality@vbench"].tolist() == [0.5]
 
 
-def test_a_table_without_a_column_keeps_the_heads_of_its_files(run: Path, tmp_path: Path) -> None:
+def test_files_keep_their_headers_without_any_metric_column(run: Path, tmp_path: Path) -> None:
     whole = Path(bench.report(run, out=tmp_path / "whole")).with_name("scores.csv")
     one = shutil.copytree(run, tmp_path / "run")
     bench.run(methods="still", prompts=1, frames=32, metrics="collapse", out=one, executor="serial")

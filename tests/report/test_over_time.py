@@ -1,4 +1,4 @@
-"""Curves over time: windows, seams, and over how many videos a point is."""
+"""Test curves over time: their windows, seams, and the number of videos behind each point."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def test_seam_profile_averages_each_seam_over_videos() -> None:
     assert profile[["start", "mean", "n", "undefined"]].to_numpy().tolist() == [[8, 3.0, 2, 0], [16, 5.0, 1, 1]]
 
 
-def test_a_page_of_drifts_keeps_the_curves_of_the_metrics(store: Store, tmp_path: Path) -> None:
+def test_a_drift_report_keeps_the_curves_of_its_metrics(store: Store, tmp_path: Path) -> None:
     text = write_report(store, folder=tmp_path, options=ReportOptions(drift="start_end_15")).read_text()
     assert "Wobble, start_end_15" in text
     assert "# Drift" in (tmp_path / "drift.md").read_text()
@@ -51,7 +51,7 @@ def test_a_page_of_drifts_keeps_the_curves_of_the_metrics(store: Store, tmp_path
         write_report(store, folder=tmp_path, options=ReportOptions(drift="start_end_15", scale="vbench"))
 
 
-def test_curves_are_the_metrics_own_windows(report: Path) -> None:
+def test_curves_match_the_window_scores_of_the_metrics(report: Path) -> None:
     lines = read_csv(report / "curves.csv")
     beta = {int(line["frames"]): line for line in lines if (line["metric"], line["method"]) == ("wobble", "beta")}
     assert tuple(beta) == prefix_lengths(NUM_FRAMES, NUM_FRAMES) == (3, 6, 9, 12, 14, 16, 18, 20, 22, 24)
@@ -61,7 +61,7 @@ def test_curves_are_the_metrics_own_windows(report: Path) -> None:
     assert {line["undefined"] for line in alpha} == {"1"}
 
 
-def test_the_worst_window_of_a_row_is_named_with_its_video(report: Path) -> None:
+def test_the_worst_window_of_a_model_names_its_video(report: Path) -> None:
     worst = {(line["metric"], line["method"]): line for line in read_csv(report / "worst.csv")}
     last = worst["wobble", "beta"]  # it rises to the end
     assert (int(last["start"]), int(last["stop"])) == (NUM_FRAMES - 16, NUM_FRAMES)
@@ -69,13 +69,13 @@ def test_the_worst_window_of_a_row_is_named_with_its_video(report: Path) -> None
     assert last["prompt_text"] in [prompt.text for prompt in PROMPTS]
 
 
-def test_means_over_time_show_where_they_are_not_over_all_videos(report: Path) -> None:
+def test_means_over_time_report_how_many_videos_they_include(report: Path) -> None:
     text = (report / "breaks.svg").read_text()
     assert "<!-- Alpha (2 of 3) -->" in text
     assert "<!-- Beta -->" in text
 
 
-def test_windows_are_the_papers_and_reach_the_end_of_longer_videos() -> None:
+def test_windows_match_the_paper_and_extend_to_the_end_of_longer_videos() -> None:
     assert prefix_lengths(240, 240) == (30, 60, 90, *PREFIX_LENGTHS)
     assert prefix_lengths(240, 1200) == (30, 60, 90, *PREFIX_LENGTHS, 400, 560, 720, 880, 1040, 1200)
     assert prefix_lengths(241, 241)[3:] == (*PREFIX_LENGTHS, 241)
@@ -88,7 +88,7 @@ def test_curves_begin_with_the_first_eighth_of_the_shortest_video() -> None:
     assert prefix_lengths(43, 240)[:9] == (5, 11, 16, 22, 27, 32, 38, 43, 120)
 
 
-def test_a_metric_that_cannot_read_its_series_costs_its_curves_only(store: Store, tmp_path: Path) -> None:
+def test_an_unreadable_series_affects_only_that_metrics_curves(store: Store, tmp_path: Path) -> None:
     plugin = tmp_path / "plugin.py"
     plugin.write_text(PLUGIN.replace('series["values"]', 'series["renamed" if self.scale == 2.0 else "values"]'))
     copy = Store(tmp_path / "copy")
@@ -100,7 +100,7 @@ def test_a_metric_that_cannot_read_its_series_costs_its_curves_only(store: Store
     assert not (copy.path / "report" / "curve-wobble.svg").exists()
 
 
-def test_markers_tell_methods_of_one_colour_apart() -> None:
+def test_models_with_the_same_color_have_different_markers() -> None:
     assert len(set(COLORS)) == len(COLORS) >= 14
     assert len({(COLORS[i % len(COLORS)], MARKERS[i % len(MARKERS)]) for i in range(100)}) == 100
 
@@ -115,7 +115,7 @@ def test_points_over_fewer_videos_are_hollow_and_the_legend_counts_them(data: Re
     assert [text.get_text() for text in add_legend(axes).get_texts()] == ["Beta (2 of 3)"]
 
 
-def test_a_metric_without_a_course_takes_no_other_curve_along(data: Report, tmp_path: Path) -> None:
+def test_a_metric_without_a_curve_does_not_hide_other_curves(data: Report, tmp_path: Path) -> None:
     columns = tuple(replace(data.columns[0], name=name) for name in ("match_long", "match"))
     place = {"method": "alpha", "reading": "prefix", "start": 0, "low": np.nan, "high": np.nan}
     lines = [

@@ -1,4 +1,4 @@
-"""The page of a small run, its pictures, and what its sentences say of it."""
+"""Test the HTML page of a small run: its structure, images and text."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from tests.report.sample import NUM_FRAMES, PROMPTS, record, run_info
 from tests.support.reports import report_of
 
 
-def test_what_lacks_a_result_for_one_reason_is_one_line_of_the_page() -> None:
+def test_missing_results_are_grouped_by_reason() -> None:
     undefined = {"match": StoredScore(None, reason="too short")}
     lost = [record("alpha", Prompt(f"p{n}", f"text {n}"), 1.0, seed=n % 2, scores=undefined) for n in range(20)]
     other = record("alpha", PROMPTS[0], 1.0, status="failed", reason="no memory", scores={})
@@ -53,15 +53,15 @@ def test_a_strip_shows_frames_from_first_to_last(report: Path, store: Store) -> 
     assert np.abs(middles - [[10 * index, 40, 90] for index in indices]).max() <= 3
 
 
-def test_all_methods_stand_together_on_the_first_prompt(report: Path) -> None:
+def test_the_combined_contact_sheet_shows_all_models_on_the_first_prompt(report: Path) -> None:
     together = np.asarray(Image.open(report / "together.png"), dtype=int)[..., :3]
     first = together[:, MARGIN + TEXT_WIDTH + 48]
     shown = np.abs(first - [0, 40, 90]).max(axis=1) <= 3
     assert np.diff(shown.astype(int)).tolist().count(1) == 3  # alpha, beta and delta
 
 
-def test_the_page_stands_open_with_its_answer_table_videos_and_curves(report: Path) -> None:
-    """At most 900 words of a default run stand open; this run has four rows."""
+def test_headline_table_videos_and_curves_are_visible_without_a_click(report: Path) -> None:
+    """A default run may show at most 900 words without a click. This run has four models."""
     page = Links((report / "index.html").read_text())
     assert page.sections == ["table", "compare", "curves", "details"]
     assert len(page.open_words) < 200
@@ -72,15 +72,15 @@ def test_curves_show_time_windows_and_the_cumulative_ones_are_a_click_away(repor
     assert page.index("window-wobble.svg") < page.index('<details id="cumulative"') < page.index("curve-wobble.svg")
 
 
-def test_a_video_is_linked_as_what_it_is(store: Store, report: Path, tmp_path: Path) -> None:
+def test_video_links_are_labeled_lossless_or_original(store: Store, report: Path, tmp_path: Path) -> None:
     assert 'alpha-fox.mkv">lossless</a>' in (report / "index.html").read_text()
-    assert 'alpha-fox.mkv">original</a>' in write_report(as_given(store, tmp_path)).read_text()
+    assert 'alpha-fox.mkv">original</a>' in write_report(copy_as_external(store, tmp_path)).read_text()
     write_report(store, folder=tmp_path / "page", options=ReportOptions(bundle=tmp_path / "run.zip"))
     with zipfile.ZipFile(tmp_path / "run.zip") as bundle:
         assert "lossless</a>" not in bundle.read("report/index.html").decode()
 
 
-def test_text_of_others_is_no_formula_and_no_missing_letter() -> None:
+def test_figure_labels_are_not_parsed_as_math_and_have_no_missing_glyphs() -> None:
     assert escape_latex("Škoda \U0001f600 狐 é $x$ \x07") == "Škoda \U0001f600 狐 é \\$x\\$ \\textbackslash{}x07"
     figure = create_figure(2.0, 1.0)
     figure.suptitle(escape_label(r"$\frac{$"))
@@ -90,7 +90,7 @@ def test_text_of_others_is_no_formula_and_no_missing_letter() -> None:
     assert not can_draw("a hieroglyph: \U00013000")
 
 
-def test_page_escapes_what_others_wrote(report: Path) -> None:
+def test_the_page_escapes_untrusted_text(report: Path) -> None:
     text = (report / "index.html").read_text()
     assert "<script>alert" not in text
     assert "&lt;script&gt;" in text
@@ -109,7 +109,7 @@ def test_page_is_well_formed_and_every_link_leads_somewhere(report: Path) -> Non
         assert (report / link).is_file(), link
 
 
-def test_page_says_why_there_is_no_result(report: Path) -> None:
+def test_the_page_explains_missing_results(report: Path) -> None:
     text = (report / "index.html").read_text()
     assert "nothing moves" in text
     assert "1 video has not been generated or scored yet" in text
@@ -117,14 +117,14 @@ def test_page_says_why_there_is_no_result(report: Path) -> None:
     assert re.search(r"smallest possible uncorrected p is 0\.25", text)
 
 
-def test_same_store_gives_the_same_bytes_and_nothing_else_is_touched(store: Store, report: Path) -> None:
+def test_the_report_is_reproducible_and_changes_no_other_file(store: Store, report: Path) -> None:
     before = snapshot(store.path)
     shutil.rmtree(report)
     write_report(store)
     assert snapshot(store.path) == before
 
 
-def test_damaged_video_costs_its_pictures_only(store: Store, report: Path, tmp_path: Path) -> None:
+def test_a_corrupt_video_loses_only_its_preview(store: Store, report: Path, tmp_path: Path) -> None:
     copy = Store(tmp_path / "copy")
     shutil.copytree(store.path, copy.path, ignore=shutil.ignore_patterns("report"))
     for video in copy.path.glob("cells/*/*.mkv"):
@@ -134,7 +134,7 @@ def test_damaged_video_costs_its_pictures_only(store: Store, report: Path, tmp_p
     assert (copy.path / "report" / "table1.csv").read_bytes() == (report / "table1.csv").read_bytes()
 
 
-def test_report_of_a_run_that_has_only_begun(tmp_path: Path) -> None:
+def test_a_run_without_finished_videos_can_be_reported(tmp_path: Path) -> None:
     store = Store(tmp_path / "empty")
     store.open(replace(run_info(("alpha",), tmp_path / "gone.py")))
     text = write_report(store).read_text()
@@ -142,8 +142,8 @@ def test_report_of_a_run_that_has_only_begun(tmp_path: Path) -> None:
     assert "give it with --plugin" in text
 
 
-def as_given(run: Store, folder: Path, **changes: object) -> Store:
-    """Returns a copy of a run as if all its videos had been made elsewhere."""
+def copy_as_external(run: Store, folder: Path, **changes: object) -> Store:
+    """Return a copy of a run in which all videos are external."""
     given = Store(folder / "given")
     shutil.copytree(run.path, given.path, ignore=shutil.ignore_patterns("report"))
     for made in run.records():
@@ -158,7 +158,7 @@ def snapshot(folder: Path) -> dict[str, bytes]:
 
 
 class Links(HTMLParser):
-    """Collects links, ids, sections and words outside of closed parts, and the tags that are still open at the end."""
+    """Collects links, ids, sections, the words outside collapsed sections, and any unclosed tags."""
 
     VOID = frozenset({"meta", "img", "br", "link", "hr", "input", "source"})
 

@@ -1,4 +1,4 @@
-"""Figures look the same on every machine, show every title, and are there for papers; a report writes no other file."""
+"""Test that figures are reproducible and fully labeled, and that a report writes only inside its folder."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def test_a_report_replaces_links_and_follows_none(store: Store, tmp_path: Path, 
     assert all((report / name).is_file() and not (report / name).is_symlink() for name in names)
 
 
-def test_a_figure_is_the_same_whatever_the_users_settings_say(tmp_path: Path) -> None:
+def test_figures_ignore_the_users_matplotlib_settings(tmp_path: Path) -> None:
     def drawn(name: str) -> list[bytes]:
         folder = ReportFolder(tmp_path / name)
         with report_style():
@@ -49,7 +49,7 @@ def test_a_figure_is_the_same_whatever_the_users_settings_say(tmp_path: Path) ->
         assert drawn("styled") == plain
 
 
-def test_a_legend_lists_lines_as_they_end_and_titles_that_begin_with_an_underscore() -> None:
+def test_the_legend_is_sorted_by_last_value_and_keeps_labels_with_a_leading_underscore() -> None:
     axes = create_figure(4.0, 3.0).add_subplot()
     for label, values in {"low": [9, 1], "none": [math.nan] * 2, "_v2_final": [0, 5], "mid": [2, math.nan]}.items():
         axes.plot([1, 2], values, label=label)
@@ -57,7 +57,7 @@ def test_a_legend_lists_lines_as_they_end_and_titles_that_begin_with_an_undersco
     assert [text.get_text() for text in add_legend(axes).get_texts()] == ["_v2_final", "mid", "low", "none"]
 
 
-def test_pictures_call_miniature_systems_so(data: Report) -> None:
+def test_figures_label_toy_models(data: Report) -> None:
     first, *others = data.rows
     pictured = label_toy_models(replace(data, rows=(replace(first, is_toy=True), *others)))
     assert [row.title for row in pictured.rows] == ["toy Alpha", "Beta", "Gamma", "Delta"]

@@ -21,7 +21,7 @@ from bench.store.store import Store
 from metrics.api import MetricInfo
 from metrics.decoding.sources import IRREGULAR_STEPS
 from metrics.stability.degradation import Degradation
-from tests.report.sample import NUM_FRAMES, film, read_csv
+from tests.report.sample import NUM_FRAMES, read_csv, write_video
 from tests.report.stable_runs import stability_report, stability_run, stability_scores
 from tests.support.reports import report_of, sources_of
 
@@ -186,7 +186,7 @@ def folder(tmp_path_factory):
     info, records = with_stillness(VIDEOS | {"twin": VIDEOS["shaky"]}, dict.fromkeys([*VIDEOS, "twin"], 0.0))
     store.open(info)
     for record in records:
-        store.save(film(store, replace(record, flags=(truncation_flag(NUM_FRAMES),))))
+        store.save(write_video(store, replace(record, flags=(truncation_flag(NUM_FRAMES),))))
     return write_report(store).parent
 
 

@@ -1,4 +1,4 @@
-"""Texts of others in the report's files: no formula in a spreadsheet, no escape code, no markup."""
+"""Test that untrusted text cannot inject formulas, escape sequences or markup into the report's files."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ pytestmark = pytest.mark.usefixtures("blank_figures")
 
 @pytest.fixture
 def store(tmp_path: Path) -> Store:
-    """One video whose prompt, title, reason and further columns begin like formulas."""
+    """One video whose prompt, title, reason and extra columns start like formulas."""
     data = data_of({"svd": [1.0]})
     store, prompt = Store(tmp_path / "run"), Prompt("p0", "=1+1 \x1b[31mred")
     store.open(replace(data.info, prompts=(prompt,), seeds=(2**64 - 1,)))
@@ -42,19 +42,19 @@ def store(tmp_path: Path) -> Store:
 
 
 @pytest.mark.parametrize("text", ["=HYPERLINK(1)", "+cmd|x", "-1+1", "@SUM(1)", "\t=1+1", "\r=1+1"])
-def test_a_text_that_begins_like_a_formula_is_none_in_csv(text: str) -> None:
+def test_formula_like_strings_are_escaped_in_csv(text: str) -> None:
     _, (cell, number) = csv.reader(io.StringIO(format_csv(pd.DataFrame({"text": [text], "number": [-0.5]}))))
     assert (cell, number) == (f"'{text}".replace("\r", "\n"), "-0.5")
 
 
-def test_a_text_loses_its_escape_codes_whole() -> None:
+def test_escape_sequences_are_removed_completely() -> None:
     assert (
         strip_control_characters("\x1b]0;title\x07a \x1b[1;31mred\x1b[0m \x1b]8;;http://x\x1b\\fox\x1b]8;;\x1b\\")
         == "a red fox"
     )
 
 
-def test_csv_files_hold_neither_formulas_nor_escape_codes_and_load_has_the_text(store: Store) -> None:
+def test_csv_files_are_escaped_and_load_keeps_the_original_text(store: Store) -> None:
     report = write_report(store).parent
     (row,) = csv.DictReader(io.StringIO((report / "videos.csv").read_text()))
     assert (row["prompt"], row["title"], row["reason"]) == ("'=1+1 red", "'+Mine", "'-nothing ]moves")
@@ -63,7 +63,7 @@ def test_csv_files_hold_neither_formulas_nor_escape_codes_and_load_has_the_text(
     assert load(store.path).prompt.tolist() == ["=1+1 \x1b[31mred"]
 
 
-def test_a_workbook_holds_texts_as_texts(store: Store) -> None:
+def test_a_workbook_stores_strings_as_text(store: Store) -> None:
     openpyxl = pytest.importorskip("openpyxl")
     book = openpyxl.load_workbook(write_report(store, options=ReportOptions(xlsx=True)).parent / "tables.xlsx")
     assert book.sheetnames == ["Table 1", "Scores", "Tests", "Videos"]
@@ -74,9 +74,7 @@ def test_a_workbook_holds_texts_as_texts(store: Store) -> None:
     assert not any(cell.data_type == "f" for sheet in book for line in sheet.iter_rows() for cell in line)
 
 
-def test_without_the_package_a_workbook_is_refused_before_any_work(
-    store: Store, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_xlsx_without_openpyxl_fails_before_any_work(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "openpyxl", None)
     with pytest.raises(
         ConfigError, match=r"--xlsx needs openpyxl\. Install it with: pip install 'longvideo-bench\[xlsx\]'"
@@ -85,5 +83,5 @@ def test_without_the_package_a_workbook_is_refused_before_any_work(
     assert not (store.path / "report").exists()
 
 
-def test_markdown_has_no_formulas_and_no_struck_text() -> None:
+def test_markdown_escapes_math_and_strikethrough() -> None:
     assert escape_markdown("$x$ ~~y~~") == r"\$x\$ \~\~y\~\~"

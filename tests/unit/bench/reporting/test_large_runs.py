@@ -1,4 +1,4 @@
-"""Long rows: every record is read once, a page shows some of the videos, and stays as small as it is."""
+"""Test that a large run is read once, and that its page shows a bounded sample of videos."""
 
 from __future__ import annotations
 
@@ -19,25 +19,25 @@ from bench.config.prompt import Prompt
 from bench.reporting import write_report
 from bench.store.files import file_digest
 from bench.store.store import Store
-from tests.support.stores import film, info, run
+from tests.support.stores import info, run, write_video
 
 pytestmark = pytest.mark.usefixtures("blank_figures")
 
 ROWS = {"first": 1.0, "second": 2.0}
 
 
-def long_run(folder: Path, prompts: int) -> Store:
-    """Returns a run of two rows whose videos are one small file, the later the worse."""
+def create_large_run(folder: Path, prompts: int) -> Store:
+    """Return a run of two models whose videos are copies of one small file. Later videos score worse."""
     folder.mkdir(exist_ok=True)
     texts = [Prompt(f"p{number:03}", f"A fox, take {number}") for number in range(prompts)]
-    video = film(folder / "video.mkv", 90)
+    video = write_video(folder / "video.mkv", 90)
     about = {"source": str(video), "video_sha256": file_digest(video), "video_bytes": video.stat().st_size}
     return run(folder / "run", info("long", tuple(ROWS), prompts=texts), ROWS, **about)
 
 
 @pytest.fixture(scope="module")
 def store(tmp_path_factory: pytest.TempPathFactory) -> Store:
-    return long_run(tmp_path_factory.mktemp("scale"), 2 * MAX_PREVIEWS)
+    return create_large_run(tmp_path_factory.mktemp("scale"), 2 * MAX_PREVIEWS)
 
 
 @pytest.fixture(scope="module")
@@ -45,26 +45,26 @@ def page(store: Store) -> Path:
     return write_report(store)
 
 
-def test_the_best_the_middle_and_the_worst_are_taken() -> None:
+def test_sampling_selects_the_best_median_and_worst_videos() -> None:
     assert pick_best_middle_worst(list(range(100)), 2) == [0, 1, 49, 50, 98, 99]
     assert set(pick_best_middle_worst([1, 2, 3], 2)) == {1, 2, 3}
 
 
-def test_a_long_row_shows_some_of_its_videos_and_says_which(page: Path) -> None:
+def test_a_large_run_shows_a_sample_of_videos_and_explains_it(page: Path) -> None:
     text = page.read_text()
     assert "the 2 best, the 2 middle, the 2 worst by Wobble and those of the first 5 prompts" in text
     shown = re.findall(r'"key":"first-(p\d+)-24"', text)
-    assert {"p000", "p023", "p047"} <= set(shown)  # the later the worse
+    assert {"p000", "p023", "p047"} <= set(shown)  # Later videos score worse.
     assert 6 <= len(shown) <= MAX_PREVIEWS
 
 
-def test_all_videos_are_shown_where_they_are_asked_for(store: Store, tmp_path: Path) -> None:
+def test_all_videos_are_shown_on_request(store: Store, tmp_path: Path) -> None:
     page = write_report(store, folder=tmp_path / "all", options=ReportOptions(all_videos=True))
     assert page.read_text().count('"key":"first-') == 2 * MAX_PREVIEWS
 
 
-def test_a_page_does_not_grow_with_its_videos(page: Path, tmp_path: Path) -> None:
-    longer = write_report(long_run(tmp_path, 6 * MAX_PREVIEWS))
+def test_the_page_size_does_not_grow_with_the_number_of_videos(page: Path, tmp_path: Path) -> None:
+    longer = write_report(create_large_run(tmp_path, 6 * MAX_PREVIEWS))
     assert longer.stat().st_size < 1.2 * page.stat().st_size
 
 
