@@ -422,11 +422,8 @@ def _split_names(names: Names) -> list[str]:
     return split_commas(names) if isinstance(names, str) else [*names]
 
 
-def _build_overrides(settings: Mapping[str, object] | None, executor: str) -> list[str]:
+def _build_overrides(settings: Mapping[str, object] | None, executor: str) -> dict[str, object]:
     """Combine the arguments `set` and `executor` into overrides of the profile."""
-    from bench.config.profile import format_override, merge_overrides
+    from bench.config.profile import merge_overrides
 
-    return [
-        format_override(*item)
-        for item in merge_overrides(settings or {}, {"run.executor": executor} if executor else {}).items()
-    ]
+    return merge_overrides(settings or {}, {"run.executor": executor} if executor else {})

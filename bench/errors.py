@@ -181,9 +181,8 @@ def wrap_errors(error: type[BenchError], who: str, passing: tuple[type[Exception
         raise
     except BaseException as cause:  # No exception of a method, a metric or a plugin may end the run.
         _raise_if_interrupted(cause)
-        from metrics.errors import (
-            missing_package_hint,  # here: a `metrics.py` of the caller's may hide the package, and is named
-        )
+        # Imported late: if the user's `metrics.py` shadows our package, this module must still load to report that.
+        from metrics.errors import missing_package_hint
 
         problem = missing_package_hint(cause) or f"raised {_describe_exception(cause)}{_locate_exception(cause)}"
         message = f"{who} {problem}"

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import inspect
+import json
 import re
 import textwrap
+from collections.abc import Mapping
 
 from bench._system.console import join_words
 from bench.config.catalog import Catalog, Plugin, strip_description
 from bench.config.pretrained_weights import list_named_weights
-from bench.config.profile import Profile, RunSettings, Settings, format_override, load_profile, packaged_profiles
+from bench.config.profile import Profile, RunSettings, Settings, load_profile, packaged_profiles
 from bench.config.protocol import VideoRequirements, get_protocol
 from bench.config.settings import resolve_settings, shared_settings
 from bench.errors import BenchError
@@ -72,9 +74,18 @@ def describe_metric(plugin: Plugin[MetricInfo]) -> str:
     lines = [f"{name}: {plugin.info.definition or plugin.info.title}"]
     for setting, default in resolve_settings(plugin.cls, {}, {}, f"metrics.{name}").items():
         meaning = " ".join(meanings.get(setting, "").split())
-        text = f"--set {format_override(f'metrics.{name}.{setting}', default)}  {meaning}"
+        text = f"--set metrics.{name}.{setting}={_format_toml(default)}  {meaning}"
         lines += textwrap.wrap(text, 100, initial_indent="  ", subsequent_indent="      ")
     return "\n".join(lines)
+
+
+def _format_toml(value: object) -> str:
+    """Format a setting's value as `--set` accepts it."""
+    if isinstance(value, Mapping):
+        return "{" + ", ".join(f"{_format_toml(key)} = {_format_toml(item)}" for key, item in value.items()) + "}"
+    if isinstance(value, list | tuple):
+        return "[" + ", ".join(map(_format_toml, value)) + "]"
+    return json.dumps(value, ensure_ascii=False, default=str)
 
 
 def list_prompt_sets() -> Rows:

@@ -168,13 +168,11 @@ def shared_options(command: Callable[..., T]) -> Callable[..., T]:
 
 def fold_run_settings(options: Mapping[str, Any]) -> dict[str, Any]:
     """Return a command's option values, with those of `RUN_SETTINGS` moved into `overrides`."""
-    from bench.config.profile import format_override, merge_overrides
+    from bench.config.profile import merge_overrides
 
     settings = {f"run.{name}": options[name] for name in RUN_SETTINGS if options[name] is not None}
     others = {name: value for name, value in options.items() if name not in RUN_SETTINGS}
-    return others | {
-        "overrides": [format_override(*item) for item in merge_overrides(options["overrides"], settings).items()]
-    }
+    return others | {"overrides": merge_overrides(options["overrides"], settings)}
 
 
 def parse_seeds(text: str) -> list[int]:

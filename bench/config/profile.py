@@ -234,21 +234,6 @@ def _to_plain_value(value: object, key: str) -> object:
     raise ConfigError(f"{key}: a setting must be a string, number, boolean, list or dictionary, got {value!r}")
 
 
-def format_override(key: str, value: object) -> str:
-    """Returns a setting as `load_profile` takes overrides: "dotted.key=value", the value in TOML."""
-    return f"{key}={_toml(value, key)}"
-
-
-def _toml(value: object, key: str) -> str:
-    if isinstance(value, Mapping):
-        return "{" + ", ".join(f"{_toml(str(name), key)} = {_toml(item, key)}" for name, item in value.items()) + "}"
-    if isinstance(value, list | tuple):
-        return "[" + ", ".join(_toml(item, key) for item in value) + "]"
-    if not isinstance(value, str | int | float | Path):
-        raise ConfigError(f"{key}: a profile holds texts, numbers, true, false, lists and tables, not {value!r}")
-    return json.dumps(str(value) if isinstance(value, Path) else value, ensure_ascii=False)
-
-
 def _read_with_parents(source: str, children: tuple[str, ...]) -> dict[str, Any]:
     """Read a profile and merge it over its ancestors. `children` are the profiles that led here, to detect cycles."""
     raw = _read_toml(source)

@@ -78,7 +78,7 @@ class Monitor:
             BenchError: a setting is invalid, the numbers of prompts and videos differ, or `out` cannot be written.
         """
         from bench._system.console import split_commas
-        from bench.config.profile import format_override, merge_overrides
+        from bench.config.profile import merge_overrides
         from bench.errors import ConfigError
         from bench.monitoring.client import score_in_child
         from bench.monitoring.request import Request
@@ -98,9 +98,7 @@ class Monitor:
             metrics=split_commas(self.metrics) if isinstance(self.metrics, str) else list(self.metrics),
             fps=float(self.fps),
             device=_resolve_device(str(self.device)),
-            overrides=[
-                format_override(*item) for item in merge_overrides({"run.executor": "serial"}, self.set).items()
-            ],
+            overrides=merge_overrides({"run.executor": "serial"}, self.set),
             step=int(step),
             prompts=prompts,
             seed=None if seed is None else int(seed),

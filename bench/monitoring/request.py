@@ -33,7 +33,7 @@ class Request:
     metrics: list[str]
     fps: float
     device: str
-    overrides: list[str]
+    overrides: dict[str, Any]
     step: int
     prompts: list[str]
     seed: int | None

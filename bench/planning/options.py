@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
+from bench.config.profile import Overrides
+
 
 @dataclass(frozen=True, kw_only=True)
 class RunOptions:
@@ -16,7 +18,7 @@ class RunOptions:
     methods: str = "all"
     prompts: str | Sequence[str] = ""
     profile: str = "mini"
-    overrides: Sequence[str] = ()
+    overrides: Overrides = ()
     frames: int | None = None
     seeds: Sequence[int] = ()
     metrics: Sequence[str] = ()
@@ -56,7 +58,7 @@ class ScoreOptions:
     imports: Sequence[str] = ()
     out: str = ""
     profile: str | None = None
-    overrides: Sequence[str] = ()
+    overrides: Overrides = ()
     device: str | None = None
     metrics: Sequence[str] = ()
     plugins: Sequence[str] = ()

@@ -24,7 +24,7 @@ from bench._compat.earlier_videos import default_folder, with_earlier_videos
 from bench._system.console import escape_text, join_words, log_message
 from bench._system.garbage_collection import gc_disabled
 from bench.config.catalog import Catalog, find_plugins
-from bench.config.profile import Profile, format_override, is_set_by_user, load_profile
+from bench.config.profile import Profile, is_set_by_user, load_profile, merge_overrides
 from bench.errors import ConfigError
 from bench.inputs.manifest import VideoEntry
 from bench.inputs.reference_paths import select_reference_videos
@@ -76,11 +76,11 @@ def prepare_run(options: RunOptions) -> PreparedWork:
     """Plan a `run` command. Videos that an earlier release generated for the same command are reused."""
     metrics, out, redo = options.metrics, options.out, options.redo
     shard = parse_shard(options.shard)
-    chosen = [format_override("video.num_frames", options.frames)] if options.frames is not None else []
-    chosen += [format_override("run.metrics", list(metrics))] if metrics else []
+    length_override = {} if options.frames is None else {"video.num_frames": options.frames}
+    metrics_override = {"run.metrics": list(metrics)} if metrics else {}
     files = _absolute_paths(options.plugins)
     catalog = find_plugins(files)
-    profile = load_profile(options.profile, [*options.overrides, *chosen])
+    profile = load_profile(options.profile, merge_overrides(options.overrides, length_override, metrics_override))
     settings, notes = with_plugin_metrics(profile, catalog, named=bool(metrics))
     settings = with_fidelity(settings, catalog, options.reference)
     grid = plan(
@@ -121,8 +121,8 @@ def prepare_scoring(videos: Sequence[VideoEntry], options: ScoreOptions, *, use_
     store = open_store(options.out)
     catalog = find_plugins(files)
     run = store.info_or_none() if any(map(_is_result, store.records_without_series())) else None
-    chosen = [format_override("run.metrics", list(metrics))] if metrics else []
-    settings = scoring_profile(run, profile, [*options.overrides, *chosen], options.device)
+    metrics_override = {"run.metrics": list(metrics)} if metrics else {}
+    settings = scoring_profile(run, profile, merge_overrides(options.overrides, metrics_override), options.device)
     chose_executor = is_set_by_user("run.executor", profile, options.overrides)
     scale_workers = not (chose_executor and settings.run.executor == "serial")
     if settings.run.executor == "serial" and not is_set_by_user("run.workers", profile, options.overrides):

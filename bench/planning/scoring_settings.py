@@ -17,7 +17,7 @@ import msgspec
 
 from bench._system.console import log_message
 from bench.config.catalog import Catalog, find_plugins
-from bench.config.profile import Profile, Settings, format_override, load_profile, restore_profile
+from bench.config.profile import Overrides, Profile, Settings, load_profile, merge_overrides, restore_profile
 from bench.config.settings import construct, with_local_weights
 from bench.errors import BenchError, ConfigError
 from bench.planning.grid import metric_settings
@@ -54,18 +54,18 @@ def parse_seams(seams: str, chunk: int | None, first: int | None) -> Sequence[in
     return sorted({int(number) for number in numbers})
 
 
-def scoring_profile(run: RunInfo | None, name: str | None, overrides: Sequence[str], device: str | None) -> Profile:
+def scoring_profile(run: RunInfo | None, name: str | None, overrides: Overrides, device: str | None) -> Profile:
     """Return the profile for scoring external videos.
 
     The profile `name` takes precedence. Otherwise the stored run's settings are used, so that new models are comparable
     with the existing ones. Without a stored run, the default is `DEFAULT_PROFILE`.
     """
     if name is not None or run is None:
-        return load_profile(name or DEFAULT_PROFILE, [f"run.device={device or 'cpu'}", *overrides])
+        return load_profile(name or DEFAULT_PROFILE, merge_overrides({"run.device": device or "cpu"}, overrides))
     sections: Settings = run.settings.get("metrics", {})
-    placed = [f"metrics.{metric}.device={device}" for metric, section in sections.items() if "device" in section]
-    placed.append(f"run.device={device}")
-    return restore_profile(run.settings, [*(placed if device else []), *overrides], f"run {run.name}")
+    device_keys = [f"metrics.{metric}.device" for metric, section in sections.items() if "device" in section]
+    devices = dict.fromkeys([*device_keys, "run.device"], device) if device else {}
+    return restore_profile(run.settings, merge_overrides(devices, overrides), f"run {run.name}")
 
 
 def without_absent_metrics(profile: Profile, catalog: Catalog) -> tuple[Profile, list[str]]:
@@ -96,10 +96,10 @@ def build_profile_metrics(profile: str, names: Sequence[str]) -> dict[str, Metri
     """
     instances: dict[str, Metric | WeightsError] = {}
     try:
-        named = [format_override("run.metrics", list(names))] if names else []
+        named = {"run.metrics": list(names)} if names else {}
         chosen = load_profile(profile, named)
         if chosen.run.device.startswith("cuda") and not _has_gpu():  # The caller has no option to choose the device.
-            chosen = load_profile(profile, [*named, format_override("run.device", "cpu")])
+            chosen = load_profile(profile, {**named, "run.device": "cpu"})
         catalog = find_plugins()
         chosen = select_variant(chosen, catalog, run=None, overrides=())
         for name, settings in metric_settings(catalog, chosen).items():
@@ -128,7 +128,7 @@ def cache_folder() -> str:
     return str(folder) if cache.usable else ""
 
 
-def with_flow(catalog: Catalog, profile: Profile, flow: str, weights: str, overrides: Sequence[str]) -> Profile:
+def with_flow(catalog: Catalog, profile: Profile, flow: str, weights: str, overrides: Overrides) -> Profile:
     """Return the profile with this optical flow estimator and its weights set for every metric that uses flow.
 
     Some metrics are defined for specific estimators, which their class lists in `flows`. Such a metric changes its
@@ -142,9 +142,9 @@ def with_flow(catalog: Catalog, profile: Profile, flow: str, weights: str, overr
         supported = getattr(cls, "flows", None)
         if "flow" not in {field.name for field in fields(cls)} or (supported is not None and flow not in supported):
             continue
-        for word in overrides:
-            if word.startswith((f"metrics.{name}.flow=", f"metrics.{name}.flow_weights=")):
-                raise ConfigError(f"--set {word} conflicts with --flow. Use only --flow NAME --flow-weights FILE.")
+        for key in merge_overrides(overrides):
+            if key in (f"metrics.{name}.flow", f"metrics.{name}.flow_weights"):
+                raise ConfigError(f"--set {key} conflicts with --flow. Use only --flow NAME --flow-weights FILE.")
         section = dict(sections.get(name, {}))
         if flow:
             section |= {"flow": flow, "flow_weights": "mini:raft" if flow == "mini" else ""}

@@ -19,7 +19,7 @@ import msgspec
 from bench._system.console import log_message
 from bench.config.catalog import Catalog
 from bench.config.degradation_default import read_fetched_dir
-from bench.config.profile import Profile
+from bench.config.profile import Overrides, Profile, merge_overrides
 from bench.errors import ConfigError
 from bench.store.run_info import RunInfo
 from generators.weights import MissingWeightsError, resolve_weights
@@ -31,7 +31,7 @@ VARIANT_METRICS = ("degradation", "stable_time")
 
 
 def select_variant(
-    profile: Profile, catalog: Catalog, run: RunInfo | None, overrides: Sequence[str], *, use_fetched: bool = False
+    profile: Profile, catalog: Catalog, run: RunInfo | None, overrides: Overrides, *, use_fetched: bool = False
 ) -> Profile:
     """Return the profile with the same `model` for all metrics that have variants.
 
@@ -75,9 +75,9 @@ def _profile_model(profile: Profile, names: Sequence[str]) -> object:
     return next((profile.metrics[name]["model"] for name in names if "model" in profile.metrics.get(name, {})), "")
 
 
-def _requested_model(profile: Profile, names: Sequence[str], overrides: Sequence[str]) -> object:
+def _requested_model(profile: Profile, names: Sequence[str], overrides: Overrides) -> object:
     """Return the model that takes precedence over the folder's, or an empty string."""
-    keys = {override.partition("=")[0].strip() for override in overrides}
+    keys = merge_overrides(overrides).keys()
     overridden = [name for name in names if keys & {f"metrics.{name}.model", f"metrics.{name}"}]
     if len({str(_profile_model(profile, [name])) for name in overridden} - {""}) > 1:
         raise ConfigError("degradation and stable_time always use the same model. Set only metrics.degradation.model.")

@@ -15,8 +15,8 @@ from concurrent.futures import ProcessPoolExecutor
 from typing import TypeVar
 
 import pandas as pd
-from tqdm import tqdm
 
+from bench._system.console import track_progress
 from bench._system.resources import count_usable_cores
 
 Rows = list[dict[str, object]]
@@ -27,7 +27,7 @@ Result = TypeVar("Result")
 
 def measured(title: str, tasks: Sequence[Callable[[], Rows]], workers: int = 0) -> pd.DataFrame:
     """Returns the rows of all tasks, in order, behind a progress bar with a title; see `on_cores`."""
-    done = tqdm(on_cores(tasks, workers), title, len(tasks))
+    done = track_progress(on_cores(tasks, workers), title, len(tasks))
     return pd.DataFrame([row for rows in done for row in rows])
 
 

@@ -113,7 +113,7 @@ def test_a_dry_run_says_what_is_left_and_changes_nothing(here: Path, capsys: pyt
 
 def test_a_dry_run_in_a_new_folder_makes_none(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert call("--dry-run", "--out", "other", "--shard", "1/3") == 0
-    assert "2 videos to make" in capsys.readouterr().out
+    assert "2 videos to generate" in capsys.readouterr().out
     assert not Path("other").exists()
 
 

@@ -91,7 +91,7 @@ def test_videos_made_elsewhere_are_scored_and_reported(here: Path) -> None:
         ({"seeds": -1}, "seed -1"),
         ({"set": {"video.colour": 3}}, "unknown key 'colour'"),
         ({"set": {"video.fps": None}}, "video.fps"),
-        ({"executor": "threads"}, "there are serial, processes, ray"),
+        ({"executor": "threads"}, "Available: serial, processes, ray"),
         ({"shard": "3/2"}, "such as 2/8"),
         ({"redo": "some"}, "redo"),
     ],

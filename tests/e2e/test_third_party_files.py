@@ -159,7 +159,7 @@ def test_a_folder_of_others_sends_no_work_to_their_cluster() -> None:
 @pytest.mark.parametrize("value", ["1e99999999", "1" + "0" * 400, "1" + "0" * 5000, "[" * 5000])
 def test_a_number_that_none_can_be_ends_in_a_sentence(value: str, tmp_path: Path) -> None:
     (tmp_path / "mine.toml").write_text(f'name = "mine"\nextends = "mini"\n[video]\nfps = {value}\n')
-    with pytest.raises(ConfigError, match=r"video\.fps: |not TOML"):
+    with pytest.raises(ConfigError, match=r"video\.fps: |not valid TOML"):
         load_profile(str(tmp_path / "mine.toml"))
 
 

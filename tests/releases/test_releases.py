@@ -69,9 +69,9 @@ def test_a_run_opens_with_its_own_numbers(sample: Path) -> None:
 
 
 def test_the_same_command_has_no_video_to_make(sample: Path) -> None:
-    assert "0 videos to make" in bench(*COMMANDS["run"], "--dry-run").output
-    assert "1 videos to make" in bench(*COMMANDS["run"], "--dry-run", "--set", "methods.drift.speed=5").output
-    assert "2 videos to make" in bench(*COMMANDS["run"], "--dry-run", "--redo", "all").output
+    assert "0 videos to generate" in bench(*COMMANDS["run"], "--dry-run").output
+    assert "1 videos to generate" in bench(*COMMANDS["run"], "--dry-run", "--set", "methods.drift.speed=5").output
+    assert "2 videos to generate" in bench(*COMMANDS["run"], "--dry-run", "--redo", "all").output
 
 
 def test_scores_open_with_their_own_numbers(sample: Path) -> None:

@@ -10,9 +10,9 @@ from pathlib import Path
 
 import numpy as np
 import pandas as pd
-from tqdm import tqdm
 
 import metrics.stability
+from bench._system.console import track_progress
 from bench.errors import BenchError, ConfigError
 from bench.studies.stability.accuracy import summarize_degradation, summarize_ranking, summarize_stagnation
 from bench.studies.stability.descriptions import embed_descriptions
@@ -55,7 +55,9 @@ def run_baselines(options: argparse.Namespace) -> None:
     """Print how well the other weight-free metrics rank labelled videos."""
     labels = _read_existing_labels(options)
     cache = FeatureCache(options.cache)
-    scores = pd.DataFrame([score_baselines(options.videos / label.path, cache) for label in tqdm(labels, disable=None)])
+    scores = pd.DataFrame(
+        [score_baselines(options.videos / label.path, cache) for label in track_progress(labels, "Videos", len(labels))]
+    )
     table = scores.join(pd.DataFrame(labels))
     print(markdown_table(pd.DataFrame({name: summarize_ranking(table, name) for name in scores}).T))
 
@@ -89,7 +91,9 @@ def _measure_videos(options: argparse.Namespace) -> list[MeasuredVideo]:
     metric = Degradation(options.model, options.device)
     cache = FeatureCache(options.cache)
     labels = _read_existing_labels(options)
-    return [measure_video(options.videos, label, metric, cache) for label in tqdm(labels, disable=None)]
+    return [
+        measure_video(options.videos, label, metric, cache) for label in track_progress(labels, "Videos", len(labels))
+    ]
 
 
 def build_parser() -> argparse.ArgumentParser:

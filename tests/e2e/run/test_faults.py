@@ -52,7 +52,7 @@ def test_once_weights_are_fetched_the_same_command_makes_what_lacked_them(
     assert "4 videos ok, 4 skipped" in said.out
     assert "[4/4 cells] faulty" in said.err
     assert call(*arguments(*options, "--dry-run", methods="faulty,still")) == 0
-    assert "4 videos to make" in capsys.readouterr().out
+    assert "4 videos to generate" in capsys.readouterr().out
     Path("fetched").touch()
     assert command(*options, methods="faulty,still") == 0
     assert "out: 8 videos ok. " in capsys.readouterr().out

@@ -86,7 +86,7 @@ def test_several_folders_and_chosen_rows(store: Store, tmp_path: Path) -> None:
 
 
 def test_what_cannot_be_loaded_is_one_sentence(tmp_path: Path) -> None:
-    with pytest.raises(ConfigError, match="name the folder of a run"):
+    with pytest.raises(ConfigError, match="pass at least one results folder"):
         load()
     with pytest.raises(StoreError, match=r"run\.json: not found"):
         load(tmp_path)

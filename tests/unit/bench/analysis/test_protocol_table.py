@@ -256,7 +256,7 @@ def test_a_known_list_that_repeats_prompts_is_no_deviation(tmp_path: Path, monke
         ({"colums": {}}, "unknown key 'colums'"),
         ({"columns": {"a": {"title": 3}}}, "Expected 'str'"),
         ({"columns": {"a": {}}}, "title"),
-        ({"columns": {"a": {"title": "A", "speed": "fast"}}}, "there are throughput, latency"),
+        ({"columns": {"a": {"title": "A", "speed": "fast"}}}, "Available: throughput, latency"),
         ({"totals": {"t": {"of": {}}}}, "give the weight of every column"),
         ({"totals": {"t": {"vbench": "all"}}}, "must be one of quality, semantic, long, or a list"),
         ({"asked": {"frame": 3}}, "unknown key 'frame'"),

@@ -66,11 +66,11 @@ def test_what_describes_a_method_is_no_part_of_its_key_and_what_sets_it_is(tmp_p
 @pytest.mark.parametrize(
     ("section", "sentence"),
     [
-        ('class = "nobody"\n', "unknown method class 'nobody'; there are .*diffusers_video"),
-        ("class = 3\n", "class must be a text"),
+        ('class = "nobody"\n', "unknown method class 'nobody'. Available: .*diffusers_video"),
+        ("class = 3\n", "class must be a string"),
         (WAN + "title = 3\n", "methods.mine.title: Expected 'str'"),
         (WAN + "guidance_scale = 5.0\n", "unknown setting 'guidance_scale'"),
-        (WAN + "license = 'MIT'\n", "unknown setting 'license'; there are .*; did you mean licence\\?"),
+        (WAN + "license = 'MIT'\n", "unknown setting 'license'. Available: .*. Did you mean licence\\?"),
         (WAN + "num_frames = 80\n", "give 77 or 81"),
         ('class = "diffusers_video"\n', "pipeline is missing"),
         ('class = "command"\n', "argv is missing"),

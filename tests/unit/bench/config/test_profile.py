@@ -84,8 +84,8 @@ def test_overrides_reach_every_level() -> None:
         ("video.num_frames=1.5", "Expected 'int', got"),
         ("video.fps=nan", "video.fps: Expected 'float' > 0"),
         ("video.height=true", "Expected 'int', got"),
-        ("run.executor=threads", "there are serial, processes, ray"),
-        ("run.dtype=int8", "there are float32"),
+        ("run.executor=threads", "Available: serial, processes, ray"),
+        ("run.dtype=int8", "Available: float32"),
         ("run.threads=0", "run.threads: Expected 'int' >= 1"),
         ("run.workers=-1", "run.workers: Expected 'int' >= 0"),
         ("run.seeds=[-1]", "run.seeds[0]: Expected 'int' >= 0"),
@@ -108,13 +108,13 @@ def test_senseless_settings_are_refused(override: str, words: str) -> None:
 
 
 def test_profile_files_are_checked(tmp_path: Path) -> None:
-    with pytest.raises(ConfigError, match=r"there are .*mini, mini-refined, modern, modern-1min, paper"):
+    with pytest.raises(ConfigError, match=r"one of: .*mini, mini-refined, modern, modern-1min, paper"):
         load_profile("huge")
     with pytest.raises(ConfigError, match="no profile at"):
         load_profile(str(tmp_path / "missing.toml"))
     broken = tmp_path / "broken.toml"
     broken.write_text("[video\n")
-    with pytest.raises(ConfigError, match="not TOML"):
+    with pytest.raises(ConfigError, match="not valid TOML"):
         load_profile(str(broken))
     broken.write_text('name = "x"\n[video]\nnum_frames = 8\nheight = 8\nwidth = 8\n')
     with pytest.raises(ConfigError, match="video: missing required field 'fps'"):

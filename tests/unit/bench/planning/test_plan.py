@@ -171,12 +171,12 @@ def test_groups_and_names_are_chosen(tmp_path: Path) -> None:
     assert catalog.choose_methods("extras") == ["grey"]
     assert catalog.choose_methods("still,grey, still") == ["still", "grey"]
     with pytest.raises(
-        ConfigError, match=r"unknown method 'stil'; there are all, .*ablations, .*extras, .*; did you mean still\?"
+        ConfigError, match=r"unknown method 'stil'. Available: all, .*ablations, .*extras, .*. Did you mean still\?"
     ):
         catalog.choose_methods("stil")
     with pytest.raises(ConfigError, match="no method selected"):
         catalog.choose_methods(",")
-    with pytest.raises(ConfigError, match=r"unknown metric 'mwae'; there are .*mawe"):
+    with pytest.raises(ConfigError, match=r"unknown metric 'mwae'. Available: .*mawe"):
         catalog.choose_metrics(["mwae"])
 
 
@@ -201,7 +201,7 @@ def test_settings_come_from_section_then_run_then_default(grey: str) -> None:
     offered = {"device": "cuda", "weights_dir": "", "dtype": "float16"}
     assert resolve_settings(plugin.cls, {"level": 7}, offered, "m") == {"level": 7, "device": "cuda", "weights_dir": ""}
     assert resolve_settings(plugin.cls, {"device": "cpu"}, offered, "m")["device"] == "cpu"
-    with pytest.raises(ConfigError, match="unknown setting 'lvl'; there are device, level, weights_dir"):
+    with pytest.raises(ConfigError, match=r"unknown setting 'lvl'. Available: device, level, weights_dir"):
         resolve_settings(plugin.cls, {"lvl": 7}, {}, "m")
     with pytest.raises(ConfigError, match="level: Expected 'int'"):
         resolve_settings(plugin.cls, {"level": "high"}, {}, "m")
