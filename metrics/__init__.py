@@ -1,6 +1,6 @@
-"""Metrics of long videos: video files or arrays of frames in, scores out.
+"""Metrics for long videos. They score video files, image folders and arrays of frames.
 
-Example: score a video, here a folder of pictures. The DIS flow needs no weights.
+Example: score a folder of images. DIS optical flow needs no pretrained weights.
     >>> import numpy as np, pathlib, tempfile
     >>> from PIL import Image
     >>> folder = pathlib.Path(tempfile.mkdtemp())
@@ -14,13 +14,13 @@ Example: score a video, here a folder of pictures. The DIS flow needs no weights
     >>> sorted(scores), scores["scuts"].value, round(scores["mawe"].parts["mean_motion"], 1)
     (['mawe', 'scuts'], 0.0, 2.0)
 
-Frames in memory, or an iterator of frames, need no file:
+`score_frames` scores an array or an iterator of frames:
     >>> frames = (texture[:128, 2 * i : 2 * i + 128] for i in range(4))
     >>> score_frames(frames, fps=10, metrics=["scuts"])["scuts"].value
     0.0
 
-`read_frames` gives the frames of a file as `score` sees them. Other ways to decode differ in how they fill in colours,
-which moves some scores by half:
+`read_frames` decodes a file exactly as `score` does. Other decoders upsample chroma differently, which can change some
+scores by as much as half:
     >>> [chunk.shape for chunk in read_frames(folder)]
     [(4, 128, 128, 3)]
 """
@@ -51,41 +51,41 @@ def score(
     cache: bool = False,
     profile: str = "",
 ) -> dict[str, Score]:
-    """Returns the scores of a video file by metric name.
+    """Score a video file and return the scores by metric name.
 
     Args:
-        video: a video file, or a folder of pictures in the order of the numbers in their names.
-        prompt: text the video was made from; CLIP needs it.
-        metrics: names of `BUILT_IN` or of an installed package's metrics, for their default settings (ours have the
-            paper's), or metric objects for others; None for MAWE and SCuts, or for those of `profile`.
-        seams: first frame of every chunk but the first, if the video was made in chunks.
-        num_frames: score no more than this many frames from the start, at least two; None for all.
-        cache: keep optical flow numbers and CLIP features on disk, to score the same file again in seconds.
-        profile: gives metrics that are named the settings and weights that `python -m bench score --profile` gives
-            them, such as "paper" or "mini"; empty for their defaults.
+        video: A video file, or a folder of images ordered by the numbers in their names.
+        prompt: The video's prompt. Required by the CLIP score.
+        metrics: Metric names (see `BUILT_IN`; installed packages can add more) or metric objects. Built-in metrics
+            default to their published settings. None selects the metrics of `profile`, or MAWE and SCuts.
+        seams: The first frame of every chunk except the first, if the video was generated in chunks.
+        num_frames: Score at most this many frames (at least 2) from the start. None scores all frames.
+        cache: Whether to cache optical flow statistics and CLIP features on disk, which makes rescoring take seconds.
+        profile: A profile such as "paper" or "mini". Metrics given by name then use the same settings and weights as
+            with `python -m bench score --profile`.
 
     Warns:
-        UserWarning: the file can be read but has faults, such as "2 damaged frames" or "completeness unknown"; or a
-            metric has no value because its weights are missing.
+        UserWarning: If the file is readable but has defects, such as "2 damaged frames" or "completeness unknown", or
+            if a metric is skipped because its weights are missing.
 
     Raises:
-        VideoError: if the file is not a readable video.
-        SettingError: for an unknown metric or profile, two metrics of one name, or fewer than two frames.
-        WeightsError: if the weights of all metrics are missing; the text says which file, and where to put it.
+        VideoError: If the file is not a readable video.
+        SettingError: If a metric or profile is unknown, two metrics have the same name, or `num_frames` is below 2.
+        WeightsError: If the weights of all metrics are missing. The message names the file and its expected location.
     """
     from metrics.features.cache import FeatureCache, default_folder
     from metrics.files import score_file
 
     if num_frames is not None and num_frames < 2:
         raise SettingError(f"num_frames must be 2 or more, not {num_frames!r}: a video has at least two frames")
-    named = resolve_metrics(metrics, profile)
-    store = FeatureCache(default_folder()) if cache else None
-    scored = score_file(video, named, prompt, seams, num_frames, store)
-    if flags := scored.condition.flags():
+    metrics_by_name = resolve_metrics(metrics, profile)
+    feature_cache = FeatureCache(default_folder()) if cache else None
+    result = score_file(video, metrics_by_name, prompt, seams, num_frames, feature_cache)
+    if flags := result.condition.flags():
         warnings.warn(f"{video}: {', '.join(flags)}", stacklevel=2)
-    for name in scored.lacking:
-        warnings.warn(f"{name} is not scored: {scored.scores[name].reason}", stacklevel=2)
-    return dict(scored.scores)
+    for name in result.lacking:
+        warnings.warn(f"{name} is not scored: {result.scores[name].reason}", stacklevel=2)
+    return dict(result.scores)
 
 
 def score_frames(
@@ -97,44 +97,44 @@ def score_frames(
     seams: Sequence[int] = (),
     profile: str = "",
 ) -> dict[str, Score]:
-    """Returns the scores of frames by metric name.
+    """Score frames in memory and return the scores by metric name.
 
     Args:
-        frames: one uint8 RGB array [T, H, W, 3], T >= 2, or an iterable of such arrays or of single frames [H, W, 3];
-            an iterable is read once and never held in memory as a whole.
-        fps: frames per second, 0.01 to 1000; a `metrics.api.AssumedFps` if it is unknown, so that metrics that count
-            seconds give no value.
+        frames: A uint8 RGB array [T, H, W, 3] with T >= 2, or an iterable of such arrays or of single frames [H, W, 3].
+            An iterable is consumed once and is never held in memory as a whole.
+        fps: The frame rate, from 0.01 to 1000. If it is unknown, pass a `metrics.api.AssumedFps`, so that metrics that
+            depend on time return an undefined score.
 
-    The other arguments, warnings and errors are those of `score`.
+    See `score` for the other arguments, warnings and errors.
     """
     from metrics.arrays import frame_chunks
     from metrics.decoding import PLAUSIBLE_FPS
     from metrics.scoring import VideoScorer
 
-    slowest, fastest = PLAUSIBLE_FPS
-    if not isinstance(fps, float | int | np.number) or not slowest <= fps <= fastest:
-        raise SettingError(f"fps must be a number from {slowest:g} to {fastest:g}, not {fps!r}")
-    named = resolve_metrics(metrics, profile)
+    min_fps, max_fps = PLAUSIBLE_FPS
+    if not isinstance(fps, float | int | np.number) or not min_fps <= fps <= max_fps:
+        raise SettingError(f"fps must be a number from {min_fps:g} to {max_fps:g}, not {fps!r}")
+    metrics_by_name = resolve_metrics(metrics, profile)
     scorer = VideoScorer({}, prompt, fps if isinstance(fps, AssumedFps) else float(fps))
-    lacking = scorer.add_all(named)
-    for name, score in lacking.items():
+    skipped = scorer.add_all(metrics_by_name)
+    for name, score in skipped.items():
         warnings.warn(f"{name} is not scored: {score.reason}", stacklevel=2)
     for chunk in frame_chunks(frames):
         scorer.update(chunk)
-    scores = scorer.compute(seams) | lacking
-    return {name: scores[name] for name in named}
+    scores = scorer.compute(seams) | skipped
+    return {name: scores[name] for name in metrics_by_name}
 
 
 def read_frames(video: str | Path, chunk: int = 16, num_frames: int | None = None) -> Iterator[Frames]:
-    """Yields the frames of a video as `score` sees them, uint8 RGB [t, H, W, 3] with t = chunk but for the last.
+    """Yield the frames that `score` evaluates, as uint8 RGB arrays [t, H, W, 3].
 
     Args:
-        video: a video file, or a folder of pictures in the order of the numbers in their names.
-        chunk: frames per array, >= 1; no score depends on it.
-        num_frames: read no further than this many frames; None for all.
+        video: A video file, or a folder of images ordered by the numbers in their names.
+        chunk: Frames per array, at least 1. The last array may be shorter. Scores do not depend on this value.
+        num_frames: Read at most this many frames. None reads all frames.
 
     Raises:
-        VideoError: if the file is not a readable video, or turns out to be cut off.
+        VideoError: If the file is not a readable video or is truncated.
     """
     from metrics.decoding import VideoReader
 

@@ -1,4 +1,4 @@
-"""Checks frames from memory, an array or an iterator, and passes them on in chunks."""
+"""Validation and chunking of frames that are passed in memory, as an array or an iterator."""
 
 from __future__ import annotations
 
@@ -10,38 +10,41 @@ from metrics.api import Frames
 from metrics.errors import VideoError
 
 FRAMES_PER_CHUNK = 16
-"""Frames of an array that metrics are shown at a time; no score depends on it."""
+"""Number of frames passed to the metrics at a time. Scores do not depend on it."""
 
 
 def frame_chunks(frames: Frames | Iterable[Frames]) -> Iterator[Frames]:
-    """Yields the frames in order, uint8 RGB [t, H, W, 3], t >= 1; memory does not grow with their number.
+    """Validate frames and yield them in chunks of uint8 RGB [t, H, W, 3], using constant memory.
 
-    They are one array [T, H, W, 3], or an iterable of such arrays or of single frames [H, W, 3].
+    `frames` is an array [T, H, W, 3], or an iterable of such arrays or of single frames [H, W, 3].
     """
     size: tuple[int, ...] = ()
     count = 0
     for part in [frames] if isinstance(frames, np.ndarray) else frames:
         chunk = _validate_chunk(part, count)
         if size and chunk.shape[1:] != size:
-            what = f"{chunk.shape[1]} x {chunk.shape[2]} pixels, the frames before it {size[0]} x {size[1]}"
-            raise VideoError("resized", f"frame {count} has {what}: give frames of one size")
+            raise VideoError(
+                "resized",
+                f"frame {count} has {chunk.shape[1]} x {chunk.shape[2]} pixels, but earlier frames have {size[0]} x "
+                f"{size[1]}. All frames must have the same resolution.",
+            )
         size = chunk.shape[1:]
         count += len(chunk)
         for start in range(0, len(chunk), FRAMES_PER_CHUNK):
             yield chunk[start : start + FRAMES_PER_CHUNK]
     if count < 2:
-        raise VideoError("no-frames" if not count else "one-frame", f"{count} frames given: a video has at least two")
+        raise VideoError("no-frames" if not count else "one-frame", f"a video needs at least two frames, got {count}")
 
 
 def _validate_chunk(part: object, position: int) -> Frames:
-    """Returns one array as [t, H, W, 3]; `position` is the index of its first frame, for the message."""
+    """Validate an array and return it as [t, H, W, 3]. `position` is its first frame's index, used in errors."""
     if not isinstance(part, np.ndarray):
-        what = type(part).__name__
-        raise VideoError("not-frames", f"frame {position} is a {what}: give NumPy arrays, such as np.asarray(frame)")
+        kind = type(part).__name__
+        raise VideoError("not-frames", f"frame {position} is a {kind}: pass NumPy arrays, such as np.asarray(frame)")
     if part.dtype != np.uint8:
-        raise VideoError("not-frames", f"frame {position} is of {part.dtype}: give uint8, 0 to 255")
+        raise VideoError("not-frames", f"frame {position} has dtype {part.dtype}: expected uint8 from 0 to 255")
     chunk = part[None] if part.ndim == 3 else part
     if chunk.ndim != 4 or chunk.shape[-1] != 3 or 0 in chunk.shape[1:]:
         shape = list(part.shape)
-        raise VideoError("not-frames", f"frame {position} has the shape {shape}: give RGB, [T, H, W, 3] or [H, W, 3]")
+        raise VideoError("not-frames", f"frame {position} has shape {shape}: expected RGB [T, H, W, 3] or [H, W, 3]")
     return chunk

@@ -1,4 +1,4 @@
-"""The errors this package raises on purpose; everything else is a bug."""
+"""The exceptions of the metrics package. Any other exception indicates a bug."""
 
 from __future__ import annotations
 
@@ -20,33 +20,36 @@ __all__ = [
 NETWORK_PACKAGES = frozenset(
     {"accelerate", "diffusers", "open_clip", "safetensors", "timm", "torch", "torchvision", "transformers"}
 )
-"""Packages that the light installation leaves out: only networks need them."""
+"""Packages that only pretrained models need. The light installation omits them."""
 
 FULL_INSTALL_COMMAND = "pip install -c constraints.txt ."
 
-FULL_INSTALL_HINT = f"`{FULL_INSTALL_COMMAND}` in a clone installs everything"
+FULL_INSTALL_HINT = f"`{FULL_INSTALL_COMMAND}` in a clone of the repository installs it"
 
 
 class MetricError(Exception):
-    """A score cannot be computed: the text says what is wrong, where, and what to do."""
+    """A score cannot be computed. Base class of all errors in this package."""
 
 
 class SettingError(MetricError, ValueError):
-    """A metric was given a setting it does not know or cannot use."""
+    """A metric's declaration, setting or argument is unknown or invalid."""
 
 
 class WeightsError(MetricError):
-    """Weights are missing, are of another network, or are not the file they claim to be."""
+    """Pretrained weights are missing, belong to a different model, or have the wrong checksum."""
 
 
 class VideoError(MetricError):
-    """A file or folder cannot be read as a video: `reason` is one word for tables, the text a sentence for people.
+    """A file, folder or array cannot be read as a video.
 
     Attributes:
-        reason: "missing", "empty", "unreadable" or "not-a-file" (a device, a pipe); "not-a-video", "not-frames",
-            "no-frames", "one-frame"; "truncated", "damaged" (more than was allowed), "resized"; "too-large" (frames);
-            "too-long" (held frames);
-            "rotated" (by no right angle), "depth" (of pictures, unknown) or "order" (of pictures, unknown).
+        reason: A stable code for tables and programs.
+            The path: "missing", "empty", "unreadable", "not-a-file" (a device or pipe).
+            The content: "not-a-video", "not-frames", "no-frames", "one-frame".
+            Corruption: "truncated", "damaged" (more corrupt frames than allowed), "resized".
+            Limits: "too-large" (resolution), "too-long" (held frames of an animation).
+            Interpretation: "rotated" (not by a right angle), "depth" (unknown value range), "order" (ambiguous).
+            Resampling: "no-rate" (unknown frame rate), "slow" (frame rate below the target).
     """
 
     def __init__(self, reason: str, message: str) -> None:
@@ -56,7 +59,11 @@ class VideoError(MetricError):
 
 @contextmanager
 def explain_missing_packages(who: str) -> Iterator[None]:
-    """Returns a context in which a package that only networks need is missing as weights are: with what to do."""
+    """Convert a failed import of one of `NETWORK_PACKAGES` to a `WeightsError` with installation advice.
+
+    Args:
+        who: The name of the metric or model that needs the package.
+    """
     try:
         yield
     except ModuleNotFoundError as error:
@@ -66,7 +73,7 @@ def explain_missing_packages(who: str) -> Iterator[None]:
 
 
 def missing_package_hint(error: BaseException) -> str:
-    """Returns what an import error means where the light installation leaves out a package; empty for any other."""
+    """Return installation advice if `error` is a failed import of one of `NETWORK_PACKAGES`, otherwise ""."""
     package = (error.name or "").partition(".")[0] if isinstance(error, ModuleNotFoundError) else ""
     if package not in NETWORK_PACKAGES:
         return ""

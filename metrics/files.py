@@ -1,4 +1,4 @@
-"""Scores a video file: decodes it once for all metrics, and caches their features."""
+"""Scoring of a video file. The file is decoded once for all metrics, and features can be cached."""
 
 from __future__ import annotations
 
@@ -17,11 +17,14 @@ __all__ = ["ScoredFile", "score_file"]
 
 @dataclass(frozen=True)
 class ScoredFile:
-    """Scores of one video file by metric name.
+    """The result of scoring one video file.
 
     Attributes:
-        lacking: names of the metrics whose weights are missing: their scores have a reason and no value.
-        condition: damage and completeness of the file; its `flags()` belong beside the scores.
+        scores: The scores by metric name.
+        num_frames: The number of frames that were scored.
+        probe: The frame rate and resolution.
+        condition: Corruption and completeness of the file. Report its `flags()` together with the scores.
+        lacking: The names of the metrics whose weights are missing. Their scores have a reason but no value.
     """
 
     scores: Mapping[str, Score]
@@ -40,20 +43,20 @@ def score_file(
     cache: FeatureCache | None = None,
     max_damaged: int | None = None,
 ) -> ScoredFile:
-    """Returns the scores of a video; arguments and errors are those of `metrics.score`, with `chosen_metrics`."""
+    """Score a video file with the result of `resolve_metrics`. See `metrics.score` for arguments and errors."""
     reader = VideoReader(path, max_damaged)
-    facts = reader.probe()
-    scorer = VideoScorer({}, prompt, facts.fps)
+    probe = reader.probe()
+    scorer = VideoScorer({}, prompt, probe.fps)
     features = None
     if cache is not None:
         features = KeptFeatures(cache, reader.cache_key(content_hash(Path(path), num_frames)), prompt)
-    kept = {} if features is None else features.find(metrics, facts.fps)
-    scorer.tables |= kept
-    lacking = scorer.add_all(metrics)
+    cached = {} if features is None else features.find(metrics, probe.fps)
+    scorer.tables |= cached
+    skipped = scorer.add_all(metrics)
     count = scorer.read(reader.frames(num_frames=num_frames))
     if count < 2:
-        raise VideoError("one-frame", f"{path} is a single picture: a video has at least two frames")
-    scores = scorer.compute(seams) | lacking
+        raise VideoError("one-frame", f"{path} is a single image, but a video needs at least two frames")
+    scores = scorer.compute(seams) | skipped
     if features is not None:
-        features.keep(scorer.tables, kept)
-    return ScoredFile({name: scores[name] for name in metrics}, count, facts, reader.condition, tuple(lacking))
+        features.keep(scorer.tables, cached)
+    return ScoredFile({name: scores[name] for name in metrics}, count, probe, reader.condition, tuple(skipped))

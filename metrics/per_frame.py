@@ -1,10 +1,10 @@
-"""Metrics that are a mean over frames: whoever writes one measures frames, and everything else follows.
+"""Base classes for metrics that average a value over frames. A subclass of `PerFrame` only implements `measure`.
 
 Example:
     >>> from metrics import PerFrame, metric
     >>> @metric(name="brightness", title="Brightness", unit="0..255", better="neither", version="1")
     ... class Brightness(PerFrame):
-    ...     '''Mean grey level of all pixels.'''
+    ...     '''Mean gray level of all pixels.'''
     ...     def measure(self, frames):
     ...         return frames.mean(axis=(1, 2, 3))
     >>> accumulator = Brightness().begin("a prompt", fps=10.0)
@@ -33,22 +33,22 @@ from metrics.features.buffers import FrameRows
 __all__ = ["FRAMES_PER_BATCH", "NO_PARTS", "Columns", "PerFrame", "PerFrameAccumulator", "SeriesMean", "WindowedMetric"]
 
 FRAMES_PER_BATCH = 16
-"""Frames that `measure` sees together, always but at the end of a video: a network may round by how many there are."""
+"""Batch size of `PerFrame.measure`. It is fixed because a model's rounding can depend on the batch size."""
 
 Columns = Mapping[str, NDArray[np.float64]]
-"""The series of several videos by name, [videos, values]; NaN where undefined."""
+"""The series of several videos by name, each of shape [videos, values]. Undefined values are NaN."""
 
 NO_PARTS: Mapping[str, Part] = MappingProxyType({})
 
 
 class WindowedMetric(ABC):
-    """A metric that says what any stretch of a video scores, of many videos at once."""
+    """Base class that implements `Metric.window` in terms of the vectorized `windows`."""
 
     info: ClassVar[MetricInfo]
 
     @abstractmethod
     def windows(self, series: Columns, start: int, stop: int) -> NDArray[np.float64]:
-        """Returns the value of each video on frames start <= i < stop, NaN where it has none."""
+        """Compute each video's score on frames start <= i < stop. Undefined scores are NaN."""
 
     def window(self, series: Series, start: int, stop: int) -> float | None:
         columns = {name: np.array([values], dtype=np.float64) for name, values in series.items()}
@@ -57,13 +57,13 @@ class WindowedMetric(ABC):
 
 
 class SeriesMean(WindowedMetric):
-    """A metric that is the mean of one series.
+    """Base class for a metric whose score is the mean of one series.
 
     Attributes:
-        column: name of the series.
-        compares: frames that one value of the series is about: 1, or 2 where value i belongs to frames i and i + 1.
-        too_short: why a video without any value has no score.
-        undefined: why one has none where some value is undefined.
+        column: The name of the series.
+        compares: Frames per value: 1, or 2 if value i describes the pair of frames i and i + 1.
+        too_short: The reason reported when the series is empty.
+        undefined: The reason reported when the series contains undefined values.
     """
 
     column: ClassVar[str] = "value"
@@ -72,18 +72,18 @@ class SeriesMean(WindowedMetric):
     undefined: ClassVar[str] = "some frames have no finite value"
 
     def scaled(self, mean: NDArray[np.float64]) -> NDArray[np.float64]:
-        """Returns the score, given the mean of the series."""
+        """Convert the mean of the series to the score. The default is the identity."""
         return mean
 
     def inside(self, start: int, stop: int) -> slice:
-        """Returns the part of the series that belongs to frames start <= i < stop."""
+        """Return the slice of the series that covers frames start <= i < stop."""
         return slice(start, max(stop - self.compares + 1, start))
 
     def windows(self, series: Columns, start: int, stop: int) -> NDArray[np.float64]:
         return self.scaled(row_means(series[self.column][:, self.inside(start, stop)]))
 
     def scored(self, values: NDArray[Any], parts: Mapping[str, Part] = NO_PARTS) -> Score:
-        """Returns the score of a video, given its whole series."""
+        """Build a video's score from its complete series."""
         series = listed(values)
         value = float(self.scaled(row_means(np.array([series], dtype=np.float64)))[0])
         if np.isfinite(value):
@@ -93,24 +93,26 @@ class SeriesMean(WindowedMetric):
 
 @dataclass
 class PerFrame(SeriesMean):
-    """A metric that measures each frame by itself, and is the mean of that.
+    """Base class for a metric that measures each frame independently and averages the results.
 
-    A subclass with settings is a dataclass, too; what it loads belongs into a `functools.cached_property`.
+    A subclass with settings must also be a dataclass. Load models in a `functools.cached_property`.
     """
 
     @abstractmethod
     def measure(self, frames: Frames) -> ArrayLike:
-        """Returns a number for each frame [T], NaN for one without; `frames` are uint8 [T, H, W, 3], RGB."""
+        """Return one value per frame, shape [T], for uint8 RGB frames [T, H, W, 3]. Use NaN for undefined values."""
 
     def begin(self, prompt: str, fps: float) -> PerFrameAccumulator:
         return PerFrameAccumulator(self)
 
 
 class PerFrameAccumulator:
-    """A metric's numbers of one video."""
+    """The accumulator of a `PerFrame` metric. It measures the frames in batches of a fixed size."""
 
     def __init__(self, metric: PerFrame) -> None:
-        self._metric, self._buffer, self._values = metric, FrameBuffer(FRAMES_PER_BATCH), FrameRows(np.float64)
+        self._metric = metric
+        self._buffer = FrameBuffer(FRAMES_PER_BATCH)
+        self._values = FrameRows(np.float64)
 
     def update(self, frames: Frames) -> None:
         self._measure(self._buffer.push(frames))
@@ -123,6 +125,8 @@ class PerFrameAccumulator:
         for frames in batches:
             values = np.asarray(self._metric.measure(frames))
             if values.shape != (len(frames),):
-                name, shape = self._metric.info.name, list(values.shape)
-                raise MetricError(f"{name}: `measure` gave numbers of shape {shape} for {len(frames)} frames: one each")
+                raise MetricError(
+                    f"{self._metric.info.name}: `measure` must return one value per frame, but returned shape "
+                    f"{list(values.shape)} for {len(frames)} frames"
+                )
             self._values.append(values)

@@ -1,4 +1,4 @@
-"""Finds metrics by name: those of this package, and those that other installed packages add."""
+"""Lookup of built-in and installed metrics by name. Built-in metrics are registered in `cards.toml`."""
 
 from __future__ import annotations
 
@@ -24,17 +24,18 @@ __all__ = [
 ]
 
 DEFAULT_METRICS = ("mawe", "scuts")
-"""Metrics of `metrics.score` where none are named."""
+"""The metrics that `metrics.score` computes by default."""
 
 
 METRIC_ENTRY_POINT_GROUP = "bench.metrics"
-"""The entry-point group in which a package announces its metrics; see docs/adding-a-method.md."""
+"""The entry point group in which other packages register metrics. See docs/adding-a-method.md."""
 
 PROFILE_ENTRY_POINT_GROUP = "bench.profiles"
-"""The entry-point group in which a package announces the settings that its profiles give to metrics.
+"""The entry point group through which `bench` provides the metric settings of its profiles.
 
-Its entries are functions: `metrics_of(profile, names)` returns metrics by name, those of the profile if `names` is
-empty, with a `WeightsError` in place of each that lacks its weights."""
+Each entry is a function of `(profile, names)` that returns metrics by name, or all of the profile's metrics if `names`
+is empty. A `WeightsError` takes the place of each metric whose weights are missing.
+"""
 
 BUILT_IN: Mapping[str, str] = MappingProxyType({name: card.class_path for name, card in sorted(load_cards().items())})
 """The built-in metrics as "module:Class" by name, read from `cards.toml`. Class defaults are the published settings.
@@ -58,19 +59,19 @@ GROUPS: Mapping[str, tuple[str, ...]] = MappingProxyType(
         "vbench-long": ("subject_consistency_long", "background_consistency_long"),
     }
 )
-"""Metrics that are chosen together, by the name of the group."""
+"""Named groups of metrics that can be selected together."""
 
 RESERVED_METRICS = frozenset({"clip", "mawe", "scuts", "seams", "stillness"})
 """Names reserved since 0.1.0. Later built-in names are not reserved, because a plugin may already use them."""
 
 
 def find_entry_points(group: str) -> EntryPoints:
-    """Returns the entry points that the installed packages have in a group."""
+    """Return the entry points that installed packages register in `group`."""
     return entry_points(group=group)
 
 
 def metric_entry_points() -> dict[str, EntryPoint]:
-    """Returns where the class of every metric is, by name: those of this package and of installed ones.
+    """Return the entry point of every built-in and installed metric by name.
 
     An installed metric takes precedence over a built-in one of the same name, except for `RESERVED_METRICS`.
     """
@@ -86,45 +87,47 @@ def metric_entry_points() -> dict[str, EntryPoint]:
 
 
 def resolve_metrics(metrics: Sequence[str | Metric] | None, profile: str = "") -> dict[str, Metric | WeightsError]:
-    """Returns metrics by name, with an error in place of each that is known to lack its weights.
+    """Return metric objects by name. A `WeightsError` replaces each metric whose weights are known to be missing.
 
     Args:
-        metrics: names, and metric objects; None for those of the profile, or for `DEFAULT_METRICS` without one.
-        profile: gives the metrics that are named their settings; empty for those of their classes.
+        metrics: Metric names or objects. None selects the profile's metrics, or `DEFAULT_METRICS` without a profile.
+        profile: The profile that configures the metrics given by name. If empty, they use their class defaults.
     """
     if metrics is None:
         return _load_profile_metrics(profile, ()) if profile else resolve_metrics(DEFAULT_METRICS)
-    given = [metric if isinstance(metric, str) else metric.info.name for metric in metrics]
-    own = {metric.info.name: metric for metric in metrics if not isinstance(metric, str)}
+    all_names = [metric if isinstance(metric, str) else metric.info.name for metric in metrics]
+    instances = {metric.info.name: metric for metric in metrics if not isinstance(metric, str)}
     names = [metric for metric in metrics if isinstance(metric, str)]
-    found = _load_profile_metrics(profile, names) if profile and names else {}
-    if twice := [name for name in given if given.count(name) > 1] + [name for name in found if name in own]:
-        raise SettingError(f"two metrics are called {twice[0]!r}: score them in two calls")
+    from_profile = _load_profile_metrics(profile, names) if profile and names else {}
+    duplicates = [name for name in all_names if all_names.count(name) > 1]
+    duplicates += [name for name in from_profile if name in instances]
+    if duplicates:
+        raise SettingError(f"two metrics are named {duplicates[0]!r}: score them in separate calls")
     if profile:
-        return {**found, **own}
-    return {name: own[name] if name in own else _create_metric(name) for name in given}
+        return {**from_profile, **instances}
+    return {name: instances[name] if name in instances else _create_metric(name) for name in all_names}
 
 
 def _load_profile_metrics(profile: str, names: Sequence[str]) -> dict[str, Metric | WeightsError]:
-    """Returns metrics with the settings and weights of a profile; see `PROFILE_ENTRY_POINT_GROUP`."""
-    found = next(iter(find_entry_points(PROFILE_ENTRY_POINT_GROUP)), None)
-    if found is None:
-        raise SettingError(f"no installed package knows the profile {profile!r}: install longvideo-bench with pip")
-    chosen: dict[str, Metric | WeightsError] = found.load()(profile, names)
-    return chosen
+    """Create metrics with the settings and weights of a profile. See `PROFILE_ENTRY_POINT_GROUP`."""
+    entry = next(iter(find_entry_points(PROFILE_ENTRY_POINT_GROUP)), None)
+    if entry is None:
+        raise SettingError(f"no installed package provides the profile {profile!r}: install longvideo-bench with pip")
+    metrics: dict[str, Metric | WeightsError] = entry.load()(profile, names)
+    return metrics
 
 
 def _create_metric(name: str) -> Metric:
-    known = metric_entry_points()
-    if name not in known:
-        raise SettingError(f"no metric is called {name!r}: choose from {', '.join(sorted(known))}")
-    entry = known[name]
+    entries = metric_entry_points()
+    if name not in entries:
+        raise SettingError(f"unknown metric {name!r}. Available: {', '.join(sorted(entries))}")
+    entry = entries[name]
     try:
         cls: Any = entry.load()
     except (ImportError, AttributeError) as error:
         raise SettingError(f"the metric {name!r} ({entry.value}) cannot be imported: {error}") from error
     info = vars(cls).get("info") if isinstance(cls, type) else None
     if not isinstance(info, MetricInfo) or info.name != name:
-        raise SettingError(f"the metric {name!r} ({entry.value}) is not a class stamped with @metric and that name")
-    made: Metric = cls()
-    return made
+        raise SettingError(f"the metric {name!r} ({entry.value}) must be a class with @metric(name={name!r})")
+    instance: Metric = cls()
+    return instance

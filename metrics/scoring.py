@@ -1,4 +1,4 @@
-"""Scores a video by several metrics in one pass; features that they share are computed once."""
+"""Scoring of a video with several metrics in one pass. Features that metrics share are computed once."""
 
 from __future__ import annotations
 
@@ -19,31 +19,34 @@ from metrics.features.base import Arrays, Feature, FeaturePass, FeatureReader, P
 __all__ = ["PREPROCESSING_THREADS", "PreparedInputs", "VideoScorer"]
 
 PreparedInputs = Mapping[Feature, Future[Any]]
-"""Work of other threads on the frames of one chunk, by feature."""
+"""The pending preprocessing results for one chunk of frames, by feature."""
 
 PREPROCESSING_THREADS = 2
-"""Threads that prepare frames: as many as keep up with one that decodes them."""
+"""Number of threads that preprocess frames. Two keep up with one decoding thread."""
 
 
 class VideoScorer:
-    """Scores one video by several metrics; loads the weights of those that are used for the first time.
+    """A scorer that runs several metrics on one video. Metrics load their weights on first use.
 
     Args:
-        metrics: by the name their scores are returned under.
-        prompt: text the video was made from; may be empty.
+        metrics: The metrics, by the name under which their scores are returned.
+        prompt: The video's prompt. May be empty.
+        fps: The video's frame rate.
 
     Attributes:
-        seconds: wall time per metric so far. A shared feature counts for the first metric that reads it; what other
-            threads prepare, for as long as it is waited for.
-        tables: the arrays of every feature, once `compute` has run; those put here before `add` are not computed.
-        failed: metrics that take no further part: those whose errors `step` has caught.
+        seconds: Wall time per metric so far. A shared feature is charged to the first metric that uses it.
+            Preprocessing in other threads counts only for the time spent waiting on it.
+        tables: The arrays of each feature, filled by `compute`. Features inserted before `add` are not recomputed.
+        failed: The metrics that are skipped from now on, because a subclass's `step` caught their error.
     """
 
     def __init__(self, metrics: Mapping[str, Metric], prompt: str, fps: float) -> None:
         self.seconds: dict[str, float] = defaultdict(float)
         self.failed: set[str] = set()
         self.tables: dict[Feature, Arrays] = {}
-        self._prompt, self._fps, self._num_frames = prompt, fps, 0
+        self._prompt = prompt
+        self._fps = fps
+        self._num_frames = 0
         self._metrics: dict[str, Metric] = {}
         self._accumulators: dict[str, Accumulator] = {}
         self._passes: dict[Feature, FeaturePass] = {}
@@ -52,7 +55,7 @@ class VideoScorer:
             self.add(name, metric)
 
     def add(self, name: str, metric: Metric) -> None:
-        """Adds a metric before the first frames; one that raises here, for want of weights perhaps, is left out."""
+        """Add a metric before the first frame. A metric that raises, as for missing weights, is not added."""
         with self.step(name), explain_missing_packages(name):
             if isinstance(metric, FeatureReader):
                 features = [feature for feature in metric.features_at(self._fps) if feature not in self.tables]
@@ -65,41 +68,45 @@ class VideoScorer:
             self._metrics[name] = metric
 
     def add_all(self, metrics: Mapping[str, Metric | WeightsError]) -> dict[str, Score]:
-        """Adds the metrics whose weights are here, and returns an undefined score of each other one.
+        """Add the metrics whose weights are available, and return an undefined score for each of the others.
 
-        An error stands in place of a metric whose weights are known to be missing; it is raised where all lack theirs.
+        Args:
+            metrics: Metrics by name. A `WeightsError` stands for a metric whose weights are known to be missing.
+
+        Raises:
+            WeightsError: If the weights of all metrics are missing.
         """
-        lacking: dict[str, WeightsError] = {}
+        errors: dict[str, WeightsError] = {}
         for name, metric in metrics.items():
             try:
                 if isinstance(metric, WeightsError):
                     raise metric
                 self.add(name, metric)
             except WeightsError as error:
-                lacking[name] = error
-        if lacking and len(lacking) == len(metrics):
-            raise lacking.popitem()[1]
-        return {name: Score(None, reason=str(error)) for name, error in lacking.items()}
+                errors[name] = error
+        if errors and len(errors) == len(metrics):
+            raise errors.popitem()[1]
+        return {name: Score(None, reason=str(error)) for name, error in errors.items()}
 
     def read(self, chunks: Iterator[Frames]) -> int:
-        """Takes all frames of a video, which other threads decode and prepare a chunk ahead; returns their number."""
+        """Process a whole video and return its frame count. Other threads decode and preprocess one chunk ahead."""
         with closing(read_ahead(self._prepare_ahead(chunks))) as ready:
             for frames, prepared in ready:
                 self.update(frames, prepared)
         return self._num_frames
 
     def _prepare_ahead(self, chunks: Iterator[Frames]) -> Iterator[tuple[Frames, PreparedInputs]]:
-        """Yields each chunk with what is being prepared of it; that begins once the chunk before is prepared."""
+        """Yield each chunk with its pending preprocessing, which starts once the previous chunk's has finished."""
         passes = {feature: pass_ for feature, pass_ in self._passes.items() if isinstance(pass_, PreparingPass)}
-        begun: PreparedInputs = {}
-        with ThreadPoolExecutor(PREPROCESSING_THREADS) as helpers:
+        pending: PreparedInputs = {}
+        with ThreadPoolExecutor(PREPROCESSING_THREADS) as executor:
             for frames in map(np.ascontiguousarray, chunks):
-                wait(begun.values())
-                begun = {feature: helpers.submit(pass_.prepare, frames) for feature, pass_ in passes.items()}
-                yield frames, begun
+                wait(pending.values())
+                pending = {feature: executor.submit(pass_.prepare, frames) for feature, pass_ in passes.items()}
+                yield frames, pending
 
     def update(self, frames: Frames, prepared: PreparedInputs | None = None) -> None:
-        """Takes the next frames."""
+        """Process the next frames, using their preprocessing results if `prepared` is given."""
         self._num_frames += len(frames)
         frames = np.ascontiguousarray(frames)
         for feature, pass_ in self._active_passes():
@@ -115,7 +122,7 @@ class VideoScorer:
                     accumulator.update(frames if getattr(accumulator, "preserves_frames", False) else frames.copy())
 
     def compute(self, seams: Sequence[int] = ()) -> dict[str, Score]:
-        """Returns the score of every metric; called once, see `metrics.api.Accumulator.compute`."""
+        """Return the score of every metric. Call this once. See `metrics.api.Accumulator.compute`."""
         for feature, pass_ in self._active_passes():
             with self.step(*self._readers[feature]):
                 self.tables[feature] = pass_.arrays()
@@ -133,16 +140,16 @@ class VideoScorer:
 
     @contextmanager
     def step(self, *names: str) -> Iterator[None]:
-        """Runs code of a metric, or of a feature that several read, and counts its time for the first of them.
+        """Wrap the work of a metric, or of a feature that several metrics share, and charge its time to the first.
 
-        A subclass may catch what it raises, and add these metrics to `failed`: the others go on.
+        A subclass can catch exceptions here and add `names` to `failed`. The remaining metrics then continue.
         """
-        begin = time.perf_counter()
+        start = time.perf_counter()
         try:
             yield
         finally:
-            self.seconds[names[0]] += time.perf_counter() - begin
+            self.seconds[names[0]] += time.perf_counter() - start
 
     def _active_passes(self) -> Iterator[tuple[Feature, FeaturePass]]:
-        """Yields the features that a metric still reads."""
+        """Yield the features that are needed by at least one metric that has not failed, with their passes."""
         return ((f, pass_) for f, pass_ in self._passes.items() if not self.failed.issuperset(self._readers[f]))

@@ -1,10 +1,10 @@
-"""Drift: how far a metric moves between the beginning and the end of a video, by every published definition.
+"""Published definitions of drift: how much a metric changes between the start and the end of a video.
 
-A definition compares values of the metric's `window` on parts of the video, so it works with every metric, and no frame
-is scored again. Most of the papers publish no code: each definition has a name that describes it, and lists the faults
-that it does not detect.
+Each definition compares the results of `Metric.window` on parts of the video. It therefore works with any metric, and
+no frame is scored twice. Most of the papers released no code, so each definition has a descriptive name and documents
+its blind spots.
 
-Example: a quantity that falls by one a second, in a video of 20 seconds at 10 frames a second.
+Example: a value that decreases by 1 per second, in a video of 20 seconds at 10 fps.
     >>> falling = lambda start, stop: -0.1 * (start + stop - 1) / 2
     >>> round(DRIFTS["start_end_15"].read(falling, 200, 10.0), 6)
     17.0
@@ -52,28 +52,28 @@ __all__ = [
 ]
 
 PREFIX_LENGTHS = (120, 140, 160, 180, 200, 220, 240)
-"""Frames of the growing prefixes. Source: StreamingT2V (arXiv:2403.14773 v2), stability curves, and its table's 240."""
+"""Prefix lengths in frames. Source: StreamingT2V (arXiv:2403.14773 v2), stability curves; its table uses 240."""
 
 MAX_SLOPE_POINTS = 1000
-"""Largest number of points that a slope is fitted to: memory grows with its square."""
+"""Maximum number of points in a slope fit. Memory use is quadratic in the number of points."""
 
 WindowValue = Callable[[int, int], float | None]
-"""Value of a quantity on frames start <= i < stop of one video, None where it is undefined there."""
+"""A function of (start, stop) that returns one video's value on frames start <= i < stop, or None if undefined."""
 
 END_FRACTION = 0.15
-"""Share of the frames at either end. Source: FramePack (arXiv:2504.12626), equation 7."""
+"""Fraction of the frames compared at each end. Source: FramePack (arXiv:2504.12626), equation 7."""
 
 END_SECONDS = 5.0
-"""Length of either end. Source: Rolling Forcing (arXiv:2509.25161), tables 1 and 2."""
+"""Duration compared at each end. Source: Rolling Forcing (arXiv:2509.25161), tables 1 and 2."""
 
 WINDOW_SECONDS = 2.0
-"""Length of a window of the standard deviation. Source: Reward Forcing (arXiv:2512.04678), section 4."""
+"""Window length for the standard deviation. Source: Reward Forcing (arXiv:2512.04678), section 4."""
 
 SEGMENT_SECONDS = 10.0
-"""Length of a segment with a prompt of its own. Source: LongLive (arXiv:2509.22622), section 4.3."""
+"""Length of a segment that has its own prompt. Source: LongLive (arXiv:2509.22622), section 4.3."""
 
 VDE_CHUNKS = 10
-"""Equal chunks of the video drift error. Source: LV-Bench in alibaba-damo-academy/Inferix, `LV-Bench/vde.py`."""
+"""Number of chunks in the video drift error. Source: LV-Bench in alibaba-damo-academy/Inferix, `LV-Bench/vde.py`."""
 
 
 @dataclass(frozen=True)
@@ -81,14 +81,15 @@ class DriftDefinition:
     """A definition of drift.
 
     Attributes:
-        name: identifier in tables, files and on the command line.
-        title: for people.
-        better: "lower" is steadier; "neither" for a signed slope, whose good direction is the metric's.
-        blind: faults that it does not detect, in a sentence.
-        source: the paper or code that defines it.
-        read: the drift of one video from (window, frames, frames per second; 0 if unknown), None where it is
-            undefined.
-        in_seconds: whether the stretches it compares are so many seconds long.
+        name: Identifier in tables, in files and on the command line.
+        title: Display name.
+        better: "lower" if smaller means steadier. "neither" for a signed slope, whose good direction depends on the
+            metric.
+        blind: A sentence about the failures that this definition does not detect.
+        source: The paper or code that defines it.
+        read: A function of (window, num_frames, fps) that returns one video's drift, or None if it is undefined. `fps`
+            is 0 if unknown.
+        in_seconds: Whether the compared windows are defined in seconds, and therefore need a frame rate.
     """
 
     name: str
@@ -101,23 +102,23 @@ class DriftDefinition:
 
 
 def window_value(metric: Metric, series: Series, start: int, stop: int) -> float | None:
-    """Returns the metric's value on frames start <= i < stop, None where it is undefined, NaN or infinite."""
+    """Return the metric's score on frames start <= i < stop, or None if it is undefined or not finite."""
     value = metric.window(series, start, stop)
     return value if value is not None and isfinite(value) else None
 
 
-@lru_cache(maxsize=4)  # one length after the other, thousands of times
+@lru_cache(maxsize=4)  # called thousands of times in a row with the same length
 def _pair_indices(points: int) -> tuple[NDArray[np.int64], NDArray[np.int64]]:
-    """Returns both places of every pair of points."""
+    """Return the first and second index of every unordered pair of points."""
     first, second = np.triu_indices(points, k=1)
     return first, second
 
 
 def theil_sen(x: Sequence[float], y: Sequence[float]) -> float | None:
-    """Returns the median of the slopes between all pairs of points, None where no two points differ in x.
+    """Compute the Theil-Sen slope: the median slope over all pairs of points. Return None if all x are equal.
 
-    One outlier, such as a single exploded pair, does not move it; up to 29 % of the points may be arbitrary. Of more
-    than `MAX_SLOPE_POINTS` points only every second, third, ... is taken: all pairs of an hour's would fill the memory.
+    The estimate tolerates up to 29 % outliers. Inputs longer than `MAX_SLOPE_POINTS` are subsampled evenly, because all
+    pairs of an hour-long video would not fit in memory.
 
     Example:
         >>> theil_sen([0, 1, 2, 3], [0.0, 2.0, 400.0, 6.0])
@@ -125,8 +126,8 @@ def theil_sen(x: Sequence[float], y: Sequence[float]) -> float | None:
 
     Source: Sen, Estimates of the regression coefficient based on Kendall's tau, J. Am. Stat. Assoc. 63 (1968).
     """
-    every = -(-len(x) // MAX_SLOPE_POINTS) or 1
-    xs, ys = np.asarray(x[::every], dtype=np.float64), np.asarray(y[::every], dtype=np.float64)
+    stride = -(-len(x) // MAX_SLOPE_POINTS) or 1
+    xs, ys = np.asarray(x[::stride], dtype=np.float64), np.asarray(y[::stride], dtype=np.float64)
     i, j = _pair_indices(len(xs))
     distinct = xs[i] != xs[j]
     if not distinct.any():
@@ -136,40 +137,39 @@ def theil_sen(x: Sequence[float], y: Sequence[float]) -> float | None:
 
 
 def why_undefined(definition: DriftDefinition, num_frames: int, fps: float) -> str:
-    """Returns in a few words why a definition gives no drift for a video; an `fps` of 0 is unknown.
+    """Return a short explanation of why a video has no drift under this definition. `fps` is 0 if unknown.
 
     Example:
         >>> why_undefined(DRIFTS["std_2s"], 30, 10.0)
-        'a video of 30 frames is too short for it'
+        'a video of 30 frames is too short for this definition'
     """
     if definition.in_seconds and not fps > 0:
-        return "it is counted in seconds, and the video states no frame rate"
+        return "this definition uses seconds, but the video states no frame rate"
     if definition.read(lambda start, stop: 1.0, num_frames, fps) is None:
-        return f"a video of {num_frames} frames is too short for it"
-    return "the metric has no value on a stretch that it compares, or is 0 on the first one"
+        return f"a video of {num_frames} frames is too short for this definition"
+    return "the metric is undefined on one of the compared windows, or is 0 on the first window"
 
 
 def bind_window(metric: Metric, series: Series) -> WindowValue:
-    """Returns a function of (start, stop) that gives the metric's value on these frames of a video."""
+    """Return a `WindowValue` that evaluates `metric` on one video's series."""
     return lambda start, stop: window_value(metric, series, start, stop)
 
 
 def edge_length(num_frames: int) -> int:
-    """Returns how many frames are 15 % of a video: rounded down, at least one."""
+    """Return the number of frames in 15 % of a video, rounded down but at least 1."""
     return max(1, int(END_FRACTION * num_frames))
 
 
 def frames_of_5s(num_frames: int, fps: float) -> int | None:
-    """Returns how many frames are 5 s of a video, None where it is shorter or states no frame rate."""
+    """Return the number of frames in 5 s, or None if the video is shorter or its frame rate is unknown (0)."""
     width = round(END_SECONDS * fps)
     return width if 1 <= width <= num_frames and num_frames >= 2 else None
 
 
 def first_and_last_5s(window: WindowValue, num_frames: int, fps: float) -> tuple[float, float] | None:
-    """Returns the values on the first 5 s and on the last 5 s of a video, None where one of them is undefined.
+    """Return the values on the first and the last 5 s of a video, or None if either is undefined.
 
-    Between 5 s and 10 s the two ends share frames, which makes the drift look smaller than it is; a video shorter than
-    5 s has none.
+    In a video of 5 to 10 s the two windows overlap, so the drift is underestimated. Below 5 s it is undefined.
     """
     values = [window(*end) for end in _ends_of_5s(num_frames, fps)]
     first, last = values or (None, None)
@@ -177,21 +177,22 @@ def first_and_last_5s(window: WindowValue, num_frames: int, fps: float) -> tuple
 
 
 def slope_10s(window: WindowValue, num_frames: int, fps: float) -> float | None:
-    """Returns the Theil-Sen slope through the values on windows of 2 s, per 10 s; None with fewer than two values."""
-    values = [window(*stretch) for stretch in _windows_of_2s(num_frames, fps)]
+    """Compute the Theil-Sen slope of the values on 2 s windows, per 10 s. Return None with fewer than two values."""
+    values = [window(*bounds) for bounds in _windows_of_2s(num_frames, fps)]
     points = [(i, value) for i, value in enumerate(values) if value is not None]
     slope = theil_sen([i for i, _ in points], [value for _, value in points])
     return None if slope is None else 10.0 * slope * fps / round(WINDOW_SECONDS * fps)  # windows are whole frames
 
 
 def vde(scores: Sequence[float], weights: Literal["linear", "log"] = "linear") -> float:
-    """Returns the video drift error of chunk scores exactly as published, inf where the first score is 0.
+    """Compute the video drift error (VDE) of per-chunk scores exactly as published. Return inf if the first score is 0.
 
-    The weights fall with time, against what its README says, and are not divided by their sum: the same damage costs
-    nine times as much in the second of ten chunks as in the last one, and more chunks give a larger number.
+    The weights decrease over time, contrary to LV-Bench's README, and are not normalized. The same error therefore
+    costs
+    nine times as much in the second of ten chunks as in the last, and more chunks give a larger result.
 
     Args:
-        weights: "linear" is N - i + 1 for the i-th of N chunks, counted from one; "log" its natural logarithm.
+        weights: "linear" gives chunk i of N (counted from 1) the weight N - i + 1. "log" uses the logarithm of that.
 
     Example:
         >>> vde([0.5, 0.25, 0.5]), vde([0.5, 0.5, 0.25])
@@ -199,7 +200,8 @@ def vde(scores: Sequence[float], weights: Literal["linear", "log"] = "linear") -
 
     Source: LV-Bench in alibaba-damo-academy/Inferix, `LV-Bench/vde.py:17-46,201`.
     """
-    n, first = len(scores), scores[0]
+    n = len(scores)
+    first = scores[0]
     if not first:
         return inf
     factors = [float(n - i + 1) for i in range(2, n + 1)]
@@ -209,9 +211,9 @@ def vde(scores: Sequence[float], weights: Literal["linear", "log"] = "linear") -
 
 
 def vde_even(scores: Sequence[float]) -> float:
-    """Returns the mean relative distance of the later chunks' scores to the first one's: every chunk weighs the same.
+    """Compute the mean relative difference between each later chunk's score and the first chunk's score.
 
-    Ours: the published error without its falling weights and on a scale that the number of chunks does not change.
+    This is our variant of `vde`. All chunks have equal weight, and the scale does not depend on the number of chunks.
 
     Example:
         >>> vde_even([0.5, 0.25, 0.5]) == vde_even([0.5, 0.5, 0.25]) == 0.25
@@ -230,17 +232,19 @@ def segment_starts(num_frames: int, fps: float, seconds: float = SEGMENT_SECONDS
 
 
 def _make_drift_reader(
-    stretches: Callable[[int, float], list[tuple[int, int]]], reduce: Callable[[Sequence[float]], float]
+    select_windows: Callable[[int, float], list[tuple[int, int]]], reduce: Callable[[Sequence[float]], float]
 ) -> Callable[[WindowValue, int, float], float | None]:
-    """Returns the drift that is reduced from the values on some stretches; None where one of them is undefined.
+    """Build a `DriftDefinition.read` function that evaluates some windows and reduces their values to one number.
+
+    The function returns None if any window is undefined.
 
     Args:
-        stretches: from the length of a video in frames and its rate.
-        reduce: from all their values; infinite where there is no drift.
+        select_windows: Maps (num_frames, fps) to a list of (start, stop) windows.
+        reduce: Maps the windows' values to the drift, or to infinity if the drift is undefined.
     """
 
     def read(window: WindowValue, num_frames: int, fps: float) -> float | None:
-        values = [window(*stretch) for stretch in stretches(num_frames, fps)]
+        values = [window(*bounds) for bounds in select_windows(num_frames, fps)]
         defined = [value for value in values if value is not None]
         drift = reduce(defined) if defined and len(defined) == len(values) else inf
         return drift if isfinite(drift) else None
@@ -264,7 +268,7 @@ def _helios_frames(num_frames: int, fps: float) -> list[tuple[int, int]]:
 
 
 def _windows_of_2s(num_frames: int, fps: float) -> list[tuple[int, int]]:
-    """Returns one window after the other; a last, shorter one is left out."""
+    """Return consecutive 2 s windows. An incomplete last window is dropped."""
     width = round(WINDOW_SECONDS * fps)
     return [(start, start + width) for start in range(0, num_frames - width + 1, width)] if width else []
 
@@ -275,14 +279,14 @@ def _vde_windows(num_frames: int, fps: float) -> list[tuple[int, int]]:
 
 
 def _difference_of_halves(values: Sequence[float]) -> float:
-    """Returns the distance between the means of the first and of the second half."""
+    """Return the absolute difference between the means of the first and the second half of `values`."""
     half = len(values) // 2
     return abs(float(np.mean(values[half:]) - np.mean(values[:half])))
 
 
-def _standard_deviation(values: Sequence[float], lost: Literal[0, 1] = 0) -> float:
-    """Returns the standard deviation with n - lost in the denominator."""
-    return float(np.std(values, ddof=lost)) if len(values) > 1 else inf
+def _standard_deviation(values: Sequence[float], ddof: Literal[0, 1] = 0) -> float:
+    """Return the standard deviation with n - ddof in the denominator, or inf for a single value."""
+    return float(np.std(values, ddof=ddof)) if len(values) > 1 else inf
 
 
 _MISSES_DIP = "A dip in the middle, and a video that is constantly bad."
@@ -304,7 +308,7 @@ DRIFTS: Mapping[str, DriftDefinition] = MappingProxyType(
                 "first 5 s against last 5 s",
                 "lower",
                 _MISSES_DIP + " Ends overlap in videos under 10 s.",
-                "Rolling Forcing (arXiv:2509.25161), tables 1 and 2; whether it is absolute per video is not said.",
+                "Rolling Forcing (arXiv:2509.25161), tables 1 and 2; it does not say if differences are absolute.",
                 _make_drift_reader(_ends_of_5s, _difference_of_halves),
                 in_seconds=True,
             ),
@@ -312,8 +316,8 @@ DRIFTS: Mapping[str, DriftDefinition] = MappingProxyType(
                 "std_2s",
                 "standard deviation of 2 s windows (n)",
                 "lower",
-                "Direction and order: a steady fall and random wobble score alike.",
-                "Reward Forcing (arXiv:2512.04678), section 4; n or n - 1 is not said.",
+                "Direction and order: a steady decline and random fluctuation get the same score.",
+                "Reward Forcing (arXiv:2512.04678), section 4; it does not specify n or n - 1.",
                 _make_drift_reader(_windows_of_2s, _standard_deviation),
                 in_seconds=True,
             ),
@@ -321,7 +325,7 @@ DRIFTS: Mapping[str, DriftDefinition] = MappingProxyType(
                 "std_2s_sample",
                 "standard deviation of 2 s windows (n - 1)",
                 "lower",
-                "Direction and order: a steady fall and random wobble score alike.",
+                "Direction and order: a steady decline and random fluctuation get the same score.",
                 "Reward Forcing (arXiv:2512.04678), section 4, with n - 1.",
                 _make_drift_reader(_windows_of_2s, lambda values: _standard_deviation(values, 1)),
                 in_seconds=True,
@@ -330,8 +334,8 @@ DRIFTS: Mapping[str, DriftDefinition] = MappingProxyType(
                 "vde",
                 "video drift error, as published",
                 "lower",
-                "Late damage: the second of ten chunks weighs nine times the last one, so early damage is what it "
-                "punishes and a late collapse is nearly free. Not normalised: more chunks, larger number.",
+                "Late degradation: the second of ten chunks has nine times the weight of the last, so a late collapse "
+                "barely counts. The weights are not normalized, so more chunks give a larger value.",
                 "LV-Bench in alibaba-damo-academy/Inferix, `LV-Bench/vde.py`, linear weights.",
                 _make_drift_reader(_vde_windows, vde),
             ),
@@ -339,7 +343,7 @@ DRIFTS: Mapping[str, DriftDefinition] = MappingProxyType(
                 "vde_log",
                 "video drift error, logarithmic weights",
                 "lower",
-                "The last chunk altogether: its weight is ln 1 = 0.",
+                "Anything in the last chunk, because its weight is ln 1 = 0.",
                 "LV-Bench in alibaba-damo-academy/Inferix, `LV-Bench/vde.py`, logarithmic weights.",
                 _make_drift_reader(_vde_windows, lambda scores: vde(scores, "log")),
             ),
@@ -347,7 +351,7 @@ DRIFTS: Mapping[str, DriftDefinition] = MappingProxyType(
                 "vde_even",
                 "video drift error, even weights",
                 "lower",
-                "When the damage happens; and all of it where the first chunk is already bad.",
+                "The timing of degradation, and any degradation that is already present in the first chunk.",
                 "Ours: the published error with even weights, divided by their sum.",
                 _make_drift_reader(_vde_windows, vde_even),
             ),
@@ -355,7 +359,7 @@ DRIFTS: Mapping[str, DriftDefinition] = MappingProxyType(
                 "helios_8_frames",
                 "HeliosBench's eight frames at either end",
                 "lower",
-                _MISSES_DIP + " Eight frames an end, so flicker shows as drift.",
+                _MISSES_DIP + " It uses only eight frames per end, so flicker can look like drift.",
                 "HeliosBench in PKU-YuanGroup/Helios, `eval/utils/utils.py:190-248`.",
                 _make_drift_reader(_helios_frames, _difference_of_halves),
             ),
@@ -363,7 +367,7 @@ DRIFTS: Mapping[str, DriftDefinition] = MappingProxyType(
                 "slope_10s",
                 "Theil-Sen slope per 10 s",
                 "neither",
-                "Damage in less than a third of the windows, unless it is strong.",
+                "Degradation in less than a third of the windows, unless it is severe.",
                 "Ours: median slope between all pairs of 2 s windows (Sen 1968).",
                 slope_10s,
                 in_seconds=True,
@@ -371,4 +375,4 @@ DRIFTS: Mapping[str, DriftDefinition] = MappingProxyType(
         )
     }
 )
-"""Every definition by name, in the order of tables."""
+"""All definitions of drift by name, in display order."""

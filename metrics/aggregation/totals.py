@@ -1,6 +1,7 @@
-"""Totals of a table: weighted means of its columns, as papers print them.
+"""Total scores: weighted means of a results table's columns, as reported in papers.
 
-A total that lacks a column has no value and names what it lacks; a sum over the rest would look like a real one.
+If a column is missing, the total is undefined and lists the missing columns. A mean of the remaining columns could be
+mistaken for the real total.
 
 Example:
     >>> total = Formula("total", {"quality": 4, "semantic": 1})
@@ -21,15 +22,15 @@ __all__ = ["Formula", "Total", "totals"]
 
 @dataclass(frozen=True)
 class Formula:
-    """How a total is made of columns, and of the totals before it.
+    """The definition of a total in terms of columns and earlier totals.
 
     Attributes:
-        name: of the total.
-        weights: weight of every column, or earlier total, by name.
-        divisor: what the weighted sum is divided by; None for the sum of the weights, which makes it a mean.
-        ranges: columns that are stretched first: their (lowest, highest) value becomes 0 and `full`; not clamped.
-        full: highest value of the table's scale: 1 for fractions, 100 for percent.
-        steps: for a score in steps, its lowest and highest one: the sum is rounded up to a whole number between them.
+        name: The name of the total.
+        weights: The weight of each column or earlier total, by name.
+        divisor: The divisor of the weighted sum. None uses the sum of the weights, which gives a weighted mean.
+        ranges: The (min, max) of columns that are first rescaled to the range 0 to `full`, without clamping.
+        full: The top of the table's scale: 1 for fractions, 100 for percentages.
+        steps: The (min, max) of an integer rating. If given, the total is rounded up and clamped to this range.
     """
 
     name: str
@@ -40,7 +41,7 @@ class Formula:
     steps: tuple[float, float] | None = None
 
     def of(self, columns: Mapping[str, float]) -> float:
-        """Returns the total of columns that are all there."""
+        """Compute the total. `columns` must contain every name in `weights`."""
         terms = (weight * self._rescale(name, columns[name]) for name, weight in self.weights.items())
         total = math.fsum(terms) / (math.fsum(self.weights.values()) if self.divisor is None else self.divisor)
         return total if self.steps is None else min(max(math.ceil(total), self.steps[0]), self.steps[1])
@@ -54,27 +55,28 @@ class Formula:
 
 @dataclass(frozen=True)
 class Total:
-    """A total, or the columns that it lacks: columns of the table, not totals between."""
+    """The value of a total, or None and the missing columns. Intermediate totals are never listed as missing."""
 
     value: float | None
     missing: tuple[str, ...] = ()
 
 
 def totals(columns: Mapping[str, float | None], formulas: Sequence[Formula]) -> dict[str, Total]:
-    """Returns every total by name; each formula stands after those that it builds on.
+    """Compute all totals by name. Each formula must come after the formulas that it depends on.
 
-    A total that stands among the columns is taken as it is by the totals that build on it.
+    If `columns` already contains a total, later formulas use that value instead of the computed one.
     """
     known = {name: value for name, value in columns.items() if value is not None}
-    lacking: dict[str, tuple[str, ...]] = {}
-    found: dict[str, Total] = {}
+    missing_by_total: dict[str, tuple[str, ...]] = {}
+    results: dict[str, Total] = {}
     for formula in formulas:
         unknown = [name for name in formula.weights if name not in known]
-        missing = tuple(dict.fromkeys(column for name in unknown for column in lacking.get(name, (name,))))
+        missing = tuple(dict.fromkeys(column for name in unknown for column in missing_by_total.get(name, (name,))))
         if missing:
-            found[formula.name], lacking[formula.name] = Total(None, missing), missing
+            results[formula.name] = Total(None, missing)
+            missing_by_total[formula.name] = missing
             continue
         value = formula.of(known)
-        found[formula.name] = Total(value)
+        results[formula.name] = Total(value)
         known.setdefault(formula.name, value)
-    return found
+    return results

@@ -1,6 +1,6 @@
-"""CLIP score: how well the frames show what the prompt says.
+"""CLIP score: the similarity between a video's frames and its prompt.
 
-Example: a window is the mean of its frames.
+Example: the score of a window is the mean over its frames.
     >>> ClipScore().window({"cosine": [0.25, 0.75, 0.5]}, 0, 2)
     50.0
 """
@@ -23,8 +23,8 @@ __all__ = ["ZERO_NORM_REASON", "ClipScore", "FloatT", "l2_normalize"]
 
 FloatT = TypeVar("Float", bound=np.floating[Any])
 
-ZERO_NORM_REASON = "some features have length zero, and with it no direction to compare"
-"""Reason of an undefined cosine."""
+ZERO_NORM_REASON = "cosine similarity is undefined because some feature vectors have zero length"
+"""The reason reported when a cosine similarity is undefined."""
 
 
 @metric(
@@ -33,23 +33,24 @@ ZERO_NORM_REASON = "some features have length zero, and with it no direction to 
     unit="100 × cosine",
     better="higher",
     version="1",
-    definition="How well the frames fit the prompt: cosine of CLIP's features of text and frame, mean × 100.",
+    definition="Mean cosine similarity between the CLIP embeddings of the prompt and of each frame, × 100.",
     reads="prompt",
 )
 @dataclass
 class ClipScore(ClipSettings, SeriesMean, FeatureReader):
-    """100 times the mean cosine between prompt and frames; not clamped at zero.
+    """100 times the mean cosine similarity between the prompt and each frame. Negative values are not clamped.
 
-    Of a model that was trained with a sigmoid, as SigLIP was, `parts` holds its own reading, too: `probability`, the
-    mean over frames of the probability that text and frame belong together.
+    For a model trained with a sigmoid loss, such as SigLIP, `parts["probability"]` is the model's probability that the
+    prompt matches a frame, averaged over frames.
 
-    Series: `cosine`, one value per frame, -1..1.
+    Series: `cosine`, one value per frame, from -1 to 1.
 
     Attributes:
-        model: a model of open_clip, whose OpenAI weights need a "-quickgelu" name; or "hub:OWNER/NAME", any image-text
-            model in transformers' format, with its own weights, preprocessing, text length and scale.
-        preprocess: "crop" scales the short side and crops the middle, "squash" ignores the aspect, "pad" keeps all;
-            empty for what the model was trained with, which is a crop for OpenAI's.
+        model: An open_clip model (OpenAI's weights need a name that ends in "-quickgelu"), or "hub:OWNER/NAME" for any
+            image-text model in transformers format. A hub model uses its own weights, preprocessing, text length and
+            logit scale.
+        preprocess: "crop" resizes the short side and crops the center, "squash" ignores the aspect ratio, and "pad"
+            keeps the whole frame. Empty selects the model's training preprocessing, which is "crop" for OpenAI's.
 
     Source: StreamingT2V (arXiv:2403.14773 v2), section 5; model and preprocessing as openai/CLIP `clip/clip.py:79-86`.
     """
@@ -86,9 +87,9 @@ class ClipScore(ClipSettings, SeriesMean, FeatureReader):
         if "max_tokens" in features:
             parts["max_tokens"] = int(features["max_tokens"][0])
         if not video.prompt.strip():
-            return Score(None, parts, {"cosine": []}, "the CLIP score compares frames with a prompt, and there is none")
+            return Score(None, parts, {"cosine": []}, "the CLIP score needs a prompt, but the video has none")
         image, text = l2_normalize(features["image"]), l2_normalize(features["text"])
-        if isinstance(video.prompt, PromptSchedule):  # each frame is compared with its own text
+        if isinstance(video.prompt, PromptSchedule):  # compare each frame with the prompt that applies to it
             parts["texts"] = len(text)
             cosine = (image * text[video.prompt.active_text_index(len(image))]).sum(axis=-1)
         else:
@@ -100,10 +101,10 @@ class ClipScore(ClipSettings, SeriesMean, FeatureReader):
 
 
 def l2_normalize(features: NDArray[FloatT]) -> NDArray[FloatT]:
-    """Returns the features scaled to length one, along the last axis; NaN where they have no length.
+    """Scale vectors along the last axis to unit length. Zero vectors become NaN.
 
     Example:
-        >>> unit(np.array([3.0, 4.0], np.float32)).tolist()
+        >>> l2_normalize(np.array([3.0, 4.0], np.float32)).tolist()
         [0.6000000238418579, 0.800000011920929]
     """
     length = np.linalg.norm(features, axis=-1, keepdims=True)

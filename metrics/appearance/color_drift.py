@@ -1,6 +1,6 @@
-"""Colour drift: how much of the first frame's hues the last frame still has.
+"""Color drift: the overlap between the hue histograms of the first and the last frame.
 
-Example: a flat red that turns green, and one that stays.
+Example: a red video that turns green, and one that stays red.
     >>> red, green = np.zeros((2, 1, 8, 8, 3), np.uint8)
     >>> red[..., 0] = green[..., 1] = 255
     >>> for last in (green, red):
@@ -26,7 +26,7 @@ from metrics.per_frame import Columns, WindowedMetric
 __all__ = ["NUM_HUES", "ColorDrift", "histogram_overlap", "hue_histogram"]
 
 NUM_HUES = 180
-"""Hues that OpenCV tells apart in 8-bit pictures, two degrees each."""
+"""Number of hues in OpenCV's 8-bit HSV format. Each covers two degrees."""
 
 
 @metric(
@@ -35,18 +35,18 @@ NUM_HUES = 180
     unit="% of the first frame's hues",
     better="higher",
     version="1",
-    definition="How much the hues of the last frame overlap with those of the first.",
+    definition="Overlap between the hue histograms of the first and the last frame.",
     reads="",
 )
 @dataclass
 class ColorDrift(WindowedMetric):
-    """100 (1 - L1 / 2) of the hue histograms of the first and the last frame.
+    """100 * (1 - L1 / 2), where L1 is the distance between the hue histograms of the first and the last frame.
 
-    Hues are counted without smoothing, and grey counts as red: a flat colour that turns by four degrees scores 0, and
-    exposure, saturation and all that happens in between are not seen. `parts` holds the floor below which nothing can
-    be said: `neighbours`, the median of the same number between consecutive frames.
+    The histograms are not smoothed, and gray counts as red. A uniform color whose hue shifts by four degrees scores 0.
+    Exposure, saturation and all intermediate frames are ignored. `parts["neighbours"]` shows the noise level: it is the
+    median overlap between consecutive frames.
 
-    Series: `from_first`, the L1 distance of each frame's histogram to that of the first frame.
+    Series: `from_first`, the L1 distance between each frame's histogram and the first frame's.
 
     Source: In-Distribution-Forcing/ID-Forcing fe8aa4b, `eval/color_drift.py`.
     """
@@ -55,7 +55,7 @@ class ColorDrift(WindowedMetric):
         return _HueAccumulator(self)
 
     def windows(self, series: Columns, start: int, stop: int) -> NDArray[np.float64]:
-        """Returns the value up to a frame of each video; NaN for a window that does not begin with the video."""
+        """Compute each video's score up to frame `stop`. It is NaN for a window that does not start at frame 0."""
         distances = series["from_first"]
         if start or not 0 < stop <= distances.shape[1]:
             return np.full(len(distances), np.nan)
@@ -63,27 +63,27 @@ class ColorDrift(WindowedMetric):
 
 
 class _HueAccumulator:
-    """Hue histograms of one video; only the first and the newest are kept."""
+    """The histogram distances of one video. Only the first and the latest histogram are kept."""
 
     def __init__(self, metric: ColorDrift) -> None:
         self._metric = metric
         self._first: NDArray[np.float64] | None = None
-        self._newest: NDArray[np.float64] | None = None
+        self._latest: NDArray[np.float64] | None = None
         self._from_first: list[float] = []
-        self._steps: list[float] = []
+        self._from_previous: list[float] = []
 
     def update(self, frames: Frames) -> None:
         for frame in frames:
             hues = hue_histogram(frame)
-            if self._first is None or self._newest is None:
-                self._first = self._newest = hues
+            if self._first is None or self._latest is None:
+                self._first = self._latest = hues
             else:
-                self._steps.append(float(np.abs(hues - self._newest).sum()))
+                self._from_previous.append(float(np.abs(hues - self._latest).sum()))
             self._from_first.append(float(np.abs(hues - self._first).sum()))
-            self._newest = hues
+            self._latest = hues
 
     def compute(self, seams: Sequence[int] = ()) -> Score:
-        steps = np.array(self._steps or [0.0])
+        steps = np.array(self._from_previous or [0.0])
         parts: dict[str, Part] = {
             "neighbours": float(np.median(histogram_overlap(steps))),
             "frames": len(self._from_first),
@@ -94,12 +94,12 @@ class _HueAccumulator:
 
 
 def histogram_overlap(distances: NDArray[np.float64]) -> NDArray[np.float64]:
-    """Returns how much two histograms have in common, in percent, given their L1 distances."""
+    """Convert L1 distances between normalized histograms to their overlap in percent."""
     return 100 * (1 - distances / 2)
 
 
 def hue_histogram(frame: NDArray[np.uint8]) -> NDArray[np.float64]:
-    """Returns the share of each hue in a frame, [HUES]."""
+    """Return the fraction of a frame's pixels that have each hue, shape [NUM_HUES]."""
     import cv2
 
     hues = cv2.cvtColor(frame, cv2.COLOR_RGB2HSV)[..., 0]

@@ -1,9 +1,9 @@
-"""Exposure drift: the change of brightness, saturation and clipped area between the beginning and the end of a video.
+"""Exposure drift: the change in brightness, saturation and clipped area between the start and the end of a video.
 
-Long videos often drift in exposure, and learned quality scores prefer over-exposed and darkened frames to normal ones
-(Self-Forcing++, arXiv:2510.02283): so exposure is measured directly.
+Long videos often drift in exposure. Learned quality scores miss this, because they prefer overexposed and darkened
+frames to normal ones (Self-Forcing++, arXiv:2510.02283). This metric measures exposure directly.
 
-Example: the last of twenty frames are a fifth brighter, and nothing is clipped.
+Example: the second half of a video is brighter by 20 % of the range, and clipping does not change.
     >>> levels = [0.4] * 10 + [0.6] * 10
     >>> rest = {name: [0.5] * 20 for name in ("saturation", "clipped_high", "clipped_low", "contrast")}
     >>> round(Exposure().window({"luma": levels} | rest, 0, 20), 6)
@@ -29,16 +29,19 @@ from metrics.per_frame import Columns, WindowedMetric
 __all__ = ["FRAME_STATISTICS", "SCORED_CHANGES", "SERIES_DECIMALS", "Exposure", "start_to_end_changes"]
 
 FRAME_STATISTICS = ("exposure", "thumbnail", "detail")
-"""Frame statistics that it reads."""
+"""The frame statistics that the metric needs."""
 
 SCORED_CHANGES = ("luma", "saturation", "clipped")
-"""Changes of which the largest is the score."""
+"""The quantities whose largest change is the score."""
 
-WARMTH_WEIGHTS, TINT_WEIGHTS = (1.0, 0.0, -1.0), (-0.5, 1.0, -0.5)
-"""Weights of R, G, B: red against blue, and green against both."""
+WARMTH_WEIGHTS = (1.0, 0.0, -1.0)
+"""RGB weights of warmth: red minus blue."""
+
+TINT_WEIGHTS = (-0.5, 1.0, -0.5)
+"""RGB weights of tint: green minus the mean of red and blue."""
 
 SERIES_DECIMALS = 5
-"""Digits after the point in the series for the list of breaks: more would only make records larger."""
+"""Decimal places stored in the series for break detection. More would only enlarge the records."""
 
 
 @metric(
@@ -47,23 +50,27 @@ SERIES_DECIMALS = 5
     unit="% of the range",
     better="lower",
     version="1",
-    definition="Largest change of brightness, saturation or clipped area, first 15 % of the frames to the last.",
+    definition="Largest change in brightness, saturation or clipped area between the first and last 15 % of frames.",
     reads="fps",
 )
 @dataclass
 class Exposure(WindowedMetric, FeatureReader):
-    """Drift of exposure: 100 times the largest change, first 15 % of the frames against the last, of three quantities.
+    """100 times the largest change in three exposure statistics between the first and the last 15 % of the frames.
 
-    The quantities are mean luma, mean saturation, and the share of clipped pixels (high and low together), each 0..1.
-    `parts` holds the signed changes, that of the contrast too, and least-squares slopes per 10 s where
-    the video states its frame rate.
+    The statistics are mean luma, mean saturation and the fraction of clipped pixels (highlights plus shadows), each in
+    [0, 1]. `parts` contains the signed changes, including that of contrast. If the frame rate is known, it also
+    contains
+    least-squares slopes per 10 s.
 
-    Series, one value per frame: `luma`, `saturation`, `clipped_high`, `clipped_low`, `contrast`; and, for the list of
-    breaks alone, `brightness`, `warmth` (red minus blue) and `tint` (green minus the mean of both) of the
-    `color_trajectory`, `mean_warmth` and `mean_tint` of the whole picture, `edge_width` in pixels, `noise` in grey levels,
-    and `palette`, how far the colours have gone from the first to the last (`metrics.appearance.directional_change`).
+    Series, one value per frame: `luma`, `saturation`, `clipped_high`, `clipped_low` and `contrast`.
 
-    Source: ours; ends as FramePack (arXiv:2504.12626), equation 7.
+    Further series are used only for break detection:
+        brightness, warmth, tint: Components of the motion-compensated `color_trajectory`.
+        mean_warmth, mean_tint: The same components of the frame's plain mean color.
+        edge_width, noise: Blur in pixels, and noise in gray levels.
+        palette: The `directional_change` of the color histogram.
+
+    Source: ours; the compared segments follow FramePack (arXiv:2504.12626), equation 7.
     """
 
     def features(self) -> tuple[Feature, ...]:
@@ -77,34 +84,36 @@ class Exposure(WindowedMetric, FeatureReader):
         return 100 * largest
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
-        frame = frame_columns(tables, *FRAME_STATISTICS)
-        columns = frame["exposure"]
+        statistics = frame_columns(tables, *FRAME_STATISTICS)
+        columns = statistics["exposure"]
         series = {name: listed(columns[:, i]) for i, name in enumerate(EXPOSURE)}
-        course, mean = color_trajectory(frame["thumbnail"]), frame["thumbnail"].mean(axis=(1, 2)) / 255
-        for_breaks = {
-            "brightness": course @ LUMA,
-            "warmth": course @ WARMTH_WEIGHTS,
-            "tint": course @ TINT_WEIGHTS,
-            "mean_warmth": mean @ WARMTH_WEIGHTS,
-            "mean_tint": mean @ TINT_WEIGHTS,
-            **dict(zip(DETAIL, frame["detail"].T, strict=True)),
-            "palette": directional_change(soft_color_histograms(frame["thumbnail"])),
+        trajectory = color_trajectory(statistics["thumbnail"])
+        mean_color = statistics["thumbnail"].mean(axis=(1, 2)) / 255
+        break_signals = {
+            "brightness": trajectory @ LUMA,
+            "warmth": trajectory @ WARMTH_WEIGHTS,
+            "tint": trajectory @ TINT_WEIGHTS,
+            "mean_warmth": mean_color @ WARMTH_WEIGHTS,
+            "mean_tint": mean_color @ TINT_WEIGHTS,
+            **dict(zip(DETAIL, statistics["detail"].T, strict=True)),
+            "palette": directional_change(soft_color_histograms(statistics["thumbnail"])),
         }
-        series |= {name: listed(values.round(SERIES_DECIMALS)) for name, values in for_breaks.items()}
+        series |= {name: listed(values.round(SERIES_DECIMALS)) for name, values in break_signals.items()}
         if len(columns) < 2:
-            return Score(None, {}, series, "exposure drift compares both ends of a video and needs two frames")
+            return Score(None, {}, series, "exposure drift needs at least two frames")
         value = self.window(series, 0, video.num_frames)
         change = start_to_end_changes({name: columns[None, :, i] for i, name in enumerate(EXPOSURE)})
         parts: dict[str, Part] = {f"{name}_change": float(amount[0]) for name, amount in change.items()}
-        known, seconds = not isinstance(video.fps, AssumedFps), np.arange(len(columns)) / video.fps
+        fps_known = not isinstance(video.fps, AssumedFps)
+        seconds = np.arange(len(columns)) / video.fps
         for i, name in enumerate(EXPOSURE):
             slope = float(np.polynomial.polynomial.polyfit(seconds, columns[:, i], 1)[1])
-            parts[f"{name}_per_10s"] = 10 * slope if known else None
+            parts[f"{name}_per_10s"] = 10 * slope if fps_known else None
         return Score(value, parts | {"frames_per_end": edge_length(video.num_frames)}, series)
 
 
 def start_to_end_changes(columns: Columns) -> dict[str, NDArray[np.float64]]:
-    """Returns the mean of the last 15 % minus that of the first 15 %, by name; "clipped" is high and low together."""
+    """Return each series' mean over the last 15 % minus its mean over the first 15 %, and the sum "clipped"."""
     width = edge_length(columns["luma"].shape[1])
     change = {name: row_means(v[:, -width:]) - row_means(v[:, :width]) for name, v in columns.items()}
     return change | {"clipped": change["clipped_high"] + change["clipped_low"]}

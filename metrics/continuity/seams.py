@@ -1,9 +1,10 @@
-"""Seams: how much more abrupt a video is where chunks were joined than inside of them.
+"""Seams: how much more a video changes at chunk boundaries than within chunks.
 
-Long videos are made chunk by chunk, and a cut detector does not see a join that jumps in pose but not in colours. Here
-every declared boundary is compared with the frame pairs inside of the two chunks it joins, in each of six signals.
+Long videos are generated chunk by chunk. A cut detector misses a seam where the pose jumps but the colors stay the
+same.
+This metric compares each declared boundary with the frame pairs inside the two adjacent chunks, using six signals.
 
-Example: a boundary at frame 4 with a contrast of 3, and an invisible one at frame 8.
+Example: a boundary at frame 4 with a contrast of 3, and an invisible boundary at frame 8.
     >>> Seams().window({"seam": [4, 8], "contrast": [3.0, 1.0]}, 0, 12)
     2.0
     >>> Seams().window({"seam": [4, 8], "contrast": [3.0, 1.0]}, 0, 8)
@@ -36,13 +37,16 @@ from metrics.runtime.availability import OMITTED, OptionalPart
 __all__ = ["LUMA_WEIGHTS", "NOISE_FLOORS", "Seams", "Signals", "pair_signals", "seam_contrasts"]
 
 Signals = Mapping[str, NDArray[np.float64]]
-"""Named signals [P], one value >= 0 per frame pair, larger where consecutive frames differ more."""
+"""Signals by name, each with one non-negative value per frame pair [P]. Larger values mean more change."""
 
 NOISE_FLOORS = MappingProxyType(
     {"warp_error": 1.0, "flow_change": 0.1, "difference": 0.5, "luminance": 0.5, "colour": 0.5, "clip": 0.005}
 )
-"""What is added to numerator and denominator of a contrast, in units of the signal (grey levels² per channel, pixels,
-grey levels, grey levels, grey levels, 1 - cosine): jumps below it are invisible, and their ratio means nothing."""
+"""Constants added to the numerator and denominator of a contrast, so that invisibly small changes give a ratio near 1.
+
+Each is in its signal's unit: squared gray levels per channel for "warp_error", pixels for "flow_change", 1 - cosine for
+"clip", and gray levels for the others.
+"""
 
 LUMA_WEIGHTS = np.array([0.299, 0.587, 0.114])
 """Weights of R, G, B in luminance. Source: ITU-R BT.601."""
@@ -55,27 +59,32 @@ LUMA_WEIGHTS = np.array([0.299, 0.587, 0.114])
     better="lower",
     version="2",
     same_series=("1",),
-    definition="How much more changes where two chunks join than inside of them; 1 is a join that cannot be seen.",
+    definition="Change across chunk boundaries divided by the typical change within chunks; 1 means invisible seams.",
     reads="",
 )
 @dataclass
 class Seams(FlowSettings, FeatureReader):
-    """Mean contrast of the chunk boundaries; at 1, as much changes across a boundary as inside of the chunks.
+    """The mean contrast of the chunk boundaries. At 1, the video changes as much at boundaries as within chunks.
 
-    The contrast of a boundary in one signal is the signal across it over the median inside of its two chunks; its
-    contrast is the geometric mean over signals. Signals: `warp_error`, `flow_change` (how far the flow across the
-    boundary differs from the flows before and after), `difference` (mean absolute), `luminance` and `colour` (jump of
-    the mean), `clip` (1 - cosine of consecutive frames, if a CLIP model is set and available).
+    For one signal, a boundary's contrast is the value at the boundary divided by the median within the two adjacent
+    chunks.
+    The overall contrast is the geometric mean over these signals:
+        warp_error: The error of predicting a frame from the previous one with optical flow.
+        flow_change: The difference between the flow at the boundary and the flows before and after it.
+        difference: The mean absolute pixel difference.
+        luminance, colour: The change of the frame's mean.
+        clip: The cosine distance between CLIP embeddings, if a CLIP model is configured and available.
 
-    Series, one entry per boundary in order: `seam` (first frame of the later chunk), `contrast`, and the contrast in
-    every signal by name. Without declared boundaries the score is None, and `parts` suggests some, as a guess.
+    Series, one entry per boundary: `seam` (the first frame of the later chunk), `contrast`, and each signal's contrast
+    under
+    the signal's name. If no boundaries are declared, the score is None and `parts` contains an estimate of them.
 
     Attributes:
-        clip_model: as `model` of the metric `clip`; empty leaves the CLIP signal out, if `clip_weights` is empty too.
-        clip_pretrained: as `pretrained` there.
-        clip_weights: as `weights` there.
-        clip_preprocess: as `preprocess` there.
-        clip_dtype: as `dtype` there.
+        clip_model: See `ClipScore.model`. If this and `clip_weights` are both empty, the CLIP signal is omitted.
+        clip_pretrained: See `ClipScore.pretrained`.
+        clip_weights: See `ClipScore.weights`.
+        clip_preprocess: See `ClipScore.preprocess`.
+        clip_dtype: See `ClipScore.dtype`.
     """
 
     clip_model: str = "ViT-B-32-quickgelu"
@@ -113,13 +122,13 @@ class Seams(FlowSettings, FeatureReader):
 
     def resolved(self) -> Mapping[str, str]:
         clip = self._clip()
-        fitted = "crop" if clip is None else clip.fitted()  # without a CLIP, what all scores say that were stored so
-        return {**super().resolved(), "clip_preprocess": fitted}
+        preprocess = "crop" if clip is None else clip.fitted()  # scores stored without CLIP record "crop"
+        return {**super().resolved(), "clip_preprocess": preprocess}
 
     def window(self, series: Series, start: int, stop: int) -> float | None:
-        """Returns the mean contrast of the boundaries of chunks that begin in start <= i < stop, None without any.
+        """Return the mean contrast of the boundaries at frames start <= i < stop, or None if there are none.
 
-        Of windows that follow each other every boundary is in one, that of the chunk behind it.
+        With consecutive windows, each boundary counts once, in the window where the later chunk starts.
         """
         inside = [
             contrast
@@ -147,11 +156,11 @@ class Seams(FlowSettings, FeatureReader):
             return self._guess_seams(signals, video.num_frames)
         series = seam_contrasts(signals, seams, video.num_frames)
         value = self.window(series, 0, video.num_frames)
-        reason = "" if value is not None else "no chunk has a frame pair inside of it to compare its boundaries with"
+        reason = "" if value is not None else "every chunk is a single frame, so there is no change to compare with"
         return Score(value, _summarize_contrasts(series), series, reason)
 
     def _guess_seams(self, signals: Signals, num_frames: int) -> Score:
-        """Returns a score without a value, with boundaries estimated from the video in `parts`."""
+        """Return an undefined score whose `parts` contain the boundaries estimated from the video."""
         reason = "no chunk boundaries are declared"
         guess = guess_boundaries(signals, NOISE_FLOORS)
         empty: dict[str, list[float | None]] = {"seam": [], "contrast": []}
@@ -168,15 +177,15 @@ class Seams(FlowSettings, FeatureReader):
 
 
 def pair_signals(pairs: Arrays, frame: Arrays, image: NDArray[np.float32] | None) -> Signals:
-    """Returns every signal of a video; those that need CLIP features [T, D] only where they are given."""
-    colour = frame["colour"].astype(np.float64)
-    luminance = colour @ LUMA_WEIGHTS
+    """Compute a video's signals from its flow statistics, frame statistics and optional CLIP embeddings [T, D]."""
+    color = frame["colour"].astype(np.float64)
+    luminance = color @ LUMA_WEIGHTS
     signals = {
         "warp_error": pairs["warp_error"].astype(np.float64),
         "flow_change": _min_neighbor_change(pairs["flow_change"].astype(np.float64)),
         "difference": frame["difference"].astype(np.float64),
         "luminance": np.abs(np.diff(luminance)),
-        "colour": np.linalg.norm(np.diff(colour - luminance[:, None], axis=0), axis=1),
+        "colour": np.linalg.norm(np.diff(color - luminance[:, None], axis=0), axis=1),
     }
     if image is not None:
         features = l2_normalize(image).astype(np.float64)
@@ -185,9 +194,9 @@ def pair_signals(pairs: Arrays, frame: Arrays, image: NDArray[np.float32] | None
 
 
 def _min_neighbor_change(change: NDArray[np.float64]) -> NDArray[np.float64]:
-    """Returns the smaller of each flow's differences to its two neighbours.
+    """Return the smaller of each flow field's differences from the previous and the next flow field.
 
-    A jump makes one odd flow and two large differences; only the odd flow itself is large on both sides.
+    A jump produces one anomalous flow field but two large differences. Only the anomalous field differs on both sides.
     """
     after = np.append(change[1:], np.nan)
     smaller: NDArray[np.float64] = np.nan_to_num(np.fmin(change, after))
@@ -195,17 +204,18 @@ def _min_neighbor_change(change: NDArray[np.float64]) -> NDArray[np.float64]:
 
 
 def seam_contrasts(signals: Signals, seams: Sequence[int], num_frames: int) -> dict[str, list[float | None]]:
-    """Returns `seam`, `contrast` and the contrast in every signal, one entry per boundary; None where undefined.
+    """Compute the series of `Seams`, with one entry per boundary. Undefined entries are None.
 
-    With s the signal across a boundary, m its median inside of both chunks and f the floor of the signal, the contrast
-    is (s + f) / (m + f); that of the boundary is the geometric mean over signals.
+    A signal's contrast is (s + f) / (m + f), where s is its value at the boundary, m is its median within the two
+    adjacent
+    chunks, and f is its noise floor. `contrast` is the geometric mean over signals.
 
     Args:
-        seams: boundaries 0 < b < num_frames, ascending.
+        seams: Boundaries in ascending order, with 0 < boundary < num_frames.
 
-    Example: a jump of 10 grey levels between the frames 2 and 3, of 1 elsewhere.
-        >>> found = contrasts({"difference": np.array([1.0, 1.0, 10.0, 1.0, 1.0])}, [3], num_frames=6)
-        >>> found["seam"], round(found["contrast"][0], 6)
+    Example: frames 2 and 3 differ by 10 gray levels, and all other pairs by 1.
+        >>> series = seam_contrasts({"difference": np.array([1.0, 1.0, 10.0, 1.0, 1.0])}, [3], num_frames=6)
+        >>> series["seam"], round(series["contrast"][0], 6)
         ([3.0], 7.0)
     """
     edges = [0, *seams, num_frames]
@@ -224,7 +234,7 @@ def seam_contrasts(signals: Signals, seams: Sequence[int], num_frames: int) -> d
 
 
 def _summarize_contrasts(series: Mapping[str, Sequence[float | None]]) -> dict[str, Part]:
-    """Returns counts, the mean contrast in every signal, and the worst boundary by name."""
+    """Return the `parts` of a score: the number of seams, each signal's mean contrast, and the worst boundary."""
     parts: dict[str, Part] = {"seams": len(series["seam"]), "boundaries": "declared"}
     for name in series:
         if name not in ("seam", "contrast"):

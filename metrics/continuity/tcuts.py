@@ -1,6 +1,6 @@
-"""TCuts: how many shot boundaries TransNetV2 finds, a second opinion beside the detector of SCuts.
+"""TCuts: the number of shot boundaries that TransNetV2 detects. It complements the rule-based detector of SCuts.
 
-Example: a boundary between the frames 2 and 3; the probability is high on the last frame of the old shot.
+Example: a cut between frames 2 and 3. The probability peaks on the last frame of the earlier shot.
     >>> cut_boundaries([0.0, 0.1, 0.9, 0.2, 0.0])
     [3]
 """
@@ -26,22 +26,23 @@ __all__ = ["TransNetCuts", "cut_boundaries"]
     unit="cuts",
     better="lower",
     version="2",
-    definition="How many shot boundaries TransNetV2, trained on real cuts, finds in the video.",
+    definition="The number of shot boundaries found by TransNetV2, a model trained to detect cuts.",
     package=TRANSNET_PACKAGE,
     reads="",
 )
 @dataclass
 class TransNetCuts(FeatureReader):
-    """Number of shot boundaries by TransNetV2 with its released weights.
+    """The number of shot boundaries that the pretrained TransNetV2 detects.
 
-    Very short videos (32 frames) may show false ones at their ends: the network was trained on long ones.
+    The model was trained on long videos, and may report false cuts at the ends of very short ones (32 frames).
 
-    Series: `cuts`, the first frame of every shot but the first, ascending (one entry per cut); `probability`, one value
-    per frame, high on the last frame of a shot.
+    Series: `cuts`, the first frame of every shot except the first, in ascending order. `probability`, one value per
+    frame,
+    which peaks on the last frame of a shot.
 
     Attributes:
-        threshold: probability above which a frame ends a shot.
-        device: a torch device.
+        threshold: The probability above which a frame ends a shot.
+        device: The torch device.
 
     Source: Souček and Lokoč, TransNet V2 (arXiv:2008.04838); weights and convention of soCzech/TransNetV2.
     """
@@ -51,41 +52,45 @@ class TransNetCuts(FeatureReader):
 
     def __post_init__(self) -> None:
         if not 0 < self.threshold < 1:
-            raise SettingError(f"`threshold` is a probability between 0 and 1, not {self.threshold}")
+            raise SettingError(f"`threshold` must be a probability between 0 and 1, not {self.threshold}")
 
     def features(self) -> tuple[Feature, ...]:
         return (ShotBoundaries(device=self.device),)
 
     def window(self, series: Series, start: int, stop: int) -> float | None:
-        """Returns the number of shots that begin in frames start <= i < stop, None for fewer than two frames.
+        """Count the shots that start in frames start <= i < stop. Return None for fewer than two frames.
 
-        Of windows that follow each other every cut is in one, that of the shot behind it.
+        With consecutive windows, each cut counts once, in the window where the new shot starts.
         """
         if stop - start < 2:
             return None
         return float(sum(start <= cut < stop for cut in series["cuts"] if cut is not None))
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
-        single = tables[ShotBoundaries(device=self.device)]["single"]
-        cuts = cut_boundaries(single.tolist(), self.threshold)
-        series: dict[str, list[float | None]] = {"cuts": [float(cut) for cut in cuts], "probability": listed(single)}
+        probabilities = tables[ShotBoundaries(device=self.device)]["single"]
+        cuts = cut_boundaries(probabilities.tolist(), self.threshold)
+        series: dict[str, list[float | None]] = {
+            "cuts": [float(cut) for cut in cuts],
+            "probability": listed(probabilities),
+        }
         parts: dict[str, Part] = {
             "threshold": self.threshold,
             "package": transnet_version(),
-            "frames": len(single),
+            "frames": len(probabilities),
             "first_cut": cuts[0] if cuts else None,
-            "highest": float(single.max()) if len(single) else None,
+            "highest": float(probabilities.max()) if len(probabilities) else None,
         }
-        if len(single) < 2:
-            return Score(None, parts, series, "a cut lies between two frames, and there are not two")
+        if len(probabilities) < 2:
+            return Score(None, parts, series, "cut detection needs at least two frames")
         return Score(self.window(series, 0, video.num_frames), parts, series)
 
 
 def cut_boundaries(probabilities: Sequence[float], threshold: float = 0.5) -> list[int]:
-    """Returns the first frame of every shot but the first.
+    """Return the first frame of every shot except the first.
 
-    A run of frames above the threshold is one boundary, behind its first frame. A run that begins with the video has no
-    shot before it, and one that lasts to its end none behind it: neither is a cut.
+    A run of frames above the threshold is one cut, placed after the run's first frame. A run at the very start or end
+    of the
+    video does not separate two shots and is ignored.
     """
     high = np.asarray(probabilities) > threshold
     rises = np.flatnonzero(high[1:] & ~high[:-1]) + 1

@@ -1,6 +1,6 @@
-"""Reads video files and folders of pictures: every coded frame once, upright, as 8-bit RGB, in the order it is shown.
+"""Decoding of video files, animated images, NumPy files and image folders.
 
-docs/scoring.md has the rules.
+Frames are returned in display order, upright, as 8-bit RGB. See docs/scoring.md for the exact rules.
 """
 
 from metrics.decoding.images import frame_files

@@ -1,4 +1,4 @@
-"""Reads videos saved by NumPy. Only array headers and raw values are read, so pickles are never loaded.
+"""Decoding of videos saved by NumPy. Only headers and raw values are read, so pickles are never loaded.
 
 A file with several videos is addressed like a folder: `samples.npz/0` is the first video of a batch, and
 `samples.npz/name` is the array of that name.
@@ -104,8 +104,10 @@ def _list_videos(file: Path) -> dict[str, StoredArray]:
         headers = {member: _read_header(file, member) for member in members[: MAX_VIDEOS + 1]}
     usable = {member: header for member, header in headers.items() if _channel_axis(*header[:2]) is not None}
     if not usable:
-        found = ", ".join(f"{dtype} {list(shape)}" for shape, dtype, _ in list(headers.values())[:3]) or "no array"
-        raise VideoError("not-frames", f"{file} holds {found}. Save frames as uint8 or floats in [0, 1], as {LAYOUTS}.")
+        contents = ", ".join(f"{dtype} {list(shape)}" for shape, dtype, _ in list(headers.values())[:3]) or "no array"
+        raise VideoError(
+            "not-frames", f"{file} holds {contents}. Save frames as uint8 or floats in [0, 1], as {LAYOUTS}."
+        )
     if max(len(members), sum(math.prod(shape[:-4]) for shape, _, _ in usable.values())) > MAX_VIDEOS:
         raise VideoError("too-large", f"{file} holds more than {MAX_VIDEOS} videos: split it into several files")
     videos = {}
@@ -115,7 +117,12 @@ def _list_videos(file: Path) -> dict[str, StoredArray]:
         video_bytes = math.prod(shape[-4:]) * dtype.itemsize
         key = member.removesuffix(".npy").replace("/", "_").lstrip(".") or "video"
         for index in range(math.prod(shape[:-4])):
-            name = key if len(shape) == 4 else str(index) if len(usable) == 1 else f"{key}_{index}"
+            if len(shape) == 4:
+                name = key
+            elif len(usable) == 1:
+                name = str(index)
+            else:
+                name = f"{key}_{index}"
             if name in videos:
                 raise VideoError("order", f"{file} holds two videos named {name!r}: rename one of the arrays")
             videos[name] = StoredArray(member, offset + index * video_bytes, shape[-4:], dtype, axis)
@@ -152,7 +159,7 @@ def _read_blocks(path: Path, video: StoredArray, whole: bool) -> Iterator[NDArra
         for _ in range(video.shape[0] // shape[0]):
             values = stream.read(size)
             if len(values) < size:
-                raise VideoError("truncated", f"{path} is cut off: it has fewer values than its header states")
+                raise VideoError("truncated", f"{path} is truncated: it has fewer values than its header specifies")
             yield np.frombuffer(values, video.dtype).reshape(shape)
 
 

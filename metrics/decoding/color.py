@@ -1,11 +1,10 @@
-"""Converts decoded frames to 8-bit RGB, the same on every machine and with every version of the library.
+"""Conversion of decoded frames to 8-bit RGB, with identical results across machines and FFmpeg versions.
 
-The library's quick conversion repeats every chroma sample; this one interpolates them and rounds exactly, as FFmpeg's
-own program does. The position of 4:2:0 samples between their four pixels is left unspecified on purpose: only some
-versions of the library use it.
+PyAV's default conversion repeats chroma samples. This module interpolates them and rounds accurately, like the ffmpeg
+program. The chroma location of 4:2:0 video is deliberately set to "unspecified", because only some versions use it.
 
-Planes of green, blue and red in place of packed pixels: the library rounds both alike, and has vector instructions for
-the planes only, which makes them five times as fast. All happens in one filter graph, which uses its memory again.
+The conversion produces planar instead of packed RGB. Both give the same values, but only the planar path is vectorized,
+which makes it five times as fast. A single filter graph is reused for all frames, so its buffers are reused too.
 """
 
 from __future__ import annotations
@@ -18,17 +17,17 @@ from av.filter import Graph
 from metrics.decoding.sources import RgbFrame
 
 EXACT_SCALE_FLAGS = "bicubic+accurate_rnd+full_chroma_int+bitexact"
-"""Flags of FFmpeg's filter `scale`."""
+"""Flags of FFmpeg's `scale` filter for frames that are scored."""
 
 DRAFT_SCALE_FLAGS = "bilinear"
-"""Its flags for previews."""
+"""Flags of FFmpeg's `scale` filter for previews."""
 
 PLANAR_RGB_FORMAT = "gbrp"
-"""FFmpeg's name of planes of green, blue and red."""
+"""FFmpeg's pixel format with separate green, blue and red planes."""
 
 
 class RgbConverter:
-    """Converts the frames of one video.
+    """An RGB converter for the frames of one video.
 
     Args:
         draft_side: If positive, larger frames are scaled down to this longest side with a fast, inexact filter. Such
@@ -38,13 +37,14 @@ class RgbConverter:
     def __init__(self, draft_side: int = 0) -> None:
         self._draft_side = draft_side
         self._graph: Any = None
-        self._fits: tuple[object, ...] | None = None
+        self._graph_format: tuple[object, ...] | None = None
 
     def convert(self, frame: Any) -> RgbFrame:
-        """Returns a frame of PyAV as RGB [H, W, 3], as it is stored."""
-        looks = frame.width, frame.height, frame.format.name, frame.colorspace, frame.color_range
-        if looks != self._fits:
-            self._graph, self._fits = _build_filter_graph(frame, self._draft_side), looks
+        """Convert a PyAV frame to RGB [H, W, 3]. Rotation metadata is not applied."""
+        frame_format = frame.width, frame.height, frame.format.name, frame.colorspace, frame.color_range
+        if frame_format != self._graph_format:
+            self._graph = _build_filter_graph(frame, self._draft_side)
+            self._graph_format = frame_format
         self._graph.push(frame)
         converted = self._graph.pull()
         return (
@@ -55,7 +55,7 @@ class RgbConverter:
 
 
 def _pack_planes(frame: Any) -> RgbFrame:
-    """Returns planes of green, blue and red as RGB [H, W, 3]."""
+    """Interleave green, blue and red planes into RGB [H, W, 3]."""
     import cv2
 
     green, blue, red = (
@@ -65,7 +65,7 @@ def _pack_planes(frame: Any) -> RgbFrame:
 
 
 def _build_filter_graph(frame: Any, draft_side: int) -> Any:
-    """Returns a graph that converts frames like this one: to planes where chroma is converted, else to packed RGB."""
+    """Build the filter graph for frames of this format. It outputs planar RGB for YUV input, otherwise packed RGB."""
     target = "rgb24" if frame.format.is_rgb or len(frame.format.components) < 3 else PLANAR_RGB_FORMAT
     scaling = f"flags={EXACT_SCALE_FLAGS}"
     if 0 < draft_side < (longest := max(frame.width, frame.height)):

@@ -1,4 +1,4 @@
-"""Reads the video stream of a container with FFmpeg's libraries (PyAV)."""
+"""Decoding of container files, such as MP4 and Matroska, with FFmpeg through PyAV."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from metrics.decoding.sources import (
 from metrics.errors import VideoError
 
 ROTATION_TOLERANCE = 2.0
-"""Degrees by which a stated angle may miss a right angle: tools that write angles as decimals round them."""
+"""Degrees by which a rotation may differ from a right angle, because some tools round the display matrix."""
 
 PAUSE_SECONDS = 0.5
 """Shortest gap between two frames that is flagged as a pause, as when an encoder drops duplicate frames."""
@@ -36,13 +36,13 @@ PAUSE_RATIO = 3.0
 """A pause also lasts at least this multiple of the usual gap."""
 
 MAX_MISSING_FRAMES = 2.0
-"""Frames by which a stated end may lie behind the last packet: writers round, and few say how long the last one is."""
+"""Frames by which the header's duration may exceed the last packet. Muxers round, and often omit its duration."""
 
 FORMATS_WITH_DURATION = frozenset({"mp4", "matroska", "flv", "asf", "ivf"})
-"""Formats whose duration FFmpeg takes from the header; of others it is an estimate from what is there."""
+"""Formats whose duration FFmpeg reads from the header. For other formats it is estimated from the data."""
 
 PLAYLIST_FORMATS = frozenset({"concat", "dash", "hls", "image2", "imf", "sdp"})
-"""Formats that lead to other files."""
+"""Formats that refer to other files."""
 
 ONE_FRAME_PER_PACKET = frozenset({"av1", "ffv1", "h264", "hevc", "mjpeg", "png", "prores", "rawvideo", "vp9"})
 """Codecs whose packets each hold one displayed frame. VP8, for example, also has packets with hidden frames."""
@@ -52,37 +52,42 @@ PROGRESSIVE_FIELD_ORDERS = (0, 1)
 
 
 def read_container_frames(path: Path, condition: Condition, draft_side: int = 0) -> Iterator[RgbFrame]:
-    """Yields the frames of a container and notes their condition; a packet that cannot be decoded counts as damaged."""
+    """Yield the frames of a container and update `condition`. Undecodable packets are counted as corrupt."""
     with _open_video_stream(path) as (container, stream):
         codec = stream.codec_context.codec
-        condition.lossy = bool(codec.lossy or codec.name == "gif")  # which keeps 256 colours
+        condition.lossy = bool(codec.lossy or codec.name == "gif")  # GIF is limited to 256 colors
         rate = condition.rate = _read_frame_rate(container, stream)
-        converter, corrupt, times = RgbConverter(draft_side), set[int | None](), list[float]()
-        packets, end = 0, 0.0
+        converter = RgbConverter(draft_side)
+        corrupt_timestamps: set[int | None] = set()
+        times: list[float] = []
+        num_packets = 0
+        end_seconds = 0.0
         for packet in _demux_packets(container, path):
-            end = max(end, _packet_end_time(packet, (packet.stream == stream) / (rate or DEFAULT_FPS)))
+            end_seconds = max(end_seconds, _packet_end_time(packet, (packet.stream == stream) / (rate or DEFAULT_FPS)))
             if packet.stream != stream:
                 continue
-            if not packets and _is_lossless_h264(stream, packet):
+            if not num_packets and _is_lossless_h264(stream, packet):
                 condition.lossy = False
-            packets += bool(packet.size) and not packet.is_corrupt
+            num_packets += bool(packet.size) and not packet.is_corrupt
             if packet.is_corrupt:
-                corrupt.add(packet.pts)
+                corrupt_timestamps.add(packet.pts)
             try:
                 frames = packet.decode()
             except av.FFmpegError:
                 condition.damaged += 1
                 continue
             for frame in frames:
-                condition.damaged += bool(frame.is_corrupt or (frame.pts is not None and frame.pts in corrupt))
+                condition.damaged += bool(
+                    frame.is_corrupt or (frame.pts is not None and frame.pts in corrupt_timestamps)
+                )
                 if rate and frame.time is not None:
                     times.append(frame.time)
                     condition.seconds = frame.time - times[0]
                 yield _to_upright_rgb(frame, converter, path)
-        condition.end_known = _is_complete(path, container, stream, packets, end, rate or DEFAULT_FPS)
+        condition.end_known = _is_complete(path, container, stream, num_packets, end_seconds, rate or DEFAULT_FPS)
         if rate and times and times[-1] > times[0]:
-            shown = (len(times) - 1) / (times[-1] - times[0])
-            condition.uneven = (rate, shown) if abs(shown / rate - 1) > EVEN_FPS_TOLERANCE else None
+            actual_rate = (len(times) - 1) / (times[-1] - times[0])
+            condition.uneven = (rate, actual_rate) if abs(actual_rate / rate - 1) > EVEN_FPS_TOLERANCE else None
             gaps = np.diff(times)
             if gaps.max() >= max(PAUSE_SECONDS, PAUSE_RATIO * np.median(gaps)):
                 condition.pause = float(gaps.max())
@@ -129,27 +134,28 @@ def _is_lossless_h264(stream: Any, first_packet: Any) -> bool:
 
 @contextmanager
 def _open_video_stream(path: Path) -> Iterator[tuple[Any, Any]]:
-    """Gives the container and its first video stream that is no cover, nor a single picture beside a longer stream."""
+    """Open a container and yield it with its main video stream. Cover art and thumbnail streams are skipped."""
     try:
         container = av.open(str(path), options={"protocol_whitelist": "file"}, metadata_errors="replace")
     except (av.FFmpegError, ValueError) as error:
         raise VideoError("not-a-video", f"{path} cannot be opened as a video: {error}") from error
     with container:
         if PLAYLIST_FORMATS.intersection(container.format.name.split(",")):
-            raise VideoError("not-a-video", f"{path} is a list of other files: give the videos it names")
+            raise VideoError("not-a-video", f"{path} is a playlist: pass the videos that it lists instead")
         streams = [s for s in container.streams.video if not s.disposition & Disposition.attached_pic]
         if not streams or streams[0].codec_context is None:
-            raise VideoError("not-a-video", f"{path} holds no video stream for which a decoder is known")
+            raise VideoError("not-a-video", f"{path} has no video stream that FFmpeg can decode")
         longer = [s for s in streams if s.frames > 1]
         stream = longer[0] if streams[0].frames == 1 and longer else streams[0]
         check_frame_size(path, stream.codec_context.width, stream.codec_context.height)
-        stream.codec_context.thread_count = 1  # threads patch up damaged frames each in their own way
+        stream.codec_context.thread_count = 1  # error concealment depends on the number of threads
         yield container, stream
 
 
 def _read_frame_rate(container: Any, stream: Any) -> float | None:
+    """Return the stream's frame rate, or None if it is missing or implausible."""
     if container.format.flags & Flags.no_timestamps.value or not stream.average_rate:
-        return None  # a raw stream has no clock: FFmpeg invents 25 frames a second
+        return None  # a raw stream has no timestamps, and FFmpeg would assume 25 fps
     rates = (float(rate) for rate in (stream.average_rate, stream.guessed_rate) if rate)
     return next((rate for rate in rates if PLAUSIBLE_FPS[0] <= rate <= PLAUSIBLE_FPS[1]), None)
 
@@ -161,81 +167,93 @@ def _demux_packets(container: Any, path: Path) -> Iterator[Any]:
         raise VideoError("truncated", f"{path} cannot be read to its end: {error}") from error
 
 
-def _packet_end_time(packet: Any, usual: float) -> float:
-    """Returns when a packet ends, in seconds, 0 if unknown; `usual` is how long one lasts that says nothing."""
-    shown = packet.pts if packet.pts is not None else packet.dts
-    if shown is None or not packet.size:
+def _packet_end_time(packet: Any, default_duration: float) -> float:
+    """Return a packet's end time in seconds, or 0 if unknown. `default_duration` is used if it has no duration."""
+    timestamp = packet.pts if packet.pts is not None else packet.dts
+    if timestamp is None or not packet.size:
         return 0.0
-    return float(shown * packet.time_base) + (float(packet.duration * packet.time_base) if packet.duration else usual)
+    return float(timestamp * packet.time_base) + (
+        float(packet.duration * packet.time_base) if packet.duration else default_duration
+    )
 
 
 def _is_complete(path: Path, container: Any, stream: Any, packets: int, end: float, rate: float) -> bool:
-    """Returns True if no frame is missing, False if that cannot be known; missing frames are a `VideoError`.
+    """Return True if the file is known to be complete, and False if this cannot be determined.
 
     Args:
-        packets: complete ones of the stream.
-        end: of the last packet of any stream, in seconds.
+        packets: The number of intact packets in the video stream.
+        end: The end time of the last packet of any stream, in seconds.
+
+    Raises:
+        VideoError: If frames are known to be missing.
     """
     formats = set(container.format.name.split(","))
     if "mp4" in formats and stream.frames:
-        listed = len(stream.index_entries)  # without those that an edit list leaves out
-        if packets < listed:
-            raise VideoError("truncated", f"{path} is cut off: {packets} of the {listed} frames in its table are there")
-        return bool(packets <= stream.frames)  # a recording in fragments has more than its first table
+        num_indexed = len(stream.index_entries)  # excludes frames removed by an edit list
+        if packets < num_indexed:
+            raise VideoError("truncated", f"{path} is truncated: it has only {packets} of its {num_indexed} frames")
+        return bool(packets <= stream.frames)  # a fragmented MP4 has more frames than its first index lists
     if _matches_declared_size(path):
         return True
-    stated = container.duration / 1e6 if container.duration and formats & FORMATS_WITH_DURATION else 0.0
-    if (stated - end) * rate > MAX_MISSING_FRAMES:
-        raise VideoError("truncated", f"{path} is cut off: it ends at {end:.2f} s, its header says at {stated:.2f} s")
+    duration = container.duration / 1e6 if container.duration and formats & FORMATS_WITH_DURATION else 0.0
+    if (duration - end) * rate > MAX_MISSING_FRAMES:
+        raise VideoError("truncated", f"{path} is truncated: it ends at {end:.2f} s instead of {duration:.2f} s")
     return False
 
 
 def _matches_declared_size(path: Path) -> bool:
-    """Returns whether a file ends where it says (AVI, Matroska) or as it should (GIF); a shorter one is a `VideoError`.
+    """Return whether an AVI or Matroska file has the size given in its header, or a GIF has its trailer.
 
-    A duration would not do: a long last frame looks like a torn file. Source: RFC 9559, 5.1 (Segment).
+    Checking the duration is not enough, because a long last frame looks like truncation.
+
+    Raises:
+        VideoError: If the file is smaller than its header specifies.
+
+    Source: RFC 9559, 5.1 (Segment).
     """
     with path.open("rb") as file:
-        head, size, stated = file.read(1024), path.stat().st_size, 0
+        header = file.read(1024)
+        size = path.stat().st_size
         file.seek(max(0, size - 32))
         tail = file.read()
-    if head.startswith(b"GIF8"):
+    declared = 0
+    if header.startswith(b"GIF8"):
         return tail.endswith(b"\0;")
-    if head.startswith(b"RIFF") and head[4:8] not in (bytes(4), b"\xff" * 4):
-        stated = 8 + int.from_bytes(head[4:8], "little")
-    elif head.startswith(b"\x1aE\xdf\xa3") and (segment := head.partition(b"\x18S\x80g")[2]):
-        digits = 9 - segment[0].bit_length()  # the leading zeros say how many bytes the number has
-        unknown = (1 << 7 * digits) - 1
-        length = int.from_bytes(segment[:digits], "big") & unknown
-        stated = 0 if length == unknown else len(head) - len(segment) + digits + length
-    if stated > size:
-        raise VideoError("truncated", f"{path} is cut off: it is shorter than its first bytes say")
-    return size <= stated + stated % 2 and any(tail)  # a file that was allocated and never finished ends with zeros
+    if header.startswith(b"RIFF") and header[4:8] not in (bytes(4), b"\xff" * 4):
+        declared = 8 + int.from_bytes(header[4:8], "little")
+    elif header.startswith(b"\x1aE\xdf\xa3") and (segment := header.partition(b"\x18S\x80g")[2]):
+        num_bytes = 9 - segment[0].bit_length()  # leading zero bits encode the length of the integer
+        unknown = (1 << 7 * num_bytes) - 1
+        length = int.from_bytes(segment[:num_bytes], "big") & unknown
+        declared = 0 if length == unknown else len(header) - len(segment) + num_bytes + length
+    if declared > size:
+        raise VideoError("truncated", f"{path} is truncated: it is smaller than its header specifies")
+    return size <= declared + declared % 2 and any(tail)  # an unfinished, preallocated file ends in zeros
 
 
 def _to_upright_rgb(frame: Any, converter: RgbConverter, path: Path) -> RgbFrame:
-    check_frame_size(path, frame.width, frame.height)  # which may not be the size in the header
+    check_frame_size(path, frame.width, frame.height)  # the frame's size can differ from the header's
     try:
-        picture = converter.convert(frame)
+        image = converter.convert(frame)
     except (av.FFmpegError, ValueError, MemoryError) as error:
         raise VideoError("not-a-video", f"{path}: its frames cannot be converted to RGB: {error}") from error
     # `frame.side_data` would put the frame in a reference cycle, which keeps its pixels until the collector runs.
     matrix = SideDataContainer(frame).get("DISPLAYMATRIX")  # type: ignore[call-arg]
     return (
-        picture
-        if matrix is None
-        else _apply_display_matrix(picture, np.frombuffer(bytes(matrix), np.int32).tolist(), path)
+        image if matrix is None else _apply_display_matrix(image, np.frombuffer(bytes(matrix), np.int32).tolist(), path)
     )
 
 
-def _apply_display_matrix(picture: RgbFrame, matrix: list[int], path: Path) -> RgbFrame:
-    """Returns a frame as its display matrix shows it: column x and row y at (a x + c y, b x + d y).
+def _apply_display_matrix(image: RgbFrame, matrix: list[int], path: Path) -> RgbFrame:
+    """Rotate and mirror a frame by its display matrix, which maps (x, y) to (a x + c y, b x + d y).
 
-    Source: ISO/IEC 14496-12, 6.2.2. PyAV's `frame.rotation` does not know of mirrors.
+    PyAV's `frame.rotation` is not enough, because it ignores mirroring.
+
+    Source: ISO/IEC 14496-12, 6.2.2.
     """
     a, b, _, c, d = matrix[:5]
     degrees = math.degrees(math.atan2(b, a))
     if abs(math.remainder(degrees, 90)) > ROTATION_TOLERANCE:
-        raise VideoError("rotated", f"{path} is to be shown turned by {degrees:.0f} degrees: re-encode it upright")
+        raise VideoError("rotated", f"{path} is rotated by {degrees:.0f} degrees: re-encode it without rotation")
     mirrored = a * d < b * c
-    return np.rot90(picture[::-1] if mirrored else picture, -round(degrees / 90))
+    return np.rot90(image[::-1] if mirrored else image, -round(degrees / 90))

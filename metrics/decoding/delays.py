@@ -1,11 +1,11 @@
-"""Reads the frame delays of a GIF, WebP or APNG, and finds its held frames.
+"""Frame delays and held frames of GIF, WebP and APNG files.
 
 Pillow and libwebp merge equal consecutive frames into one frame with a longer delay. Such a held frame has to be
 repeated, or a frozen video would look as if it never froze. Delays are read from the file's structure, because Pillow
 reports them only after decoding each frame.
 
 Example:
-    >>> timeline = timeline_of([125, 125, 500, 125], step=1)
+    >>> timeline = build_timeline([125, 125, 500, 125], step=1)
     >>> timeline.repeats, timeline.fps
     ((1, 1, 4, 1), 8.0)
 """
@@ -40,7 +40,7 @@ RARE_FRACTION = 0.05
 
 @dataclass(frozen=True)
 class Timeline:
-    """How the stored frames of an animated image are displayed.
+    """The display timing of the frames stored in an animated image.
 
     Attributes:
         repeats: Number of video frames that each stored frame stands for.
@@ -132,7 +132,7 @@ def _webp_delays(file: BinaryIO) -> Iterator[float]:
     while file.tell() < end and len(chunk := file.read(24)) >= 8:
         name, size = struct.unpack_from("<4sI", chunk)
         if not any(name):  # libwebp would skip the zeros and read a shorter video.
-            raise VideoError("truncated", f"{file.name} is cut off: it ends in zeros, as an unfinished download does")
+            raise VideoError("truncated", f"{file.name} is truncated: it ends in zeros, like an unfinished download")
         if name == b"ANMF":
             yield int.from_bytes(chunk[20:23], "little")
         file.seek(8 + size + size % 2 - len(chunk), os.SEEK_CUR)

@@ -1,4 +1,4 @@
-"""Reads the resolution, frame rate and length of a video without decoding more than its first frame."""
+"""The resolution, frame rate and length of a video, read without decoding more than its first frame."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def read_header(path: str | Path) -> Header:
     """
     from metrics.decoding.containers import count_packets
 
-    facts = probe(path)
+    properties = probe(path)
     kind = source_kind(path)
     if kind == "folder":
         num_frames, exact = len(frame_files(absolute_path(path))), True
@@ -56,7 +56,9 @@ def read_header(path: str | Path) -> Header:
         num_frames, exact = count_packets(absolute_path(path))
     else:
         num_frames, exact = 1, True  # a still image
-    return Header(facts.width, facts.height, facts.fps if facts.fps_known else 0.0, num_frames, exact)
+    return Header(
+        properties.width, properties.height, properties.fps if properties.fps_known else 0.0, num_frames, exact
+    )
 
 
 def read_frame_times(path: str | Path, stated_fps: float = 0.0) -> tuple[float, list[float]]:

@@ -1,4 +1,4 @@
-"""Reads pictures with Pillow: a folder of them as a video, or one that moves (WebP, APNG)."""
+"""Decoding of image folders and animated images (WebP, APNG) with Pillow."""
 
 from __future__ import annotations
 
@@ -21,10 +21,10 @@ if TYPE_CHECKING:
     from PIL.Image import Image
 
 IMAGE_EXTENSIONS = frozenset({".bmp", ".jpeg", ".jpg", ".png", ".ppm", ".tif", ".tiff", ".webp"})
-"""File name endings of the pictures in a folder of frames; whatever else lies there is ignored."""
+"""File extensions of the frames in a folder. Other files are ignored."""
 
 LOSSY_EXTENSIONS = frozenset({".jpeg", ".jpg", ".webp"})
-"""Endings of pictures that were compressed; a WebP without loss is rare, and its name does not tell."""
+"""File extensions that imply lossy compression. Lossless WebP is rare and has the same extension."""
 
 RUN_ID_DIGITS = 9
 """A number with this many digits before the frame counter is a timestamp or seed, and identifies a series."""
@@ -40,65 +40,65 @@ PILLOW_ERRORS = (
     struct.error,
     zlib.error,
 )
-"""Errors of Pillow at broken files."""
+"""The exceptions that Pillow raises for corrupt files."""
 
 
 def read_folder_frames(folder: Path, condition: Condition) -> Iterator[RgbFrame]:
-    """Yields the pictures of a folder in their order."""
+    """Yield the images of a folder in natural order."""
     files = frame_files(folder)
     condition.lossy = any(file.suffix.lower() in LOSSY_EXTENSIONS for file in files)
     for file in files:
-        with _open_image(file, "not-a-video") as picture:
-            if getattr(picture, "is_animated", False):
-                advice = "give a frame a file, or it as the video"
-                raise VideoError("not-a-video", f"{file} holds several pictures: {advice}")
-            yield _to_upright_rgb(picture, file)
+        with _open_image(file, "not-a-video") as image:
+            if getattr(image, "is_animated", False):
+                advice = "save one frame per file, or pass this file as the video"
+                raise VideoError("not-a-video", f"{file} contains several images: {advice}")
+            yield _to_upright_rgb(image, file)
     condition.end_known = True
 
 
 def read_animation_frames(path: Path, condition: Condition) -> Iterator[RgbFrame]:
-    """Yields the pictures of an animation, put together on its canvas as they are shown."""
+    """Yield the frames of an animated image, composited onto its canvas as a viewer would show them."""
     from PIL import ImageSequence
 
     condition.lossy = path.suffix.lower() in LOSSY_EXTENSIONS
-    with _open_image(path, "truncated") as picture:
-        hidden = int(picture.info.get("default_image", False))  # for viewers that cannot animate
-        for frame in islice(ImageSequence.Iterator(picture), hidden, None):
+    with _open_image(path, "truncated") as image:
+        num_hidden = int(image.info.get("default_image", False))  # an APNG's fallback image is not a frame
+        for frame in islice(ImageSequence.Iterator(image), num_hidden, None):
             yield _to_upright_rgb(frame.copy(), path)
     condition.end_known = True
 
 
-def verify_gif_frames(path: Path, pictures: Iterator[RgbFrame]) -> Iterator[RgbFrame]:
+def verify_gif_frames(path: Path, ffmpeg_frames: Iterator[RgbFrame]) -> Iterator[RgbFrame]:
     """Yield FFmpeg's frames of a GIF while Pillow decodes the file too, because FFmpeg conceals corrupt GIF data."""
     from PIL import ImageSequence
 
     with _open_image(path, "truncated") as image:
-        for picture, frame in zip_longest(pictures, ImageSequence.Iterator(image)):
-            if picture is None or frame is None:
+        for ffmpeg_frame, pillow_frame in zip_longest(ffmpeg_frames, ImageSequence.Iterator(image)):
+            if ffmpeg_frame is None or pillow_frame is None:
                 raise VideoError("truncated", f"{path} is corrupt: not all of its frames can be decoded")
-            frame.load()
-            yield picture
+            pillow_frame.load()
+            yield ffmpeg_frame
 
 
 def frame_files(folder: Path) -> list[Path]:
-    """Returns the picture files of a folder in the order of the numbers in their names (2 before 10)."""
-    held = [path for path in folder.iterdir() if not path.name.startswith(".")]
-    files = sorted(path for path in held if not path.is_dir())
+    """Return the image files of a folder, ordered by the numbers in their names (2 before 10)."""
+    entries = [path for path in folder.iterdir() if not path.name.startswith(".")]
+    files = sorted(path for path in entries if not path.is_dir())
     frames = [file for file in files if file.suffix.lower() in IMAGE_EXTENSIONS]
     if not frames:
-        others = sorted({file.suffix.lower() or "files without an ending" for file in files})
-        what = f"It holds {', '.join(others[:5])}." if others else "It is empty."
-        if held and not files:
-            what = f"It holds folders: name what lies in them, such as '{folder}/*/*.mp4' or '{folder}/*/'."
-        wanted = ", ".join(sorted(IMAGE_EXTENSIONS))
-        raise VideoError("no-frames", f"{folder} holds no pictures to read as frames ({wanted}). {what}")
+        others = sorted({file.suffix.lower() or "files without an extension" for file in files})
+        contents = f"It contains {', '.join(others[:5])}." if others else "It is empty."
+        if entries and not files:
+            contents = f"It contains only folders. Use a pattern such as '{folder}/*/*.mp4' or '{folder}/*/'."
+        extensions = ", ".join(sorted(IMAGE_EXTENSIONS))
+        raise VideoError("no-frames", f"{folder} has no images to read as frames ({extensions}). {contents}")
     by_stem: dict[str, str] = {}
     for file in frames:
-        if (twin := by_stem.setdefault(file.stem, file.name)) != file.name:
-            raise VideoError("order", f"{folder} holds {twin!r} and {file.name!r}: keep one file a frame")
+        if (duplicate := by_stem.setdefault(file.stem, file.name)) != file.name:
+            raise VideoError("order", f"{folder} has both {duplicate!r} and {file.name!r}: keep one file per frame")
     order = natural_order([file.name for file in frames])
     if order.doubt:
-        raise VideoError("order", f"{folder}: {order.doubt}: number the frames with equally many digits")
+        raise VideoError("order", f"{folder}: {order.doubt}: rename the frames with zero-padded numbers")
     _check_single_series(folder, order.names)
     return [folder / name for name in order.names]
 
@@ -138,35 +138,35 @@ def _name_pattern(stem: str) -> str:
 
 @contextmanager
 def _open_image(file: Path, reason: str) -> Iterator[Image]:
-    """Gives a picture; Pillow's errors come out as ours, with this reason."""
+    """Open an image, and convert Pillow's exceptions to a `VideoError` with this `reason`."""
     from PIL import Image
 
     try:
-        with Image.open(file) as picture:
-            check_frame_size(file, *picture.size)
-            yield picture
+        with Image.open(file) as image:
+            check_frame_size(file, *image.size)
+            yield image
     except (*PILLOW_ERRORS, Image.DecompressionBombError) as error:
-        raise VideoError(reason, f"{file} is not a readable picture: {error}") from error
+        raise VideoError(reason, f"{file} is not a readable image: {error}") from error
 
 
-def _to_upright_rgb(picture: Image, file: Path) -> RgbFrame:
-    """Returns a picture upright, as 8-bit RGB [H, W, 3]; transparent pixels keep the colour stored under them."""
+def _to_upright_rgb(image: Image, file: Path) -> RgbFrame:
+    """Convert an image to upright 8-bit RGB [H, W, 3]. The alpha channel is dropped without compositing."""
     from PIL import ImageOps
 
-    upright = ImageOps.exif_transpose(picture)
-    if picture.mode[0] not in "IF":
+    upright = ImageOps.exif_transpose(image)
+    if image.mode[0] not in "IF":
         return np.asarray(upright.convert("RGB"))
-    return _gray_to_uint8(np.asarray(upright), picture, file)[..., None].repeat(3, axis=2)
+    return _gray_to_uint8(np.asarray(upright), image, file)[..., None].repeat(3, axis=2)
 
 
-def _gray_to_uint8(values: np.ndarray, picture: Image, file: Path) -> np.ndarray:
-    """Returns 0..255 of a deep grey picture: the high byte of 12 or 16 bits, or real numbers from 0 to 1 scaled."""
+def _gray_to_uint8(values: np.ndarray, image: Image, file: Path) -> np.ndarray:
+    """Convert high-bit-depth grayscale to uint8. Keep the top 8 of 12 or 16 bits, or scale floats in [0, 1]."""
     from PIL.TiffImagePlugin import BITSPERSAMPLE, TiffImageFile
 
     low, high = values.min(), values.max()
-    if picture.mode.startswith("I;16"):
-        bits = picture.tag_v2[BITSPERSAMPLE][0] if isinstance(picture, TiffImageFile) else 16
+    if image.mode.startswith("I;16"):
+        bits = image.tag_v2[BITSPERSAMPLE][0] if isinstance(image, TiffImageFile) else 16
         return np.asarray(values >> (bits - 8), np.uint8)
-    if picture.mode == "F" and low >= 0 and high <= 1:
+    if image.mode == "F" and low >= 0 and high <= 1:
         return np.asarray(np.rint(values * 255), np.uint8)
-    raise VideoError("depth", f"{file} holds numbers from {low:g} to {high:g}, of no known range: save it with 8 bits")
+    raise VideoError("depth", f"{file} has values from {low:g} to {high:g} in an unknown range: save it as 8-bit")

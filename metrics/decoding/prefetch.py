@@ -1,4 +1,4 @@
-"""Reads the next chunk of a video while the last one is scored; decoders leave Python's lock to others."""
+"""Prefetching of frames in a background thread. Decoding releases the GIL, so it overlaps with scoring."""
 
 from __future__ import annotations
 
@@ -10,18 +10,19 @@ Chunk = TypeVar("Chunk")
 
 
 def read_ahead(chunks: Iterator[Chunk]) -> Generator[Chunk, None, None]:
-    """Yields the same chunks in the same order, with one more being read in a thread meanwhile.
+    """Yield the items of `chunks` in order, while a background thread reads the next one.
 
-    One thread calls the iterator, and nobody else does; what it raises is raised behind the chunks before. Where the
-    reader of this generator stops early, the thread ends with the chunk that it is at, and the iterator is closed.
+    Only that thread touches the iterator. Its exceptions are raised after all earlier chunks have been yielded. If the
+    caller
+    stops early, the thread finishes the current chunk and then closes the iterator.
     """
-    end = object()
-    with ThreadPoolExecutor(max_workers=1) as thread:
+    sentinel = object()
+    with ThreadPoolExecutor(max_workers=1) as executor:
         try:
-            coming = thread.submit(next, chunks, end)
-            while (chunk := coming.result()) is not end:
-                coming = thread.submit(next, chunks, end)
+            pending = executor.submit(next, chunks, sentinel)
+            while (chunk := pending.result()) is not sentinel:
+                pending = executor.submit(next, chunks, sentinel)
                 yield chunk  # type: ignore[misc]
         finally:
             if isinstance(chunks, Generator):
-                thread.submit(chunks.close)
+                executor.submit(chunks.close)

@@ -1,4 +1,4 @@
-"""Compares frame rates, and selects the frames that represent a video at a lower rate.
+"""Comparison of frame rates, and selection of the frames that represent a video at a lower frame rate.
 
 Example:
     >>> same_rate(23.976, 24), same_rate(25, 24), same_rate(with_rounding(25, GIF_STEP), 24)
@@ -102,7 +102,7 @@ def common_rate(rates: Collection[float]) -> float | None:
 
 
 class FrameSelector:
-    """Selects the frame nearest to each tick of a lower frame rate. No frame is selected twice.
+    """A selector of the frame nearest to each tick of a lower frame rate. No frame is selected twice.
 
     If `fps` is a multiple of `rate` up to rounding, the video's clock is corrected to that multiple. The selected
     frames are then evenly spaced, however long the video is.

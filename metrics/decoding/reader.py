@@ -1,4 +1,4 @@
-"""Reads a video file or a folder of pictures: frame rate, size, frames in chunks, and damage."""
+"""The video reader. It reports a video's frame rate, resolution and defects, and yields its frames in chunks."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from metrics.decoding.sources import DEFAULT_FPS, EVEN_FPS_TOLERANCE, Condition,
 from metrics.errors import VideoError
 
 CHUNK_PIXELS = 2**28
-"""Pixels in one array of frames: sixteen frames of 4K, eight of 8K."""
+"""Maximum number of pixels in one chunk of frames: 16 frames at 4K, or 8 at 8K."""
 
 READER_VERSION = 2
 """Part of every video's key. See `metrics.decoding.revisions` for changes that affect only some videos."""
@@ -28,7 +28,7 @@ READER_VERSION = 2
 
 @dataclass(frozen=True)
 class Probe:
-    """Frame rate and size of a video; without a stated rate, `fps` is `DEFAULT_FPS` as an `AssumedFps`."""
+    """The frame rate and resolution of a video. If it specifies no frame rate, `fps` is `AssumedFps(DEFAULT_FPS)`."""
 
     fps: float
     height: int
@@ -39,12 +39,13 @@ class Probe:
 
 @dataclass(frozen=True)
 class FrameFormat:
-    """Size and rate to which frames are brought as they are read; 0 for those of the file.
+    """The resolution and frame rate that frames are converted to while reading. A value of 0 keeps the file's.
 
     Attributes:
-        width: with `height`, the size that frames are scaled to cover; what is over is cropped on both sides.
-        rate: frames per second; others are left out, and none is made up.
-        stated_fps: frames per second of the file, where it states none or a wrong rate.
+        width: The target width. Frames are resized to cover the target resolution and then center-cropped.
+        height: The target height.
+        rate: The target frame rate. Frames are dropped, but never duplicated or interpolated.
+        stated_fps: The file's true frame rate, if its metadata is missing or wrong.
     """
 
     width: int = 0
@@ -54,16 +55,16 @@ class FrameFormat:
 
     @property
     def identity(self) -> str:
-        """Everything that decides which frames are read, as a part of a file name."""
+        """A cache key, safe for file names, of all settings that affect the frames."""
         return "-".join(map(repr, astuple(self))) + ("-nearest" if self.rate else "")
 
     def __str__(self) -> str:
-        """Returns what it changes, a few words such as "576x320, 8 fps"."""
+        """Return a short description such as "576x320, 8 fps"."""
         size = f"{self.width}x{self.height}" if self.width else ""
         return ", ".join(filter(None, [size, f"{self.rate:g} fps" if self.rate else ""]))
 
     def fitted(self, picture: RgbFrame) -> RgbFrame:
-        """Returns a picture in this size."""
+        """Resize and center-crop a frame to this resolution."""
         from PIL import Image, ImageOps
 
         if not self.width or picture.shape[:2] == (self.height, self.width):
@@ -72,26 +73,27 @@ class FrameFormat:
 
 
 class VideoReader:
-    """A video file or a folder of pictures, which is read once.
+    """A single-use reader of a video file or an image folder.
 
     Args:
-        max_damaged: damaged frames that are accepted, >= 0; one more is an error. None to count them only.
+        max_damaged: The number of corrupt frames to tolerate before raising an error. None only counts them.
         draft_side: If positive, larger frames of a container are scaled down to this longest side, quickly and
             inexactly. For previews only.
 
     Attributes:
-        condition: of what was read; complete once the last chunk was taken.
+        condition: The defects and properties found so far. It is complete after the last chunk has been read.
     """
 
     def __init__(self, path: str | Path, max_damaged: int | None = None, *, draft_side: int = 0) -> None:
         self._path = absolute_path(path)
         self.condition = Condition()
-        self._pictures = _decode_frames(self._path, source_kind(path), self.condition, max_damaged, draft_side)
+        self._frames = _decode_frames(self._path, source_kind(path), self.condition, max_damaged, draft_side)
 
     def probe(self) -> Probe:
-        """Returns rate and size, from the header and the first frame; called before `frames`."""
-        first, rate = next(self._pictures), self.condition.rate
-        self._pictures = chain([first], self._pictures)
+        """Return the frame rate and resolution, from the header and the first frame. Call this before `frames`."""
+        first = next(self._frames)
+        rate = self.condition.rate  # known only after the first frame has been decoded
+        self._frames = chain([first], self._frames)
         height, width = first.shape[:2]
         return Probe(rate or AssumedFps(DEFAULT_FPS), height, width, rate is not None, self.condition.lossy)
 
@@ -103,20 +105,21 @@ class VideoReader:
     def frames(
         self, chunk: int = 16, num_frames: int | None = None, wanted: FrameFormat | None = None
     ) -> Iterator[Frames]:
-        """Yields the frames in order, uint8 RGB [t, H, W, 3].
+        """Yield the frames in order, as uint8 RGB arrays [t, H, W, 3].
 
         Args:
-            chunk: frames per array, >= 1; fewer where they would have more than `CHUNK_PIXELS` together.
-            num_frames: read no further than this many frames; None for all.
-            wanted: size and rate to which they are brought first; None for those of the file.
+            chunk: Frames per array, at least 1. It is reduced if an array would exceed `CHUNK_PIXELS`.
+            num_frames: Read at most this many frames. None reads all frames.
+            wanted: The resolution and frame rate to convert to. None keeps the file's.
         """
         wanted = wanted or FrameFormat()
-        pictures = islice(map(wanted.fitted, self._resample(wanted) if wanted.rate else self._pictures), num_frames)
-        for first in pictures:
+        converted = islice(map(wanted.fitted, self._resample(wanted) if wanted.rate else self._frames), num_frames)
+        for first in converted:
             size = max(1, min(chunk, CHUNK_PIXELS // math.prod(first.shape[:2])))
-            frames, count = np.empty((size, *first.shape), np.uint8), 0
-            for picture in chain([first], islice(pictures, size - 1)):  # np.stack would hold every frame twice
-                frames[count] = picture
+            frames = np.empty((size, *first.shape), np.uint8)
+            count = 0
+            for frame in chain([first], islice(converted, size - 1)):  # np.stack would hold every frame twice
+                frames[count] = frame
                 count += 1
             yield frames[:count]
 
@@ -127,21 +130,21 @@ class VideoReader:
         if frame_stride(fps, wanted.rate) is None:
             self.condition.irregular = (fps, wanted.rate)
         selector = FrameSelector(fps, wanted.rate)
-        for number, picture in enumerate(self._pictures):
-            seconds = number / fps if wanted.stated_fps or self.condition.seconds is None else self.condition.seconds
+        for index, frame in enumerate(self._frames):
+            seconds = index / fps if wanted.stated_fps or self.condition.seconds is None else self.condition.seconds
             if selector.keeps(seconds):
-                yield picture
+                yield frame
 
 
 def check_resampling(path: Path, fps: float, rate: float) -> None:
     """Raise `VideoError` unless a video with the frame rate `fps` can be resampled to `rate`."""
     if isinstance(fps, AssumedFps):
-        raise VideoError("no-rate", f"{path} states no frame rate, by which frames are picked: state it (--fps)")
+        raise VideoError("no-rate", f"{path} has no frame rate, so it cannot be resampled: specify one with --fps")
     if fps < rate and not same_rate(fps, rate):
         raise VideoError(
             "slow",
-            f"{path} has {fps:.4g} frames a second, fewer than {rate:g}, and none are made up: give the lowest rate of "
-            "all videos, or a divisor of it (--rate)",
+            f"{path} has {fps:.4g} fps and cannot be upsampled to {rate:g} fps. Set --rate to the lowest frame rate "
+            "of all videos, or to a divisor of it.",
         )
 
 
@@ -155,57 +158,57 @@ def _decode_frames(
     """
     from metrics.decoding.containers import read_container_frames
 
-    sources: dict[str, Callable[[Path, Condition], Iterator[RgbFrame]]] = {
+    decoders: dict[str, Callable[[Path, Condition], Iterator[RgbFrame]]] = {
         "folder": read_folder_frames,
         "animation": read_animation_frames,
         "array": read_array_frames,
         "container": partial(read_container_frames, draft_side=draft_side),
     }
-    pictures = sources[kind](path, condition)
+    frames = decoders[kind](path, condition)
     if kind in ("animation", "container") and (timeline := read_timeline(path)).repeats:
         if timeline.is_gif:
-            pictures = verify_gif_frames(path, pictures)
-        pictures = _expand_held_frames(pictures, timeline, condition)
+            frames = verify_gif_frames(path, frames)
+        frames = _expand_held_frames(frames, timeline, condition)
     size = None
-    for picture in pictures:
+    for frame in frames:
         _check_corrupt_frames(path, condition, max_damaged)
-        if size not in (None, picture.shape):
-            raise VideoError("resized", f"the frames of {path} differ in size: re-encode it at one size")
-        size = picture.shape
-        yield picture
+        if size not in (None, frame.shape):
+            raise VideoError("resized", f"the frames of {path} differ in size: re-encode it at a single resolution")
+        size = frame.shape
+        yield frame
     if size is None:
-        raise VideoError("no-frames", f"{path} holds no frames that can be decoded")
+        raise VideoError("no-frames", f"{path} has no frames that can be decoded")
     _check_corrupt_frames(path, condition, max_damaged)
 
 
-def _expand_held_frames(pictures: Iterator[RgbFrame], timeline: Timeline, condition: Condition) -> Iterator[RgbFrame]:
+def _expand_held_frames(frames: Iterator[RgbFrame], timeline: Timeline, condition: Condition) -> Iterator[RgbFrame]:
     """Yield each frame of an animated image as often as it is displayed, and set the frame rate from the delays."""
     condition.repeated = timeline.repeated
-    for picture, count in zip(pictures, chain(timeline.repeats, repeat(1)), strict=False):
+    for frame, count in zip(frames, chain(timeline.repeats, repeat(1)), strict=False):
         # FFmpeg's timing of a GIF averages over held frames, and invents 10 fps if there are no delays.
         condition.rate = timeline.fps
         condition.seconds = None
-        yield from repeat(picture, count)
+        yield from repeat(frame, count)
     condition.uneven = None
     condition.pause = 0.0
     if timeline.fps and timeline.repeated:
-        shown = sum(timeline.repeats) / timeline.seconds
-        if abs(shown / timeline.fps - 1) > EVEN_FPS_TOLERANCE:
-            condition.uneven = (timeline.fps, shown)
+        actual_rate = sum(timeline.repeats) / timeline.seconds
+        if abs(actual_rate / timeline.fps - 1) > EVEN_FPS_TOLERANCE:
+            condition.uneven = (timeline.fps, actual_rate)
 
 
 def _check_corrupt_frames(path: Path, condition: Condition, max_damaged: int | None) -> None:
     if max_damaged is not None and condition.damaged > max_damaged:
-        raise VideoError("damaged", f"{path} has more damaged frames than the {max_damaged} that are allowed")
+        raise VideoError("damaged", f"{path} has more corrupt frames than the {max_damaged} allowed by --max-damaged")
 
 
 def probe(path: str | Path) -> Probe:
-    """Returns rate and size of a video."""
+    """Return the frame rate and resolution of a video."""
     return VideoReader(path).probe()
 
 
 def read_frames(
     path: str | Path, chunk: int = 16, num_frames: int | None = None, wanted: FrameFormat | None = None
 ) -> Iterator[Frames]:
-    """Yields the frames of a video; see `VideoReader.frames`."""
+    """Yield the frames of a video. See `VideoReader.frames`."""
     yield from VideoReader(path).frames(chunk, num_frames, wanted)

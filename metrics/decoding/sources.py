@@ -1,4 +1,4 @@
-"""Paths of videos, checked before a library opens them, and what is found out while one is read."""
+"""Validation of video paths before a decoder opens them, and the record of defects found while decoding."""
 
 from __future__ import annotations
 
@@ -18,47 +18,47 @@ RgbFrame = NDArray[np.uint8]
 """One upright frame, RGB [H, W, 3]."""
 
 DEFAULT_FPS = 10.0
-"""Frames per second where a container states none. Source: StreamingT2V shows its videos at 10."""
+"""The frame rate assumed for a video that specifies none. Source: StreamingT2V plays its videos at 10 fps."""
 
 PLAUSIBLE_FPS = (0.01, 1000.0)
-"""What an average rate is believed between: of DV, for one, FFmpeg computes an average of 60000."""
+"""The range of frame rates that are trusted. For DV files, for example, FFmpeg reports an average of 60000 fps."""
 
 MAX_FRAME_PIXELS = 8192 * 8192
-"""Pixels of the largest frame that is read, twice those of 8K: one of 15,872 x 15,872 takes gigabytes to convert."""
+"""Maximum pixels per frame, twice as many as 8K. Converting a 15,872 x 15,872 frame takes gigabytes."""
 
 _PLAYLIST_SIGNATURES = (b"#EXTM3U", b"ffconcat version", b"<MPD", b"v=0\r\n", b"v=0\n", b"[playlist]")
 _DEVICE_FOLDERS = (Path("/dev"), Path("/dev/fd"), Path("/proc/self/fd"))
 
 UNEVEN_FPS_PREFIX = "states"
-"""First word of the flag of a video whose frames do not keep the rate that its container states."""
+"""The first word of the flag for a video whose timestamps do not match its nominal frame rate."""
 
 IRREGULAR_STEPS = "irregular steps"
 """Start of the flag of a video that was resampled to a frame rate that does not divide its own."""
 
 EVEN_FPS_TOLERANCE = 0.05
-"""Largest relative difference of stated and shown rate that is rounding: times of short videos are coarse."""
+"""Largest relative difference between nominal and actual frame rate. Short videos have coarse timestamps."""
 
 ARRAY_EXTENSIONS = frozenset({".npy", ".npz"})
 """File extensions of videos saved by NumPy."""
 
 END_UNKNOWN = "completeness unknown"
-"""Flag of a file that does not state how many frames it should have."""
+"""The flag for a file whose metadata does not show whether frames are missing."""
 
 
 @dataclass
 class Condition:
-    """Facts of a video that are found while it is read.
+    """Defects and properties of a video that are discovered while decoding it.
 
     Attributes:
-        damaged: frames that the decoder marked as corrupt or patched up, and packets that it could not decode.
-        end_known: whether the file says that no frame is missing; None until the last frame was read.
-        uneven: the stated rate and the average one at which frames are shown, where these differ; known at the end.
-        rate: frames per second; None where none is stated.
-        lossy: whether the format gives other pixels than were saved, as H.264, JPEG and GIF do.
-        seconds: when the latest frame is shown, counted from the first; None where the file does not say.
+        damaged: The number of corrupt or concealed frames, plus the number of undecodable packets.
+        end_known: Whether the file's metadata confirms that no frames are missing. None until the last frame is read.
+        uneven: The nominal and the actual average frame rate, if they differ. Set after the last frame.
+        rate: The nominal frame rate, or None if the file specifies none.
+        lossy: Whether the format is lossy, like H.264, JPEG and GIF.
+        seconds: The timestamp of the latest frame relative to the first, or None if the file has no timestamps.
         repeated: Number of frames that expanding the held frames of an animated image adds.
         pause: Seconds for which a variable-rate video holds one frame, if that is unusually long; otherwise 0.
-        irregular: The video's frame rate and the rate it is resampled to, if the first is no multiple of the second.
+        irregular: The video's frame rate and the rate it is resampled to, if the first is not a multiple of the second.
     """
 
     damaged: int = 0
@@ -72,7 +72,7 @@ class Condition:
     pause: float = 0.0
 
     def flags(self) -> tuple[str, ...]:
-        """Returns the faults to list beside a video's scores, a few words each; none for an undamaged video.
+        """Return short warnings to show next to the video's scores. Records store them, so keep their wording.
 
         Example:
             >>> Condition(damaged=2, end_known=False, uneven=(60, 14.2)).flags()
@@ -82,7 +82,8 @@ class Condition:
         if self.end_known is False:
             flags.append(END_UNKNOWN)
         if self.uneven:
-            flags.append(f"{UNEVEN_FPS_PREFIX} {{:.4g}} fps, shows {{:.3g}}".format(*self.uneven))
+            nominal, actual = self.uneven
+            flags.append(f"{UNEVEN_FPS_PREFIX} {nominal:.4g} fps, shows {actual:.3g}")
         elif self.pause:
             flags.append(f"{UNEVEN_FPS_PREFIX} {self.rate:.4g} fps, holds a frame for {self.pause:.1f} s")
         if self.irregular:
@@ -91,26 +92,27 @@ class Condition:
 
 
 def absolute_path(path: str | Path) -> Path:
-    """Returns the `find_existing_spelling` that no library takes for an address: names may hold colons, as "file:x.mp4" does."""
-    return find_existing_spelling(Path(os.path.abspath(path)))  # noqa: PTH100 - Path.absolute keeps "..", resolve() follows links
+    """Return an absolute path in its on-disk spelling, so that FFmpeg cannot mistake "file:x.mp4" for a URL."""
+    return find_existing_spelling(Path(os.path.abspath(path)))  # noqa: PTH100 - absolute() keeps "..", resolve() follows links
 
 
 def find_existing_spelling(path: Path) -> Path:
-    """Returns the path itself if it exists, else the one that differs in the form of letters or slashes only, if any.
+    """Return an existing path that differs at most in Unicode normalization or path separators, or else `path`.
 
-    A Mac writes "é" as two characters, other systems as one, and Windows puts backslashes between folders.
+    macOS stores "é" as two code points and other systems as one. Windows separates folders with backslashes.
     """
     spellings = (_match_unicode_form(Path(text)) for text in (str(path), str(path).replace("\\", "/")))
     return next(filter(os.path.lexists, spellings), path)
 
 
 def _match_unicode_form(path: Path) -> Path:
-    """Returns a path with every name as the disk has it, as far as names are the same in composed letters (NFC)."""
+    """Replace each component of a path with the on-disk name that is equal to it under NFC normalization."""
     if str(path).isascii() or os.path.lexists(path):
         return path
-    folder, name = _match_unicode_form(path.parent), unicodedata.normalize("NFC", path.name)
-    alike = (there for there in folder.glob("*") if unicodedata.normalize("NFC", there.name) == name)
-    return next(alike, folder / path.name)
+    folder = _match_unicode_form(path.parent)
+    name = unicodedata.normalize("NFC", path.name)
+    matches = (entry for entry in folder.glob("*") if unicodedata.normalize("NFC", entry.name) == name)
+    return next(matches, folder / path.name)
 
 
 def stored_file(path: Path) -> Path:
@@ -119,18 +121,20 @@ def stored_file(path: Path) -> Path:
 
 
 def check_frame_size(path: Path, width: int, height: int) -> None:
-    """Raises VideoError if a frame has more than `MAX_FRAME_PIXELS`."""
+    """Raise `VideoError` if a frame has more than `MAX_FRAME_PIXELS` pixels."""
     if width * height > MAX_FRAME_PIXELS:
         sizes = f"{width} x {height} pixels, more than {MAX_FRAME_PIXELS**0.5:.0f} x {MAX_FRAME_PIXELS**0.5:.0f}"
-        raise VideoError("too-large", f"{path}: its frames have {sizes}: save it smaller")
+        raise VideoError("too-large", f"{path}: its frames have {sizes}: downscale the video")
 
 
 def source_kind(path: str | Path) -> Literal["folder", "animation", "array", "container"]:
-    """Returns the kind of a file by its first bytes: Pillow reads folders and animations, FFmpeg containers.
+    """Determine how a video is stored: NumPy files by their extension, and other files by their first bytes.
 
-    NumPy files are recognized by their extension.
+    Pillow decodes folders and animations, and FFmpeg decodes containers.
 
-    Others are a `VideoError`, playlists too, which would read other files.
+    Raises:
+        VideoError: If the path is missing, unreadable, empty or not a regular file, or if it is a playlist, which would
+            make FFmpeg read other files.
     """
     path = stored_file(absolute_path(path))
     try:
@@ -140,19 +144,19 @@ def source_kind(path: str | Path) -> Literal["folder", "animation", "array", "co
         if not stat.S_ISREG(mode) or path.parent in _DEVICE_FOLDERS:
             raise VideoError("not-a-file", f"{path} is a device, a pipe or a socket: save the video as a file first")
         with path.open("rb") as file:
-            head = file.read(1024)
+            header = file.read(1024)
     except (FileNotFoundError, NotADirectoryError) as error:
         if path.is_symlink():
-            raise VideoError("missing", f"{path} is a link to {path.readlink()}, which is not there") from error
-        raise VideoError("missing", f"there is no {path}") from error
+            raise VideoError("missing", f"{path} is a link to {path.readlink()}, which does not exist") from error
+        raise VideoError("missing", f"{path} does not exist") from error
     except (OSError, ValueError) as error:
         raise VideoError("unreadable", f"{path} cannot be opened: {error}") from error
-    if not head:
-        raise VideoError("empty", f"{path} has no bytes in it")
+    if not header:
+        raise VideoError("empty", f"{path} is empty")
     if path.suffix.lower() in ARRAY_EXTENSIONS:
         return "array"
-    text = head.lstrip(b" \t\r\n\xef\xbb\xbf")
+    text = header.lstrip(b" \t\r\n\xef\xbb\xbf")
     if text.startswith(_PLAYLIST_SIGNATURES) or (text.startswith(b"<?xml") and b"<MPD" in text):
-        raise VideoError("not-a-video", f"{path} is a playlist: give the videos it names")
-    is_webp = head[:4] == b"RIFF" and head[8:12] == b"WEBP"
-    return "animation" if is_webp or head.startswith(b"\x89PNG\r\n\x1a\n") else "container"
+        raise VideoError("not-a-video", f"{path} is a playlist: pass the videos that it lists instead")
+    is_webp = header[:4] == b"RIFF" and header[8:12] == b"WEBP"
+    return "animation" if is_webp or header.startswith(b"\x89PNG\r\n\x1a\n") else "container"

@@ -1,9 +1,9 @@
-"""Chunk discontinuity: how much faster the fastest moments of a video are than all of it.
+"""Chunk discontinuity: the optical flow of a video's fastest frame pairs relative to its mean flow.
 
-A model that makes a video in chunks may jump where they join. The optical flow of such a pair of frames is longer than
-that of the others, wherever it lies: nobody has to say where the chunks begin.
+A model that generates in chunks may jump at chunk boundaries. Such frame pairs have unusually large flow, so the metric
+does not need to know where the boundaries are.
 
-Example: one pair of five moves by 5 pixels, the others by 1.
+Example: the fastest of five pairs moves by 5 pixels, and the mean is 2.
     >>> ChunkDiscontinuity(jumps=1).window({"motion": [1.0, 1.0, 5.0, 1.0, 2.0], "jumps": [1.0]}, 0, 6)
     2.5
 """
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 __all__ = ["PAIRS_PER_CHUNK", "ChunkDiscontinuity"]
 
 PAIRS_PER_CHUNK = 12
-"""Frames of a chunk where nobody says how many chunks there are: three latent frames of today's models."""
+"""Assumed chunk length if the number of chunks is unknown. It equals three latent frames in current models."""
 
 
 @metric(
@@ -36,21 +36,22 @@ PAIRS_PER_CHUNK = 12
     unit="× mean motion",
     better="lower",
     version="1",
-    definition="Motion of the fastest frame pairs, as many as chunks join, over the mean motion; 1 is steady.",
+    definition="Motion of the fastest frame pairs (one per seam) divided by the mean motion; 1 is steady motion.",
     reads="",
 )
 @dataclass
 class ChunkDiscontinuity(VBenchFlow):
-    """Mean flow length of the fastest pairs over that of all pairs, as many pairs as the video has seams.
+    """The mean flow magnitude of the k fastest frame pairs divided by that of all pairs. k is the number of seams.
 
-    A burst of motion counts like a jump, and a steady jump at every frame like none. A video without any motion has no
-    value.
+    A burst of real motion counts as a jump, and equal jumps at every frame go unnoticed. The score is undefined for a
+    video
+    without motion.
 
-    Series: `motion`, the mean length of the flow of each pair, in pixels; `jumps`, how many pairs are the fastest.
+    Series: `motion`, the mean flow magnitude of each pair in pixels. `jumps`, a single entry with the value of k.
 
     Attributes:
-        jumps: how many pairs; 0 for one a seam, or one in `PAIRS_PER_CHUNK` where no seams are known. The authors'
-            scripts have 7 for 5 s, 39 for 30 s and 79 for a minute.
+        jumps: The value of k. If 0, it is the number of seams, or one per `PAIRS_PER_CHUNK` pairs if no seams are
+            known. The authors' scripts use 7 for 5 s, 39 for 30 s and 79 for 60 s.
 
     Source: zju-jiyicheng/Forcing-KV 50ac1f4, `evaluation/Raft/optical_difference.py`.
     """
@@ -61,7 +62,7 @@ class ChunkDiscontinuity(VBenchFlow):
         return _MotionAccumulator(self, self.network)
 
     def window(self, series: Series, start: int, stop: int) -> float | None:
-        """Returns the value of the pairs inside of frames start <= i < stop, with their share of the fastest pairs."""
+        """Compute the score of the pairs within frames start <= i < stop. k is scaled to the window's length."""
         motion = np.array(series["motion"], dtype=np.float64)
         inside = np.sort(motion[start : max(stop - 1, start)])
         if not len(inside) or not inside.mean() > 0:
@@ -71,10 +72,11 @@ class ChunkDiscontinuity(VBenchFlow):
 
 
 class _MotionAccumulator:
-    """Mean length of the flow between the frames of one video."""
+    """The mean flow magnitude of each frame pair of one video."""
 
     def __init__(self, metric: ChunkDiscontinuity, network: RaftFlow) -> None:
-        self._metric, self._flow = metric, FastestFlow(network, 1.0)
+        self._metric = metric
+        self._flow = FastestFlow(network, 1.0)
 
     def update(self, frames: Frames) -> None:
         self._flow.push(frames)
@@ -89,7 +91,7 @@ class _MotionAccumulator:
 
     def _why_undefined(self, series: Series) -> str:
         if self._flow.count and self._flow.too_small:
-            return f"the frames are too small: the flow network needs {self._flow.least} pixels a side"
+            return f"the frames are too small: the flow model needs at least {self._flow.least} pixels per side"
         if None in series["motion"]:
             return NO_FLOW
-        return "nothing moves" if series["motion"] else "motion needs two frames"
+        return "the video has no motion" if series["motion"] else "measuring motion needs at least two frames"

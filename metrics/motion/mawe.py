@@ -1,9 +1,9 @@
-"""MAWE, the motion-aware warp error: how badly motion predicts the next frame, per unit of motion.
+"""MAWE (motion-aware warp error): the error of predicting each frame with optical flow, per unit of motion.
 
-Two definitions go by this name and differ by orders of magnitude: the script its authors released and the formula in
-their paper. Both are read from the same per-pair numbers, and the score says which one it is.
+The authors' script and the formula in their paper define MAWE differently, and the results differ by orders of
+magnitude. Both are computed from the same per-pair values, and each score records which definition it uses.
 
-Example: a window is read from the series alone.
+Example: the score of a window is computed from the series alone.
     >>> series = {"warp_error": [4.0, 6.0], "motion": [2.0, 2.0], "motion_squared": [4.0, 4.0], "known": [9, 9]}
     >>> Mawe(mode="paper").window(series, 0, 3)
     1.25
@@ -38,20 +38,22 @@ __all__ = ["Mawe"]
     better="lower",
     version="2",
     same_series=("1",),
-    definition="What remains when each frame is warped onto the next along its optical flow, per amount of motion.",
+    definition="Motion-aware warp error: the error of predicting each frame with optical flow, per unit of motion.",
     reads="",
 )
 @dataclass
 class Mawe(FlowSettings, WindowedMetric, FeatureReader):
     """The motion-aware warp error.
 
-    Series (index i is the pair of frames i and i + 1): `warp_error`, `motion`, `motion_squared`, `known` (see
-    `metrics.features.flow_statistics.FlowStatisticsPass`). A value that is not finite is None.
+    Series: `warp_error`, `motion`, `motion_squared` and `known`. Index i is the pair of frames i and i + 1, and
+    non-finite
+    values are None. See `metrics.features.flow_statistics.FlowStatisticsPass`.
 
     Attributes:
-        mode: "official" is the released script, the mean over pairs of W_i / (coeff * O_i) with O_i the mean flow
-            length; "paper" is the appendix, the mean of W_i divided by the mean squared flow length of the video.
-        coeff: the script's constant; "paper" has none.
+        mode: "official" follows the authors' script: the mean over pairs of W_i / (coeff * O_i), where W_i is the warp
+            error and O_i is the mean flow magnitude. "paper" follows the appendix: the mean of W_i divided by the
+            video's mean squared flow magnitude.
+        coeff: The script's constant. The mode "paper" does not use it.
 
     Source: StreamingT2V (arXiv:2403.14773 v2), appendix, and its released `mawe.py:59-95` (coefficient, updates, size).
     """
@@ -61,7 +63,7 @@ class Mawe(FlowSettings, WindowedMetric, FeatureReader):
 
     def __post_init__(self) -> None:
         if self.mode not in ("official", "paper"):
-            raise SettingError(f"MAWE has the modes 'official' and 'paper', not {self.mode!r}")
+            raise SettingError(f"the MAWE `mode` must be 'official' or 'paper', not {self.mode!r}")
         if not self.coeff > 0:
             raise SettingError(f"`coeff` divides the warp error and must be positive, not {self.coeff}")
 
@@ -89,14 +91,14 @@ class Mawe(FlowSettings, WindowedMetric, FeatureReader):
         return Score(value, parts, series, "" if value is not None else _why_undefined(pairs))
 
 
-def _ratio_of_means(above: NDArray[np.float64], below: NDArray[np.float64]) -> float | None:
+def _ratio_of_means(numerators: NDArray[np.float64], denominators: NDArray[np.float64]) -> float | None:
     with np.errstate(divide="ignore", invalid="ignore"):
-        value = np.mean(above) / np.mean(below) if len(above) else np.nan
+        value = np.mean(numerators) / np.mean(denominators) if len(numerators) else np.nan
     return float(value) if np.isfinite(value) else None
 
 
 def _count_unusual_pairs(pairs: Arrays) -> dict[str, Part]:
-    """Returns how many pairs are unusual: a few of them can decide a mean of ratios."""
+    """Count degenerate frame pairs. A few of them can dominate a mean of ratios."""
     warp_error, motion, known = pairs["warp_error"], pairs["motion"], pairs["known"]
     return {
         "pairs": len(motion),
@@ -109,7 +111,7 @@ def _count_unusual_pairs(pairs: Arrays) -> dict[str, Part]:
 
 
 def _summarize_pairs(pairs: Arrays, coeff: float) -> dict[str, Part]:
-    """Returns the values of all definitions, and the spread of the ratios of pairs; None where undefined."""
+    """Return MAWE under each definition, and statistics of the per-pair ratios. Undefined values are None."""
     warp_error, motion = pairs["warp_error"].astype(np.float64), pairs["motion"].astype(np.float64)
     with np.errstate(divide="ignore", invalid="ignore"):
         ratios = warp_error / (coeff * motion)

@@ -1,6 +1,6 @@
-"""Motion drift: whether a video that moves in its first seconds still moves in its last ones.
+"""Motion drift: a check that a video with motion in its first seconds still has motion in its last seconds.
 
-Example: it moved at first and stands at the end.
+Example: a video that moves at the start and is static at the end.
     >>> MotionDrift().window({"moves": [1.0, 0.0], "ends": [0.0, 240.0]}, 0, 240)
     0.0
 """
@@ -27,21 +27,20 @@ __all__ = ["MotionDrift"]
     unit="% of videos",
     better="higher",
     version="1",
-    definition="Share of videos that do not stop moving: 0 for one that moves in its first 5 s and not in its last.",
+    definition="Percentage of videos that keep moving: a video scores 0 if its first 5 s move and its last 5 s do not.",
     reads="fps",
 )
 @dataclass
 class MotionDrift(VBenchFlow):
-    """100 for a video whose motion lasts, 0 for one that moves in its first seconds and stands in its last ones.
+    """0 for a video that moves in its first seconds and is static in its last seconds, otherwise 100.
 
-    Both ends are judged as VBench judges a video, by the dynamic degree. A video that stands from the beginning has no
-    motion to lose and scores 100: read the metric beside the share of videos that move at first, `first_moves`. The
-    newest seconds are held in memory, since nobody knows when a video ends.
+    Each end is classified with VBench's dynamic degree. A video that is static from the start scores 100, so also check
+    `parts["first_moves"]`. The latest frames are kept in memory, because a video's length is not known in advance.
 
-    Series: `moves`, 1 or 0 for the first and the last end; `ends`, the first frame and the one after the last.
+    Series: `moves`, 1 or 0 for the start and for the end. `ends`, the video's frame range as [start, stop].
 
     Attributes:
-        seconds: length of either end; in a video of less than two of them, they overlap.
+        seconds: The duration of each end. The ends overlap in a video shorter than twice this duration.
 
     Source: In-Distribution-Forcing/ID-Forcing fe8aa4b, `eval/motion_drift.py`.
     """
@@ -50,14 +49,14 @@ class MotionDrift(VBenchFlow):
 
     @cached_property
     def degree(self) -> DynamicDegree:
-        """The measure of both ends."""
+        """The dynamic degree metric that classifies both ends."""
         return DynamicDegree(self.flow, self.flow_weights, self.flow_precision, self.device)
 
     def begin(self, prompt: str, fps: float) -> _EndsAccumulator:
         return _EndsAccumulator(self, fps)
 
     def window(self, series: Series, start: int, stop: int) -> float | None:
-        """Returns the value of the whole video; None for a part of it, whose ends were not judged."""
+        """Return the score of the whole video, or None for any other window, whose ends were not classified."""
         if not series["moves"] or [start, stop] != series["ends"]:
             return None
         first, last = series["moves"]
@@ -65,33 +64,36 @@ class MotionDrift(VBenchFlow):
 
 
 class _EndsAccumulator:
-    """The first seconds of a video, judged as they come, and the newest ones."""
+    """An accumulator that scores the first seconds as they arrive and buffers the latest seconds."""
 
     def __init__(self, metric: MotionDrift, fps: float) -> None:
-        self._metric, self._fps, self._count = metric, fps, 0
-        self._length = max(1, round(metric.seconds * fps))
+        self._metric = metric
+        self._fps = fps
+        self._num_frames = 0
+        self._frames_per_end = max(1, round(metric.seconds * fps))
         self._first = metric.degree.begin("", fps)
-        self._newest: deque[NDArray[np.uint8]] = deque(maxlen=self._length)
+        self._latest: deque[NDArray[np.uint8]] = deque(maxlen=self._frames_per_end)
 
     def update(self, frames: Frames) -> None:
-        if len(opening := frames[: max(0, self._length - self._count)]):
+        opening = frames[: max(0, self._frames_per_end - self._num_frames)]
+        if len(opening):
             self._first.update(opening)
-        self._newest.extend(frame.copy() for frame in frames[-self._length :])
-        self._count += len(frames)
+        self._latest.extend(frame.copy() for frame in frames[-self._frames_per_end :])
+        self._num_frames += len(frames)
 
     def compute(self, seams: Sequence[int] = ()) -> Score:
         last = self._metric.degree.begin("", self._fps)
-        for frame in self._newest:
+        for frame in self._latest:
             last.update(frame[None])
         scores = self._first.compute(), last.compute()
-        answers = [score.parts.get("dynamic") for score in scores]
-        if None in answers or isinstance(self._fps, AssumedFps):
+        is_dynamic = [score.parts.get("dynamic") for score in scores]
+        if None in is_dynamic or isinstance(self._fps, AssumedFps):
             reason = next((score.reason for score in scores if score.reason), "")
             return Score(None, {}, {"moves": [], "ends": []}, reason)
         parts: dict[str, Part] = {
-            "first_moves": answers[0],
-            "last_moves": answers[1],
-            "frames_at_each_end": self._length,
+            "first_moves": is_dynamic[0],
+            "last_moves": is_dynamic[1],
+            "frames_at_each_end": self._frames_per_end,
         }
-        series = {"moves": [float(bool(answer)) for answer in answers], "ends": [0.0, float(self._count)]}
-        return Score(self._metric.window(series, 0, self._count), parts, series)
+        series = {"moves": [float(bool(dynamic)) for dynamic in is_dynamic], "ends": [0.0, float(self._num_frames)]}
+        return Score(self._metric.window(series, 0, self._num_frames), parts, series)

@@ -1,6 +1,6 @@
-"""Stillness: the share of frame pairs that are frozen, and loops.
+"""Stillness: the percentage of frozen frame pairs, and loop detection.
 
-A frozen video has the best possible warp error, so read this metric beside MAWE.
+A frozen video has the best possible warp error, so report this metric together with MAWE.
 
 Example: two of four frame pairs are frozen.
     >>> Stillness().window({"frozen": [0.0, 1.0, 1.0, 0.0]}, 0, 5)
@@ -37,19 +37,19 @@ __all__ = [
 ]
 
 FROZEN_DIFFERENCE = 0.25
-"""Mean absolute difference, in grey levels, up to which a pair of frames counts as the same picture coded twice."""
+"""Largest mean absolute difference of a frozen pair, in gray levels. It allows for compression noise."""
 
 REPEAT_DIFFERENCE = 1.5
-"""Mean absolute difference of thumbnails, in grey levels, up to which two frames show the same."""
+"""Largest mean absolute difference between the thumbnails of a frame and its repetition, in gray levels."""
 
 MIN_LOOP_FRACTION = 0.5
-"""Share of frames that must have been shown before, one period earlier, for a video to count as a loop."""
+"""Fraction of frames that must repeat the frame one period earlier for a video to count as a loop."""
 
 MAX_LOOP_PERIOD = 600
-"""Longest period searched for, in frames: the time grows with its square. `metrics.repetition` sees longer loops."""
+"""Longest loop period to search for, in frames, since the cost is quadratic. `repetition` finds longer loops."""
 
 FLOOR_PERCENTILE = 10
-"""Percentile of the per-pair motion that is called the motion floor."""
+"""The percentile of per-pair motion that is reported as the motion floor."""
 
 
 @metric(
@@ -59,26 +59,28 @@ FLOOR_PERCENTILE = 10
     better="lower",
     version="2",
     same_series=("1",),
-    definition="Share of neighbouring frames that are the same picture; loops and standstill flag the row.",
+    definition="Percentage of frame pairs that are frozen. Models with frozen or looping videos are flagged.",
     reads="",
 )
 @dataclass
 class Stillness(FlowSettings, SeriesMean, FeatureReader):
-    """Share of frame pairs that are frozen, in percent; loops and the motion floor stand in `parts`.
+    """The percentage of frame pairs whose mean absolute difference is at most `FROZEN_DIFFERENCE`.
 
-    A pair is frozen when its frames differ by no more than `FROZEN_DIFFERENCE` on average. `parts` also holds the
-    longest frozen span, the share of frames that repeat an earlier one and the period of that (up to `MAX_LOOP_PERIOD`),
-    the motion floor, and `flag`: "frozen" (half of the pairs or more), "loop", or "".
+    `parts` contains the longest frozen span, the fraction of repeated frames, the loop period (up to `MAX_LOOP_PERIOD`)
+    and
+    the motion floor. `parts["flag"]` is "frozen" if at least half of the pairs are frozen, "loop" for a loop, or "".
 
-    Series (index i is the pair of frames i and i + 1): `frozen` (0 or 1), `difference` (grey levels), and
-    `correlation` (of the two thumbnails, -1 to 1), by which the list of breaks tells a flash from a cut.
+    Series, where index i is the pair of frames i and i + 1: `frozen` (0 or 1), `difference` (gray levels) and
+    `correlation`
+    (between the thumbnails, -1 to 1). Break detection uses the correlation to distinguish a flash from a cut.
 
     Attributes:
-        flow: estimator of optical flow, for the motion floor only. The motion floor is omitted if this is empty or
-            if the estimator is unavailable.
+        flow: The optical flow estimator, used only for the motion floor. The motion floor is omitted if this is empty
+            or if the estimator is unavailable.
     """
 
-    column, compares = "frozen", 2
+    column = "frozen"
+    compares = 2
     too_short = "stillness needs at least two frames"
     optional_part: ClassVar[OptionalPart] = OptionalPart("motion floor", "flow_weights", changes_value=False)
 
@@ -97,16 +99,19 @@ class Stillness(FlowSettings, SeriesMean, FeatureReader):
         return 100 * mean
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
-        frame = frame_columns(tables, "difference", "thumbnail")
-        frozen = frame["difference"] <= FROZEN_DIFFERENCE
+        statistics = frame_columns(tables, "difference", "thumbnail")
+        frozen = statistics["difference"] <= FROZEN_DIFFERENCE
         score = self.scored(frozen)
         spans = (len(list(span)) for still, span in groupby(frozen.tolist()) if still)
-        repeated, period = detect_loop(frame["thumbnail"])
+        repeated, period = detect_loop(statistics["thumbnail"])
+        flag = "loop" if period else ""
+        if score.value is not None and score.value >= 50:
+            flag = "frozen"
         parts: dict[str, Part] = {
             "longest_frozen_span": max(spans, default=0),
             "repeated_share": repeated,
             "period": period,
-            "flag": "frozen" if score.value is not None and score.value >= 50 else "loop" if period else "",
+            "flag": flag,
         }
         if self.omits_optional_part():
             parts[OMITTED] = self.optional_part.name
@@ -115,8 +120,8 @@ class Stillness(FlowSettings, SeriesMean, FeatureReader):
             finite = motion[np.isfinite(motion)]
             parts["motion_floor"] = float(np.percentile(finite, FLOOR_PERCENTILE)) if len(finite) else None
         series = {
-            "difference": listed(frame["difference"]),
-            "correlation": listed(consecutive_correlations(frame["thumbnail"]).round(2)),
+            "difference": listed(statistics["difference"]),
+            "correlation": listed(consecutive_correlations(statistics["thumbnail"]).round(2)),
         }
         return replace(score, parts=parts, series={**score.series, **series})
 
@@ -126,7 +131,7 @@ def consecutive_correlations(thumbnails: NDArray[np.uint8]) -> NDArray[np.float6
 
     Example:
         >>> ramp = np.broadcast_to(np.arange(4, dtype=np.uint8)[:, None, None], (4, 4, 3))
-        >>> correlate(np.stack([ramp, 3 * ramp + 10, ramp[::-1], 0 * ramp])).round(2).tolist()
+        >>> consecutive_correlations(np.stack([ramp, 3 * ramp + 10, ramp[::-1], 0 * ramp])).round(2).tolist()
         [1.0, -1.0, 0.0]
     """
     gray = thumbnails.sum(axis=3, dtype=np.float64)
@@ -138,37 +143,41 @@ def consecutive_correlations(thumbnails: NDArray[np.uint8]) -> NDArray[np.float6
 
 
 def detect_loop(thumbnails: NDArray[np.uint8]) -> tuple[float, int | None]:
-    """Returns the share of frames that show what was shown one period before, and the period where that is a loop.
+    """Return the fraction of frames that repeat an earlier frame, and the loop period (None if there is no loop).
 
-    A frame repeats another one only if the picture was different halfway between them, so that a frozen video is not
-    called a loop. The share is the largest over all periods; the period is the shortest that comes close to it, and
-    None where the share is below `MIN_LOOP_FRACTION`.
+    A frame counts as repeated only if it differs from the frame half a period earlier, so a frozen video is not a loop.
+    The
+    fraction is the maximum over all periods. The period is the shortest one that reaches 95 % of this maximum, or None
+    if
+    the fraction is below `MIN_LOOP_FRACTION`.
 
     Example:
         >>> levels = np.tile(np.arange(0, 80, 10, dtype=np.uint8), 3)
-        >>> repetition(np.broadcast_to(levels[:, None, None, None], (24, 4, 4, 3)))
+        >>> detect_loop(np.broadcast_to(levels[:, None, None, None], (24, 4, 4, 3)))
         (1.0, 8)
     """
-    pictures = thumbnails.reshape(len(thumbnails), -1)
-    shares = [_repeated_fraction(pictures, period) for period in range(2, min(MAX_LOOP_PERIOD, len(pictures) // 2) + 1)]
-    best = max(shares, default=0.0)
+    flattened = thumbnails.reshape(len(thumbnails), -1)
+    fractions = [
+        _repeated_fraction(flattened, period) for period in range(2, min(MAX_LOOP_PERIOD, len(flattened) // 2) + 1)
+    ]
+    best = max(fractions, default=0.0)
     if best < MIN_LOOP_FRACTION:
         return best, None
-    return best, 2 + next(i for i, share in enumerate(shares) if share >= 0.95 * best)
+    return best, 2 + next(i for i, fraction in enumerate(fractions) if fraction >= 0.95 * best)
 
 
-def _repeated_fraction(pictures: NDArray[np.uint8], period: int) -> float:
+def _repeated_fraction(flattened: NDArray[np.uint8], period: int) -> float:
     """Returns the fraction of the frames from index `period` on that repeat the frame one period earlier."""
-    same = _mean_differences(pictures[period:], pictures[:-period]) <= REPEAT_DIFFERENCE
+    same = _mean_differences(flattened[period:], flattened[:-period]) <= REPEAT_DIFFERENCE
     candidates = period + np.flatnonzero(same)
     if not len(candidates):
         return 0.0
-    moved = _mean_differences(pictures[candidates], pictures[candidates - period // 2]) > 2 * REPEAT_DIFFERENCE
+    moved = _mean_differences(flattened[candidates], flattened[candidates - period // 2]) > 2 * REPEAT_DIFFERENCE
     return int(moved.sum()) / len(same)
 
 
 def _mean_differences(first: NDArray[np.uint8], second: NDArray[np.uint8]) -> NDArray[np.float64]:
-    """Returns the mean absolute difference of each pair of rows."""
+    """Return the mean absolute difference between corresponding rows of two arrays."""
     import cv2
 
     totals = np.asarray(cv2.absdiff(first, second)).sum(axis=1, dtype=np.uint32)

@@ -1,10 +1,11 @@
-"""Fidelity: how far a video is from the same video of a reference run, frame by frame.
+"""Full-reference metrics: PSNR, SSIM and LPIPS between a video and the matching video of a reference run.
 
-Who quantises, caches or prunes a model asks whether it is still the same model. Its videos are compared with those that
-the untouched model made of the same prompts and seeds. Two runs of one model part for good after some seconds, whatever
-the cause, so the first windows say most.
+They show whether quantization, caching or pruning changed a model's output. Each video is compared with the video that
+the original model generated for the same prompt and seed. Any small change makes two runs diverge within seconds, so
+the
+first windows are the most informative.
 
-Example: every value of the second frame is one grey level off, so the error of both is half a squared grey level.
+Example: the second of two frames is off by one gray level everywhere, so the mean squared error is 0.5.
     >>> round(float(Psnr().windows({"error": np.array([[0.0, 1.0]])}, 0, 2)[0]), 2)
     51.14
 """
@@ -52,34 +53,34 @@ __all__ = [
 ]
 
 PEAK_VALUE = 255.0
-"""The largest value of a pixel."""
+"""The maximum pixel value."""
 
 SSIM_SIDE, SSIM_SIGMA = 11, 1.5
 """Side and standard deviation of the Gaussian window of SSIM, in pixels. Source: Wang et al. 2004, section III-C."""
 
 SSIM_C1_C2 = ((0.01 * PEAK_VALUE) ** 2, (0.03 * PEAK_VALUE) ** 2)
-"""What keeps SSIM defined in flat areas, for brightness and for contrast. Source: likewise."""
+"""The constants that stabilize SSIM's luminance and contrast terms. Source: Wang et al. 2004, section III-C."""
 
 ALEXNET_FILE = "alexnet-owt-7be5be79.pth"
-"""Source: torchvision, `AlexNet_Weights.IMAGENET1K_V1`."""
+"""File name of the pretrained AlexNet. Source: torchvision, `AlexNet_Weights.IMAGENET1K_V1`."""
 
 IDENTICAL_PSNR = 200.0
-"""PSNR of equal videos in dB: more than one wrong value in the longest video leaves (255² x 10^15 values: 198 dB)."""
+"""PSNR reported for identical videos, in dB. No other video reaches it: one error in 10^15 values gives 198 dB."""
 
 FRAME_PSNR_CAP = 100.0
-"""Most that one frame counts in `mean_of_frames`. Source: TeaCache, `eval/teacache/common_metrics`."""
+"""Cap on per-frame PSNR in `mean_of_frames`, in dB. Source: TeaCache, `eval/teacache/common_metrics`."""
 
 PIXELS_PER_BATCH = 2**22
-"""Pixels of the frames that are compared together, such as sixteen of 512 x 512: LPIPS takes 260 bytes for each."""
+"""Pixels compared per batch, such as 16 frames of 512 x 512. LPIPS needs 260 bytes per pixel."""
 
 SSIM_STRIP_ROWS = 256
-"""Rows of a frame whose structure is compared together: as floats, a whole frame of 8K takes gigabytes."""
+"""Pixel rows that SSIM processes at a time. A whole 8K frame would need gigabytes as floats."""
 
 LPIPS_MIN_SIDE = 31
-"""Shortest side of a frame whose five layers of AlexNet are not empty."""
+"""Smallest frame side for which all five AlexNet feature maps are non-empty."""
 
-NO_REFERENCE = "there is no video to compare with: name the row of the reference run, --reference"
-"""Why a video has no fidelity where nobody says to what."""
+NO_REFERENCE = "there is no reference video to compare with: specify the reference model with --reference"
+"""The reason reported when no reference video is given."""
 
 REFERENCE_SHORTER, REFERENCE_LONGER = (
     f"the reference is {word}: score both with the same --frames" for word in ("shorter", "longer")
@@ -88,7 +89,7 @@ REFERENCE_SHORTER, REFERENCE_LONGER = (
 
 @dataclass(frozen=True)
 class Reference:
-    """A video that another one is compared with: frames, however many at a time, and their rate where it is stated."""
+    """A reference video: its frames in chunks of any size, and its frame rate if known."""
 
     frames: Iterable[Frames]
     fps: float | None = None
@@ -96,12 +97,13 @@ class Reference:
 
 @dataclass
 class Fidelity(SeriesMean):
-    """A metric that compares each frame with the same frame of a reference video.
+    """Base class for a metric that compares each frame with the corresponding frame of a reference video.
 
     Attributes:
-        smallest: shortest side of a frame that can be compared, pixels.
-        equal: value of a frame that equals that of the reference.
-        reference: the reference video where one is scored alone; `--reference` finds that of the same prompt and seed.
+        smallest: The smallest supported frame side, in pixels.
+        equal: The per-frame value of identical frames.
+        reference: Path of the reference video, for scoring a single video. In a run, `--reference` selects the video
+            with the same prompt and seed.
     """
 
     smallest: ClassVar[int] = 1
@@ -110,10 +112,10 @@ class Fidelity(SeriesMean):
 
     @abstractmethod
     def compare(self, frames: Frames, reference: Frames) -> NDArray[np.float64]:
-        """Returns a number for each frame [T]; both are uint8 [T, H, W, 3], RGB."""
+        """Return one value per frame, shape [T]. Both inputs are uint8 RGB [T, H, W, 3]."""
 
     def parts(self, values: NDArray[np.float64]) -> dict[str, Part]:
-        """Returns what is stored beside the score."""
+        """Return `Score.parts` for a video with these per-frame values."""
         return {"frames": len(values), "equal_frames": int((values == self.equal).sum())}
 
     def begin(self, prompt: str, fps: float) -> Comparison:
@@ -126,21 +128,22 @@ class Fidelity(SeriesMean):
         return self.beside(Reference(reader.frames(), probe.fps if probe.fps_known else None), fps)
 
     def beside(self, reference: Reference | None, fps: float) -> Comparison:
-        """Returns a fresh accumulator for a video of this rate; without a reference, the score says that."""
+        """Return a new accumulator that compares a video with `reference`. If that is None, the score is undefined."""
         return Comparison(self, reference, fps)
 
 
 class Comparison:
-    """One video beside its reference, which is read as far as the video has come.
+    """An accumulator that reads the reference video in step with the scored video.
 
-    Both are compared a few frames at a time, fewer where these are large; each may come in chunks of any size.
+    Both videos may arrive in chunks of any size. They are compared in batches, which are smaller for large frames.
 
     Attributes:
-        refused: why they cannot be compared, however many frames follow; empty as long as they can.
+        refused: The reason why the videos cannot be compared, or "" if no mismatch has been found.
     """
 
     def __init__(self, metric: Fidelity, reference: Reference | None, fps: float) -> None:
-        self._metric, self._values = metric, FrameRows(np.float64)
+        self._metric = metric
+        self._values = FrameRows(np.float64)
         self._chunks: Iterable[Frames] = [] if reference is None else reference.frames
         self.refused = NO_REFERENCE if reference is None else _describe_fps_mismatch(fps, reference.fps)
         self._buffer: FrameBuffer | None = None
@@ -149,7 +152,8 @@ class Comparison:
     def update(self, frames: Frames) -> None:
         if self._buffer is None:
             size = max(1, min(FRAMES_PER_BATCH, PIXELS_PER_BATCH // frames[0, :, :, 0].size))
-            self._buffer, self._reference = FrameBuffer(size), batches(self._chunks, size)
+            self._buffer = FrameBuffer(size)
+            self._reference = batches(self._chunks, size)
         if not self.refused:
             self._compare(self._buffer.push(frames))
 
@@ -172,23 +176,23 @@ class Comparison:
 
 
 def _describe_fps_mismatch(fps: float, reference: float | None) -> str:
-    """Returns why videos of these rates cannot be compared frame by frame; empty if they can."""
+    """Return the reason why the frame rates prevent a frame-by-frame comparison, or "" if they match."""
     from metrics.decoding.rates import common_rate, same_rate
 
     if reference is None or isinstance(fps, AssumedFps) or same_rate(fps, reference):
         return ""
     divisor = common_rate([fps, reference])
     option = "--rate" if divisor is None else f"--rate {divisor:.6g}"
-    return f"its rate is {fps:g}, that of the reference {reference:g}: score both with the same {option}"
+    return f"the video has {fps:g} fps, but the reference has {reference:g}: score both with the same {option}"
 
 
 def _describe_frame_mismatch(frames: Frames, reference: Frames, smallest: int) -> str:
-    """Returns why these frames cannot be compared; empty if they can."""
-    own, other = (f"{shape[2]}x{shape[1]}" for shape in (frames.shape, reference.shape))
-    if own != other:
-        return f"its size is {own}, that of the reference {other}: score both with the same --size"
+    """Return the reason why two batches of frames cannot be compared, or "" if they can."""
+    size, reference_size = (f"{shape[2]}x{shape[1]}" for shape in (frames.shape, reference.shape))
+    if size != reference_size:
+        return f"the video is {size}, but the reference is {reference_size}: score both with the same --size"
     if min(frames.shape[1:3]) < smallest:
-        return f"its frames of {own} are too small: {smallest} pixels a side are needed"
+        return f"frames of {size} are too small: the metric needs at least {smallest} pixels per side"
     if len(frames) != len(reference):
         return REFERENCE_LONGER if len(reference) > len(frames) else REFERENCE_SHORTER
     return ""
@@ -200,7 +204,7 @@ def _describe_frame_mismatch(frames: Frames, reference: Frames, smallest: int) -
     unit="dB",
     better="higher",
     version="1",
-    definition="Peak signal-to-noise ratio to the reference run, of the mean error of all its frames.",
+    definition="Peak signal-to-noise ratio to the reference video, from the mean squared error over all frames.",
     reads=REFERENCE_INPUTS,
 )
 @dataclass
@@ -238,14 +242,14 @@ class Psnr(Fidelity):
     unit="1 if equal",
     better="higher",
     version="1",
-    definition="Structural similarity to the reference run, mean of all frames.",
+    definition="Structural similarity to the reference video, averaged over frames.",
     reads=REFERENCE_INPUTS,
 )
 @dataclass
 class Ssim(Fidelity):
-    """Structural similarity of each frame with that of the reference: the mean over channels and inner pixels.
+    """The structural similarity (SSIM) between each frame and its reference, averaged over pixels and channels.
 
-    The Gaussian window has 11 pixels; pixels whose window would leave the frame do not count.
+    The Gaussian window is 11 pixels wide. Border pixels whose window extends past the frame are excluded.
 
     Series: `similarity`, one value per frame, at most 1.
 
@@ -253,7 +257,8 @@ class Ssim(Fidelity):
     """
 
     column: ClassVar[str] = "similarity"
-    smallest, equal = SSIM_SIDE, 1.0
+    smallest = SSIM_SIDE
+    equal = 1.0
 
     def compare(self, frames: Frames, reference: Frames) -> NDArray[np.float64]:
         border = SSIM_SIDE - 1
@@ -271,21 +276,21 @@ class Ssim(Fidelity):
     unit="0 if equal",
     better="lower",
     version="1",
-    definition="Learned distance to the reference run as people see it, mean of all frames.",
+    definition="Learned perceptual distance to the reference video, averaged over frames.",
     package="lpips",
     reads=REFERENCE_INPUTS,
 )
 @dataclass
 class Lpips(Fidelity):
-    """Learned perceptual distance of each frame from that of the reference, by AlexNet, version 0.1.
+    """The learned perceptual distance (LPIPS v0.1 with AlexNet) between each frame and its reference.
 
     Series: `distance`, one value per frame.
 
     Attributes:
-        weights: AlexNet's released file, if it is not in torch's hub cache.
-        device: a torch device.
+        weights: Path of the pretrained AlexNet. If empty, it is read from torch's hub cache.
+        device: The torch device.
 
-    Source: Zhang et al. 2018 (arXiv:1801.03924); the package `lpips` holds the network and its linear heads.
+    Source: Zhang et al. 2018 (arXiv:1801.03924). The `lpips` package provides the model and its linear heads.
     """
 
     column: ClassVar[str] = "distance"
@@ -294,29 +299,27 @@ class Lpips(Fidelity):
     device: str = "cpu"
 
     def beside(self, reference: Reference | None, fps: float) -> Comparison:
-        self._network  # noqa: B018 -- before the first frame, as every metric does
+        self._network  # noqa: B018 -- load the weights before the first frame, like every other metric
         return super().beside(reference, fps)
 
     def compare(self, frames: Frames, reference: Frames) -> NDArray[np.float64]:
         import torch
 
-        def prepared(own: Frames) -> torch.Tensor:
-            return torch.from_numpy(own).to(self.device).permute(0, 3, 1, 2) / 127.5 - 1
+        def to_tensor(batch: Frames) -> torch.Tensor:
+            return torch.from_numpy(batch).to(self.device).permute(0, 3, 1, 2) / 127.5 - 1
 
         with torch.inference_mode():
-            distances = self._network(prepared(frames), prepared(reference))
+            distances = self._network(to_tensor(frames), to_tensor(reference))
         return np.asarray(distances.flatten().cpu(), dtype=np.float64)
 
     @cached_property
     def _network(self) -> torch.nn.Module:
-        """LPIPS v0.1 with AlexNet; nothing is downloaded."""
-        way = (
-            f"run `python -m bench fetch lpips` where there is a network, or name the file {ALEXNET_FILE} as `weights`"
-        )
+        """The LPIPS model, loaded from local files only."""
+        advice = f"run `python -m bench fetch lpips` while online, or set `weights` to the path of {ALEXNET_FILE}"
         if find_spec("lpips") is None:
             extra = "pip install 'longvideo-bench[fidelity]'"
-            raise WeightsError(f"LPIPS needs an extra, {extra}, and the weights {ALEXNET_FILE}: {way}")
-        released = read_tensors(require_torchvision_file(ALEXNET_FILE, self.weights, way))
+            raise WeightsError(f"LPIPS needs the lpips package ({extra}) and the weights {ALEXNET_FILE}: {advice}")
+        alexnet = read_tensors(require_torchvision_file(ALEXNET_FILE, self.weights, advice))
 
         import lpips  # imports torch, so it comes after the check for weights
         import torch
@@ -326,32 +329,34 @@ class Lpips(Fidelity):
             network = lpips.LPIPS(net="alex", version="0.1", pnet_rand=True, verbose=False)
         # The package keeps layer N of AlexNet's features as `sliceK.N`.
         network.net.load_state_dict(
-            {name: released[f"features.{name.partition('.')[2]}"] for name in network.net.state_dict()}
+            {name: alexnet[f"features.{name.partition('.')[2]}"] for name in network.net.state_dict()}
         )
-        placed: torch.nn.Module = network.to(self.device)
-        return placed
+        on_device: torch.nn.Module = network.to(self.device)
+        return on_device
 
 
 def mse_to_psnr(errors: NDArray[np.float64]) -> NDArray[np.float64]:
-    """Returns the peak signal-to-noise ratio of mean squared errors, infinite where there is none."""
+    """Convert mean squared errors to PSNR in dB. An error of 0 gives infinity."""
     with np.errstate(divide="ignore"):
         return np.asarray(10 * np.log10(PEAK_VALUE**2 / errors), dtype=np.float64)
 
 
 def _ssim_map(frame: NDArray[np.uint8], reference: NDArray[np.uint8]) -> NDArray[np.float64]:
-    """Returns the similarity around every inner pixel, by channel."""
+    """Return the SSIM of every interior pixel and channel."""
     import cv2
 
     edge = SSIM_SIDE // 2
 
-    def local(values: NDArray[np.float64]) -> NDArray[np.float64]:
+    def local_mean(values: NDArray[np.float64]) -> NDArray[np.float64]:
         blurred = cv2.GaussianBlur(values, (SSIM_SIDE, SSIM_SIDE), SSIM_SIGMA)
         return np.asarray(blurred[edge:-edge, edge:-edge], dtype=np.float64)
 
     a, b = frame.astype(np.float64), reference.astype(np.float64)
-    mean_a, mean_b = local(a), local(b)
-    product, squares = mean_a * mean_b, mean_a**2 + mean_b**2
-    covariance, variances = local(a * b) - product, local(a**2 + b**2) - squares
-    brightness, contrast = SSIM_C1_C2
-    similar = (2 * product + brightness) * (2 * covariance + contrast)
-    return np.asarray(similar / ((squares + brightness) * (variances + contrast)), dtype=np.float64)
+    mean_a, mean_b = local_mean(a), local_mean(b)
+    product = mean_a * mean_b
+    squares = mean_a**2 + mean_b**2
+    covariance = local_mean(a * b) - product
+    variances = local_mean(a**2 + b**2) - squares
+    c1, c2 = SSIM_C1_C2
+    numerator = (2 * product + c1) * (2 * covariance + c2)
+    return np.asarray(numerator / ((squares + c1) * (variances + c2)), dtype=np.float64)

@@ -1,4 +1,4 @@
-"""Checks whether a pretrained model can run on this machine, without importing torch.
+"""Checks for whether a pretrained model can run on this machine. None of them imports torch.
 
 Importing torch takes seconds and hundreds of megabytes, which is too much just to learn that a file is missing.
 """
@@ -50,12 +50,12 @@ class HasOptionalPart(Protocol):
     optional_part: ClassVar[OptionalPart]
 
     def omits_optional_part(self) -> bool:
-        """Returns whether the settings ask for the optional part, but its model cannot run on this machine."""
+        """Return whether the settings ask for the optional part, but its model cannot run on this machine."""
         ...
 
 
 def is_torch_installed() -> bool:
-    """Returns False in the light installation."""
+    """Return whether torch can be imported. It cannot in the light installation."""
     try:
         return "torch" in sys.modules or find_spec("torch") is not None
     except ModuleNotFoundError:  # raised by import hooks that hide a package
@@ -63,7 +63,7 @@ def is_torch_installed() -> bool:
 
 
 def find_torch_checkpoints() -> Path:
-    """Returns the directory in which torch stores downloaded checkpoints; see `torch.hub.get_dir`."""
+    """Return the directory in which torch stores downloaded checkpoints; see `torch.hub.get_dir`."""
     if "torch" in sys.modules:  # the program may have called `torch.hub.set_dir`
         return Path(sys.modules["torch"].hub.get_dir()) / "checkpoints"
     home = os.environ.get("TORCH_HOME", Path(os.environ.get("XDG_CACHE_HOME", "~/.cache")) / "torch")
@@ -71,7 +71,7 @@ def find_torch_checkpoints() -> Path:
 
 
 def is_openai_clip_missing(model: str) -> bool:
-    """Returns whether OpenAI's weights for a model are known to be neither in the hub cache nor downloadable."""
+    """Return whether OpenAI's weights for a model are known to be neither in the hub cache nor downloadable."""
     from huggingface_hub import constants
 
     repository = OPENAI_CLIP_REPOSITORIES.get(model)

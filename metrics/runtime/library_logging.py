@@ -1,4 +1,4 @@
-"""Keeps what libraries log off the terminal, where it would break into a progress display."""
+"""Context managers that suppress library logs, which would otherwise disrupt progress bars."""
 
 from __future__ import annotations
 
@@ -9,23 +9,24 @@ from contextlib import contextmanager
 
 @contextmanager
 def quiet_transformers() -> Iterator[None]:
-    """Keeps transformers' progress bars and remarks off the terminal while a model is loaded."""
-    from transformers.utils import logging as library
+    """Suppress the progress bars and warnings of transformers, for example while loading a model."""
+    from transformers.utils import logging as transformers_logging
 
-    shown, level = library.is_progress_bar_enabled(), library.get_verbosity()
-    library.disable_progress_bar()
-    library.set_verbosity_error()
+    had_progress_bars = transformers_logging.is_progress_bar_enabled()
+    level = transformers_logging.get_verbosity()
+    transformers_logging.disable_progress_bar()
+    transformers_logging.set_verbosity_error()
     try:
         yield
     finally:
-        library.set_verbosity(level)
-        if shown:
-            library.enable_progress_bar()
+        transformers_logging.set_verbosity(level)
+        if had_progress_bars:
+            transformers_logging.enable_progress_bar()
 
 
 @contextmanager
 def mute_logging() -> Iterator[None]:
-    """Mutes all loggers that have no level of their own; what fails is raised all the same."""
+    """Mute all loggers that inherit their level from the root logger. Exceptions are unaffected."""
     root = logging.getLogger()
     level = root.level
     root.setLevel(logging.CRITICAL)

@@ -1,6 +1,6 @@
-"""Arithmetic of torch's networks, the same whatever the process has set.
+"""Numerical settings that make torch models give the same results regardless of the process's global settings.
 
-Example: a process that allows TF32 gets full float32 inside of the block, and its own setting back behind it.
+Example: a process that allows TF32 uses full float32 inside the block, and gets its own setting back afterward.
     >>> import torch
     >>> torch.backends.fp32_precision = "tf32"
     >>> with full_float32():
@@ -20,28 +20,30 @@ from typing import Any
 
 @contextmanager
 def full_float32(*, allow_tf32: bool = False) -> Iterator[None]:
-    """Runs float32 networks in full precision with deterministic algorithms, and restores the process's settings.
+    """Run float32 models in full precision with deterministic algorithms, and restore the settings on exit.
 
-    Reads and writes `fp32_precision` alone: torch raises an error where `allow_tf32` or
-    `get_float32_matmul_precision` is read after a program has set the newer switch.
+    Only `fp32_precision` is read and written. torch raises an error if the older `allow_tf32` or
+    `get_float32_matmul_precision` is read after a program has set `fp32_precision`.
 
     Args:
-        allow_tf32: let hardware that can round the factors of products to TF32, which is faster and less exact.
+        allow_tf32: Whether to allow TF32 matrix products on supporting hardware, which is faster but less accurate.
     """
     import torch
 
     backends: Any = torch.backends
-    cudnn, mkldnn = backends.cudnn, backends.mkldnn
-    # From the general to the special: what only inherits its precision is right by then, and goes on inheriting it.
-    general, gpu = (backends, cudnn, mkldnn), (backends.cuda.matmul, cudnn.conv, cudnn.rnn)
+    cudnn = backends.cudnn
+    mkldnn = backends.mkldnn
+    # Set parents first. A backend that inherits its precision is then already correct, and keeps inheriting it.
+    general = (backends, cudnn, mkldnn)
+    gpu = (backends.cuda.matmul, cudnn.conv, cudnn.rnn)
     cpu = (mkldnn.matmul, mkldnn.conv, mkldnn.rnn)
     precision = "tf32" if allow_tf32 else "ieee"
     settings: list[tuple[Any, str, object]] = [(part, "fp32_precision", precision) for part in (*general, *gpu, *cpu)]
     settings += [(cudnn, "enabled", True), (cudnn, "benchmark", False), (cudnn, "deterministic", True)]
-    with ExitStack() as restored:
-        for owner, name, wanted in settings:
-            before = getattr(owner, name)
-            if before != wanted:
-                restored.callback(setattr, owner, name, before)
-                setattr(owner, name, wanted)
+    with ExitStack() as cleanup:
+        for owner, name, value in settings:
+            previous = getattr(owner, name)
+            if previous != value:
+                cleanup.callback(setattr, owner, name, previous)
+                setattr(owner, name, value)
         yield

@@ -1,4 +1,4 @@
-"""Files of weights: found, named by their bytes, and read as data, never as code."""
+"""Locating, hashing and loading of weight files. Loading never executes code from a file."""
 
 from __future__ import annotations
 
@@ -19,92 +19,101 @@ if TYPE_CHECKING:
 
 
 def file_sha256(path: Path) -> str:
-    """Returns the SHA-256 of a file's bytes, as hexadecimal digits."""
+    """Return the SHA-256 of a file as a hexadecimal string."""
     with path.open("rb") as stream:
         return hashlib.file_digest(stream, "sha256").hexdigest()
 
 
 def fingerprint_files(*files: Path) -> str:
-    """Returns the SHA-256 of each file, or "missing", as one line.
+    """Return the SHA-256 of each file, or "missing", separated by spaces.
 
-    A configuration beside weights changes what they compute, so it belongs among the files.
+    Include the model's configuration file, because it also affects the model's output.
     """
     return " ".join(_cached_sha256(file, file.stat().st_mtime_ns) if file.is_file() else "missing" for file in files)
 
 
-@lru_cache(maxsize=64)  # asked for every video
-def _cached_sha256(file: Path, _changed: int) -> str:
+@lru_cache(maxsize=64)  # called for every video; the modification time is part of the key
+def _cached_sha256(file: Path, _mtime_ns: int) -> str:
     return file_sha256(file)
 
 
 def resolve_weights_file(weights: str) -> Path:
-    """Returns the file that `weights` names, or `model.safetensors` in that folder."""
+    """Return the path `weights`, or its `model.safetensors` if it is a folder."""
     path = Path(weights)
     return path / "model.safetensors" if path.is_dir() else path
 
 
 def require_weights_file(weights: str, network: str, released: str, fetch: str = "vbench") -> Path:
-    """Returns the file that a setting names; an error says what `fetch` brings the released one."""
+    """Return the path `weights`, or raise `WeightsError` with download instructions if it is not a file.
+
+    Args:
+        network: The model's name, for the error message.
+        released: The file name of the official weights.
+        fetch: The argument of `python -m bench fetch` that downloads them.
+    """
     if Path(weights).is_file():
         return Path(weights)
-    way = f"run `python -m bench fetch {fetch}`, or name the file {released} as `weights`"
-    raise WeightsError(f'no {network} weights at "{weights}": {way}')
+    advice = f"run `python -m bench fetch {fetch}`, or set `weights` to the path of {released}"
+    raise WeightsError(f'no {network} weights at "{weights}": {advice}')
 
 
 def read_model_config(file: Path) -> dict[str, Any]:
-    """Returns the `config.json` beside a file of weights; empty without one."""
-    beside = file.with_name("config.json")
-    return json.loads(beside.read_text(encoding="utf-8")) if beside.is_file() else {}
+    """Return the contents of the `config.json` next to a weights file, or {} if there is none."""
+    config_file = file.with_name("config.json")
+    return json.loads(config_file.read_text(encoding="utf-8")) if config_file.is_file() else {}
 
 
 def require_torchvision_file(name: str, weights: str, advice: str) -> Path:
-    """Returns a file that torchvision released, after checking its bytes; nothing is downloaded.
+    """Return the path of a pretrained torchvision checkpoint after verifying its hash. Nothing is downloaded.
 
     Args:
-        name: ends in the first digits of its SHA-256.
-        weights: the file, if it is not in torch's hub cache.
-        advice: how to get it, for messages.
+        name: The official file name, which ends with the first digits of the file's SHA-256.
+        weights: The path of the file. If empty, it is looked up in torch's hub cache.
+        advice: Instructions for getting the file, appended to error messages.
     """
     path = Path(weights or find_torch_checkpoints() / name)
     if not path.is_file():
         raise WeightsError(f"no weights at {path}: {advice}")
     if not (sha256 := file_sha256(path)).startswith(Path(name).stem.rsplit("-", 1)[-1]):
-        raise WeightsError(f"{path} is not the released {name}, its SHA-256 is {sha256}: {advice}")
+        raise WeightsError(f"{path} is not the official {name} (its SHA-256 is {sha256}): {advice}")
     return path
 
 
 def load_weights(network: nn.Module, file: Path, name: str, entry: str = "") -> None:
-    """Loads the weights of a file into a network, which takes all of them and no others; see `read_tensors`."""
+    """Load a weights file into a model. Tensor names and shapes must match exactly. See `read_tensors`."""
     tensors = read_tensors(file, entry)
-    wanted = {key: list(tensor.shape) for key, tensor in network.state_dict().items()}
-    found = {key: list(tensor.shape) for key, tensor in tensors.items()}
-    for key in [*wanted, *found]:
-        if wanted.get(key) != found.get(key):
-            there, here = (
-                f"the shape {shape}" if shape else "no such tensor" for shape in (found.get(key), wanted.get(key))
+    expected = {key: list(tensor.shape) for key, tensor in network.state_dict().items()}
+    actual = {key: list(tensor.shape) for key, tensor in tensors.items()}
+    for key in [*expected, *actual]:
+        if expected.get(key) != actual.get(key):
+            in_file, in_model = (
+                f"of shape {shape}" if shape else "missing" for shape in (actual.get(key), expected.get(key))
             )
-            raise WeightsError(f"{file} does not hold {name}'s weights: {key} has {there}, and the network {here}")
+            raise WeightsError(
+                f"{file} does not contain {name}'s weights: {key} is {in_file} in the file, but {in_model} in the model"
+            )
     network.load_state_dict(tensors)
 
 
 def load_pretrained(network_class: Any, folder: Path, **options: object) -> Any:
-    """Returns a network of transformers in evaluation mode; weights that it would draw at random are an error."""
+    """Load a transformers model in evaluation mode. Raise `WeightsError` instead of initializing missing weights."""
     try:
         with quiet_transformers():
             network, report = network_class.from_pretrained(
                 folder, local_files_only=True, output_loading_info=True, **options
             )
     except RuntimeError as error:
-        raise WeightsError(f"{folder} does not hold the network its config.json describes: {error}") from error
-    if missing := {*report["missing_keys"]} - {"embeddings.mask_token"}:  # which DINOv2 reads in training alone
-        raise WeightsError(f"{folder} does not hold the network its config.json describes: no {min(missing)}")
+        raise WeightsError(f"{folder} has weights that do not match its config.json: {error}") from error
+    if missing := {*report["missing_keys"]} - {"embeddings.mask_token"}:  # DINOv2 uses it only in training
+        raise WeightsError(f"{folder} has weights that do not match its config.json: {min(missing)} is missing")
     return network.eval()
 
 
 def read_tensors(file: Path, entry: str = "") -> dict[str, Tensor]:
-    """Returns the tensors of a weights file as float32: safetensors, or a pickle of tensors alone.
+    """Read a safetensors file or a weights-only pickle, and return its tensors as float32.
 
-    `entry` is the name under which a training checkpoint holds the weights; a file without it holds them at its top.
+    Args:
+        entry: The key under which a training checkpoint stores the weights. If absent, the top level is used.
     """
     import torch
     from safetensors import SafetensorError
@@ -112,14 +121,14 @@ def read_tensors(file: Path, entry: str = "") -> dict[str, Tensor]:
 
     try:
         if file.suffix == ".safetensors":
-            found = load_file(file)
-        else:  # some released files name `typing.OrderedDict`, which makes an ordinary dictionary
+            contents = load_file(file)
+        else:  # some official checkpoints refer to `typing.OrderedDict`, which is harmless
             with torch.serialization.safe_globals([typing.OrderedDict]):
-                found = torch.load(file, map_location="cpu", weights_only=True)
+                contents = torch.load(file, map_location="cpu", weights_only=True)
     except (OSError, EOFError, RuntimeError, ValueError, SafetensorError, pickle.UnpicklingError) as error:
-        raise WeightsError(f"{file} cannot be read as weights: {error or 'it ends too early'}") from error
-    if entry and isinstance(found, dict) and entry in found:
-        found = found[entry]
-    if not isinstance(found, dict) or not all(isinstance(value, torch.Tensor) for value in found.values()):
-        raise WeightsError(f"{file} holds more than tensors by name: a training checkpoint? Give the weights alone")
-    return {name: tensor.float() for name, tensor in found.items()}
+        raise WeightsError(f"{file} cannot be read as weights: {error or 'the file is truncated'}") from error
+    if entry and isinstance(contents, dict) and entry in contents:
+        contents = contents[entry]
+    if not isinstance(contents, dict) or not all(isinstance(value, torch.Tensor) for value in contents.values()):
+        raise WeightsError(f"{file} is not a plain state dict. If it is a training checkpoint, save only its weights.")
+    return {name: tensor.float() for name, tensor in contents.items()}

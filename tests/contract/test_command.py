@@ -179,7 +179,7 @@ def test_native_resolution_and_length_in_latents(tmp_path: Path) -> None:
         ("import sys; print('no weights at x'); sys.exit(3)", {}, "exit code 3; last output: no weights at x"),
         ("pass", {}, r"no output matches result = out\.mp4; files in the working folder"),
         ("open('out.mp4', 'w').write('x')", {}, "cannot be opened as a video"),
-        ("import os; os.mkdir('f')", {"result": "f"}, "holds no pictures to read as frames"),
+        ("import os; os.mkdir('f')", {"result": "f"}, "has no images to read as frames"),
     ],
 )
 def test_errors_describe_the_failure_and_quote_the_output(

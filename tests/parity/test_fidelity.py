@@ -94,5 +94,5 @@ def test_lpips_is_that_of_its_authors(name: str, alexnet: Path, monkeypatch: pyt
 
 
 def test_a_file_that_is_not_the_released_one_is_refused(alexnet: Path) -> None:
-    with pytest.raises(WeightsError, match="is not the released alexnet-owt"):
+    with pytest.raises(WeightsError, match="is not the official alexnet-owt"):
         Lpips(str(REFERENCE), weights=str(alexnet)).begin("", 8.0)

@@ -130,7 +130,7 @@ def test_drifts_take_the_place_of_scores(run):
         (
             "vde",
             {"scores": {"clip": StoredScore(None, series={"cosine": [None] * FRAMES}, version="1")}},
-            "no value on",
+            "is undefined on",
         ),
     ],
 )

@@ -30,7 +30,7 @@ def test_a_video_that_is_gone_for_a_moment_loses_no_score(here: Path) -> None:
     after = score_external(before, gone, metrics, Scorer(find_plugins()), None)
     assert (after.status, after.scores["scuts"]) == ("ok", before.scores["scuts"])
     assert after.scores["stillness"].status == "failed"
-    assert "there is no" in after.scores["stillness"].reason
+    assert "does not exist" in after.scores["stillness"].reason
 
 
 def test_a_video_that_changes_while_it_is_scored_is_not_certified(here: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -98,7 +98,7 @@ def test_damaged_frames_are_said_and_refused_on_request(here: Path, capsys: pyte
     assert score(str(video), "--max-damaged", "2")["videos"][0]["status"] == "ok"
     content = score(str(video), "--max-damaged", "1", code=1)
     assert content["videos"][0]["status"] == "failed"
-    assert "more damaged frames than the 1 that are allowed" in content["videos"][0]["reason"]
+    assert "more corrupt frames than the 1 allowed" in content["videos"][0]["reason"]
 
 
 @pytest.mark.parametrize("kind", ["fifo", "playlist", "socket", "ties", "folder of ppm"])
@@ -119,7 +119,7 @@ def test_what_is_no_video_is_refused_at_once_and_the_others_scored(here: Path, k
     content = score(str(path), "a.mkv", code=1)
     assert [video["status"] for video in content["videos"]] == ["failed", "ok"]
     words = {"fifo": "a pipe", "playlist": "playlist", "socket": "socket", "ties": "same number"}
-    assert words.get(kind, "It holds .ppm") in content["videos"][0]["reason"]
+    assert words.get(kind, "It contains .ppm") in content["videos"][0]["reason"]
 
 
 def test_scores_are_given_where_the_cache_cannot_be(here: Path, capsys: pytest.CaptureFixture[str]) -> None:

@@ -104,10 +104,10 @@ def test_a_package_installed_meanwhile_is_found(tmp_path: Path, monkeypatch: pyt
 @pytest.mark.parametrize(
     ("name", "message"),
     [
-        ("misnamed", "not a class stamped"),
+        ("misnamed", "must be a class with @metric"),
         ("absent", "cannot be imported"),
         ("homeless", "cannot be imported"),
-        ("lenght", r"no metric is called 'lenght': choose from .*length, .*mawe, misnamed"),
+        ("lenght", r"unknown metric 'lenght'\. Available: .*length, .*mawe, misnamed"),
     ],
 )
 def test_a_metric_that_cannot_be_had_is_named(name: str, message: str) -> None:
@@ -116,7 +116,7 @@ def test_a_metric_that_cannot_be_had_is_named(name: str, message: str) -> None:
 
 
 def test_two_metrics_of_one_name_are_refused() -> None:
-    with pytest.raises(SettingError, match="two metrics are called 'mawe'"):
+    with pytest.raises(SettingError, match="two metrics are named 'mawe'"):
         score_frames(np.zeros((2, 8, 8, 3), np.uint8), 8, metrics=["mawe", Mawe(flow="dis")])
 
 
@@ -135,13 +135,13 @@ def test_array_and_iterators_and_file_give_one_score(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("frames", "message"),
     [
-        (np.zeros((4, 8, 8, 3), np.float32), "frame 0 is of float32: give uint8"),
-        (np.zeros((4, 8, 8), np.uint8), r"shape \[4, 8, 8\]: give RGB"),
-        (np.zeros((4, 8, 8, 4), np.uint8), "give RGB"),
+        (np.zeros((4, 8, 8, 3), np.float32), "frame 0 has dtype float32: expected uint8"),
+        (np.zeros((4, 8, 8), np.uint8), r"shape \[4, 8, 8\]: expected RGB"),
+        (np.zeros((4, 8, 8, 4), np.uint8), "expected RGB"),
         ([np.zeros((8, 8, 3), np.uint8), "a picture"], "frame 1 is a str"),
         ([np.zeros((8, 8, 3), np.uint8), np.zeros((8, 9, 3), np.uint8)], "frame 1 has 8 x 9 pixels"),
-        (np.zeros((1, 8, 8, 3), np.uint8), "1 frames given"),
-        ([], "0 frames given"),
+        (np.zeros((1, 8, 8, 3), np.uint8), "at least two frames, got 1"),
+        ([], "at least two frames, got 0"),
     ],
 )
 def test_what_is_no_video_is_refused(frames: Any, message: str) -> None:

@@ -64,7 +64,7 @@ def test_of_one_frame_nothing_is_known_but_what_it_shows(metrics):
     reasons = undefined(metrics, moving(1))
     assert set(metrics) - set(reasons) == SCORED_FRAME_BY_FRAME | {"overall_consistency"}
     assert "boundaries" in reasons.pop("seams")
-    assert "eleven or more" in reasons.pop("repetition")
+    assert "at least 11 frames" in reasons.pop("repetition")
     for name, reason in reasons.items():
         assert "two" in reason or "2 frames" in reason, name
 
@@ -146,7 +146,7 @@ def test_features_without_length_have_no_value(tmp_path, silent):
         for seams in ((), SEAMS):
             score = metric.read(tables, VideoFacts("a red disc", FPS, 30, seams))
             assert score.value is None, metric.info.name
-            assert "length zero" in score.reason, metric.info.name
+            assert "zero length" in score.reason, metric.info.name
 
 
 def test_a_text_without_length_has_no_score():
@@ -154,7 +154,7 @@ def test_a_text_without_length_has_no_score():
     tables[ClipFeatures(weights="unread")]["text"][:] = 0
     score = ClipScore(weights="unread").read(tables, VideoFacts("a red disc", FPS, 30))
     assert score.value is None
-    assert "length zero" in score.reason
+    assert "zero length" in score.reason
 
 
 def fading(start, stop):
@@ -167,7 +167,10 @@ def test_every_drift_has_a_value_of_a_sound_video_and_a_reason_for_none(name):
     assert definition.read(fading, 100, 10.0) is not None
     for num_frames in (0, 1):
         assert definition.read(fading, num_frames, 10.0) is None
-        assert why_undefined(definition, num_frames, 10.0) == f"a video of {num_frames} frames is too short for it"
+        assert (
+            why_undefined(definition, num_frames, 10.0)
+            == f"a video of {num_frames} frames is too short for this definition"
+        )
     without_rate = definition.read(fading, 100, 0.0)
     assert (without_rate is None) == definition.in_seconds
     if definition.in_seconds:
@@ -175,7 +178,7 @@ def test_every_drift_has_a_value_of_a_sound_video_and_a_reason_for_none(name):
     # No value on the first quarter: Theil-Sen reads what is left, every other definition needs all of it.
     late = definition.read(lambda start, stop: None if start < 25 else 1.0, 100, 10.0)
     assert (late is None) == (name != "slope_10s")
-    assert "no value on a stretch" in why_undefined(definition, 100, 10.0)
+    assert "undefined on one of the compared windows" in why_undefined(definition, 100, 10.0)
 
 
 def test_drifts_counted_in_seconds_are_those_that_the_rate_changes():

@@ -62,7 +62,7 @@ def test_files_of_other_networks_are_refused(tmp_path):
     save_file({"layer.weight": torch.zeros(2, 2)}, tmp_path / "model.safetensors")
     with pytest.raises(WeightsError, match="does not hold a DINO transformer"):
         SubjectConsistency(weights=str(tmp_path)).begin("", 8.0)
-    with pytest.raises(WeightsError, match="does not hold MUSIQ's weights"):
+    with pytest.raises(WeightsError, match="does not contain MUSIQ's weights"):
         ImagingQuality(weights=str(tmp_path / "model.safetensors")).begin("", 8.0)
     (tmp_path / "broken.pth").write_bytes(b"not a pickle")
     with pytest.raises(WeightsError, match="cannot be read as weights"):
@@ -87,7 +87,7 @@ def test_dinov2_with_missing_weights_is_refused(tmp_path):
     sizes = {"hidden_size": 32, "num_hidden_layers": 1, "num_attention_heads": 4}
     (tmp_path / "config.json").write_text(json.dumps({"model_type": "dinov2", **sizes}))
     save_file({"layernorm.weight": torch.zeros(32)}, tmp_path / "model.safetensors", {"format": "pt"})
-    with pytest.raises(WeightsError, match=r"does not hold the network .* no embeddings\.cls_token"):
+    with pytest.raises(WeightsError, match=r"do not match its config\.json: embeddings\.cls_token is missing"):
         load_dino(str(tmp_path), "cpu")
 
 
@@ -98,7 +98,7 @@ def test_features_without_length_have_no_direction_and_no_value():
     facts = VideoFacts("", 8.0, 5)
     score = metric.read({DinoFeatures("unread"): {"image": features}}, facts)
     assert score.value is None
-    assert "length zero" in score.reason
+    assert "zero length" in score.reason
     assert score.parts["lag_1"] is None
     single = metric.read({DinoFeatures("unread"): {"image": features[:1]}}, VideoFacts("", 8.0, 1))
     assert single.value is None

@@ -62,5 +62,5 @@ def test_it_says_why_there_is_no_value():
 
 def test_numbers_of_another_shape_are_refused(monkeypatch):
     monkeypatch.setattr(Grey, "measure", lambda self, frames: frames.mean())
-    with pytest.raises(MetricError, match=r"grey: `measure` gave numbers of shape \[\] for 2 frames: one each"):
+    with pytest.raises(MetricError, match=r"grey: `measure` must return one value per frame, .* \[\] for 2 frames"):
         scored(Grey(), video([1, 2]))

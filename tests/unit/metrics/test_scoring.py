@@ -281,9 +281,9 @@ def test_frames_are_fitted_as_the_model_was_trained(weights, tmp_path, resize_mo
 @pytest.mark.parametrize(
     ("make", "message"),
     [
-        (lambda: Mawe(mode="v2"), "'official' and 'paper'"),
+        (lambda: Mawe(mode="v2"), "'official' or 'paper'"),
         (lambda: Mawe(coeff=0), "must be positive"),
-        (lambda: SceneCuts(rule="0.5"), "'installed' and '0.6.2'"),
+        (lambda: SceneCuts(rule="0.5"), "'installed' or '0.6.2'"),
         (lambda: ClipScore(preprocess="stretch"), "'crop', 'squash', 'pad' or 'vbench'"),
         (lambda: ClipScore(dtype="int8"), "bfloat16"),
         (lambda: Mawe(flow="dis", size=-1).begin("", 8.0), "side of a square"),

@@ -82,8 +82,8 @@ class Runs:
 def test_files_are_data_and_must_be_of_the_network(tmp_path, capsys):
     cases = {
         "code.pth": ({"state_dict": Runs()}, "cannot be read as weights"),
-        "other.pth": ({"state_dict": {"layer.weight": torch.zeros(2)}}, "does not hold AMT-S's weights"),
-        "more.pth": ({"epoch": 3}, "more than tensors"),
+        "other.pth": ({"state_dict": {"layer.weight": torch.zeros(2)}}, "does not contain AMT-S's weights"),
+        "more.pth": ({"epoch": 3}, "not a plain state dict"),
     }
     for name, (content, words) in cases.items():
         torch.save(content, tmp_path / name)

@@ -309,7 +309,7 @@ def test_names_come_in_the_order_of_their_numbers(names: list[str]) -> None:
 @pytest.mark.parametrize(
     ("names", "doubt"),
     [
-        (["frame_1.png", "frame_01.png", "frame_2.png"], "'frame_01.png' and 'frame_1.png' carry the same number"),
+        (["frame_1.png", "frame_01.png", "frame_2.png"], "'frame_01.png' and 'frame_1.png' have the same number"),
         (["t0.5.png", "t0.25.png", "t1.3.png"], "decimal points or separators"),
     ],
 )

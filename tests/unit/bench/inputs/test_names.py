@@ -127,7 +127,7 @@ def test_a_link_without_its_target_is_a_video_that_is_missing(tmp_path: Path) ->
     (tmp_path / "a.mp4").touch()
     (tmp_path / "b.mp4").symlink_to(tmp_path / "not mounted" / "b.mp4")
     assert [Path(video.path).name for video in collect([str(tmp_path)], "", "")] == ["a.mp4", "b.mp4"]
-    with pytest.raises(VideoError, match=r"b\.mp4 is a link to .*not mounted/b.mp4, which is not there"):
+    with pytest.raises(VideoError, match=r"b\.mp4 is a link to .*not mounted/b.mp4, which does not exist"):
         probe(tmp_path / "b.mp4")
 
 

@@ -43,7 +43,7 @@ def test_videos_of_different_make_give_frames_alike(tmp_path: Path) -> None:
 
 def test_frames_are_left_out_and_never_made_up(tmp_path: Path) -> None:
     slow = film(tmp_path / "a.mkv", 32, 32, fps=8)
-    with pytest.raises(VideoError, match=r"has 8 frames a second, fewer than 16, .* \(--rate\)"):
+    with pytest.raises(VideoError, match=r"has 8 fps and cannot be upsampled to 16 fps\. Set --rate"):
         list(read_frames(slow, wanted=FrameFormat(rate=16)))
     assert sum(map(len, read_frames(slow, wanted=FrameFormat(rate=16, stated_fps=32)))) == 8
 

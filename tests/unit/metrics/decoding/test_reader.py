@@ -165,7 +165,7 @@ def test_odd_real_files_follow_the_rule():
 
 def test_a_single_picture_is_no_video_to_score(tmp_path):
     Image.new("RGB", (32, 32)).save(tmp_path / "0.png")
-    with pytest.raises(VideoError, match="single picture"):
+    with pytest.raises(VideoError, match="single image"):
         score_file(tmp_path, {"scuts": SceneCuts()})
 
 

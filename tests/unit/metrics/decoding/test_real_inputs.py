@@ -58,7 +58,7 @@ def test_frames_size_and_colours_are_those_of_ffmpeg(name: str) -> None:
 
 @pytest.mark.parametrize("name", sorted(set(BY_FFMPEG) - set(SOUND)))
 def test_torn_files_are_refused(name: str) -> None:
-    with pytest.raises(VideoError, match="cut off") as caught:
+    with pytest.raises(VideoError, match="is truncated") as caught:
         read(INPUTS / name)
     assert caught.value.reason == "truncated"
 
@@ -66,7 +66,7 @@ def test_torn_files_are_refused(name: str) -> None:
 def test_damage_is_counted_and_refused_where_none_is_allowed() -> None:
     list(VideoReader(INPUTS / "dmg_flip_base.mp4", max_damaged=2).frames())
     for allowed in (0, 1):
-        with pytest.raises(VideoError, match=f"than the {allowed} that are allowed") as caught:
+        with pytest.raises(VideoError, match=f"than the {allowed} allowed") as caught:
             list(VideoReader(INPUTS / "dmg_flip_base.mp4", max_damaged=allowed).frames())
         assert caught.value.reason == "damaged"
     list(VideoReader(INPUTS / "base.mp4", max_damaged=0).frames())
@@ -105,7 +105,7 @@ def test_frames_named_by_seconds_come_in_order() -> None:
 
 
 def test_ties_are_refused() -> None:
-    with pytest.raises(VideoError, match=r"'frame_01.png' and 'frame_1.png' carry the same number") as caught:
+    with pytest.raises(VideoError, match=r"'frame_01.png' and 'frame_1.png' have the same number") as caught:
         read(INPUTS / "ties")
     assert caught.value.reason == "order"
 

@@ -89,7 +89,7 @@ def test_angles_near_a_right_one_count_as_it_and_others_are_refused(tmp_path: Pa
         assert read(path).shape == (6, 64, 48, 3)
     else:
         assert refusal(path).reason == "rotated"
-        assert f"turned by {degrees:.0f} degrees" in str(refusal(path))
+        assert f"rotated by {degrees:.0f} degrees" in str(refusal(path))
 
 
 @pytest.mark.parametrize("orientation", range(1, 9))
@@ -161,12 +161,12 @@ def test_a_range_that_is_not_known_is_refused(tmp_path: Path, values: np.ndarray
 @pytest.mark.parametrize(
     ("names", "reason", "words"),
     [
-        (["0.tga", "1.tga"], "no-frames", "It holds .tga"),
-        (["a.mp4"], "no-frames", "It holds .mp4"),
+        (["0.tga", "1.tga"], "no-frames", "It contains .tga"),
+        (["a.mp4"], "no-frames", "It contains .mp4"),
         ([], "no-frames", "It is empty"),
-        (["a/0.png"], "no-frames", "It holds folders: name what lies in them, such as '"),
-        (["0.png", "0.jpg"], "order", "keep one file a frame"),
-        (["1.png", "01.png"], "order", "carry the same number"),
+        (["a/0.png"], "no-frames", "It contains only folders. Use a pattern such as '"),
+        (["0.png", "0.jpg"], "order", "keep one file per frame"),
+        (["1.png", "01.png"], "order", "have the same number"),
     ],
 )
 def test_a_folder_says_what_it_needs(tmp_path: Path, names: list[str], reason: str, words: str) -> None:
@@ -180,7 +180,7 @@ def test_a_folder_says_what_it_needs(tmp_path: Path, names: list[str], reason: s
 def test_a_moving_picture_among_frames_is_refused(tmp_path: Path) -> None:
     pictures = [Image.new("RGB", (8, 8), (60 * i, 0, 0)) for i in range(3)]
     pictures[0].save(tmp_path / "0.webp", save_all=True, append_images=pictures[1:])
-    assert "holds several pictures" in str(refusal(tmp_path))
+    assert "contains several images" in str(refusal(tmp_path))
 
 
 # -- moving pictures ---------------------------------------------------------------------------------------------------

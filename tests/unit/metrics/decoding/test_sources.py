@@ -73,7 +73,7 @@ def test_truncated_arrays_are_rejected(tmp_path, name, save):
     path = tmp_path / name
     save(path, VIDEO)
     path.write_bytes(path.read_bytes()[:-100])
-    with pytest.raises(VideoError, match=r"cut off|cannot be read as a NumPy file"):
+    with pytest.raises(VideoError, match=r"is truncated|cannot be read as a NumPy file"):
         read(path)
 
 

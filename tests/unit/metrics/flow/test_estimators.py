@@ -203,7 +203,7 @@ def test_absent_weights_are_named_and_never_downloaded(monkeypatch, tmp_path):
 def test_a_released_file_is_checked_by_hash_and_read_as_data(monkeypatch, tmp_path):
     path, model = tmp_path / "small.pth", seeded(lambda: raft_small(weights=None))
     torch.save(model.state_dict(), path)
-    with pytest.raises(WeightsError, match=r"is not the released raft_small_C_T_V2-01064c6d\.pth"):
+    with pytest.raises(WeightsError, match=r"is not the official raft_small_C_T_V2-01064c6d\.pth"):
         load_estimator("raft_small", str(path))
     monkeypatch.setattr("metrics.runtime.weights.file_sha256", lambda path: "01064c6d")
     frames = resize_frames(moving(2, 128), 0)
