@@ -14,8 +14,6 @@ from generators.seeds import LARGEST_SEED, parse_seed
 
 T = TypeVar("T")
 
-OptionDecorator = Callable[[Callable[..., T]], Callable[..., T]]
-
 PROFILE_HELP = "A name from `list profiles`, or a .toml file."
 METRICS_HELP = (
     "Names from `list metrics`, or a group: table1, drift, vbench, vbench-long, all. Default: from the profile."
@@ -31,12 +29,12 @@ WORKERS = "Workers"
 OUTPUT = "Output"
 
 
-def grouped_option(heading: str, *names: str, **settings: Any) -> OptionDecorator[T]:
+def grouped_option(heading: str, *names: str, **settings: Any) -> Callable[[Callable[..., T]], Callable[..., T]]:
     """Declare an option like `click.option`, and list it under `heading` in `--help`."""
     return click.option(*names, cls=GroupedOption, heading=heading, **settings)
 
 
-def profile_option(default: str, purpose: str) -> OptionDecorator[T]:
+def profile_option(default: str, purpose: str) -> Callable[[Callable[..., T]], Callable[..., T]]:
     """Declare `--profile`. `purpose` is the start of its help text."""
     return click.option(
         "--profile", default=default, show_default=bool(default), metavar="PROFILE", help=f"{purpose} {PROFILE_HELP}"

@@ -171,6 +171,27 @@ def read_protocol(name: str, table: Settings, published: Sequence[Settings]) -> 
         raise ConfigError(f"profile {name}: {error}") from None
 
 
+def is_same_table(first: Settings, second: Settings) -> bool:
+    """Return whether two `[table]` sections define the same protocol.
+
+    Runs store this section, and releases may reword its descriptions, so these are ignored.
+    """
+    return _strip_descriptions(first) == _strip_descriptions(second)
+
+
+def _strip_descriptions(table: Settings) -> object:
+    stripped = {key: value for key, value in table.items() if key not in ("unknown", "differs")}
+    columns = table.get("columns")
+    if isinstance(columns, Mapping):
+        stripped["columns"] = {
+            name: {**column, "note": ""} if isinstance(column, Mapping) else column for name, column in columns.items()
+        }
+    requirements = table.get("asked")
+    if isinstance(requirements, Mapping) and isinstance(requirements.get("prompts"), Mapping):
+        stripped["asked"] = {**requirements, "prompts": sorted(requirements["prompts"])}
+    return stripped
+
+
 class _Total(Struct, frozen=True, forbid_unknown_fields=True):
     """A total in `[table.totals]`: either a VBench total or a weighted sum."""
 

@@ -131,7 +131,7 @@ def test_every_preset_is_tested_and_described() -> None:
         info = methods.methods[name].info
         assert info.title != name
         assert info.licence != "not said"
-        assert info.note.startswith("not run here") == (name in PROGRAMS)
+        assert info.note.startswith("untested") == (name in PROGRAMS)
         assert info.continues_start == (name in PIPELINES or name in ("magi1", "longcat_video"))
 
 

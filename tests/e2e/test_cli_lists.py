@@ -61,7 +61,7 @@ def test_systems_that_are_sections_are_listed(capsys: pytest.CaptureFixture[str]
     )
     rows = {line.split()[0]: line for line in lines(capsys, "list", "methods", "--profile", str(own))}
     assert " modern " in rows["wan22_i2v_a14b"]
-    assert "not run here" in rows["self_forcing"]
+    assert "untested" in rows["self_forcing"]
     assert "modern_programs" in rows["self_forcing"]
     assert "Mine, at last" in rows["mine"]
     assert " sections " in rows["mine"]
