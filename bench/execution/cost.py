@@ -1,7 +1,7 @@
-"""What a video costs: seconds and memory, measured while it is made.
+"""Measure the time, memory and FLOPs that a method needs to generate a video.
 
-Time is taken around the method's own work, never around writing, scoring or loading weights, and memory is what the
-process grows by during that work.
+Only the method's own steps are measured. Writing, scoring and loading weights are excluded from the time. Memory is the
+growth of the process during those steps.
 
 Example:
     >>> import numpy as np
@@ -34,17 +34,17 @@ from generators.load_times import load_times
 
 MEGABYTE = 1e6
 SAMPLE_SECONDS = 0.05
-"""How often resident memory is looked at: often enough for chunks of a second, cheap enough not to be felt."""
+"""The interval between samples of resident memory. It resolves one-second chunks at negligible cost."""
 
 SUBPROCESS_TIME_FRACTION = 0.1
-"""Share of a method's time from which on the processor time of other programs says that these did the work."""
+"""If subprocesses use more CPU time than this fraction of a method's time, the work is attributed to them."""
 
 
 @dataclass
 class MemoryGrowth:
-    """The largest growth (`peak`, bytes) of a kind of memory during a method's own steps.
+    """Tracks the peak growth in bytes of one kind of memory during a method's steps.
 
-    What metrics and the harness load between two steps does not count.
+    Memory that metrics or the benchmark allocate between two steps is not counted.
     """
 
     peak: int = 0
@@ -52,36 +52,37 @@ class MemoryGrowth:
     _base: int = 0
 
     def begin(self, now: int) -> None:
-        """Notes how much is in use when a step begins."""
+        """Record the memory in use at the start of a step."""
         self._base = now - self._kept
 
-    def see(self, now: int) -> None:
-        """Notes how much is in use during a step."""
+    def sample(self, now: int) -> None:
+        """Record a sample of the memory in use during a step."""
         self.peak = max(self.peak, now - self._base)
 
     def end(self, now: int) -> None:
-        """Notes how much is in use when a step ends; the method keeps what is new."""
-        self.see(now)
+        """Record the memory in use at the end of a step. Any growth is attributed to the method from then on."""
+        self.sample(now)
         self._kept = max(0, now - self._base)
 
 
 class MemoryTracker:
-    """The memory of a method as long as it is loaded, and that on its device if this is a GPU such as "cuda:1"."""
+    """Tracks the RAM of a loaded method, and its GPU memory if `device` is a GPU such as "cuda:1"."""
 
     def __init__(self, device: str) -> None:
         import psutil
 
-        self.ram, self.gpu = MemoryGrowth(), MemoryGrowth() if _is_gpu(device) else None
+        self.ram = MemoryGrowth()
+        self.gpu = MemoryGrowth() if _is_gpu(device) else None
         self._device = device
         self._process = psutil.Process()
 
     @contextmanager
     def step(self) -> Iterator[None]:
-        """Returns a context around a step of the method, in which a thread looks at resident memory."""
+        """Measure one step of the method. A background thread samples resident memory meanwhile."""
         if self.gpu is not None:
             import torch
 
-            torch.cuda.init()  # type: ignore[no-untyped-call]  # torch does so by itself for "cuda", not for "cuda:1"
+            torch.cuda.init()  # type: ignore[no-untyped-call]  # Automatic for "cuda", but not for "cuda:1".
             torch.cuda.reset_peak_memory_stats(self._device)
             self.gpu.begin(torch.cuda.memory_allocated(self._device))
         self.ram.begin(self._resident())
@@ -95,106 +96,115 @@ class MemoryTracker:
             watcher.join()
             self.ram.end(self._resident())
             if self.gpu is not None:
-                self.gpu.see(torch.cuda.max_memory_allocated(self._device))
+                self.gpu.sample(torch.cuda.max_memory_allocated(self._device))
                 self.gpu.end(torch.cuda.memory_allocated(self._device))
 
     def _watch(self, done: threading.Event) -> None:
         while not done.wait(SAMPLE_SECONDS):
-            self.ram.see(self._resident())
+            self.ram.sample(self._resident())
 
     def _resident(self) -> int:
         return int(self._process.memory_info().rss)
 
 
 class CostMeter:
-    """Measures one video after another of a method, as long as that is loaded on a device."""
+    """Measures the cost of each video that a method generates while it stays loaded on a device."""
 
     def __init__(self, device: str = "") -> None:
         self._footprint = MemoryTracker(device)
-        self._loading: list[float] = []  # seconds of every loading of weights that no finished video has had
+        self._loading: list[float] = []  # Weight loading times that are not yet attributed to a video.
         self._has_finished = False
         self.begin()
 
     def begin(self, *, counts: bool = False) -> None:
-        """Begins a try; `counts` the network operations of its first chunk, which takes time of its own."""
+        """Start an attempt at a video. With `counts`, count the FLOPs of its first chunk, which slows it down."""
         self._warm = (self._has_finished or bool(self._loading)) and not counts
         self._counts = counts
         self._count: FlopCount | None = None
         self._seconds: list[float] = []
         self._frames: list[int] = []
-        self._told: list[ChunkTiming] = []  # by the program that made the chunks
-        self.lossy: bool | None = None  # whether that program compressed any chunk with loss
-        self._programs = self._step_seconds = 0.0
+        self._reported: list[ChunkTiming] = []  # The times that an external program reported.
+        self.lossy: bool | None = None  # Whether that program used lossy compression for any chunk.
+        self._subprocess_seconds = self._step_seconds = 0.0
 
     @contextmanager
     def step(self) -> Iterator[None]:
-        """Returns a context around a step of the method, which counts if `add` is given its chunk."""
-        counted = count_flops() if self.counting else nullcontext(self._count)
-        with self._footprint.step(), load_times(self._loading), counted as self._count:
-            programs, loaded, began = _subprocess_cpu_seconds(), len(self._loading), time.perf_counter()
+        """Measure one step of the method. Its time counts only if `add` is then called with its chunk."""
+        counter = count_flops() if self.counting else nullcontext(self._count)
+        with self._footprint.step(), load_times(self._loading), counter as self._count:
+            subprocess_seconds = _subprocess_cpu_seconds()
+            num_loads = len(self._loading)
+            began = time.perf_counter()
             yield
-            self._step_seconds = time.perf_counter() - began - sum(self._loading[loaded:])
-        self._programs += _subprocess_cpu_seconds() - programs
+            self._step_seconds = time.perf_counter() - began - sum(self._loading[num_loads:])
+        self._subprocess_seconds += _subprocess_cpu_seconds() - subprocess_seconds
 
     def add(self, chunk: Frames) -> None:
-        """Takes what the latest step made. The times that another program gives count in place of ours."""
+        """Record the chunk of the latest step. Times that an external program reports replace the measured ones."""
         times = chunk.times if isinstance(chunk, TimedFrames) else None
         if isinstance(chunk, TimedFrames):
             self.lossy = self.lossy or chunk.lossy
-        if isinstance(chunk, TimedFrames) and times is None and self._frames:  # a further part of a long chunk
+        if isinstance(chunk, TimedFrames) and times is None and self._frames:  # The continuation of a long chunk.
             self._frames[-1] += len(chunk)
             return
-        self._told += [times] if times else []
+        if times:
+            self._reported.append(times)
         self._seconds.append(times.seconds if times else self._step_seconds)
         self._frames.append(len(chunk))
 
     def finish(self, metric_seconds: float) -> dict[str, float | None]:
-        """Returns the figures of a try that has succeeded, by name; None where a figure is unknown.
+        """Return the cost of a successful attempt. Unknown values are None.
 
-        - generation_seconds: all of the method's own work, s.
-        - loading_seconds: loading the weights, s, where that was for this cell and somebody timed it: a method in our
-          process, or a program that says when it is ready. No part of the other times.
-        - seconds_to_first_chunk: s.
-        - seconds_per_frame: s per generated frame; in a cold cell from the second chunk on, where there is one.
-        - cold: 1 where these times hold what a method does once, such as compiling, or loading that nobody timed, else
-          0: always 1 for a program that is started anew for every call.
-        - peak_rss_mb: resident memory that the method takes at most, 1e6 bytes; unknown for another program's.
-        - peak_gpu_mb: likewise memory that torch allocates on the GPU.
-        - gflops_per_frame: 1e9 network operations (a multiply-add is two) per frame of the first generated chunk.
-        - metric_seconds: time of all metrics, s.
+        - generation_seconds: The total time of the method's steps.
+        - loading_seconds: The time to load the weights, if they were loaded for this video and the time is known (the
+          method runs in this process, or a program reports when it is ready). It is not part of the other times.
+        - seconds_to_first_chunk: The time until the first generated chunk.
+        - seconds_per_frame: The time per generated frame. After a cold start, the first of several chunks is excluded.
+        - cold: 1 if the times include one-time work such as compilation or untimed loading, otherwise 0. It is always 1
+          for a program that is restarted for every call.
+        - peak_rss_mb: The method's peak resident memory in MB (1e6 bytes). It is unknown for an external program.
+        - peak_gpu_mb: The peak GPU memory that torch allocates for the method, in MB.
+        - gflops_per_frame: GFLOPs per frame of the first generated chunk. A multiply-add counts as two operations.
+        - metric_seconds: The total time of all metrics.
         """
-        here = not self._told and self._programs <= SUBPROCESS_TIME_FRACTION * sum(self._seconds)
-        cold = any(times.cold for times in self._told) if self._told else not self._warm
-        told = [times.loading_seconds for times in self._told if times.loading_seconds is not None]
-        loading, self._loading, self._has_finished = self._loading + told, [], True
-        later = slice(1, None) if len(self._seconds) > 1 and cold else slice(0, None)
-        frames, seconds = sum(self._frames[later]), sum(self._seconds)
+        in_process = not self._reported and self._subprocess_seconds <= SUBPROCESS_TIME_FRACTION * sum(self._seconds)
+        cold = any(times.cold for times in self._reported) if self._reported else not self._warm
+        reported_loading = [times.loading_seconds for times in self._reported if times.loading_seconds is not None]
+        loading = self._loading + reported_loading
+        self._loading = []
+        self._has_finished = True
+        steady_chunks = slice(1, None) if len(self._seconds) > 1 and cold else slice(0, None)
+        frames = sum(self._frames[steady_chunks])
+        seconds = sum(self._seconds)
+        gflops_per_frame = None
+        if self._count is not None and not self._count.error and frames and in_process:
+            gflops_per_frame = self._count.total / self._frames[0] / 1e9
         gpu = self._footprint.gpu
         return {
             "generation_seconds": seconds,
             "loading_seconds": sum(loading) if loading else None,
             "seconds_to_first_chunk": self._seconds[0] if self._seconds else None,
-            "seconds_per_frame": sum(self._seconds[later]) / frames if frames else None,
+            "seconds_per_frame": sum(self._seconds[steady_chunks]) / frames if frames else None,
             "cold": float(cold),
-            "peak_rss_mb": self._footprint.ram.peak / MEGABYTE if here else None,
-            "peak_gpu_mb": gpu.peak / MEGABYTE if gpu is not None and here else None,
-            "gflops_per_frame": self._count.total / self._frames[0] / 1e9 if self._count and frames and here else None,
+            "peak_rss_mb": self._footprint.ram.peak / MEGABYTE if in_process else None,
+            "peak_gpu_mb": gpu.peak / MEGABYTE if gpu is not None and in_process else None,
+            "gflops_per_frame": gflops_per_frame,
             "metric_seconds": metric_seconds,
         }
 
     @property
     def chunks(self) -> tuple[ChunkTime, ...]:
-        """When each chunk was ready, on a clock that stands still between the method's own steps."""
+        """The time at which each chunk was ready, counting only the method's own steps."""
         return tuple(map(ChunkTime, accumulate(self._seconds), self._frames))
 
     @property
     def counting(self) -> bool:
-        """Whether operations are counted in the chunk under way, or the next one: the first."""
+        """True if FLOPs are counted in the current or next step, which is the case only for the first chunk."""
         return self._counts and not self._seconds
 
 
 def _is_gpu(device: str) -> bool:
-    """Returns whether a device is a GPU that is here."""
+    """Return whether a device is a CUDA device and CUDA is available."""
     if not device.startswith("cuda"):
         return False
     import torch
@@ -203,30 +213,31 @@ def _is_gpu(device: str) -> bool:
 
 
 def _subprocess_cpu_seconds() -> float:
-    """Returns the processor time of the programs that this process has started and that have ended."""
+    """Return the CPU time of this process's finished subprocesses."""
     times = os.times()
     return times.children_user + times.children_system
 
 
 def describe_machine(device: str, proc: Path = Path("/proc")) -> dict[str, str]:
-    """Returns where a worker runs: "node", "device", "processor", and on a GPU the "driver" where it can be read."""
-    place = {"node": socket.gethostname(), "device": device, "processor": _cpu_name(proc)}
+    """Return the worker's "node", "device" and "processor", and the GPU "driver" version if it can be read."""
+    machine = {"node": socket.gethostname(), "device": device, "processor": _cpu_name(proc)}
     if not device.startswith("cuda"):
-        return place
+        return machine
     import torch
 
     if torch.cuda.is_available():
-        place["device"] = f"{device} ({torch.cuda.get_device_name(torch.device(device))})"
+        machine["device"] = f"{device} ({torch.cuda.get_device_name(torch.device(device))})"
     with suppress(OSError):
-        found = re.search(r"\b\d{3,}\.\d+(\.\d+)?\b", (proc / "driver/nvidia/version").read_text())
-        place |= {"driver": found.group()} if found else {}
-    return place
+        version = re.search(r"\b\d{3,}\.\d+(\.\d+)?\b", (proc / "driver/nvidia/version").read_text())
+        if version:
+            machine["driver"] = version.group()
+    return machine
 
 
 def _cpu_name(proc: Path) -> str:
-    """Returns the name of the processor, or its family where the kernel does not name it."""
+    """Return the CPU's model name, or its architecture if the kernel reports no name."""
     with suppress(OSError):
-        found = re.search(r"^model name\s*: *(.+)$", (proc / "cpuinfo").read_text(), re.MULTILINE)
-        if found:
-            return " ".join(found[1].split())
+        match = re.search(r"^model name\s*: *(.+)$", (proc / "cpuinfo").read_text(), re.MULTILINE)
+        if match:
+            return " ".join(match[1].split())
     return platform.processor() or platform.machine()

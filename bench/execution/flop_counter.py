@@ -1,10 +1,12 @@
-"""Counts network operations while a method makes a chunk, without changing a bit of it.
+"""Count the FLOPs of a method's networks without changing their results.
 
-The formulas are those of torch's own counter, which sees fused attention (`scaled_dot_product_attention`) where
-counters built on module hooks do not. Two of its forms are added here: the fused path of `nn.MultiheadAttention`, and
-the one on processors, which torch up to 2.13 leaves out. In inference mode torch's counter takes operations
-apart, which changes the last bits of a picture and takes seven times as long; here torch's dispatcher tells of products
-and convolutions alone, and they run as they do without a counter.
+The formulas come from torch's `FlopCounterMode`, which sees fused attention (`scaled_dot_product_attention`), unlike
+counters based on module hooks. Two formulas are added here: the fused path of `nn.MultiheadAttention`, and fused
+attention on the CPU, which torch omits up to version 2.13.
+
+`FlopCounterMode` itself is not used. In inference mode it decomposes operations, which changes the last bits of an
+image and is seven times slower. Instead, torch's dispatcher reports only matrix products and convolutions, and they run
+unchanged. This relies on private torch functions. If they fail, only the FLOP count is lost.
 
 Example:
     >>> import torch
@@ -17,42 +19,61 @@ Example:
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from functools import cache
 from typing import Any
 
+from bench._system.console import log_message
+
 DISPATCH_KEY = "TESTING_ONLY_GenericMode"
-"""A stop of torch's dispatcher that torch does not use itself; operations of a thread pass it while it is on."""
+"""A dispatch key that torch does not use itself. While it is enabled, a thread's operations pass through it."""
 
 
 @dataclass
 class FlopCount:
-    """What has been counted so far, a multiply-add as two operations."""
+    """The result of counting.
+
+    Attributes:
+        total: The floating-point operations so far. A multiply-add counts as two.
+        error: The reason why `total` is incomplete, or "" if it is valid.
+    """
 
     total: int = 0
+    error: str = ""
 
 
 @contextmanager
 def count_flops() -> Iterator[FlopCount]:
-    """Returns a context in which operations are counted."""
+    """Count the FLOPs in a block. If counting fails, the block still runs, a warning is logged and `error` is set."""
+    count = FlopCount()
+    with ExitStack() as stack:
+        try:
+            counts, _ = _register_kernels()
+            _set_counting(True)
+        except Exception as error:  # noqa: BLE001 - Private torch functions can change in any release.
+            count.error = f"{type(error).__name__}: {error}"
+        else:
+            counts.append(count)
+            stack.callback(counts.remove, count)
+            stack.callback(_set_counting, False)
+        yield count
+    if count.error:
+        log_message(f"warning: FLOPs are not reported, because counting them failed ({count.error})")
+
+
+def _set_counting(enabled: bool) -> None:
     import torch
 
-    (counts, _), count = _register_kernels(), FlopCount()
-    counts.append(count)
-    torch._C._dispatch_tls_set_dispatch_key_included(DISPATCH_KEY, True)
-    try:
-        yield count
-    finally:
-        torch._C._dispatch_tls_set_dispatch_key_included(DISPATCH_KEY, False)
-        counts.remove(count)
+    torch._C._dispatch_tls_set_dispatch_key_included(DISPATCH_KEY, enabled)
 
 
 @cache
 def _register_kernels() -> tuple[list[FlopCount], Any]:
-    """Makes torch's products tell of themselves where `DISPATCH_KEY` is on.
+    """Register a counting kernel under `DISPATCH_KEY` for each operation that has a formula.
 
-    Returns the list of counts that they tell, and what has to be kept for as long.
+    Returns:
+        The list of active counts that the kernels add to, and the registrations, which must be kept alive.
     """
     import torch
     from torch.utils.flop_counter import FlopCounterMode
@@ -63,43 +84,53 @@ def _register_kernels() -> tuple[list[FlopCount], Any]:
     }
     counts: list[FlopCount] = []
     library: Any = torch.library.Library
-    others, products = library("_", "IMPL", DISPATCH_KEY), library("aten", "IMPL", DISPATCH_KEY)
+    others = library("_", "IMPL", DISPATCH_KEY)
+    products = library("aten", "IMPL", DISPATCH_KEY)
     others.fallback(torch.library.fallthrough_kernel)
     formulas: dict[Any, Any] = FlopCounterMode(display=False, custom_mapping=fused).flop_registry
     for operation, formula in formulas.items():
-        for name in getattr(operation, "overloads", list)():  # the newest products are no single operation
-            form = getattr(operation, name)
-            products.impl(form, _make_counting_kernel(form, formula, counts))
+        for name in getattr(operation, "overloads", list)():  # Some recent entries have no overloads.
+            overload = getattr(operation, name)
+            products.impl(overload, _make_counting_kernel(overload, formula, counts))
     return counts, (others, products)
 
 
 def _make_counting_kernel(operation: Any, formula: Callable[..., int], counts: list[FlopCount]) -> Callable[..., Any]:
-    """Returns an operation that adds what it computes to all counts."""
+    """Return a kernel that runs `operation` and adds its FLOPs to all active counts."""
     import torch
 
     key = torch._C._parse_dispatch_key(DISPATCH_KEY)
     assert key is not None
-    here = torch._C.DispatchKeySet(key)
-    known: dict[tuple[Any, ...], int] = {}  # by shapes: a formula takes longer than most operations
+    key_set = torch._C.DispatchKeySet(key)
+    exclude_keys = torch._C._ExcludeDispatchKeyGuard  # Looked up now, so that its absence cannot fail an operation.
+    flops_by_shapes: dict[tuple[Any, ...], int] = {}  # Evaluating a formula takes longer than most operations.
 
-    def run(*args: Any, **kwargs: Any) -> Any:
-        with torch._C._ExcludeDispatchKeyGuard(here):
+    def compute_flops(args: tuple[Any, ...], kwargs: dict[str, Any], result: Any) -> int:
+        shapes = _shape(args), *kwargs, _shape([*kwargs.values()])
+        depends_only_on_shapes = hasattr(formula, "__wrapped__")  # torch wraps the formulas that take shapes.
+        if shapes not in flops_by_shapes or not depends_only_on_shapes:
+            flops_by_shapes[shapes] = formula(*args, **kwargs, out_val=result)
+        return flops_by_shapes[shapes]
+
+    def kernel(*args: Any, **kwargs: Any) -> Any:
+        with exclude_keys(key_set):
             result = operation(*args, **kwargs)
-        if not counts:  # an inference mode that began while somebody counted has ended, and switched it on again
-            torch._C._dispatch_tls_set_dispatch_key_included(DISPATCH_KEY, False)
-        elif type(result[0] if isinstance(result, tuple) else result) is torch.Tensor:  # else a compiler only traces it
-            call = _shape(args), *kwargs, _shape([*kwargs.values()])
-            if call not in known or not hasattr(formula, "__wrapped__"):  # torch wraps those that see only shapes
-                known[call] = formula(*args, **kwargs, out_val=result)
+        output = result[0] if isinstance(result, tuple) else result
+        if not counts:  # Leaving an inference mode that was entered during counting enables the key again.
+            _set_counting(False)
+        elif type(output) is torch.Tensor:  # A subclass means that a compiler is only tracing the operation.
             for count in counts:
-                count.total += known[call]
+                try:
+                    count.total += compute_flops(args, kwargs, result)
+                except Exception as error:  # noqa: BLE001 - A broken formula must not fail the method.
+                    count.error = f"{type(error).__name__}: {error}"
         return result
 
-    return run
+    return kernel
 
 
 def _shape(value: Any) -> Any:
-    """Returns the shape of a tensor, those of several, and anything else as it is."""
+    """Replace tensors by their shapes, also inside lists and tuples. Return other values unchanged."""
     if isinstance(value, (list, tuple)):
         return tuple(map(_shape, value))
     return getattr(value, "shape", value)
@@ -108,9 +139,9 @@ def _shape(value: Any) -> Any:
 def attention_flops(
     query: Any, key: Any, value: Any, embed_dim: int, num_head: int, *_: Any, out_shape: Any = None, **__: Any
 ) -> int:
-    """Returns the operations of fused multi-head attention: four projections and two products, 2 per multiply-add.
+    """Return the FLOPs of fused multi-head attention: four projections and two matrix products.
 
-    Takes shapes [B, L, C], as torch's counter hands them over. Source: `aten::_native_multi_head_attention`.
+    `query`, `key` and `value` are shapes [B, L, C]. Source: `aten::_native_multi_head_attention`.
     """
     batch, length, width = query
     source = key[1]
@@ -119,9 +150,11 @@ def attention_flops(
 
 
 def product_flops(query: Any, key: Any, value: Any, *_: Any, out_shape: Any = None, **__: Any) -> int:
-    """Returns the operations of the two products of fused attention, 2 per multiply-add.
+    """Return the FLOPs of the two matrix products of fused attention.
 
-    Takes shapes [B, heads, L, C]. Source: `aten::_scaled_dot_product_flash_attention_for_cpu`.
+    `query`, `key` and `value` are shapes [B, heads, L, C].
+
+    Source: `aten::_scaled_dot_product_flash_attention_for_cpu`.
     """
     batch, heads, length, width = query
     return int(2 * batch * heads * length * key[2] * (width + value[3]))

@@ -265,3 +265,36 @@ def test_provenance_names_versions() -> None:
         facts["packages"]["torch"] == torch.__version__.split("+")[0] or facts["packages"]["torch"] == torch.__version__
     )
     assert facts["packages"]["numpy"]
+
+
+def fail(*args: object, **kwargs: object) -> None:
+    raise AttributeError("changed in this torch")
+
+
+@pytest.mark.parametrize(
+    "broken",
+    [
+        "torch._C._dispatch_tls_set_dispatch_key_included",
+        "bench.execution.flop_counter._register_kernels",
+        "bench.execution.flop_counter._shape",
+    ],
+)
+def test_a_broken_flop_counter_loses_only_the_flop_figure(
+    broken: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    meter = CostMeter()
+    meter.begin(counts=True)
+    with monkeypatch.context() as patch:
+        patch.setattr(broken, fail)
+        with meter.step():
+            product = torch.ones(2, 3) @ torch.ones(3, 5)
+    meter.add(np.zeros((8, 4, 4, 3), np.uint8))
+    cost = meter.finish(0.0)
+
+    assert torch.equal(product, torch.full((2, 5), 3.0))
+    assert cost["gflops_per_frame"] is None
+    assert cost["generation_seconds"]
+    assert "FLOPs are not reported" in capsys.readouterr().err
+    with count_flops() as count:
+        torch.ones(2, 3) @ torch.ones(3, 5)
+    assert (count.total, count.error) == (60, "")
