@@ -1,1 +1,1 @@
-"""Makes and scores the cells of a grid: worker, scorer, executors."""
+"""Generate and score the videos of a grid: workers, scorers and executors."""

@@ -1,4 +1,4 @@
-"""Checks plugins against `generators.api` and `metrics.api` on tiny videos, used the way a run uses them."""
+"""Check plugins against `generators.api` and `metrics.api` by running them on tiny videos, as a real run would."""
 
 from __future__ import annotations
 
@@ -21,23 +21,23 @@ from generators.weights import MissingWeightsError
 from metrics.api import Metric, MetricInfo, Score
 
 START_FRAMES = 16
-"""Length of the first chunk, as in the profiles; some methods take no shorter one."""
+"""The length of the first chunk, as in the profiles. Some methods do not accept a shorter one."""
 
 NUM_FRAMES = 27
-"""Length of a video: short, and no multiple of usual chunk sizes."""
+"""The length of the test videos: short, and not a multiple of common chunk sizes."""
 
-CONSTRUCTION_CHECK = "it is a dataclass whose settings have defaults or stand in the profile"
+CONSTRUCTION_CHECK = "it is a dataclass whose settings have defaults or are set in the profile"
 
 SELF_EXPLANATORY_ERRORS = (BenchError, MissingWeightsError)
-"""Errors whose own sentence says what a plugin does wrong."""
+"""Errors whose message already explains what the plugin did wrong."""
 
 SAMPLE_PROMPT = "a red circle bouncing up and down on grass"
-"""Prompt of every check; the miniature networks know it, too."""
+"""The prompt for all checks. It is also in the vocabulary of the toy models."""
 
 
 @dataclass(frozen=True)
 class Check:
-    """The result of one check: the requirement as a sentence, and after a colon what the plugin does instead."""
+    """The result of one check. `check` states the requirement, and `detail` is ": " plus the problem if it failed."""
 
     plugin: str
     check: str
@@ -46,19 +46,20 @@ class Check:
 
 
 def check_plugins(file: str, profile: Profile, num_frames: int = NUM_FRAMES) -> Iterator[Check]:
-    """Checks every method and metric of a plugin file, or of the sections of a profile (.toml), one after another.
+    """Check each method and metric of a plugin file, or each method that a profile (.toml) defines.
 
-    `num_frames` is the length of the videos that methods make.
+    `num_frames` is the length of the videos that the methods generate.
     """
     if file.endswith(".toml"):
         catalog = find_plugins().with_sections(profile.methods)
         origins = {f"[methods.{name}]" for name in profile.methods}
     else:
-        catalog, origins = find_plugins([file]), {file}
+        catalog = find_plugins([file])
+        origins = {file}
     methods = [plugin for plugin in catalog.methods.values() if plugin.origin in origins]
     metrics = [plugin for plugin in catalog.metrics.values() if plugin.origin in origins]
     if not methods and not metrics:
-        raise PluginError(f'profile {profile.name}: no section [methods.NAME] says `class = "..."`; nothing to check')
+        raise PluginError(f"profile {profile.name}: nothing to check, because no [methods.NAME] section sets `class`")
     for method in methods:
         yield from check_method(method, profile, num_frames)
     for metric in metrics:
@@ -66,37 +67,39 @@ def check_plugins(file: str, profile: Profile, num_frames: int = NUM_FRAMES) -> 
 
 
 def check_method(method: Plugin[MethodInfo], profile: Profile, num_frames: int = NUM_FRAMES) -> Iterator[Check]:
-    """Checks one method, as `check_plugins` does with those of a file."""
+    """Run all checks on one method."""
     return _run_checks(method.info, _method_checks(method, profile, num_frames))
 
 
 Requirement = tuple[str, Callable[[], object]]
-"""A sentence, and a function that raises BenchError if the plugin does not meet it."""
+"""The description of a requirement, and a function that raises BenchError if the plugin violates it."""
 
 
 def _run_checks(info: MethodInfo | MetricInfo, checks: Iterable[Requirement]) -> Iterator[Check]:
-    """Yields one result per requirement, and one about what the plugin changed in its process meanwhile."""
+    """Yield one result per requirement, then one on whether the plugin changed the state of the process."""
 
-    def titled() -> None:
+    def check_title() -> None:
         if not info.title.strip():
             raise MethodFailure(f"the title is {info.title!r}")
 
-    traces: list[str] = []
-    for sentence, check in (("its title is not empty", titled), *checks):
-        detail, folder = "", Path.cwd()
-        with isolated_state(0, threads=1, warned=traces):
+    side_effects: list[str] = []
+    for description, check in (("its title is not empty", check_title), *checks):
+        detail = ""
+        folder = Path.cwd()
+        with isolated_state(0, threads=1, warned=side_effects):
             try:
                 with plugin_step() as changed, wrap_errors(MethodFailure, info.name, passing=SELF_EXPLANATORY_ERRORS):
                     check()
             except SELF_EXPLANATORY_ERRORS as error:
                 detail = f": {error}"
-            traces += [f"it changed {name}" for name in changed]
-            traces += [] if folder.samefile(".") else ["it changed the working directory"]
-        yield Check(info.name, sentence, ok=not detail, detail=detail)
-        if detail and sentence == CONSTRUCTION_CHECK:
-            break  # every other check would say the same
-    detail = f": {'; '.join(dict.fromkeys(traces))}" if traces else ""
-    yield Check(info.name, "it leaves the process as it found it", ok=not traces, detail=detail)
+            side_effects += [f"it changed {name}" for name in changed]
+            if not folder.samefile("."):
+                side_effects.append("it changed the working directory")
+        yield Check(info.name, description, ok=not detail, detail=detail)
+        if detail and description == CONSTRUCTION_CHECK:
+            break  # All other checks would fail with the same error.
+    detail = f": {'; '.join(dict.fromkeys(side_effects))}" if side_effects else ""
+    yield Check(info.name, "it leaves the process as it found it", ok=not side_effects, detail=detail)
 
 
 # -- methods ---------------------------------------------------------------------------------------------------------
@@ -105,43 +108,43 @@ def _run_checks(info: MethodInfo | MetricInfo, checks: Iterable[Requirement]) ->
 def _method_checks(plugin: Plugin[MethodInfo], profile: Profile, num_frames: int) -> list[Requirement]:
     info = plugin.info
 
-    def fresh() -> Method:
+    def build_method() -> Method:
         settings = _resolve_section(plugin.cls, info.name, profile.methods, profile)
         method: Method = construct(plugin.cls, settings, f"methods.{info.name}")
         return method
 
     @cache
-    def first() -> tuple[Frames, bool]:
-        """Returns a video by a fresh method, and whether the first chunk is unchanged; made once for all checks."""
+    def baseline_video() -> tuple[Frames, bool]:
+        """Generate a video with a new instance, once for all checks. Also return whether the first chunk is intact."""
         start = sample_first_chunk(profile.video)
         before = start.frames.copy()
-        frames = _generate(fresh(), info, profile, num_frames, start=start)
+        frames = _generate(build_method(), info, profile, num_frames, start=start)
         return frames, np.array_equal(before, start.frames)
 
-    def exact() -> None:
-        first()
-        _generate(fresh(), info, profile, START_FRAMES + 1)
+    def check_frame_count() -> None:
+        baseline_video()
+        _generate(build_method(), info, profile, START_FRAMES + 1)
 
-    def repeats() -> None:
-        method = fresh()
-        _generate(method, info, profile, START_FRAMES + 1, seed=1)  # global generators have moved on, too
-        if not np.array_equal(first()[0], _generate(method, info, profile, num_frames)):
+    def check_determinism() -> None:
+        method = build_method()
+        _generate(method, info, profile, START_FRAMES + 1, seed=1)  # This also advances the global generators.
+        if not np.array_equal(baseline_video()[0], _generate(method, info, profile, num_frames)):
             raise MethodFailure("the second video differs; draw noise from a generator seeded with request.seed")
 
-    def leaves_start() -> None:
-        if not first()[1]:
+    def check_first_chunk() -> None:
+        if not baseline_video()[1]:
             raise MethodFailure("the shared first chunk was changed; copy it before writing into it")
 
     return [
-        (CONSTRUCTION_CHECK, fresh),
-        ("it yields uint8 frames of the right size and exactly as many as asked for", exact),
-        ("the same request gives the same bytes, whatever was made before", repeats),
-        ("it leaves the shared first chunk as it is", leaves_start),
+        (CONSTRUCTION_CHECK, build_method),
+        ("it yields uint8 frames of the requested resolution and number", check_frame_count),
+        ("the same request gives the same frames, regardless of earlier requests", check_determinism),
+        ("it leaves the shared first chunk unchanged", check_first_chunk),
     ]
 
 
 def sample_first_chunk(video: VideoSettings) -> InitialChunk:
-    """Returns a first chunk of smooth moving colour at the size of a video."""
+    """Return a first chunk of smoothly moving colors at the video's resolution."""
     shape = (START_FRAMES, video.height, video.width)
     time, row, column = np.ogrid[:START_FRAMES, : video.height, : video.width]
     waves = (np.sin(0.1 * column + 0.3 * time), np.sin(0.07 * row), np.sin(0.05 * (row + column)))
@@ -152,8 +155,9 @@ def sample_first_chunk(video: VideoSettings) -> InitialChunk:
 def _generate(
     method: Method, info: MethodInfo, profile: Profile, total: int, seed: int = 0, start: InitialChunk | None = None
 ) -> Frames:
-    """Returns all new frames of one video; raises MethodFailure where the contract is broken."""
-    video, shared = profile.video, START_FRAMES if info.continues_start else 0
+    """Return all new frames of one video. Raise MethodFailure if the method violates the interface."""
+    video = profile.video
+    shared = START_FRAMES if info.continues_start else 0
     request = Request(SAMPLE_PROMPT, seed, total, video.height, video.width, video.fps)
     return np.concatenate(
         list(generate_checked_chunks(method, info.name, request, start or sample_first_chunk(video), shared))
@@ -167,22 +171,22 @@ def _metric_checks(plugin: Plugin[MetricInfo], profile: Profile) -> list[Require
     info = plugin.info
     frames = np.concatenate([sample_first_chunk(profile.video).frames] * 2)
 
-    def fresh() -> Metric:
+    def build_metric() -> Metric:
         settings = _resolve_section(plugin.cls, info.name, profile.metrics, profile)
-        placed = with_local_weights(info.name, settings, profile.run.weights_dir)
-        metric: Metric = construct(plugin.cls, placed, f"metrics.{info.name}")
+        local_settings = with_local_weights(info.name, settings, profile.run.weights_dir)
+        metric: Metric = construct(plugin.cls, local_settings, f"metrics.{info.name}")
         return metric
 
-    def chunking() -> None:
-        metric = fresh()
+    def check_chunking() -> None:
+        metric = build_metric()
         whole = _score(metric, [frames])
-        for how, cuts in (("one per frame", range(1, len(frames))), ("calls of unlike length", [1, 4, 13])):
+        for description, cuts in (("one per frame", range(1, len(frames))), ("calls of different lengths", [1, 4, 13])):
             pieces = _score(metric, np.split(frames, cuts))
             if whole.value != pieces.value:
-                raise MetricFailure(f"{whole.value} from one call of update, {pieces.value} from {how}")
+                raise MetricFailure(f"{whole.value} from one call of update, {pieces.value} from {description}")
 
-    def windows() -> None:
-        metric = fresh()
+    def check_window() -> None:
+        metric = build_metric()
         score = _score(metric, [frames])
         value = metric.window(score.series, 0, len(frames))
         if value != score.value:
@@ -194,17 +198,17 @@ def _metric_checks(plugin: Plugin[MetricInfo], profile: Profile) -> list[Require
             accumulator.update(chunk)
         return validate_score(accumulator.compute(), info.name)
 
-    def single() -> None:
-        score = _score(fresh(), [frames[:1]])
+    def check_single_frame() -> None:
+        score = _score(build_metric(), [frames[:1]])
         if score.value is None and score.reason == NO_REASON:
-            raise MetricFailure("a video of one frame has no value and no reason; give a reason")
+            raise MetricFailure("a video of one frame has no value and no reason; set Score.reason")
 
     return [
-        (CONSTRUCTION_CHECK, fresh),
-        ("the score does not depend on how a video is cut into calls", chunking),
-        ("`window` over the whole video gives the score", windows),
-        ("value, parts and series are plain numbers, texts and lists", lambda: _score(fresh(), [frames])),
-        ("a video of one frame has a score or a reason", single),
+        (CONSTRUCTION_CHECK, build_metric),
+        ("the score does not depend on how the frames are split across calls", check_chunking),
+        ("`window` over the whole video gives the score", check_window),
+        ("value, parts and series are plain numbers, strings and lists", lambda: _score(build_metric(), [frames])),
+        ("a video of one frame has a score or a reason", check_single_frame),
     ]
 
 

@@ -1,7 +1,7 @@
-"""Keeps what a plugin changes in its process away from the numbers of others.
+"""Prevent a plugin's changes to global state from affecting other methods and metrics.
 
-Torch and NumPy have our settings whenever a plugin is not running, whatever it sets for its own steps. Torch takes
-seconds to import: it is left to those who use it, and has our settings from its import on.
+Whatever a plugin sets during its own steps, torch and NumPy use the benchmark's settings outside of them. Importing
+torch takes seconds, so this module does not import it. It applies the settings as soon as other code does.
 
 Example:
     >>> import torch
@@ -36,23 +36,26 @@ THREADS = "torch's number of threads"
 
 
 class GlobalSetting(NamedTuple):
-    """A global setting that changes numbers: how to read and write it, and the value that we compute under."""
+    """A global setting that affects numerical results: its getter, its setter and the benchmark's value."""
 
     read: Callable[[], Any]
     write: Callable[[Any], object]
-    ours: Any
+    default: Any
 
 
 @contextlib.contextmanager
 def isolated_state(seed: int, threads: int, warned: list[str]) -> Iterator[None]:
-    """Runs all plugins of one cell, in a process that does not depend on what ran before; it is the same afterwards.
+    """Run the plugins of one task in a reproducible process state, and restore the previous state afterwards.
 
-    Sums of floats, and so bytes, depend on how many `threads` torch splits them into. `warned` takes a sentence about
-    every thread that goes on.
+    Args:
+        seed: The seed of the global random generators.
+        threads: The number of torch threads. It affects the rounding of sums, and thus the generated frames.
+        warned: A list that receives a warning for each thread that is still running at the end.
     """
-    running, environment = set(threading.enumerate()), dict(os.environ)
+    running = set(threading.enumerate())
+    environment = dict(os.environ)
     with (
-        _apply_settings(lambda name, setting: threads if name == THREADS else setting.ours, {}),
+        _apply_settings(lambda name, setting: threads if name == THREADS else setting.default, {}),
         on_import("torch", lambda: sys.modules["torch"].manual_seed(seed)),
         contextlib.chdir(Path.cwd()),
         warnings.catch_warnings(),
@@ -62,55 +65,60 @@ def isolated_state(seed: int, threads: int, warned: list[str]) -> Iterator[None]
         try:
             yield
         finally:
-            os.environ.update(environment)  # libraries add variables of their own when they are imported: these stay
+            os.environ.update(environment)  # New variables stay, because libraries add some on import.
     for thread in set(threading.enumerate()) - running:
-        if not thread.daemon and not thread.name.startswith("ThreadPoolExecutor"):  # those of a pool end by themselves
-            warned.append(f"a plugin left the thread {sanitize(thread.name)} behind: the command waits for its end")
+        if not thread.daemon and not thread.name.startswith("ThreadPoolExecutor"):  # Pool threads exit by themselves.
+            warned.append(f"a plugin left the thread {sanitize(thread.name)} running; the command waits for it")
 
 
 @contextlib.contextmanager
-def plugin_step(theirs: dict[str, Any] | None = None) -> Iterator[dict[str, Any]]:
-    """Runs a step of a plugin under its own settings of torch and NumPy, and gives us ours back.
+def plugin_step(plugin_settings: dict[str, Any] | None = None) -> Iterator[dict[str, Any]]:
+    """Run one step of a plugin with its own torch and NumPy settings, then restore the benchmark's settings.
 
-    `theirs` holds by name what the step before left, and then what this one leaves: a generator may set torch up once.
+    `plugin_settings` holds the settings that the previous step left, and is updated with those that this step leaves. A
+    generator function can therefore configure torch once for all of its chunks.
     """
-    changed = {} if theirs is None else theirs
+    changed = {} if plugin_settings is None else plugin_settings
     with _apply_settings(lambda name, setting: changed.get(name), changed):
         yield changed
 
 
 def changed_state_warnings(plugin: str, settings: Iterable[str]) -> list[str]:
-    """Returns a warning for each setting that a plugin changed."""
-    return [f"{plugin} changed {name}, which was put back" for name in settings]
+    """Return a warning for each setting that a plugin changed."""
+    return [f"{plugin} changed {name}, which was restored" for name in settings]
 
 
 @contextlib.contextmanager
-def _apply_settings(value_of: Callable[[str, GlobalSetting], Any], left: dict[str, Any]) -> Iterator[None]:
-    """Runs a block with settings written, but for those whose value is None; `left` takes what differs at its end."""
+def _apply_settings(get_value: Callable[[str, GlobalSetting], Any], changes: dict[str, Any]) -> Iterator[None]:
+    """Apply settings during a block, and restore them afterwards.
+
+    `get_value` returns the value for a setting, or None to leave it alone. `changes` receives the settings that differ
+    from their original values at the end of the block.
+    """
     before: dict[str, tuple[GlobalSetting, Any]] = {}
 
     def write(settings: Mapping[str, GlobalSetting]) -> None:
         for name, setting in settings.items():
             before[name] = setting, setting.read()
-            if (value := value_of(name, setting)) not in (None, before[name][1]):
+            if (value := get_value(name, setting)) not in (None, before[name][1]):
                 setting.write(value)
 
     errors = {"divide": "warn", "over": "warn", "under": "ignore", "invalid": "warn"}
-    write({"NumPy's handling of errors": GlobalSetting(np.geterr, lambda value: np.seterr(**value), errors)})
+    write({"NumPy's error handling": GlobalSetting(np.geterr, lambda value: np.seterr(**value), errors)})
     with on_import("torch", lambda: write(_torch_settings())):
         try:
             yield
         finally:
-            left.clear()
+            changes.clear()
             for name, (setting, value) in before.items():
-                if (now := setting.read()) != value:
-                    left[name] = now
+                if (current := setting.read()) != value:
+                    changes[name] = current
                     setting.write(value)
 
 
 @contextlib.contextmanager
 def _redirect_stdout_to_stderr() -> Iterator[None]:
-    """Sends to standard error what is printed, by libraries in C, too: standard output holds results only."""
+    """Redirect stdout to stderr, including the output of C libraries. Stdout is reserved for results."""
     sys.stdout.flush()
     output = os.dup(1)
     os.dup2(2, 1)
@@ -123,12 +131,12 @@ def _redirect_stdout_to_stderr() -> Iterator[None]:
 
 
 def seed_from_key(key: str) -> int:
-    """Returns the seed of the global generators while a cell is made: from its key, so that order does not matter."""
+    """Derive the seed of the global generators from a video's key, so that the order of tasks does not matter."""
     return int.from_bytes(hashlib.sha256(key.encode()).digest()[:4])
 
 
 def seed_generators(seed: int) -> None:
-    """Seeds the global generators of Python, NumPy and, where it is loaded, torch: plugins may draw from them."""
+    """Seed the global generators of Python, NumPy and, if it is imported, torch. Plugins may use them."""
     random.seed(seed)
     np.random.seed(seed % 2**32)  # noqa: NPY002
     if "torch" in sys.modules:
@@ -137,7 +145,7 @@ def seed_generators(seed: int) -> None:
 
 @cache
 def _torch_settings() -> Mapping[str, GlobalSetting]:
-    """Returns the global settings of torch that change numbers, by name."""
+    """Return the global torch settings that affect numerical results, by their name in warnings."""
     import torch
 
     cudnn = torch.backends.cudnn
@@ -153,34 +161,41 @@ def _torch_settings() -> Mapping[str, GlobalSetting]:
             torch.device("cpu"),
         ),
         THREADS: GlobalSetting(torch.get_num_threads, torch.set_num_threads, 1),
-        "torch's recording of gradients": GlobalSetting(torch.is_grad_enabled, torch.set_grad_enabled, True),
+        "torch's gradient mode": GlobalSetting(torch.is_grad_enabled, torch.set_grad_enabled, True),
         "torch's deterministic algorithms": GlobalSetting(
             torch.are_deterministic_algorithms_enabled, torch.use_deterministic_algorithms, False
         ),
-        "torch's choice of algorithms": GlobalSetting(
+        "torch's cuDNN settings": GlobalSetting(
             lambda: (cudnn.benchmark, cudnn.deterministic, cudnn.enabled), set_algorithms, (False, False, True)
         ),
-        "torch's precision of products": GlobalSetting(
+        "torch's float32 precision": GlobalSetting(
             _get_precision, _set_precision, ("none", "ieee", "ieee", "tf32", "tf32", "none")
         ),
     }
 
 
 def _precision_backends() -> tuple[Any, ...]:
-    """Returns the parts of torch with an `fp32_precision`: the default, products, convolutions, recurrent networks."""
+    """Return the torch backends with an `fp32_precision`: the default, matrix products, convolutions and RNNs."""
     import torch
 
-    parts: Any = torch.backends  # torch's types do not know all of them
-    return parts, parts.cuda.matmul, parts.mkldnn.matmul, parts.cudnn.conv, parts.cudnn.rnn, parts.mkldnn.conv
+    backends: Any = torch.backends  # torch's type stubs do not list all backends.
+    return (
+        backends,
+        backends.cuda.matmul,
+        backends.mkldnn.matmul,
+        backends.cudnn.conv,
+        backends.cudnn.rnn,
+        backends.mkldnn.conv,
+    )
 
 
 def _get_precision() -> tuple[str, ...]:
-    """Reads `fp32_precision`: torch's older getters raise once anyone has set that."""
-    return tuple(part.fp32_precision for part in _precision_backends())
+    """Read `fp32_precision` of each backend. torch's older getters raise an error once it has been set."""
+    return tuple(backend.fp32_precision for backend in _precision_backends())
 
 
 def _set_precision(value: tuple[str, ...]) -> None:
-    """Sets precisions by the older functions first, so that plugins which read those find them in step."""
+    """Set the precisions, through torch's older setters first so that plugins see consistent values in both APIs."""
     import torch
 
     _, gpu, cpu, conv, rnn, _ = value
@@ -188,25 +203,25 @@ def _set_precision(value: tuple[str, ...]) -> None:
     if torch.backends.cuda.matmul.fp32_precision != gpu:
         torch.backends.cuda.matmul.allow_tf32 = gpu == "tf32"
     torch.backends.cudnn.allow_tf32 = conv == rnn == "tf32"
-    for part, precision in zip(_precision_backends(), value, strict=True):
-        if part.fp32_precision != precision:
-            part.fp32_precision = precision
+    for backend, precision in zip(_precision_backends(), value, strict=True):
+        if backend.fp32_precision != precision:
+            backend.fp32_precision = precision
 
 
-# -- torch, once somebody imports it -----------------------------------------------------------------------------------
+# -- import hooks ------------------------------------------------------------------------------------------------------
 
 
 @contextlib.contextmanager
-def on_import(name: str, then: Callable[[], object]) -> Iterator[None]:
-    """Calls a function once, before anybody can use a library: now if it is loaded, else right behind its import.
+def on_import(name: str, callback: Callable[[], object]) -> Iterator[None]:
+    """Call a function before a module can be used: now if it is already imported, otherwise right after its import.
 
-    Contexts may lie within each other: the outer one's function is called first.
+    If these contexts are nested, the outer function is called first.
     """
     if name in sys.modules:
-        then()
+        callback()
         yield
         return
-    finder = _ImportHook(name, then)
+    finder = _ImportHook(name, callback)
     sys.meta_path.insert(0, finder)
     try:
         yield
@@ -215,10 +230,11 @@ def on_import(name: str, then: Callable[[], object]) -> Iterator[None]:
 
 
 class _ImportHook(MetaPathFinder):
-    """Finds one module by the finders behind it, and has a function called behind its import."""
+    """Delegates the lookup of one module to the other finders, and calls a function after the module is executed."""
 
-    def __init__(self, name: str, then: Callable[[], object]) -> None:
-        self._name, self._then = name, then
+    def __init__(self, name: str, callback: Callable[[], object]) -> None:
+        self._name = name
+        self._callback = callback
 
     def find_spec(
         self, fullname: str, path: Sequence[str] | None, target: ModuleType | None = None
@@ -226,13 +242,14 @@ class _ImportHook(MetaPathFinder):
         if fullname != self._name:
             return None
         others = sys.meta_path[sys.meta_path.index(self) + 1 :]
-        spec = next((found for finder in others if (found := finder.find_spec(fullname, path, target))), None)
+        specs = (finder.find_spec(fullname, path, target) for finder in others)
+        spec = next(filter(None, specs), None)
         if spec is not None and spec.loader is not None:
             execute = spec.loader.exec_module
 
             def exec_module(module: ModuleType) -> None:
                 execute(module)
-                self._then()
+                self._callback()
 
             spec.loader.exec_module = exec_module  # type: ignore[method-assign]
         return spec

@@ -1,7 +1,7 @@
-"""A method as a worker keeps it from one video to the next: its weights, and what they cost.
+"""Keep a method loaded from one video to the next, and recover when it runs out of memory.
 
-A method that runs out of memory gets the next stronger option of its setting `offload`, for the rest of the run: it
-draws the same frames with it, and the records say so.
+After an out-of-memory error, the method uses the next stronger `offload` option for the rest of the run. Offloading
+does not change the frames, and the records mention it.
 """
 
 from __future__ import annotations
@@ -19,36 +19,39 @@ from generators.pipelines import OFFLOADS
 
 
 class LoadedMethod:
-    """A method, or the model that draws first chunks, whose weights stay in memory until `unload`.
+    """A method or the first-chunk model. Its weights stay in memory until `unload` is called.
 
     Attributes:
-        memory: how it saves memory and why, in a sentence; empty if it never ran out.
+        memory: The offloading that was enabled and why, or "" if the method never ran out of memory.
     """
 
     def __init__(self, name: str, cls: type[Any], settings: Settings) -> None:
         self.memory = ""
-        self._name, self._cls, self._settings = name, cls, settings
-        # A method with a device runs networks here. Torch compiles nothing under a counter's eyes.
+        self._name = name
+        self._cls = cls
+        self._settings = settings
+        # A method with a `device` runs its networks in this process. torch does not compile while FLOPs are counted.
         self._countable = "device" in settings and not settings.get("compile")
         self._instance: Any = None
         self._meter: CostMeter | None = None
 
     def instance(self) -> Any:
-        """Returns the object of its class, which loads its weights when it needs them."""
+        """Return the method object, and construct it on first use. It loads its weights lazily."""
         if self._instance is None:
             self._instance = construct(self._cls, self._settings, self._name)
         return self._instance
 
     def meter(self, *, counts: bool = False) -> CostMeter:
-        """Returns its meter, ready for the next try; that `counts` operations if the method allows it."""
+        """Return the cost meter, reset for a new attempt. With `counts`, it counts FLOPs if the method allows it."""
         self._meter = self._meter or CostMeter(str(self._settings.get("device", "")))
         self._meter.begin(counts=counts and self._countable)
         return self._meter
 
     def prepare_retry(self, error: MethodFailure) -> None:
-        """Leaves out what made a try fail: the counting of operations, or for the rest of the run, some memory.
+        """Remove the likely cause of a failed attempt: turn off FLOP counting, or offload more of the weights.
 
-        Raises MethodFailure where another try would end alike.
+        Raises:
+            MethodFailure: Another attempt would fail in the same way.
         """
         if self._meter is not None and self._meter.counting:
             self._countable = False
@@ -60,37 +63,37 @@ class LoadedMethod:
             settings = next_offload(self._settings, self._name)
             construct(self._cls, settings, self._name)
         except ConfigError as refusal:
-            raise MethodFailure(f"{error}; no further try: {refusal}") from error.__cause__
-        cause = str(error).partition(". ")[0]  # CUDA's message goes on for a paragraph
+            raise MethodFailure(f"{error}; cannot retry: {refusal}") from error.__cause__
+        cause = str(error).partition(". ")[0]  # CUDA's message is a whole paragraph.
         self.memory = f'{OFFLOAD} = "{settings[OFFLOAD]}", because with "{self._settings[OFFLOAD]}" {cause}'
         self._settings = settings
 
     def unload(self) -> None:
-        """Frees its weights."""
+        """Free the method's weights."""
         self._instance = self._meter = None
-        gc.collect()  # networks hold reference cycles; two large ones must not be in memory at once
+        gc.collect()  # Networks have reference cycles, and two large ones must not be in memory at once.
         release_free_memory()
 
 
 def release_free_memory() -> None:
-    """Gives free memory back to the system: else the next method takes what others left, and seems to need less."""
+    """Return free memory to the system. Otherwise the next method would reuse it and appear to need less."""
     if sys.platform == "linux" and hasattr(ctypes.CDLL(None), "malloc_trim"):
         ctypes.CDLL(None).malloc_trim(0)
     if "torch" in sys.modules:
-        sys.modules["torch"].cuda.empty_cache()  # does nothing without a GPU
+        sys.modules["torch"].cuda.empty_cache()  # This is a no-op without a GPU.
 
 
 def is_out_of_memory(error: BaseException | None) -> bool:
-    """Returns whether an error says that memory ran out, on the GPU or in the process."""
-    torch = sys.modules.get("torch")  # the light installation has none
+    """Return whether an error means that RAM or GPU memory ran out."""
+    torch = sys.modules.get("torch")  # The light installation has no torch.
     return isinstance(error, MemoryError) or (torch is not None and isinstance(error, torch.OutOfMemoryError))
 
 
-def next_offload(settings: Settings, who: str) -> Settings:
-    """Returns the settings with the next stronger option of `OFFLOAD`; raises ConfigError if there is none."""
+def next_offload(settings: Settings, method: str) -> Settings:
+    """Return the settings with the next stronger `offload` option. Raise ConfigError if there is none."""
     option = settings.get(OFFLOAD)
     if option not in OFFLOADS:
-        raise ConfigError(f"{who} has no setting `{OFFLOAD}` that would save memory")
+        raise ConfigError(f"{method} has no `{OFFLOAD}` setting to save memory")
     if option == OFFLOADS[-1]:
-        raise ConfigError(f'{OFFLOAD} = "{option}" saves the most memory there is')
+        raise ConfigError(f'{OFFLOAD} = "{option}" already saves the most memory')
     return {**settings, OFFLOAD: OFFLOADS[OFFLOADS.index(option) + 1]}

@@ -1,4 +1,4 @@
-"""The last phase of a run: compares the finished videos with their partners in the reference row.
+"""Compare finished videos with the matching videos of the reference model, as the last phase of a run.
 
 Pairs are compared in threads of this process. On a Ray cluster they go to the workers, because the head node may have
 no GPU. Each pair is stored as soon as it is finished.
@@ -66,10 +66,10 @@ def compare_with_reference(
             store.refresh()
         else:
             _run_in_threads(tasks, scorer, store)
-    for sentence in describe_uncompared(filter(None, map(store.find_without_series, grid.cells)), pairs.row):
-        note(sentence)
-    for sentence in dict.fromkeys(_crop_warnings(grid, pairs, store)):
-        note(sentence)
+    for message in describe_uncompared(filter(None, map(store.find_without_series, grid.cells)), pairs.row):
+        note(message)
+    for message in dict.fromkeys(_crop_warnings(grid, pairs, store)):
+        note(message)
 
 
 def _crop_warnings(grid: Grid, pairs: ReferencePairs, store: Store) -> Iterator[str]:
@@ -83,7 +83,9 @@ def _crop_warnings(grid: Grid, pairs: ReferencePairs, store: Store) -> Iterator[
             yield f"{record.title}: {warning}."
 
 
-def _plan_tasks(grid: Grid, pairs: ReferencePairs, wanted: TaskPlanner, scorer: PairScorer, store: Store) -> list[Task]:
+def _plan_tasks(
+    grid: Grid, pairs: ReferencePairs, planner: TaskPlanner, scorer: PairScorer, store: Store
+) -> list[Task]:
     """Return a task for each pair with outdated scores, and store why the other videos are not compared."""
     tasks = []
     unpaired: list[tuple[Cell, Record, str]] = []
@@ -95,20 +97,20 @@ def _plan_tasks(grid: Grid, pairs: ReferencePairs, wanted: TaskPlanner, scorer: 
         reference = store.find_without_series(partner) if partner is not None else None
         if reference is None or reference.status != "ok":
             unpaired.append((cell, record, UNMATCHED if partner is None else UNFINISHED))
-        elif stale := [name for name in grid.metrics if not _is_current(name, record, reference, wanted)]:
+        elif stale := [name for name in grid.metrics if not _is_current(name, record, reference, planner)]:
             tasks.append(Task("scores", cell, dict.fromkeys(stale, "not compared yet"), reference=reference))
     if unpaired:
         _mark_unpaired(unpaired, grid.metrics, scorer, store)
     return tasks
 
 
-def _is_current(name: str, record: Record, reference: Record, wanted: TaskPlanner) -> bool:
+def _is_current(name: str, record: Record, reference: Record, planner: TaskPlanner) -> bool:
     score = record.scores.get(name)
     if score is None or score.status != "ok":
         return False
     if score.value is None and record.fps != reference.fps:
         return False  # Earlier releases rejected rounded and assumed frame rates. Checking again reads one chunk.
-    return score.reference == reference_identity(reference) and wanted.is_current(name, score)
+    return score.reference == reference_identity(reference) and planner.is_current(name, score)
 
 
 def _mark_unpaired(

@@ -1,6 +1,6 @@
-"""Scores a video against its reference video: how far is the changed model from the original one?
+"""Score a video against its reference video, to measure how far a modified model deviates from the original.
 
-Both videos are read from the store. Each score notes which reference video it was computed against, so that it is
+Both videos are read from the store. Each score records which reference video it was computed against, so that it is
 computed again when that video changes. `bench.inputs.references` decides which videos are pairs.
 """
 
@@ -31,7 +31,7 @@ from metrics.errors import explain_missing_packages
 from metrics.reference.fidelity import Fidelity, Reference
 
 NO_PARTNER = "none"
-"""`StoredScore.reference` of a video for which the reference row has no finished partner."""
+"""`StoredScore.reference` of a video for which the reference model has no finished partner."""
 
 
 class PairScorer:
@@ -127,13 +127,13 @@ def compare(
     video: tuple[Record, Generator[Frames, None, None]],
     reference: tuple[Record, Generator[Frames, None, None]],
 ) -> Score:
-    """Returns what a metric says of a video beside its reference, each given as its record and its frames.
+    """Score a video against its reference. Each is given as its record and its chunks of frames.
 
-    Where they cannot be compared, their frames are not read to the end.
+    Reading stops early if the videos turn out not to be comparable.
     """
-    with closing(video[1]) as frames, closing(reference[1]) as others:
+    with closing(video[1]) as frames, closing(reference[1]) as reference_frames:
         fps = stated_rate(video[0]) or AssumedFps(video[0].fps)
-        comparison = metric.beside(Reference(others, stated_rate(reference[0]) or None), fps)
+        comparison = metric.beside(Reference(reference_frames, stated_rate(reference[0]) or None), fps)
         for chunk in frames:
             comparison.update(chunk)
             if comparison.refused:
@@ -142,25 +142,31 @@ def compare(
 
 
 def describe_uncompared(records: Iterable[Record], reference: str) -> Iterator[str]:
-    """Yields a sentence for every row and reason why its videos have no fidelity, though they have a reference."""
+    """Yield a note for each model and reason why videos have no fidelity score although a reference is set."""
     counts = Counter(
         (record.title, reason)
         for record in records
-        for reason in {s.reason for s in record.scores.values() if s.reference and s.status == "ok" and s.value is None}
+        for reason in {
+            score.reason
+            for score in record.scores.values()
+            if score.reference and score.status == "ok" and score.value is None
+        }
     )
     for (title, reason), count in sorted(counts.items()):
         videos = "1 video is" if count == 1 else f"{count} videos are"
         yield f"{title}: {videos} not compared with {reference}: {reason}."
 
 
-def drop_outdated_scores(records: Sequence[Record], row: str) -> tuple[list[Record], list[str]]:
-    """Remove scores against videos that the reference row has replaced, and return a note for each affected row."""
-    if not row:
+def drop_outdated_scores(records: Sequence[Record], reference: str) -> tuple[list[Record], list[str]]:
+    """Remove scores against reference videos that were since replaced, and return a note per affected model."""
+    if not reference:
         return list(records), []
     current = {"", NO_PARTNER, *map(reference_identity, records)}
-    outdated = {record.key for record in records if any(s.reference not in current for s in record.scores.values())}
+    outdated = {
+        record.key for record in records if any(stored.reference not in current for stored in record.scores.values())
+    }
     finished = [VideoIdentity.from_record(record) for record in records if record.status == "ok"]
-    outdated &= match_all_models(finished, row).keys()
+    outdated &= match_all_models(finished, reference).keys()
     cleaned = [
         replace(record, scores={name: score for name, score in record.scores.items() if score.reference in current})
         if record.key in outdated
@@ -168,7 +174,7 @@ def drop_outdated_scores(records: Sequence[Record], row: str) -> tuple[list[Reco
         for record in records
     ]
     titles = dict.fromkeys(record.title for record in records if record.key in outdated)
-    advice = "give it to `score` or `run` again, with --reference"
+    advice = "Run `score` or `run` again with --reference"
     return cleaned, [
-        f"{title}: scores against videos that {row} has no more are left out; {advice}." for title in titles
+        f"{title}: scores against replaced videos of {reference} are omitted. {advice}." for title in titles
     ]

@@ -1,4 +1,4 @@
-"""Carries out a grid: plans what is left, draws the shared first chunks, makes and scores the videos.
+"""Execute a planned command: generate the shared first chunks, then generate and score the videos.
 
 Example:
     >>> import tempfile
@@ -34,69 +34,79 @@ from bench.store.store import Store
 
 
 class Progress:
-    """Hears how a run goes, and shows nothing; the command line has one that does (`bench.cli.progress`)."""
+    """A listener for the progress of a run that displays nothing. `bench.cli.progress` has the command line's."""
 
     def phase(self, name: str, tasks: Sequence[Task], workers: int) -> AbstractContextManager[None]:
-        """Returns a context in which the tasks of a phase, "first chunks" or "cells", run by so many workers."""
+        """Return a context that spans one phase, "first chunks" or "videos", whose tasks run on `workers` workers."""
         return nullcontext()
 
     def done(self, outcome: Outcome) -> None:
-        """Takes the outcome of a task of the phase."""
+        """Report that a task of the current phase has finished."""
 
     def note(self, sentence: str) -> None:
-        """Takes a sentence about something that happened."""
+        """Report a message for the user."""
 
 
 def execute(work: PreparedWork, progress: Progress | None = None) -> RunSummary:
-    """Makes and scores what is left of a grid, or of one shard of it."""
-    catalog, store, whole, progress = work.catalog, work.store, work.part, progress or Progress()
-    compared = needs_reference(catalog, whole.metrics)  # once all videos are there
-    grid = replace(whole, metrics={name: own for name, own in whole.metrics.items() if name not in compared})
-    info, left = run_info(work.grid, catalog, Path(str(store)).name), find_pending_work(grid, catalog, store)
-    tasks = _sort_tasks(left.tasks, grid)
+    """Generate and score whatever is missing in a grid, or in one shard of it."""
+    progress = progress or Progress()
+    catalog = work.catalog
+    store = work.store
+    shard = work.part
+
+    # Metrics that need a reference run last, when all videos exist.
+    reference_metrics = needs_reference(catalog, shard.metrics)
+    other_metrics = {name: settings for name, settings in shard.metrics.items() if name not in reference_metrics}
+    grid = replace(shard, metrics=other_metrics)
+    info = run_info(work.grid, catalog, Path(str(store)).name)
+    pending = find_pending_work(grid, catalog, store)
+    tasks = _sort_tasks(pending.tasks, grid)
+
     executor: AbstractContextManager[Pool]
     if work.scale_workers:
         executor = open_scaled_pool(grid, store, tasks, progress.note)
     else:
         executor = open_executor(grid, store, len(tasks))
-    with executor as pool:  # first: a setting that it refuses is not to be the folder's
-        damage = store.open(merge_run_info(store.info_or_none(), info))
-        update_records(grid, catalog, left.renamed, store)
-        kept = save_skipped(grid, left.skipped, store)
-        for sentence in filter(None, (left.explain_rescoring(), note_idle_gpus(grid.profile.run, len(tasks)))):
-            progress.note(sentence)
-        starts = _run_phase("first chunks", _first_chunk_tasks(tasks, store), pool, store, progress)
-        outcomes = starts + _run_phase(
-            "cells", _drop_tasks_without_first_chunk(tasks, starts, grid, store), pool, store, progress
-        )
+    # Open the executor first: if it rejects a setting, that setting must not be stored in run.json.
+    with executor as pool:
+        corruption_notes = store.open(merge_run_info(store.info_or_none(), info))
+        update_records(grid, catalog, pending.renamed, store)
+        warnings = save_skipped(grid, pending.skipped, store)
+        for note in (pending.explain_rescoring(), note_idle_gpus(grid.profile.run, len(tasks))):
+            if note:
+                progress.note(note)
+        first_chunks = _run_phase("first chunks", _first_chunk_tasks(tasks, store), pool, store, progress)
+        ready = _drop_tasks_without_first_chunk(tasks, first_chunks, grid, store)
+        outcomes = first_chunks + _run_phase("videos", ready, pool, store, progress)
+
     store.refresh()
-    if compared:
-        compare_with_reference(whole, work.pairs, catalog, store, progress.note)
-    now = store.info_or_none()
-    if now is not None and not set(info.methods) <= set(now.methods):  # another command wrote run.json at the same time
-        store.open(merge_run_info(info, now))
-    summary = summarize_run(
-        whole, filter(None, map(store.find_without_series, whole.cells)), outcomes, [*damage, *left.damage], kept
-    )
+    if reference_metrics:
+        compare_with_reference(shard, work.pairs, catalog, store, progress.note)
+    stored_info = store.info_or_none()
+    if stored_info is not None and not set(info.methods) <= set(stored_info.methods):
+        store.open(merge_run_info(info, stored_info))  # A concurrent command has overwritten run.json.
+
+    records = filter(None, map(store.find_without_series, shard.cells))
+    summary = summarize_run(shard, records, outcomes, [*corruption_notes, *pending.damage], warnings)
     store.save_index()
     return summary
 
 
 def _sort_tasks(tasks: Sequence[Task], grid: Grid) -> list[Task]:
-    """Returns tasks one part of the table after another: prompt by prompt where all methods stay loaded, or by row.
+    """Group tasks by prompt and seed if all methods stay loaded, and otherwise by method.
 
-    Parts have the order of the whole grid, so that a run that goes on completes the prompt where it was interrupted.
+    Groups follow the order of the whole grid, so that a resumed run first completes the interrupted group.
     """
 
-    def part(cell: Cell) -> str:
+    def group_name(cell: Cell) -> str:
         return f"{cell.prompt.id}, {cell.seed}" if grid.together else cell.method
 
-    place = {name: number for number, name in enumerate(dict.fromkeys(map(part, grid.cells)))}
-    return sorted((replace(task, part=part(task.cell)) for task in tasks), key=lambda task: place[task.part])
+    position = {name: number for number, name in enumerate(dict.fromkeys(map(group_name, grid.cells)))}
+    return sorted((replace(task, part=group_name(task.cell)) for task in tasks), key=lambda task: position[task.part])
 
 
 def _first_chunk_tasks(tasks: Sequence[Task], store: Store) -> list[Task]:
-    """Returns a task for every first chunk that the videos need and the store does not have."""
+    """Return a task for each first chunk that is needed and not yet stored."""
     cells = [task.cell for task in tasks if task.kind == "video" and task.cell.start_key]
     missing = {cell.start_key: cell for cell in cells if not store.has_start(cell.start_key)}
     return [Task("start", cell) for cell in missing.values()]
@@ -105,11 +115,11 @@ def _first_chunk_tasks(tasks: Sequence[Task], store: Store) -> list[Task]:
 def _drop_tasks_without_first_chunk(
     tasks: Sequence[Task], starts: Sequence[Outcome], grid: Grid, store: Store
 ) -> list[Task]:
-    """Returns the tasks that can go on; the others get a record that says why there is no first chunk."""
-    without = {start.task.cell.start_key: start for start in starts if start.status != "ok"}
+    """Return the tasks that can run. For the others, store a record that says why the first chunk is missing."""
+    failed_starts = {start.task.cell.start_key: start for start in starts if start.status != "ok"}
     ready = []
     for task in tasks:
-        start = without.get(task.cell.start_key) if task.kind == "video" else None
+        start = failed_starts.get(task.cell.start_key) if task.kind == "video" else None
         if start is None:
             ready.append(task)
         else:
@@ -119,24 +129,28 @@ def _drop_tasks_without_first_chunk(
 
 
 def _run_phase(name: str, tasks: Sequence[Task], pool: Pool, store: Store, progress: Progress) -> list[Outcome]:
-    """Runs tasks and returns their outcomes, without the records, which would fill the memory."""
-    outcomes, log = list[Outcome](), list[str]()
+    """Run tasks and return their outcomes. The records are dropped from the outcomes to save memory."""
+    outcomes: list[Outcome] = []
+    log: list[str] = []
     with progress.phase(name, tasks, pool.size()) if tasks else nullcontext():
         for outcome in pool.run(tasks, progress.note):
             progress.done(outcome)
-            log += _log_entries(outcome.record) if outcome.record is not None else []
+            if outcome.record is not None:
+                log += _log_entries(outcome.record)
             outcomes.append(replace(outcome, record=None))
     try:
         store.log(log)
-    except StoreError as error:  # what failed, and why, is in the records
+    except StoreError as error:  # The log is optional, because the records also hold the errors.
         progress.note(str(error))
     return outcomes
 
 
 def _log_entries(record: Record) -> list[str]:
-    """Returns an entry of run.log for everything in a record that failed with a traceback."""
-    found = {"video": (record.reason, record.traceback)}
-    found |= {name: (score.reason, score.traceback) for name, score in record.scores.items()}
+    """Return an entry of run.log for each traceback in a record."""
+    failures = {"video": (record.reason, record.traceback)}
+    failures |= {name: (score.reason, score.traceback) for name, score in record.scores.items()}
     return [
-        f"{record.method}/{record.key}, {what}: {reason}\n{trace}\n" for what, (reason, trace) in found.items() if trace
+        f"{record.method}/{record.key}, {subject}: {reason}\n{trace}\n"
+        for subject, (reason, trace) in failures.items()
+        if trace
     ]

@@ -1,4 +1,4 @@
-"""Scores videos with several metrics at once, so that a metric that fails loses its own score only.
+"""Score videos with several metrics in one pass. A metric that fails loses only its own score.
 
 Example:
     >>> import numpy as np
@@ -35,15 +35,19 @@ MISSING_WEIGHTS_ERRORS = (MissingWeightsError, WeightsError)
 
 
 class Scorer:
-    """Keeps metrics from one video to the next, so that their weights are loaded once.
+    """Keeps metrics loaded from one video to the next, so that their weights are read once.
 
-    `profile` names what gives their settings, and is stored with the scores; `warnings` takes sentences about global
-    settings that a metric changed, which are put back.
+    `profile` is the name of the profile that supplies the settings, and is stored with each score.
+
+    Attributes:
+        warnings: Messages about global settings that a metric changed and that were restored.
     """
 
     def __init__(self, catalog: Catalog, weights_dir: str = "", profile: str = "") -> None:
         self.warnings: list[str] = []
-        self._catalog, self._weights_dir, self._profile = catalog, weights_dir, profile
+        self._catalog = catalog
+        self._weights_dir = weights_dir
+        self._profile = profile
         self._metrics: dict[tuple[str, str], Metric] = {}
 
     def begin(
@@ -54,7 +58,7 @@ class Scorer:
         features: KeptFeatures | None = None,
         stated_fps: float = 0.0,
     ) -> IsolatedVideoScorer:
-        """Returns what scores one video; `stated_fps` is a rate that the user stated, 0 if `fps` is the file's."""
+        """Return the scorer for one video. `stated_fps` is the user's frame rate, or 0 if `fps` is the file's."""
         unscored = {}
         for name, settings in metrics.items():
             metric = self._catalog.metrics[name]
@@ -66,29 +70,30 @@ class Scorer:
                 stated_fps=stated_fps if "fps" in metric.info.inputs else 0.0,
                 profile=self._profile,
             )
-        video, loaded = IsolatedVideoScorer(unscored, prompt, fps, self.warnings, features), len(self._metrics)
+        video = IsolatedVideoScorer(unscored, prompt, fps, self.warnings, features)
+        num_loaded = len(self._metrics)
         for name, settings in metrics.items():
             with video.step(name):
                 self._metric(name, settings)
             if name not in video.failed:
                 video.add(name, self._metric(name, settings))
-        if len(self._metrics) > loaded:
-            video.seconds.clear()  # that was loading, not scoring
+        if len(self._metrics) > num_loaded:
+            video.seconds.clear()  # The time so far was spent on loading, not scoring.
         return video
 
     def _metric(self, name: str, settings: Settings) -> Metric:
         key = (name, repr(sorted(settings.items())))
         if key not in self._metrics:
-            placed = with_local_weights(name, settings, self._weights_dir)
-            self._metrics[key] = construct(self._catalog.metrics[name].cls, placed, name)
+            local_settings = with_local_weights(name, settings, self._weights_dir)
+            self._metrics[key] = construct(self._catalog.metrics[name].cls, local_settings, name)
         return self._metrics[key]
 
 
 class IsolatedVideoScorer(VideoScorer):
-    """Scores one video by metrics that may fail.
+    """Scores one video, and records each metric's errors as its score instead of raising them.
 
-    `unscored` is what is stored with the score of each metric. Cached features are read at the beginning and added to
-    at the end.
+    `unscored` holds the metadata to store with each metric's score. Cached features are read when a metric is added,
+    and new features are cached at the end.
     """
 
     def __init__(
@@ -100,15 +105,17 @@ class IsolatedVideoScorer(VideoScorer):
         features: KeptFeatures | None,
     ) -> None:
         super().__init__({}, prompt, fps)
-        self._scores, self._warnings, self._features = dict(unscored), warnings, features
+        self._scores = dict(unscored)
+        self._warnings = warnings
+        self._features = features
 
     @property
     def active(self) -> bool:
-        """Whether any metric could begin; without one there is no need to read the video."""
+        """True if at least one metric can run. Otherwise there is no need to read the video."""
         return len(self.failed) < len(self._scores)
 
     def add(self, name: str, metric: Metric) -> None:
-        """Adds a metric, and what the cache knows of the features it reads."""
+        """Add a metric, and load its features from the cache if they are there."""
         if self._features is not None:
             with self.step(name), explain_missing_packages(name):
                 self.tables |= self._features.find({name: metric}, self._fps)
@@ -120,7 +127,7 @@ class IsolatedVideoScorer(VideoScorer):
             self._scores[name] = replace(score, settings={**score.settings, OMITTED: metric.optional_part.name})
 
     def read(self, chunks: Iterator[Frames]) -> int:
-        """Scores all frames of a video and returns their number.
+        """Score all frames of a video and return their number.
 
         Decoding and metrics already run in parallel. OpenCV's own threads would only add busy waiting to the short
         operations of the pixel metrics, so they are turned off unless DIS optical flow, which needs them, is computed.
@@ -136,7 +143,7 @@ class IsolatedVideoScorer(VideoScorer):
             cv2.setNumThreads(threads)
 
     def scores(self, seams: Sequence[int]) -> dict[str, StoredScore]:
-        """Returns the scores of all metrics; called once, after the last `update`."""
+        """Return the scores of all metrics. Call this once, after the last `update`."""
         cached = dict(self.tables)
         for name, returned in self.compute(seams).items():
             with self.step(name):
@@ -147,7 +154,7 @@ class IsolatedVideoScorer(VideoScorer):
 
     @contextmanager
     def step(self, *names: str) -> Iterator[None]:
-        """Runs code of metrics under their own settings of torch and NumPy; notes what they raise as their scores."""
+        """Run metric code with isolated torch and NumPy settings, and record any error as the metrics' score."""
         changed: dict[str, object] = {}
         try:
             with (
@@ -157,9 +164,11 @@ class IsolatedVideoScorer(VideoScorer):
             ):
                 yield
         except MISSING_WEIGHTS_ERRORS as missing:
-            self._end(names, StoredScore(None, status="skipped", reason=str(missing)))
+            self._disable(names, StoredScore(None, status="skipped", reason=str(missing)))
         except MetricFailure as error:
-            self._end(names, StoredScore(None, status="failed", reason=str(error), traceback=format_traceback(error)))
+            self._disable(
+                names, StoredScore(None, status="failed", reason=str(error), traceback=format_traceback(error))
+            )
         self._warnings += changed_state_warnings(names[0], changed)
 
     def list_failures(self) -> list[str]:
@@ -168,10 +177,14 @@ class IsolatedVideoScorer(VideoScorer):
             score.reason for name, score in self._scores.items() if name in self.failed and score.status == "failed"
         ]
 
-    def _end(self, names: Sequence[str], why: StoredScore) -> None:
-        """Lets metrics take no further part."""
+    def _disable(self, names: Sequence[str], failure: StoredScore) -> None:
+        """Disable metrics for the rest of the video, and store the status and reason of `failure` as their score."""
         for name in set(names) - self.failed:
             self._scores[name] = replace(
-                self._scores[name], value=None, status=why.status, reason=why.reason, traceback=why.traceback
+                self._scores[name],
+                value=None,
+                status=failure.status,
+                reason=failure.reason,
+                traceback=failure.traceback,
             )
         self.failed |= set(names)

@@ -1,4 +1,4 @@
-"""The state of a grid after a run, in numbers and sentences.
+"""Summarize the state of a grid after a run.
 
 Example:
     >>> RunSummary(planned=2, ok=1, failed=1, skipped=0, failed_scores=0, skipped_scores=0, reasons=()).sentence()
@@ -23,21 +23,21 @@ from metrics.runtime.availability import OMITTED
 
 @dataclass(frozen=True)
 class RunSummary:
-    """The state of a grid after a run; only its own cells count, whatever else the folder holds.
+    """The state of a grid after a run. Other videos in the results folder are not counted.
 
     Attributes:
-        planned: cells of the grid, or of the shard.
-        failed: cells whose method raised.
-        skipped: cells whose weights are missing, or whose method refuses such a video.
-        failed_scores: scores whose metric raised.
-        skipped_scores: scores whose metric has no weights.
-        not_computed: metrics with such scores.
-        asked_for: those of them that the command names, not a group or the profile.
-        reasons: every different reason, with the number of cells or scores it applies to.
-        damage: sentences about damaged files that were made again.
-        warnings: sentences about what plugins changed in their process or left behind there.
-        models_note: which scores need pretrained models that are missing, and the command that gets them.
-        explained: the metrics in `not_computed` that `models_note` covers; `remarks` does not repeat them.
+        planned: The number of videos in the grid or shard.
+        failed: The number of videos whose method raised an error.
+        skipped: The number of videos whose weights are missing or whose method does not support the request.
+        failed_scores: The number of scores whose metric raised an error.
+        skipped_scores: The number of scores whose metric has no weights.
+        not_computed: The metrics that have skipped scores.
+        asked_for: The metrics that the command requests by name and that could not be computed.
+        reasons: Each distinct reason, with the number of videos or scores that it applies to.
+        damage: Messages about corrupt files that were regenerated.
+        warnings: Messages about global state that plugins changed or left behind.
+        models_note: A note on the scores that need missing pretrained models, with the command to download them.
+        explained: The metrics in `not_computed` that `models_note` covers. `remarks` does not repeat them.
     """
 
     planned: int
@@ -56,35 +56,36 @@ class RunSummary:
 
     @property
     def exit_code(self) -> int:
-        """0 if all is done, else 1.
+        """The exit code of the command: 0 if everything is done, otherwise 1.
 
-        A metric that has no weights is missing only where the command names it. An empty shard has nothing to fail.
+        A metric without weights is an error only if the command requests it by name. An empty shard succeeds.
         """
         missing = self.missing or self.asked_for or (self.planned and not self.ok)
         return int(bool(self.failed or self.failed_scores or missing))
 
     @property
     def missing(self) -> int:
-        """Cells without a record: something went wrong that no worker could write down."""
+        """The number of videos without a record, after an error that no worker could store."""
         return self.planned - self.ok - self.failed - self.skipped
 
     def sentence(self) -> str:
-        """Returns the counts, without those that are zero."""
+        """Return a one-line summary of the nonzero counts."""
         parts = [f"{self.ok} video{'s' * (self.ok != 1)} ok"]
-        for count, what in (
+        for count, label in (
             (self.failed, "failed"),
             (self.skipped, "skipped"),
             (self.missing, "without a record"),
             (self.failed_scores, "scores failed"),
-            (len(self.damage), "damaged files made anew"),
+            (len(self.damage), f"corrupt file{'s' * (len(self.damage) != 1)} regenerated"),
         ):
-            parts += [f"{count} {what}"] if count else []
+            if count:
+                parts.append(f"{count} {label}")
         if self.not_computed:
-            parts.append(f"no score by {join_words(list(self.not_computed))}: weights are missing")
+            parts.append(f"{join_words(list(self.not_computed))} not computed: weights are missing")
         return ", ".join(parts)
 
     def remarks(self) -> list[str]:
-        """Returns a line per damaged file, warning and reason, and what to do about the reasons."""
+        """Return one line per corrupt file, warning and reason, followed by advice on how to retry."""
         lines = [f"note: {note}" for note in self.damage] + [f"warning: {warning}" for warning in self.warnings]
         lines += [f"{count} x {reason}" for reason, count in self.reasons]
         if self.models_note:
@@ -92,12 +93,12 @@ class RunSummary:
         if others := [name for name in self.not_computed if name not in (*self.asked_for, *self.explained)]:
             lines.append(f"Not computed, because their weights are missing: {', '.join(others)}.")
         if self.asked_for:
-            lines.append(f"error: asked for by name, but not computed: {', '.join(self.asked_for)}")
+            lines.append(f"error: requested metrics were not computed: {', '.join(self.asked_for)}")
         all_explained = self.explained and self.explained == self.not_computed
         if self.skipped or (self.skipped_scores and not all_explained):
-            lines.append("What lacked weights is tried again by the same command.")
+            lines.append("Once the missing weights are available, run the same command again.")
         if self.failed or self.failed_scores:
-            lines.append("What failed is tried again with --redo failed.")
+            lines.append("To retry the failures, pass --redo failed.")
         return lines
 
 
@@ -115,21 +116,25 @@ def _truncation_warning(metric: str, records: Sequence[Record]) -> str:
 def summarize_run(
     grid: Grid, records: Iterable[Record], outcomes: Collection[Outcome], damage: Iterable[str], warnings: Iterable[str]
 ) -> RunSummary:
-    """Returns the state of a grid by the records of its cells, the outcomes of this command, and what its plan met."""
-    now = {outcome.task.cell.key: outcome.unscored for outcome in outcomes if outcome.unscored}
-    status, of_scores, reasons = Counter[str](), Counter[str](), Counter[str]()
-    skipped, refused, defined = dict[str, None](), dict[str, None](), set[str]()
+    """Summarize a grid from its records, this command's outcomes, and the messages from planning."""
+    new_failures = {outcome.task.cell.key: outcome.unscored for outcome in outcomes if outcome.unscored}
+    video_counts = Counter[str]()
+    score_counts = Counter[str]()
+    reasons = Counter[str]()
+    skipped: dict[str, None] = {}  # Dictionaries serve as ordered sets of metric names.
+    incomparable: dict[str, None] = {}
+    defined: set[str] = set()
     score_reasons = Counter[tuple[str, str]]()
     omitted: dict[str, str] = {}
     truncated: dict[str, list[Record]] = {}
     for record in records:
-        status[record.status] += 1
+        video_counts[record.status] += 1
         if record.status != "ok":
             reasons[record.reason] += 1
             continue
-        for name, score in {**record.scores, **now.get(record.key, {})}.items():
+        for name, score in {**record.scores, **new_failures.get(record.key, {})}.items():
             if name in grid.metrics:
-                of_scores[score.status] += 1
+                score_counts[score.status] += 1
                 if score.parts.get("prompt_truncated"):
                     truncated.setdefault(name, []).append(record)
                 if score.status == "skipped":
@@ -143,25 +148,25 @@ def summarize_run(
                 elif score.value is not None:
                     defined.add(name)
                 elif score.reference and score.status == "ok":
-                    refused[name] = None
+                    incomparable[name] = None
     models_note, explained = explain_missing_models(grid.metrics, grid.profile.run.weights_dir, skipped, omitted)
     for (name, reason), count in score_reasons.items():
         if name not in explained:
             reasons[reason] += count
     warnings = [*warnings, *(_truncation_warning(name, videos) for name, videos in truncated.items())]
-    lacking = skipped | {name: None for name in refused if name not in defined}
+    without_value = skipped | {name: None for name in incomparable if name not in defined}
     return RunSummary(
         len(grid.cells),
-        status["ok"],
-        status["failed"],
-        status["skipped"],
-        of_scores["failed"],
-        of_scores["skipped"],
+        video_counts["ok"],
+        video_counts["failed"],
+        video_counts["skipped"],
+        score_counts["failed"],
+        score_counts["skipped"],
         tuple(reasons.most_common()),
         damage=tuple(dict.fromkeys(chain(damage, *(outcome.damage for outcome in outcomes)))),
         warnings=tuple(dict.fromkeys(chain(warnings, *(outcome.warnings for outcome in outcomes)))),
         not_computed=tuple(skipped),
-        asked_for=tuple(name for name in lacking if name in grid.named_metrics),
+        asked_for=tuple(name for name in without_value if name in grid.named_metrics),
         models_note=models_note,
         explained=tuple(name for name in skipped if name in explained),
     )

@@ -1,7 +1,7 @@
-"""Does one task after another in one process: draws a first chunk, makes and scores a video, or scores it again.
+"""Run tasks one at a time: generate a first chunk, generate and score a video, or add scores to a stored video.
 
-Frames flow once: each chunk that a method yields is checked, timed, written and given to every metric, and then
-forgotten, so memory does not grow with the length of a video. What a method raises ends up in the record of its cell.
+Frames are streamed. Each chunk that a method yields is validated, timed, written and passed to every metric, and then
+released, so memory does not grow with the length of the video. A method's errors are stored in the video's record.
 """
 
 from __future__ import annotations
@@ -54,55 +54,58 @@ from generators.weights import MissingWeightsError
 from metrics.features.cache import FeatureCache
 
 SKIP_ERRORS = (MissingWeightsError, UnsupportedRequestError)
-"""Errors of a method that skip the cell instead of failing it."""
+"""Errors of a method that mark the video as skipped rather than failed."""
 
 
 class Worker:
-    """Does tasks, and keeps the weights of methods and metrics loaded from one to the next."""
+    """Runs tasks, and keeps the weights of methods and metrics loaded between them."""
 
     def __init__(self, grid: Grid, store: Store) -> None:
         self.grid = grid
-        self.store = store.absolute()  # a plugin may change the working directory
+        self.store = store.absolute()  # A plugin may change the working directory.
         self._catalog = find_plugins(grid.plugins).with_sections(grid.profile.methods)
         self._methods: dict[str, LoadedMethod] = {}
-        self._latest = ""  # name of the one that was at work last
+        self._active_method = ""  # The name of the method that ran last.
         self._scorer = Scorer(self._catalog, grid.profile.run.weights_dir, grid.profile.name)
         self._pair_scorer = PairScorer(grid, self._catalog, self.store)
-        self._damage: list[str] = []  # sentences about files that the task under way made again
-        self._warnings = self._scorer.warnings  # likewise about what plugins changed
-        self._seed = 0  # of the global generators for that task
+        self._corruption_notes: list[str] = []  # Messages about corrupt files that the current task regenerated.
+        self._warnings = self._scorer.warnings  # Messages about global state that plugins changed.
+        self._seed = 0  # The seed of the global generators for the current task.
 
     def run(self, task: Task) -> Outcome:
-        """Does what another command, or a lost worker, has left of a task; its files are in the store afterwards.
+        """Run a task and store its results. Work that another command or worker has finished is not repeated.
 
-        Raises StoreError where the storage fails: files stay as they are.
+        Raises:
+            StoreError: The storage failed. Existing files are unchanged.
         """
-        cell, start = task.cell, task.kind == "start"
+        cell = task.cell
+        is_first_chunk = task.kind == "start"
         self._check_plugins()
         if task.reference is not None:
             return self._pair_scorer.run(task)
-        with storage_errors(), self.store.lock(cell, start=start, wait=task.waits) as mine:
-            if not mine:
+        with storage_errors(), self.store.lock(cell, start=is_first_chunk, wait=task.waits) as acquired:
+            if not acquired:
                 return Outcome(task, "locked")
-            if start and self.store.has_start(cell.start_key):
+            if is_first_chunk and self.store.has_start(cell.start_key):
                 return Outcome(task, "ok")
-            known = None if start else self.store.find_valid(cell)
-            if known is not None:
-                if (left := self._wanted.task(cell, known)) is None:
-                    return Outcome.of(task, known)
-                task = replace(task, kind=left.kind, stale=left.stale)
-            self._damage.clear()
+            stored = None if is_first_chunk else self.store.find_valid(cell)
+            if stored is not None:
+                if (remaining := self._planner.task(cell, stored)) is None:
+                    return Outcome.of(task, stored)
+                task = replace(task, kind=remaining.kind, stale=remaining.stale)
+            self._corruption_notes.clear()
             self._warnings.clear()
-            self._seed, began = seed_from_key(cell.start_key if start else cell.key), time.perf_counter()
+            self._seed = seed_from_key(cell.start_key if is_first_chunk else cell.key)
+            began = time.perf_counter()
             with interruptible(), isolated_state(self._seed, self.grid.profile.run.threads, self._warnings):
-                if start:
-                    outcome = self._drawn(task)
-                elif known is not None and task.kind == "scores":
-                    outcome = self._saved(task, self._score(cell, known, task.stale))
+                if is_first_chunk:
+                    outcome = self._run_first_chunk_task(task)
+                elif stored is not None and task.kind == "scores":
+                    outcome = self._save_outcome(task, self._score(cell, stored, task.stale))
                 else:
-                    outcome = self._saved(task, self._make(cell))
+                    outcome = self._save_outcome(task, self._produce_video(cell))
         seconds = time.perf_counter() - began
-        return replace(outcome, seconds=seconds, damage=tuple(self._damage), warnings=tuple(self._warnings))
+        return replace(outcome, seconds=seconds, damage=tuple(self._corruption_notes), warnings=tuple(self._warnings))
 
     def load_metrics(self, names: Sequence[str], prompt: str) -> None:
         """Load metrics and their weights ahead of the first task.
@@ -116,35 +119,37 @@ class Worker:
         if reasons := video.list_failures():
             raise MetricFailure(reasons[0])
 
-    def _saved(self, task: Task, made: Record) -> Outcome:
-        """Stores a record, and says what it keeps of an earlier one, and which new scores gave way."""
-        record = self.store.save(replace(made, lost=(*made.lost, *task.lost)))
-        if record.status != made.status:
-            self._warnings.append(f"{made.method} · {made.prompt.id}: its earlier video stays, because {made.reason}")
-        unscored = {name: score for name, score in made.scores.items() if record.scores[name] != score}
+    def _save_outcome(self, task: Task, attempt: Record) -> Outcome:
+        """Store a record and return the outcome, which reports any earlier video or scores that were kept instead."""
+        record = self.store.save(replace(attempt, lost=(*attempt.lost, *task.lost)))
+        if record.status != attempt.status:
+            self._warnings.append(
+                f"{attempt.method} · {attempt.prompt.id}: kept the earlier video, because {attempt.reason}"
+            )
+        unscored = {name: score for name, score in attempt.scores.items() if record.scores[name] != score}
         return replace(Outcome.of(task, record), unscored=unscored)
 
     def _check_plugins(self) -> None:
-        """Raises StoreError if a drop-in file is not the one that the keys of the cells were made from."""
-        found = self._catalog.hashes(self.grid.plugins)
+        """Raise StoreError if a plugin file has changed since the cache keys were computed from it."""
+        hashes = self._catalog.hashes(self.grid.plugins)
         for file, planned in self.grid.plugin_hashes.items():
-            if found.get(file) != planned:
-                raise StoreError(f"plugin {file} changed while the command ran: give the same command again")
+            if hashes.get(file) != planned:
+                raise StoreError(f"plugin {file} changed while the command ran. Run the command again.")
 
     # -- videos --------------------------------------------------------------------------------------------------------
 
-    def _make(self, cell: Cell) -> Record:
-        """Makes or reads the video of a cell, and scores it; the record says why where there is none."""
+    def _produce_video(self, cell: Cell) -> Record:
+        """Generate or read a video and score it. If that fails, the returned record has the reason."""
         record = empty_record(self.grid, cell, "failed", "")
         if cell.external is not None:
             return self._score(cell, record, self.grid.metrics)
         try:
-            start, digest = self._stored_start(cell)
+            start, digest = self._load_first_chunk(cell)
             record = replace(record, start=digest)
             while record.status != "ok":
                 try:
                     record = self._write_and_score(cell, start, record)
-                except MethodFailure as error:  # until the block ends, the traceback holds every tensor of this try
+                except MethodFailure as error:  # The traceback keeps this attempt's tensors alive until the block ends.
                     self._methods[cell.method].prepare_retry(error)
         except MissingWeightsError as missing:
             reason = explain_skipped_method(missing, cell.method, self.grid.profile.run.weights_dir)
@@ -157,19 +162,20 @@ class Worker:
         return replace(record, memory=memory, machine=self._machine)
 
     def _write_and_score(self, cell: Cell, start: InitialChunk, record: Record) -> Record:
-        """Writes the video chunk by chunk and shows each chunk to the metrics; returns the finished record."""
+        """Write the video chunk by chunk, pass each chunk to the metrics, and return the finished record."""
         seed_generators(self._seed)
-        video, info = self.grid.profile.video, self._catalog.methods[cell.method].info
-        scored = self._scorer.begin(self.grid.metrics, cell.prompt.scored_text, video.fps)
-        meter = self._turn_to(cell.method).meter(counts=cell.counts_flops)
+        video = self.grid.profile.video
+        info = self._catalog.methods[cell.method].info
+        video_scorer = self._scorer.begin(self.grid.metrics, cell.prompt.scored_text, video.fps)
+        meter = self._activate(cell.method).meter(counts=cell.counts_flops)
         shared = start.frames[: video.num_frames if info.continues_start else 0]
         with VideoWriter(self.store.prepare_video_path(cell), video.fps) as writer:
             for frames in self._chunks(cell, start, shared, meter):
                 writer.write(frames)
-                scored.update(frames)
+                video_scorer.update(frames)
         ends = accumulate([len(shared), *(chunk.frames for chunk in meter.chunks)])
         seams = tuple(end for end in ends if 0 < end < video.num_frames)
-        scores = scored.scores(seams)
+        scores = video_scorer.scores(seams)
         return replace(
             record,
             status="ok",
@@ -180,7 +186,7 @@ class Worker:
             seams=seams,
             video_sha256=file_digest(writer.path),
             video_bytes=writer.path.stat().st_size,
-            cost=meter.finish(sum(scored.seconds.values())),
+            cost=meter.finish(sum(video_scorer.seconds.values())),
             scores=scores,
             chunks=meter.chunks,
             lossy=meter.lossy,
@@ -188,13 +194,14 @@ class Worker:
         )
 
     def _chunks(self, cell: Cell, start: InitialChunk, shared: Frames, meter: CostMeter) -> Iterator[Frames]:
-        """Yields the frames of a video: those that are `shared`, then the method's, checked and timed."""
-        name, request = cell.method, self._request(cell)
+        """Yield the `shared` frames of the first chunk, then the method's chunks, validated and timed."""
+        name = cell.method
+        request = self._request(cell)
         if len(shared):
             yield shared
         if len(shared) == request.num_frames:
             return
-        settings: dict[str, Any] = {}  # of torch and NumPy, as the method left them at its last step
+        settings: dict[str, Any] = {}  # The torch and NumPy settings that the method's last step left.
         with plugin_step(settings), wrap_errors(MethodFailure, name, passing=SKIP_ERRORS):
             chunks = generate_checked_chunks(self._methods[name].instance(), name, request, start, len(shared))
         while True:
@@ -203,16 +210,16 @@ class Worker:
             if chunk is None:
                 break
             meter.add(chunk)
-            yield np.asarray(chunk)  # no subclass, which could compute otherwise
+            yield np.asarray(chunk)  # An ndarray subclass could override arithmetic.
         self._warnings += changed_state_warnings(name, settings)
 
     def _request(self, cell: Cell) -> Request:
         video = self.grid.profile.video
-        prompt, size = cell.prompt, (video.height, video.width)
-        return Request(prompt.text, cell.seed, video.num_frames, *size, video.fps, prompt.changes)
+        prompt = cell.prompt
+        return Request(prompt.text, cell.seed, video.num_frames, video.height, video.width, video.fps, prompt.changes)
 
     def _score(self, cell: Cell, record: Record, names: Iterable[str]) -> Record:
-        """Returns a record with further scores of a video that is there; one of ours that is damaged is made again."""
+        """Return the record with the scores of more metrics. A corrupt generated video is regenerated."""
         metrics = {name: self.grid.metrics[name] for name in names}
         if cell.external is not None:
             scored = score_external(record, cell.external, metrics, self._scorer, self._cache)
@@ -221,36 +228,38 @@ class Worker:
         if video.active:
             try:
                 path = self.store.verified_video(record)
-            except CorruptFileError as damage:
-                self._damage.append(str(damage))
-                return self._make(cell)
+            except CorruptFileError as error:
+                self._corruption_notes.append(str(error))
+                return self._produce_video(cell)
             video.read(read_verified_video(path, record.num_frames))
         scores = {**record.scores, **video.scores(record.seams)}
-        spent = (record.cost.get("metric_seconds") or 0.0) + sum(video.seconds.values())
-        return replace(record, scores=scores, cost={**record.cost, "metric_seconds": spent})
+        seconds = (record.cost.get("metric_seconds") or 0.0) + sum(video.seconds.values())
+        return replace(record, scores=scores, cost={**record.cost, "metric_seconds": seconds})
 
     # -- first chunks --------------------------------------------------------------------------------------------------
 
-    def _drawn(self, task: Task) -> Outcome:
-        """Draws and stores the first chunk of a cell; the outcome says why where there is none."""
+    def _run_first_chunk_task(self, task: Task) -> Outcome:
+        """Generate and store the first chunk of a task. If that fails, the outcome has the reason."""
         try:
-            self._draw(task.cell)
+            self._generate_first_chunk(task.cell)
         except MissingWeightsError as missing:
             return Outcome(task, "skipped", str(missing))
         except MethodFailure as error:
             return Outcome(task, "failed", str(error))
         return Outcome(task, "ok")
 
-    def _draw(self, cell: Cell) -> None:
-        request, name, start = self._request(cell), "first chunk", None
-        model = self._turn_to(FIRST_CHUNK)
+    def _generate_first_chunk(self, cell: Cell) -> None:
+        request = self._request(cell)
+        name = "first chunk"
+        start = None
+        model = self._activate(FIRST_CHUNK)
         while start is None:
             seed_generators(self._seed)
             meter = model.meter()
             try:
                 with meter.step(), plugin_step(), wrap_errors(MethodFailure, name, passing=(MissingWeightsError,)):
-                    drawn: InitialChunk = model.instance().draw(request)
-                    start = InitialChunk(np.asarray(validate_frames(drawn.frames, request, name)), drawn.base)
+                    generated: InitialChunk = model.instance().draw(request)
+                    start = InitialChunk(np.asarray(validate_frames(generated.frames, request, name)), generated.base)
             except MissingWeightsError as missing:
                 raise MissingWeightsError(f"{name}: {missing}") from None
             except MethodFailure as error:
@@ -258,27 +267,27 @@ class Worker:
         meter.add(start.frames)
         self.store.save_start(cell.start_key, start, request.fps, meter.finish(0.0), model.memory)
 
-    def _stored_start(self, cell: Cell) -> tuple[InitialChunk, str]:
-        """Returns the first chunk and its hash, an empty one where the method reads none; draws a damaged one again."""
+    def _load_first_chunk(self, cell: Cell) -> tuple[InitialChunk, str]:
+        """Return the first chunk and its hash, or an empty chunk if the method needs none. Regenerate it if corrupt."""
         if not cell.start_key:
-            none = np.empty((0, self.grid.profile.video.height, self.grid.profile.video.width, 3), np.uint8)
-            return InitialChunk(none, none), ""
+            empty = np.empty((0, self.grid.profile.video.height, self.grid.profile.video.width, 3), np.uint8)
+            return InitialChunk(empty, empty), ""
         try:
             return self.store.load_start(cell.start_key)
-        except CorruptFileError as damage:
-            self._damage.append(str(damage))
-        self._draw(cell)
+        except CorruptFileError as error:
+            self._corruption_notes.append(str(error))
+        self._generate_first_chunk(cell)
         return self.store.load_start(cell.start_key)
 
-    # -- what a worker keeps -------------------------------------------------------------------------------------------
+    # -- loaded state --------------------------------------------------------------------------------------------------
 
-    def _turn_to(self, name: str) -> LoadedMethod:
-        """Returns a method, or the model of `FIRST_CHUNK`; the one before is unloaded, unless all fit together."""
-        if name != self._latest:
-            if self._latest and not self.grid.together:
-                self._methods[self._latest].unload()
+    def _activate(self, name: str) -> LoadedMethod:
+        """Switch to a method or to `FIRST_CHUNK`, and unload the previous one unless all stay loaded together."""
+        if name != self._active_method:
+            if self._active_method and not self.grid.together:
+                self._methods[self._active_method].unload()
             release_free_memory()
-            self._latest = name
+            self._active_method = name
         if name == FIRST_CHUNK:
             cls, settings = first_chunk_class(self._catalog, self.grid.profile), self.grid.first_chunk
         else:
@@ -286,7 +295,7 @@ class Worker:
         return self._methods.setdefault(name, LoadedMethod(name, cls, settings))
 
     @cached_property
-    def _wanted(self) -> TaskPlanner:
+    def _planner(self) -> TaskPlanner:
         return TaskPlanner(self._catalog, self.grid.metrics, self.grid.redo, self.grid.profile.run.weights_dir)
 
     @cached_property

@@ -1,1 +1,1 @@
-"""The files of a run: records, videos, first chunks and locks, in a folder or in object storage."""
+"""Store the records, videos and first chunks of a run, in a folder or in object storage."""

@@ -1,4 +1,4 @@
-"""Videos made elsewhere, which stay where they are: are their bytes those that were scored?"""
+"""Hash external videos, and check that their files have not changed since they were scored."""
 
 from __future__ import annotations
 
@@ -21,13 +21,13 @@ from metrics.features.cache import content_hash, content_name, file_hashes
 
 @dataclass(frozen=True)
 class HashedFiles:
-    """The bytes of a video that was hashed.
+    """The hashes of an external video.
 
     Attributes:
-        content: of its frames as they are read (`metrics.features.cache.content_hash`).
-        sha256: of a video file; of a folder of pictures, a hash of these and of their order.
-        marks: sizes, times and numbers of its files then; empty where they are unknown, or were written a moment
-            before: they could change again without another time.
+        content: The hash of the frames to read (`metrics.features.cache.content_hash`).
+        sha256: The hash of the video file, or of a folder's images and their order.
+        marks: A fingerprint of the files' sizes, timestamps and inodes. It is "" if they are unknown, or if the files
+            are so recent that they could change again without getting a new timestamp.
     """
 
     content: str
@@ -36,7 +36,7 @@ class HashedFiles:
 
 
 def size_on_disk(path: Path) -> int:
-    """Returns the bytes of a video file, or of the pictures in a folder."""
+    """Return the size in bytes of a video file, or of the images in a folder."""
     return sum(file.stat().st_size for file in _list_files(path))
 
 
@@ -45,12 +45,12 @@ def _list_files(path: Path) -> list[Path]:
 
 
 def truncation_flag(count: int) -> str:
-    """Returns the remark in tables on a video that was read no further than `count` frames."""
+    """Return the flag that marks a video of which only the first `count` frames were read."""
     return f"first {count} frames"
 
 
 ASSUMED_RATE_FLAG = f"{DEFAULT_FPS:g} frames a second assumed"
-"""Remark in tables on a video that states no frame rate."""
+"""The flag of a video without a frame rate. `stated_rate` looks for this text in stored records: do not reword it."""
 
 
 def stated_rate(record: Record) -> float:
@@ -102,16 +102,16 @@ def _delay_step(record: Record) -> float:
 
 
 def video_digest(path: Path) -> str:
-    """Returns the SHA-256 of a video file, or a hash of the pictures in a folder and of their order."""
+    """Return the SHA-256 of a video file, or a hash of a folder's images and their order."""
     return file_digest(path) if path.is_file() else content_hash(path)
 
 
 TIMESTAMP_RESOLUTION = 2.0
-"""Seconds after which a file that changes again has another time: some file systems count in whole seconds."""
+"""The age in seconds after which any change alters a file's timestamp. Some file systems store whole seconds."""
 
 
 def hash_video(path: Path, num_frames: int | None) -> HashedFiles:
-    """Returns what is known of the bytes of a video, which are read once."""
+    """Compute all hashes of a video in one pass over its files."""
     marks = stat_fingerprint(path)
     hashes = file_hashes(path)
     sha256 = hashes[0].hex() if path.is_file() else content_name(hashes, None)
@@ -119,28 +119,29 @@ def hash_video(path: Path, num_frames: int | None) -> HashedFiles:
 
 
 def stat_fingerprint(path: Path) -> str:
-    """Returns what shows whether the files of a video have changed, as one line; see `HashedFiles`."""
+    """Return a hash of the files' sizes, timestamps and inodes, or "" if it is unreliable. See `HashedFiles`."""
     try:
-        found = [file.stat() for file in _list_files(path)]
-    except OSError:  # whoever reads it next says so
+        statuses = [file.stat() for file in _list_files(path)]
+    except OSError:  # The next read reports the error.
         return ""
-    if time.time() - max(max(status.st_mtime, status.st_ctime) for status in found) < TIMESTAMP_RESOLUTION:
+    if time.time() - max(max(status.st_mtime, status.st_ctime) for status in statuses) < TIMESTAMP_RESOLUTION:
         return ""
-    marks = [(status.st_size, status.st_mtime_ns, status.st_ctime_ns, status.st_ino) for status in found]
+    marks = [(status.st_size, status.st_mtime_ns, status.st_ctime_ns, status.st_ino) for status in statuses]
     return hashlib.sha256(repr(marks).encode()).hexdigest()
 
 
 def verify_external_video(record: Record) -> Path:
-    """Returns the path of an external video after comparing its SHA-256 with the one in its record."""
-    path, name = Path(record.source), escape_text(record.source)
+    """Check an external video against the SHA-256 in its record, and return its path."""
+    path = Path(record.source)
+    name = escape_text(record.source)
     if find_file(stored_file(path)) is None:
-        raise CorruptFileError(f"{name}: the video has moved or is gone; give its new path to `score`")
-    if not record.video_sha256:  # scored by a release that did not note which file it was
+        raise CorruptFileError(f"{name}: the video was moved or deleted. Pass its new path to `score`.")
+    if not record.video_sha256:  # The release that scored it did not store a hash.
         return path
     try:
         same = size_on_disk(path) == record.video_bytes and video_digest(path) == record.video_sha256
     except (VideoError, OSError) as error:
-        raise StoreError(f"{name}: the video cannot be read any more: {error}") from error
+        raise StoreError(f"{name}: the video can no longer be read: {error}") from error
     if not same:
-        raise CorruptFileError(f"{name}: the video has changed since it was scored; give it to `score` again")
+        raise CorruptFileError(f"{name}: the video has changed since it was scored. Run `score` on it again.")
     return path

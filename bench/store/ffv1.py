@@ -1,7 +1,7 @@
-"""Writes and reads the store's videos: lossless FFV1 in Matroska, where the same frames give the same bytes.
+"""Write and read generated videos as lossless FFV1 in Matroska. The same frames always give the same bytes.
 
-Metrics score the frames that are stored, so RGB is kept as `bgr0`, which FFV1 codes without loss. Videos made elsewhere
-are decoded by `metrics.decoding`.
+The stored frames must equal the scored ones, so RGB is kept as `bgr0`, which FFV1 encodes without loss. External videos
+are decoded by `metrics.decoding` instead.
 
 Example:
     >>> with VideoWriter(Path("a.mkv"), fps=10.0) as video:
@@ -29,7 +29,7 @@ from generators.api import Frames
 
 
 class VideoWriter:
-    """Writes a video file, which appears under its name when the block ends without an error."""
+    """A context manager that writes a video. The file gets its final name only if the block succeeds."""
 
     def __init__(self, path: Path, fps: float) -> None:
         self.path = path
@@ -40,51 +40,53 @@ class VideoWriter:
         self._stream: Any = None
 
     def __enter__(self) -> Self:
-        """Opens the file under a temporary name."""
+        """Open the file under a temporary name."""
         import av
 
-        # `bitexact` leaves out the random segment number and the library's version: same frames, same bytes.
+        # `bitexact` omits the random segment ID and the library version, so that the bytes are reproducible.
         temporary = self._stack.enter_context(atomic_write(self.path))
         container = av.open(str(temporary), "w", format="matroska", options={"fflags": "bitexact"})
         self._container = self._stack.enter_context(container)
         return self
 
     def write(self, frames: Frames) -> None:
-        """Appends frames [t, H, W, 3]; the first call fixes the size."""
+        """Append frames [t, H, W, 3]. The first call sets the resolution."""
         import av
 
         if self._stream is None:
             self._open_stream(*frames.shape[1:3])
         for frame in np.ascontiguousarray(frames):
-            picture = av.VideoFrame.from_ndarray(frame, format="rgb24")
-            self._container.mux(self._stream.encode(picture))
+            video_frame = av.VideoFrame.from_ndarray(frame, format="rgb24")
+            self._container.mux(self._stream.encode(video_frame))
         self.num_frames += len(frames)
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        """Finishes the file and moves it into place, or removes it if the block failed."""
+        """Finish the file and move it into place, or remove it if the block failed."""
         if kind is None and self._stream is not None:
             self._container.mux(self._stream.encode())
         self._stack.__exit__(kind, error, trace)
 
     def _open_stream(self, height: int, width: int) -> None:
         stream = self._container.add_stream("ffv1", rate=Fraction(self.fps).limit_denominator(1001))
-        stream.height, stream.width, stream.pix_fmt = height, width, "bgr0"
-        stream.codec_context.thread_count = 1  # the split into slices, and with it the bytes, must not follow the cores
+        stream.height = height
+        stream.width = width
+        stream.pix_fmt = "bgr0"
+        stream.codec_context.thread_count = 1  # The thread count determines the slices, and thus the bytes.
         stream.codec_context.options = {"level": "3", "slicecrc": "1", "flags": "bitexact"}
         self._stream = stream
 
 
 def read_video(path: Path, chunk: int = 16) -> Iterator[Frames]:
-    """Yields the frames of a stored video as [t, H, W, 3] with t <= `chunk`, in order."""
+    """Yield the frames of a stored video in order, as arrays [t, H, W, 3] with t <= `chunk`."""
     from av.video.reformatter import VideoReformatter
 
-    converter = VideoReformatter()  # one for all frames: to set it up takes as long as to decode a small frame
-    with _open_decoder(path) as pictures:
+    converter = VideoReformatter()  # Reused, because creating one takes as long as decoding a small frame.
+    with _open_decoder(path) as decoded_frames:
         pending: list[Frames] = []
-        for picture in pictures:
-            pending.append(np.asarray(converter.reformat(picture, format="rgb24").to_ndarray(), np.uint8))
+        for video_frame in decoded_frames:
+            pending.append(np.asarray(converter.reformat(video_frame, format="rgb24").to_ndarray(), np.uint8))
             if len(pending) == chunk:
                 yield np.stack(pending)
                 pending = []
@@ -93,9 +95,9 @@ def read_video(path: Path, chunk: int = 16) -> Iterator[Frames]:
 
 
 def read_verified_video(path: Path, num_frames: int) -> Iterator[Frames]:
-    """Yields what `read_video` does, of a video whose hash was right a moment ago: what fails is the storage.
+    """Like `read_video`, for a video whose hash was just verified. Any failure is therefore a storage error.
 
-    A decoder takes a read error for the end of the video, or for damage.
+    Decoders mistake a read error for the end of the video or for corruption, so both raise TransientStorageError here.
     """
     count = 0
     try:
@@ -103,40 +105,40 @@ def read_verified_video(path: Path, num_frames: int) -> Iterator[Frames]:
             count += len(frames)
             yield frames
     except CorruptFileError as cause:
-        raise TransientStorageError(f"{path}: cannot be read ({cause}); give the same command again") from cause
+        raise TransientStorageError(f"{path}: cannot be read ({cause}). Run the command again.") from cause
     if count != num_frames:
         raise TransientStorageError(
-            f"{path}: {count} of {num_frames} frames could be read; give the same command again"
+            f"{path}: only {count} of {num_frames} frames could be read. Run the command again."
         )
 
 
 def read_whole_video(path: Path) -> Frames:
-    """Returns all frames of a short stored video, [T, H, W, 3].
+    """Return all frames [T, H, W, 3] of a short stored video.
 
-    Its bytes are read before they are decoded: a decoder takes a read error for the end of the video.
+    The file is read completely before decoding, because decoders mistake a read error for the end of the video.
     """
-    with _open_decoder(path, read_bytes(path)) as pictures:
-        frames = [picture.to_ndarray(format="rgb24") for picture in pictures]
+    with _open_decoder(path, read_bytes(path)) as decoded_frames:
+        frames = [video_frame.to_ndarray(format="rgb24") for video_frame in decoded_frames]
     if len({frame.shape for frame in frames}) != 1:
-        raise CorruptFileError(f"{path}: corrupt (no frames of one size in it); run again and it is made anew")
+        raise CorruptFileError(f"{path}: corrupt (no frames, or mixed resolutions); `run` regenerates it")
     return np.stack(frames)
 
 
 def pick_frames(path: Path, wanted: Collection[int]) -> dict[int, Frames]:
-    """Returns some frames [H, W, 3] of a stored video by index; decodes none behind the last of them."""
-    found: dict[int, Frames] = {}
-    with _open_decoder(path) as pictures:
-        for index, picture in enumerate(pictures):
+    """Return the frames [H, W, 3] at the given indices of a stored video. Decoding stops after the last one."""
+    frames: dict[int, Frames] = {}
+    with _open_decoder(path) as decoded_frames:
+        for index, video_frame in enumerate(decoded_frames):
             if index in wanted:
-                found[index] = picture.to_ndarray(format="rgb24")
-            if len(found) == len(wanted):
+                frames[index] = video_frame.to_ndarray(format="rgb24")
+            if len(frames) == len(wanted):
                 break
-    return found
+    return frames
 
 
 @contextmanager
 def _open_decoder(path: Path, content: bytes | None = None) -> Iterator[Iterator[Any]]:
-    """Yields the pictures of a video file, or of its `content` where that has been read."""
+    """Open an iterator over the decoded frames of a video file, or of `content` if the file is already read."""
     import av
 
     try:
@@ -145,11 +147,11 @@ def _open_decoder(path: Path, content: bytes | None = None) -> Iterator[Iterator
     except (av.error.FFmpegError, OSError, IndexError) as cause:
         if isinstance(cause, OSError) and content is None:
             raise read_error(path, cause) from cause
-        raise CorruptFileError(f"{path}: corrupt ({cause}); run again and it is made anew") from cause
+        raise CorruptFileError(f"{path}: corrupt ({cause}); `run` regenerates it") from cause
 
 
 def frames_digest(frames: Frames) -> str:
-    """Returns the SHA-256 over shape and bytes of frames, which does not depend on how they are stored."""
+    """Return the SHA-256 of the frames' shape and pixels, which does not depend on the storage format."""
     digest = hashlib.sha256(repr(frames.shape).encode())
     digest.update(np.ascontiguousarray(frames).data)
     return digest.hexdigest()

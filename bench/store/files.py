@@ -1,6 +1,6 @@
-"""Files that appear complete or not at all, locks between processes, and JSON in which an undefined number is null.
+"""File operations for the store: atomic writes, locks between processes, and JSON with null for undefined numbers.
 
-Most errors of networks and busy machines are over a moment later: what the storage refused is tried again.
+Most errors of network storage and busy machines are brief, so failed requests are retried.
 
 Example:
     >>> write_json(Path("a.json"), {"mean": float("nan")})
@@ -36,56 +36,56 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 RETRY_DELAYS = (0.1, 0.5, 2.0, 5.0, 20.0, 60.0)
-"""Seconds between the tries of one request: a storage may be away for a minute."""
+"""The delays in seconds between the attempts at one request. They outlast an outage of a minute."""
 
 MIN_ANNOUNCED_DELAY = 5.0
-"""Seconds from which on a pause is announced."""
+"""The shortest retry delay in seconds that is reported to the user."""
 
 LOCKS_UNSUPPORTED = (errno.ENOSYS, errno.ENOLCK, errno.EOPNOTSUPP)
-"""How file systems answer that have no locks."""
+"""The error codes of file systems that do not support locks."""
 
 WRITER_LOCK = ".lock"
 """Suffix of the lock file that the writer of a temporary file holds."""
 
 ABANDONED_AFTER_SECONDS = 86400.0
-"""Seconds without a change after which a temporary file of another machine is removed."""
+"""The time without a change after which another machine's temporary file is removed."""
 
-CREATE_RUN_HINT = "make it with `python -m bench run`, or from your videos with `python -m bench score`"
-"""What to do where there is no run."""
+CREATE_RUN_HINT = "create it with `python -m bench run`, or from your own videos with `python -m bench score`"
+"""The advice in errors about a missing run."""
 
 
 SYSTEM_FILE_NAMES = frozenset({"__macosx", "icon\r", "thumbs.db", "ehthumbs.db", "desktop.ini", "@eadir", "lost+found"})
-"""Names without a dot before them, in small letters: of macOS, Windows, network drives and file systems."""
+"""Lowercase names of files without a leading dot that macOS, Windows, network drives and file systems create."""
 
 
-# -- storage that fails for a moment -----------------------------------------------------------------------------------
+# -- transient storage errors ------------------------------------------------------------------------------------------
 
 
 def retry_transient(request: Callable[P, T]) -> Callable[P, T]:
-    """Returns a request that is made again after each of `RETRY_DELAYS` as long as it raises PassingError.
+    """Decorate a function so that it is retried after each of `RETRY_DELAYS` while it raises TransientStorageError.
 
-    After the last one the storage counts as gone: that is a StoreError, for which nobody waits once more.
+    The last failure is raised as a plain StoreError, so that callers do not retry it again.
     """
 
     @wraps(request)
-    def tried(*args: P.args, **kwargs: P.kwargs) -> T:
-        pauses = iter(RETRY_DELAYS)
+    def wrapper(*args: P.args, **kwargs: P.kwargs) -> T:
+        delays = iter(RETRY_DELAYS)
         while True:
             try:
                 return request(*args, **kwargs)
             except TransientStorageError as error:
-                if (pause := next(pauses, None)) is None:
+                if (delay := next(delays, None)) is None:
                     raise StoreError(str(error)) from error
-                if pause >= MIN_ANNOUNCED_DELAY:
-                    log_message(f"note: trying again in {pause:g} s: {error}")
-                time.sleep(pause)
+                if delay >= MIN_ANNOUNCED_DELAY:
+                    log_message(f"note: retrying in {delay:g} s: {error}")
+                time.sleep(delay)
 
-    return tried
+    return wrapper
 
 
-def storage_error(sentence: str, cause: OSError) -> StoreError:
-    """Returns the error to raise for a system's error: PassingError if another try may succeed."""
-    return TransientStorageError(sentence) if cause.errno in TRANSIENT_ERRNOS else StoreError(sentence)
+def storage_error(message: str, cause: OSError) -> StoreError:
+    """Convert an OSError to TransientStorageError if a retry may succeed, otherwise to StoreError."""
+    return TransientStorageError(message) if cause.errno in TRANSIENT_ERRNOS else StoreError(message)
 
 
 # -- locks -------------------------------------------------------------------------------------------------------------
@@ -93,20 +93,20 @@ def storage_error(sentence: str, cause: OSError) -> StoreError:
 
 @contextmanager
 def hold_lock(path: Path, *, wait: bool = False) -> Iterator[bool]:
-    """Holds a lock while the block runs; yields False if another process holds it. A killed process holds nothing.
+    """Hold a file lock during the block. Yield False if another process holds it and `wait` is not set.
 
-    Where the file system has no locks, everybody gets them: then two commands may do the same work, and the later
-    result replaces an equal one.
+    The lock is released if its process is killed. On a file system without locks, every process acquires it. Two
+    commands may then do the same work, and the later result replaces an identical one.
     """
     lock = _lock(path)
-    mine = _acquire(lock, path, wait)
+    acquired = _acquire(lock, path, wait)
     try:
-        yield mine
+        yield acquired
     finally:
-        if mine:
-            with suppress(OSError):  # while it is held: nobody gets a lock whose file is gone
+        if acquired:
+            with suppress(OSError):  # Unlink before releasing: a lock on a deleted file cannot be acquired.
                 path.unlink(missing_ok=True)
-            with suppress(OSError):  # a plugin may have closed the file, and the lock with it
+            with suppress(OSError):  # A plugin may have closed the file, which releases the lock.
                 lock.release()
 
 
@@ -119,13 +119,13 @@ def _acquire(lock: FileLock, path: Path, wait: bool) -> bool:
     except OSError as cause:
         if cause.errno in LOCKS_UNSUPPORTED:
             return True
-        sentence = f"{path.parent}: cannot be written ({cause.strerror}); make it writable"
-        raise storage_error(sentence, cause) from cause
+        message = f"{path.parent}: cannot be written ({cause.strerror}); make it writable"
+        raise storage_error(message, cause) from cause
     return True
 
 
 def remove_unlocked(path: Path) -> bool:
-    """Removes a file on which no process holds a lock; returns False if one does, or if nobody can tell."""
+    """Remove a file unless a process holds a lock on it. Return False if it is locked or its state is unknown."""
     with suppress(OSError), _lock(path).acquire(blocking=False):
         path.unlink(missing_ok=True)
         return True
@@ -141,9 +141,9 @@ def _lock(path: Path) -> FileLock:
 
 @contextmanager
 def atomic_write(path: Path) -> Iterator[Path]:
-    """Yields a temporary path beside `path` that replaces it when the block ends without an error.
+    """Yield a temporary path that replaces `path` if the block succeeds.
 
-    The content is on the disk before the name is, so that a power cut leaves the old file or the new one.
+    The content is synced to disk before the rename, so a power failure leaves either the old file or the new one.
     """
     temporary = _temporary_path(path.parent, path.name)
     try:
@@ -165,62 +165,65 @@ def atomic_write(path: Path) -> Iterator[Path]:
 
 
 def write_json(path: Path, content: Mapping[str, Any]) -> None:
-    """Writes a JSON file in one step; NaN and infinities become null."""
+    """Write a JSON file atomically. NaN and infinities become null."""
     text = json.dumps(nan_to_none(content), indent=1, ensure_ascii=False, allow_nan=False)
     write_text(path, text + "\n")
 
 
 @retry_transient
 def write_text(path: Path, text: str) -> None:
-    """Writes a text file in one step."""
+    """Write a text file atomically."""
     with atomic_write(path) as temporary:
-        # A file name that is not UTF-8 holds surrogates: escaped by a backslash they are JSON's own escapes.
+        # File names that are not UTF-8 contain surrogates. Their backslash escapes are also valid JSON escapes.
         temporary.write_text(text, encoding="utf-8", errors="backslashreplace")
 
 
 def check_output(path: Path, option: str, ending: str, made: Path) -> None:
-    """Raises ConfigError unless a file can be written under the name that an option gives; leaves nothing there.
+    """Raise ConfigError unless the output file that an option names can be written. Nothing is left behind.
 
-    It needs the right `ending`, so that a shell's `--json *.mp4` costs nobody a video. `made` is a folder that the
-    command makes if it is not there.
+    Args:
+        path: The output file.
+        option: The name of the option, for error messages.
+        ending: The required file extension. It prevents `--json *.mp4` from overwriting a video.
+        made: A folder that the command will create, and that therefore need not exist yet.
     """
-    place = path.absolute().parent
-    while not place.exists() and place in (made.absolute(), *made.absolute().parents):
-        place = place.parent
-    probe = _temporary_path(place, path.name)
+    parent = path.absolute().parent
+    while not parent.exists() and parent in (made.absolute(), *made.absolute().parents):
+        parent = parent.parent
+    probe = _temporary_path(parent, path.name)
     try:
         if path.is_dir():
-            raise ConfigError(f"{option} {path}: a folder lies there; name a file")
+            raise ConfigError(f"{option} {path}: this is a folder; specify a file")
         if path.suffix != ending:
-            raise ConfigError(f"{option} {path}: name it FILE{ending}")
+            raise ConfigError(f"{option} {path}: the file name must end in {ending}")
         if path.exists() and not path.is_file():
-            raise ConfigError(f"{option} {path}: a pipe or a device, which a file cannot replace; name a file")
+            raise ConfigError(f"{option} {path}: this is a pipe or a device; specify a regular file")
         probe.touch()
         probe.unlink()
     except OSError as cause:
         raise ConfigError(
-            f"{option} {path}: no file can be written there ({cause.strerror}); name one in a folder that you can write"
+            f"{option} {path}: cannot write this file ({cause.strerror}); choose a writable folder"
         ) from cause
 
 
 def read_json(path: Path) -> dict[str, Any]:
-    """Returns the object in a JSON file."""
+    """Read a JSON file that contains an object."""
     return parse_json(path, read_bytes(path))
 
 
 def parse_json(path: Path, text: bytes) -> dict[str, Any]:
-    """Returns the object in the text of a JSON file; raises CorruptFileError if there is none."""
+    """Parse the content of a JSON file. Raise CorruptFileError unless it is a valid JSON object."""
     try:
         content = json.loads(text.decode(), parse_constant=_parse_finite_float, parse_float=_parse_finite_float)
     except (ValueError, RecursionError) as cause:
-        raise CorruptFileError(f"{path}: corrupt ({cause}); the same `run` command makes it anew") from cause
+        raise CorruptFileError(f"{path}: corrupt ({cause}); the same `run` command regenerates it") from cause
     if not isinstance(content, dict):
-        raise CorruptFileError(f"{path}: corrupt (no JSON object); the same `run` command makes it anew")
+        raise CorruptFileError(f"{path}: corrupt (not a JSON object); the same `run` command regenerates it")
     return content
 
 
 def parse_as(raw: Mapping[str, Any], kind: type[T], path: Path) -> T:
-    """Returns the content of a file as an object of a class; a field of another type is damage."""
+    """Convert parsed JSON to an instance of `kind`. Raise CorruptFileError if a field has the wrong type."""
     try:
         return msgspec.convert(raw, kind)
     except msgspec.ValidationError as cause:
@@ -228,45 +231,47 @@ def parse_as(raw: Mapping[str, Any], kind: type[T], path: Path) -> T:
 
 
 def schema_error(path: Path, problem: str) -> CorruptFileError:
-    """Returns the complaint about a file whose content cannot be right; `problem` is a clause."""
-    return CorruptFileError(f"{path}: not as this version writes it ({problem}); `run` makes it anew")
+    """Return the error for a file with invalid content. `problem` describes what is wrong."""
+    return CorruptFileError(f"{path}: invalid content ({problem}); `run` regenerates it")
 
 
 def check_format(where: str | Path, content: Mapping[str, Any], known: int | str, key: str = "format") -> None:
-    """Raises StoreError if content is of a newer format than this release reads; without one it is of the first."""
-    found = content.get(key, 1)
-    if _format_number(found) > _format_number(known):
-        written = content.get("release")
-        by = f"release {written}" if isinstance(written, str) and written else "a newer release"
+    """Raise StoreError if the content's format is newer than `known`. Content without a format has format 1."""
+    stored_format = content.get(key, 1)
+    if _format_number(stored_format) > _format_number(known):
+        stored_release = content.get("release")
+        writer = (
+            f"release {stored_release}" if isinstance(stored_release, str) and stored_release else "a newer release"
+        )
         raise StoreError(
-            f"{where}: {key} {found}, written by {by}; this one, {current_release()}, reads up to {key} {known}: "
-            "update longvideo-bench"
+            f"{where}: {key} {stored_format}, written by {writer}. This release, {current_release()}, reads up to "
+            f"{key} {known}. Update longvideo-bench."
         )
 
 
 def _format_number(form: object) -> int:
-    """Returns the number of a format: of 2 and of "judgements 2" it is 2; 0 if there is none."""
+    """Return the version number in a format such as 2 or "judgements 2", or 0 if it has none."""
     number = form.rpartition(" ")[2] if isinstance(form, str) else str(form)
     return int(number) if number.isdecimal() else 0
 
 
 @retry_transient
 def read_bytes(path: Path) -> bytes:
-    """Returns the content of a file, all of it; raises CorruptFileError if there is none."""
+    """Return the complete content of a file. Raise CorruptFileError if the file does not exist."""
     with _read_whole(path) as file:
         return file.read()
 
 
 @retry_transient
 def file_digest(path: Path) -> str:
-    """Returns the SHA-256 of a file, read in pieces; raises like `read_bytes`."""
+    """Return the SHA-256 of a file without loading it into memory. Raise the same errors as `read_bytes`."""
     with _read_whole(path) as file:
         return hashlib.file_digest(file, "sha256").hexdigest()
 
 
 @contextmanager
 def _read_whole(path: Path) -> Iterator[BufferedReader]:
-    """Opens a file for a block that reads all of it; a pipe in its place is empty, and nobody waits for it."""
+    """Open a file, and check afterwards that the block read all of it. A pipe reads as empty instead of blocking."""
     try:
         with open(path, "rb", opener=lambda name, flags: os.open(name, flags | os.O_NONBLOCK)) as file:
             yield file
@@ -275,14 +280,14 @@ def _read_whole(path: Path) -> Iterator[BufferedReader]:
     except OSError as cause:
         raise read_error(path, cause) from cause
     if read != size:
-        raise TransientStorageError(f"{path}: {read} of {size} bytes could be read; give the same command again")
+        raise TransientStorageError(f"{path}: only {read} of {size} bytes could be read. Run the command again.")
 
 
 @retry_transient
 def find_file(path: Path | str) -> os.stat_result | None:
-    """Returns size and times of a file; None only if there certainly is none."""
+    """Return the result of `os.stat`, or None if the file certainly does not exist. Raise StoreError if unsure."""
     try:
-        return os.stat(path)  # noqa: PTH116 - a Path takes longer to make than this
+        return os.stat(path)  # noqa: PTH116 - constructing a Path is slower than the call itself
     except OSError as cause:
         if isinstance(error := read_error(Path(path), cause), CorruptFileError):
             return None
@@ -290,26 +295,26 @@ def find_file(path: Path | str) -> os.stat_result | None:
 
 
 def path_exists(path: Path) -> bool:
-    """Returns whether there is a file or folder; raises StoreError if the file system does not say."""
+    """Return whether a file or folder exists. Raise StoreError if the file system cannot tell."""
     return find_file(path) is not None
 
 
 def read_error(path: Path, cause: OSError) -> StoreError:
-    """Returns the error to raise for a file that cannot be read: CorruptFileError only if it certainly is not there."""
+    """Convert a failed read to CorruptFileError if the file certainly does not exist, otherwise to StoreError."""
     if cause.errno in (errno.ENOENT, errno.ENOTDIR):
         return CorruptFileError(f"{path}: not found; {CREATE_RUN_HINT}")
-    sentence = f"{path}: cannot be read ({cause.strerror or cause}); give the same command again once it can"
-    return storage_error(sentence, cause)
+    message = f"{path}: cannot be read ({cause.strerror or cause}). Run the command again once it is readable."
+    return storage_error(message, cause)
 
 
 def is_visible(name: str) -> bool:
-    """Returns whether a file or folder of this name is somebody's content."""
+    """Return whether a file or folder name is neither hidden nor created by the operating system."""
     return not name.startswith(".") and name.lower() not in SYSTEM_FILE_NAMES
 
 
 @retry_transient
 def list_visible(folder: Path, pattern: str = "*") -> list[Path]:
-    """Returns what lies in a folder under names that fit a pattern, sorted; nothing if there is no folder."""
+    """Return the sorted visible entries of a folder that match a pattern, or [] if the folder does not exist."""
     try:
         return sorted(path for path in folder.iterdir() if is_visible(path.name) and path.match(pattern))
     except (FileNotFoundError, NotADirectoryError):
@@ -319,7 +324,7 @@ def list_visible(folder: Path, pattern: str = "*") -> list[Path]:
 
 
 def nan_to_none(value: Any) -> Any:
-    """Returns plain JSON content in which numbers that are not finite are None."""
+    """Return a copy of JSON content in which NaN and infinities are replaced by None."""
     if isinstance(value, float):
         return value if math.isfinite(value) else None
     if isinstance(value, Mapping):
@@ -331,14 +336,14 @@ def nan_to_none(value: Any) -> Any:
 
 @retry_transient
 def make_folders(folder: Path, *names: str) -> None:
-    """Makes the folder of a run and folders in it, where they do not exist; raises StoreError where it cannot."""
+    """Create a results folder and the named subfolders if they do not exist. Raise StoreError on failure."""
     try:
         for path in (folder, *(folder / name for name in names)):
             path.mkdir(parents=True, exist_ok=True)
     except OSError as cause:
-        sentence = f"{cause.filename or folder}: cannot write results there ({cause.strerror}); "
-        sentence += "move what lies there away, or choose a folder with --out"
-        raise storage_error(sentence, cause) from cause
+        message = f"{cause.filename or folder}: cannot write results there ({cause.strerror}); "
+        message += "remove whatever is in the way, or choose another folder with --out"
+        raise storage_error(message, cause) from cause
 
 
 def remove_leftovers(folder: Path) -> None:
@@ -378,7 +383,7 @@ def _temporary_path(folder: Path, name: str) -> Path:
 
 @cache
 def _machine_id() -> str:
-    """Returns 12 hex digits for the running kernel: all its processes, in containers too, see each other's locks."""
+    """Return 12 hex digits that identify the running kernel. All its processes, even in containers, share locks."""
     boot = Path("/proc/sys/kernel/random/boot_id")
     name = boot.read_text() if boot.exists() else platform.node()
     return hashlib.sha256(name.encode()).hexdigest()[:12]
@@ -393,7 +398,7 @@ def _sync(path: Path) -> None:
 
 
 def _parse_finite_float(text: str) -> float:
-    """Returns the number in a text; raises ValueError for NaN and infinities, which `write_json` never writes."""
+    """Parse a float. Raise ValueError for NaN and infinities, which `write_json` never writes."""
     if not math.isfinite(value := float(text)):
         raise ValueError(f"{text} is not a finite number")
     return value

@@ -1,7 +1,7 @@
-"""Where the files of a run are kept: a folder, or object storage.
+"""Storage backends for the files of a run: a local folder, or object storage.
 
-Of objects there are copies in a local folder, in which files are read and written. Object storage has no rename and
-needs none: an object appears complete or not at all.
+Objects are read and written through copies in a local folder. Object storage has no rename and needs none, because an
+upload is atomic.
 
 Example:
     >>> storage = ObjectStorage("memory://bucket/run")
@@ -27,28 +27,28 @@ from bench.errors import ConfigError, StoreError, TransientStorageError, wrap_er
 from bench.store.files import find_file, hold_lock, is_visible, remove_unlocked, retry_transient
 
 LOCAL_FOLDER_PREFIX = "longvideo-bench-run-"
-"""How the names of local folders begin; a lock beside each is held as long as its process lives."""
+"""The name prefix of temporary folders. Each has a lock file next to it, which its process holds while it lives."""
 
 DOWNLOAD_BATCH_SIZE = 128
-"""Objects that are asked for together; where one does not arrive, these are asked for again."""
+"""The number of objects per download request. If one fails, the batch is retried."""
 
 PERMANENT_ERRORS = (PermissionError, FileNotFoundError, ValueError, TypeError, NotImplementedError)
-"""Answers that no second request changes."""
+"""Errors that a retry cannot fix."""
 
 CREDENTIALS_ERROR_SUFFIX = "CredentialsError"
-"""End of the names of errors by which the clients of S3 and Google say that nobody gave them any."""
+"""The suffix of the error classes that the S3 and Google clients raise if they have no credentials."""
 
 EXPIRED_CREDENTIALS_TEXT = "xpired"
-"""Part of what storages say of credentials that have run out: whoever gives them out renews them, too."""
+"""A substring of errors about expired credentials. They are retried, because the provider usually renews them."""
 
 
 class FileState(NamedTuple):
-    """Tells whether a file has changed.
+    """The metadata that shows whether a file has changed.
 
     Attributes:
-        size: in bytes.
-        mark: another text after every change.
-        changed: when it was changed last, permissions and names included, in nanoseconds; 0 where nobody says.
+        size: The size in bytes.
+        mark: A string that differs after every change.
+        changed: The time of the last change to content or metadata in nanoseconds, or 0 if it is unknown.
     """
 
     size: int
@@ -57,9 +57,9 @@ class FileState(NamedTuple):
 
 
 class Folder:
-    """The files of a run by name, such as "cells/still/0123.json", in a folder that all its processes see.
+    """The files of a run in a folder that all its processes share. Files have names like "cells/still/0123.json".
 
-    They are read and written in `path`. Where they are kept elsewhere, `fetch` and `upload` carry them.
+    Files are read and written under `path`. Subclasses that store them elsewhere transfer them in `fetch` and `upload`.
     """
 
     def __init__(self, path: Path) -> None:
@@ -67,40 +67,42 @@ class Folder:
 
     @property
     def location(self) -> str:
-        """Address for other processes and machines."""
+        """The absolute path or URL, for use in other processes and on other machines."""
         return str(self.path.absolute())
 
     def address(self, name: str = "") -> str:
-        """Returns the address of a file, or of the run, as the user gave it."""
+        """Return the path or URL of a file, or of the run itself, spelled as the user gave it."""
         return str(self.path / name)
 
     def refresh(self, *names: str) -> None:
-        """Sees what others have written since: under these names, or anywhere."""
+        """Pick up changes that other processes made to the named files, or to all files if none is named."""
 
     def stat(self, name: str) -> FileState | None:
-        """Returns the state of a file, None if there is none."""
-        found = find_file(f"{self.path}/{name}")  # commands ask for every record several times
-        return FileState(found.st_size, f"{found.st_ino}-{found.st_mtime_ns}", found.st_ctime_ns) if found else None
+        """Return the state of a file, or None if it does not exist."""
+        status = find_file(f"{self.path}/{name}")  # Avoids Path: this runs several times for every record.
+        return (
+            FileState(status.st_size, f"{status.st_ino}-{status.st_mtime_ns}", status.st_ctime_ns) if status else None
+        )
 
     def fetch(self, *names: str) -> None:
-        """Brings files in `path` up to date; those that are not kept are removed there."""
+        """Update the local copies of files under `path`, and remove copies of files that no longer exist."""
 
     def upload(self, name: str, *, keep: bool = True) -> None:
-        """Keeps a file that was written in `path`, if there is one; `keep` says whether it is still needed there."""
+        """Store a file that was written under `path`, if it exists. Unless `keep` is set, drop the local copy."""
 
 
 def create_local_folder() -> tuple[Path, ExitStack]:
-    """Returns a new folder and a context that removes it; removes those of processes that were killed."""
+    """Create a temporary folder, and return it with a context that removes it. Also remove abandoned ones."""
     parent = Path(tempfile.gettempdir())
     for folder in parent.glob(f"{LOCAL_FOLDER_PREFIX}*/"):
         if remove_unlocked(_lock_path(folder)):
             shutil.rmtree(folder, ignore_errors=True)
     path = parent / f"{LOCAL_FOLDER_PREFIX}{secrets.token_hex(8)}"
-    local = ExitStack()
-    local.enter_context(hold_lock(_lock_path(path)))
+    cleanup = ExitStack()
+    cleanup.enter_context(hold_lock(_lock_path(path)))
     path.mkdir(mode=0o700)
-    local.callback(shutil.rmtree, path, ignore_errors=True)
-    return path, local
+    cleanup.callback(shutil.rmtree, path, ignore_errors=True)
+    return path, cleanup
 
 
 def _lock_path(folder: Path) -> Path:
@@ -108,18 +110,18 @@ def _lock_path(folder: Path) -> Path:
 
 
 class ObjectStorage(Folder):
-    """The objects below an address of any kind that fsspec knows, with copies in a local folder.
+    """The objects under any URL that fsspec supports, with copies in a local folder.
 
-    It knows the objects as they were at the latest `refresh`. `records` says whether to begin with all of them; a
-    worker asks for those of its few cells.
+    The view of the objects is that of the latest `refresh`. If `records` is set, all records are downloaded at once.
+    Workers turn this off and fetch only the few records that they need.
     """
 
     def __init__(self, address: str, records: bool = True) -> None:
         import fsspec
 
         self._address = address.rstrip("/")
-        # Folders exist in no object storage, but in a folder that stands for one. Other kinds hand options on to their
-        # servers, which refuse what they do not know.
+        # Only file:// needs folders to be created. Other backends pass options on to their servers, which reject
+        # unknown ones.
         options = {"auto_mkdir": True} if address.startswith("file://") else {}
         try:
             with wrap_errors(StoreError, f"{address}: the storage", passing=(ImportError, ValueError)):
@@ -131,113 +133,131 @@ class ObjectStorage(Folder):
         path, remove = create_local_folder()
         super().__init__(path)
         weakref.finalize(self, remove.close)
-        self._copies: dict[str, tuple[FileState, FileState | None]] = {}  # states of objects and of their copies here
-        self._seen: dict[str, FileState] = {}
+        self._copies: dict[str, tuple[FileState, FileState | None]] = {}  # (remote state, local state) by name
+        self._remote_states: dict[str, FileState] = {}
         if records:
             self.refresh()
 
     @property
     def location(self) -> str:
-        """The address."""
+        """The URL of the run."""
         return self._address
 
     def address(self, name: str = "") -> str:
-        """Returns the address of an object, or of the run."""
+        """Return the URL of an object, or of the run itself."""
         return f"{self._address}/{name}" if name else self._address
 
     def refresh(self, *names: str) -> None:
-        """Asks for the state of these objects; without names, lists all of them and fetches changed records."""
+        """Query the state of the named objects. Without names, list all objects and download changed records."""
         for name in names:
-            about = self._ask(f"look for {name}", partial(self._objects.info, f"{self._root}/{name}"), may_lack=True)
-            self._seen.pop(name, None)
-            if about:
-                self._seen[name] = _object_state(about)
+            details = self._request(
+                f"look for {name}", partial(self._objects.info, f"{self._root}/{name}"), allow_missing=True
+            )
+            self._remote_states.pop(name, None)
+            if details:
+                self._remote_states[name] = _object_state(details)
         if names:
             return
-        found = self._ask("list the objects", lambda: self._objects.find(self._root, detail=True), may_lack=True) or {}
-        named = {path.removeprefix(self._root).lstrip("/"): about for path, about in found.items()}
-        self._seen = {name: _object_state(about) for name, about in named.items() if ".." not in name.split("/")}
-        records = (name for name in self._seen if name.endswith(".json") and is_visible(name.rpartition("/")[2]))
-        gone = self._copies.keys() - self._seen.keys()
-        self.fetch(*gone, *(name for name in records if not name.startswith("report/")))
+        listing = (
+            self._request("list the objects", lambda: self._objects.find(self._root, detail=True), allow_missing=True)
+            or {}
+        )
+        named = {path.removeprefix(self._root).lstrip("/"): details for path, details in listing.items()}
+        self._remote_states = {
+            name: _object_state(details) for name, details in named.items() if ".." not in name.split("/")
+        }
+        records = (
+            name for name in self._remote_states if name.endswith(".json") and is_visible(name.rpartition("/")[2])
+        )
+        deleted = self._copies.keys() - self._remote_states.keys()
+        self.fetch(*deleted, *(name for name in records if not name.startswith("report/")))
 
     def stat(self, name: str) -> FileState | None:
-        """Returns the state of an object as it was seen last, None if there was none."""
-        return self._seen.get(name)
+        """Return the last known state of an object, or None if it did not exist."""
+        return self._remote_states.get(name)
 
     def fetch(self, *names: str) -> None:
-        """Downloads objects that have changed; files whose objects are gone are removed."""
-        wanted = []
+        """Download objects that have changed, and remove the copies of deleted ones."""
+        outdated = []
         for name in names:
             state = self.stat(name)
             if state is None or name not in self._copies or self._copies[name][0] != state:
-                self._forget(name)
-                wanted += [name] if state else []
-        for first in range(0, len(wanted), DOWNLOAD_BATCH_SIZE):
-            self._download(wanted[first : first + DOWNLOAD_BATCH_SIZE])
+                self._remove_copy(name)
+                if state:
+                    outdated.append(name)
+        for first in range(0, len(outdated), DOWNLOAD_BATCH_SIZE):
+            self._download(outdated[first : first + DOWNLOAD_BATCH_SIZE])
 
     def upload(self, name: str, *, keep: bool = True) -> None:
-        """Puts a file in the place of an object, unless it is a copy of that."""
+        """Upload a local file, unless it is an unchanged copy of the object."""
         file = super().stat(name)
         if file is None:
             return
         if name not in self._copies or self._copies[name][1] != file:
-            self._ask(f"write {name}", lambda: self._objects.put_file(str(self.path / name), f"{self._root}/{name}"))
+            self._request(
+                f"write {name}", lambda: self._objects.put_file(str(self.path / name), f"{self._root}/{name}")
+            )
             self.refresh(name)
-            if (state := self.stat(name)) is not None:  # else it looks like another command's
+            if (state := self.stat(name)) is not None:  # Otherwise our own upload would look like a remote change.
                 self._copies[name] = state, file
         if not keep:
-            self._forget(name)
+            self._remove_copy(name)
 
     @retry_transient
     def _download(self, names: Sequence[str]) -> None:
-        """Downloads objects that are not here yet; raises PassingError if a part of one did not arrive."""
-        left = [name for name in names if name not in self._copies]
-        with self._asking("read"):
-            for name in left:
+        """Download the objects that have no local copy. Raise TransientStorageError if one is incomplete."""
+        missing = [name for name in names if name not in self._copies]
+        with self._translate_errors("read"):
+            for name in missing:
                 (self.path / name).parent.mkdir(parents=True, exist_ok=True)
-            self._objects.get([f"{self._root}/{name}" for name in left], [str(self.path / name) for name in left])
-        for name in left:
-            copy, state = super().stat(name), self.stat(name)
-            size, whole = copy.size if copy else 0, state.size if state else 0
-            if state is None or size != whole:
-                self.refresh(name)  # it may have been replaced since it was seen
-                raise TransientStorageError(f"{self.address(name)}: {size} bytes arrived of {whole}; try again")
+            self._objects.get([f"{self._root}/{name}" for name in missing], [str(self.path / name) for name in missing])
+        for name in missing:
+            copy = super().stat(name)
+            state = self.stat(name)
+            size = copy.size if copy else 0
+            expected_size = state.size if state else 0
+            if state is None or size != expected_size:
+                self.refresh(name)  # The object may have been replaced since it was listed.
+                raise TransientStorageError(
+                    f"{self.address(name)}: received {size} of {expected_size} bytes; try again"
+                )
             self._copies[name] = state, copy
 
-    def _forget(self, name: str) -> None:
+    def _remove_copy(self, name: str) -> None:
         (self.path / name).unlink(missing_ok=True)
         self._copies.pop(name, None)
 
     @retry_transient
-    def _ask(self, what: str, request: Callable[[], Any], may_lack: bool = False) -> Any:
-        """Returns the answer to a request; with `may_lack`, None where there is no such object."""
-        lacking = [FileNotFoundError] if may_lack else []
-        with self._asking(what), suppress(*lacking):
+    def _request(self, action: str, request: Callable[[], Any], allow_missing: bool = False) -> Any:
+        """Send a request with retries and return its result. With `allow_missing`, a missing object gives None."""
+        ignored_errors = [FileNotFoundError] if allow_missing else []
+        with self._translate_errors(action), suppress(*ignored_errors):
             return request()
         return None
 
     @contextmanager
-    def _asking(self, what: str) -> Iterator[None]:
-        """Returns a context for a request; its errors come out as PassingError, unless no second one changes them."""
+    def _translate_errors(self, action: str) -> Iterator[None]:
+        """Convert the errors of a request to TransientStorageError, or to StoreError if they are permanent."""
         try:
-            with wrap_errors(StoreError, f"{self._address}: the storage, asked to {what},"):
-                self._objects.invalidate_cache()  # of lists: other commands write here, too
+            with wrap_errors(StoreError, f"{self._address}: the storage, asked to {action},"):
+                self._objects.invalidate_cache()  # Cached listings go stale when other commands write.
                 yield
         except StoreError as error:
             cause = error.__cause__
-            lasts = isinstance(cause, PERMANENT_ERRORS) or type(cause).__name__.endswith(CREDENTIALS_ERROR_SUFFIX)
-            if lasts and EXPIRED_CREDENTIALS_TEXT not in str(cause):
+            is_permanent = isinstance(cause, PERMANENT_ERRORS) or type(cause).__name__.endswith(
+                CREDENTIALS_ERROR_SUFFIX
+            )
+            if is_permanent and EXPIRED_CREDENTIALS_TEXT not in str(cause):
                 raise
             raise TransientStorageError(str(error)) from cause
 
 
-def _object_state(about: Mapping[str, Any]) -> FileState:
-    """Returns the state of an object from what its file system says of it, which S3, Azure and others name differently.
+def _object_state(details: Mapping[str, Any]) -> FileState:
+    """Return the state of an object from fsspec's details, whose keys differ between S3, Azure and others.
 
     Example:
-        >>> _state({"size": 3, "etag": "0x8D", "last_modified": "2030-01-01"})
+        >>> _object_state({"size": 3, "etag": "0x8D", "last_modified": "2030-01-01"})
         FileState(size=3, mark='0x8D', changed=0)
     """
-    marks = (about.get(key) for key in ("ETag", "etag", "mtime", "LastModified", "last_modified", "created"))
-    return FileState(int(about["size"]), str(next(filter(None, marks), "")))
+    marks = (details.get(key) for key in ("ETag", "etag", "mtime", "LastModified", "last_modified", "created"))
+    return FileState(int(details["size"]), str(next(filter(None, marks), "")))

@@ -1,7 +1,7 @@
-"""An index of the records and videos that commands have read: the next command reads only those that have changed.
+"""Cache parsed records and video hashes, so that the next command reads only the files that have changed.
 
-The file is derived and safe to delete. What it says of a file counts only as long as that file has the size, times and
-number that it had then, so whatever was changed, removed or damaged is read again.
+The index file is safe to delete. An entry is valid only while its file's size, timestamps and inode are unchanged, so a
+modified, removed or corrupted file is read again.
 """
 
 from __future__ import annotations
@@ -25,17 +25,17 @@ from bench.store.records import Record, read_record
 from metrics.decoding import READER_VERSION
 
 INDEX_FILE = ".index"
-"""Name of the file in the folder of a run."""
+"""The name of the index file in the results folder."""
 
 MIN_READS_TO_SAVE = 100
-"""Files that a command has read when it writes the index: fewer are read in no time."""
+"""The index is saved only if a command had to read this many files. Reading fewer takes no noticeable time."""
 
 DIGEST_BYTES = 32
 
 
 @dataclass
 class _IndexContent:
-    """The content of the file: outlines by name, each behind the state of its file; videos by length and path."""
+    """The content of the index file: (file state, record without series) by name, and hashes by length and path."""
 
     written_by: str = ""
     outlines: dict[str, tuple[FileState, Record]] = field(default_factory=dict)
@@ -43,66 +43,69 @@ class _IndexContent:
 
 
 class Index:
-    """The records and videos that this command and earlier ones have read.
+    """The records and video hashes that this command and earlier ones have read.
 
     Args:
-        path: the file; None to keep nothing for the next command.
+        path: The index file, or None to keep the index in memory only.
     """
 
     def __init__(self, path: Path | None) -> None:
         self._path = path
-        self._read = 0
+        self._num_reads = 0
 
     @cached_property
     def _content(self) -> _IndexContent:
-        """The content of the file; nothing if it is damaged, or if another release wrote it."""
+        """The content of the index file. It is empty if the file is corrupt or was written by another release."""
         if self._path is not None:
             with suppress(StoreError, msgspec.DecodeError, RecursionError):
                 text = memoryview(read_bytes(self._path))
                 digest, content = text[:DIGEST_BYTES], text[DIGEST_BYTES:]
                 if hashlib.sha256(content).digest() == digest:
                     with gc_disabled():
-                        known = msgspec.msgpack.decode(content, type=_IndexContent)
-                    return known if known.written_by == _reader_version() else _IndexContent()
+                        stored = msgspec.msgpack.decode(content, type=_IndexContent)
+                    return stored if stored.written_by == _reader_version() else _IndexContent()
         return _IndexContent()
 
     def find_without_series(self, files: Folder, name: str) -> Record | None:
-        """Returns a record without its series, None if there is none; reads its file only if that has changed."""
+        """Return a record without its series, or None if it does not exist. Read its file only if it has changed."""
         state = files.stat(name)
         if state is None:
             return None
-        known = self._content.outlines.get(name)
-        if known is None or known[0] != state:
+        entry = self._content.outlines.get(name)
+        if entry is None or entry[0] != state:
             files.fetch(name)
-            known = self._content.outlines[name] = state, read_record(files.path / name, series=False)
-            self._read += 1
-        return known[1]
+            entry = self._content.outlines[name] = state, read_record(files.path / name, series=False)
+            self._num_reads += 1
+        return entry[1]
 
     def hash_video(self, path: Path, num_frames: int | None) -> HashedFiles:
-        """Returns what `hash_video` does, and reads the video only if its files have changed."""
-        name, marks = f"{num_frames} {path}", stat_fingerprint(path)
-        known = self._content.videos.get(name)
-        if known is None or not marks or known.marks != marks:
-            known = self._content.videos[name] = hash_video(path, num_frames)
-            self._read += 1
-        return known
+        """Return the hashes of a video. Read its files only if they have changed."""
+        name = f"{num_frames} {path}"
+        marks = stat_fingerprint(path)
+        entry = self._content.videos.get(name)
+        if entry is None or not marks or entry.marks != marks:
+            entry = self._content.videos[name] = hash_video(path, num_frames)
+            self._num_reads += 1
+        return entry
 
     def save(self) -> None:
-        """Writes the file, if much had to be read; where it cannot be written, the next command reads all again.
+        """Write the index file if many files had to be read. If writing fails, the next command reads them again.
 
-        Files that changed a moment ago are left out: they could change again without another time.
+        Very recent files are left out, because they could change again without getting a new timestamp.
         """
-        if self._path is None or self._read < MIN_READS_TO_SAVE:
+        if self._path is None or self._num_reads < MIN_READS_TO_SAVE:
             return
-        settled = time.time_ns() - TIMESTAMP_RESOLUTION * 1e9
-        records = {name: (state, r) for name, (state, r) in self._content.outlines.items() if state.changed < settled}
+        cutoff = time.time_ns() - TIMESTAMP_RESOLUTION * 1e9
+        records = {
+            name: (state, record) for name, (state, record) in self._content.outlines.items() if state.changed < cutoff
+        }
         videos = {name: video for name, video in self._content.videos.items() if video.marks}
-        with suppress(StoreError, UnicodeEncodeError, OverflowError):  # a name or a number that this form cannot hold
+        with suppress(StoreError, UnicodeEncodeError, OverflowError):  # msgpack cannot encode every name and number.
             content = msgspec.msgpack.encode(_IndexContent(_reader_version(), records, videos))
             with atomic_write(self._path) as temporary:
                 temporary.write_bytes(hashlib.sha256(content).digest() + content)
 
 
 def _reader_version() -> str:
-    """Returns what decides how files are read."""
+    """Return the versions that determine how files are read."""
     return f"{current_release()}, frames {READER_VERSION}"

@@ -1,7 +1,7 @@
-"""The files of a run by name and format: run.json, first chunks, and a video and a record for every cell.
+"""Access the files of a run: run.json, the first chunks, and a video and a record for each cell.
 
-A file appears complete, and a record after its video: a killed run leaves nothing half done under a final name.
-Several processes may write into the same run.
+Every file is written atomically, and a record is written after its video. A killed run therefore leaves no incomplete
+file under a final name. Several processes may write to the same run.
 """
 
 from __future__ import annotations
@@ -45,43 +45,44 @@ from metrics.decoding.sources import find_existing_spelling
 from metrics.errors import VideoError
 
 START_FORMAT = 1
-"""Format of the JSON of a first chunk, in its field `format`; files without it are of the first."""
+"""The current value of `format` in a first chunk's JSON file. Files without this field have format 1."""
 
 
 class Store:
-    """The files of one run. Reading creates nothing.
+    """The files of one run. Reading never creates files.
 
-    Records are read whole, by `find` and `records`, or without the series of their scores, by `outline` and `outlines`.
+    `find` and `records` return complete records. `find_without_series` and `records_without_series` are faster, because
+    they omit per-frame values.
 
-    Every method raises CorruptFileError for a file that is damaged for certain and is to be made anew, and StoreError
-    where a file could not be read or written, which says nothing about its content.
+    Methods raise CorruptFileError for a file that is certainly corrupt and must be regenerated. They raise StoreError
+    if a file could not be read or written, which says nothing about its content.
     """
 
     def __init__(self, path: Path | str, files: Folder | None = None) -> None:
         self._files = files or Folder(Path(path))
-        self._damage: tuple[str, ...] = ()
+        self._corruption_errors: tuple[str, ...] = ()
         self._index = Index(self.path / INDEX_FILE if files is None else None)
 
     @property
     def path(self) -> Path:
-        """Folder of the run, or of its local copies."""
+        """The results folder, or the folder of local copies for object storage."""
         return self._files.path
 
     def __str__(self) -> str:
-        """Returns the folder or address as the user gave it."""
+        """Return the path or URL as the user gave it."""
         return self._files.address()
 
     @property
     def location(self) -> str:
-        """Address for other processes and machines: `open_store` opens the run there."""
+        """The absolute path or URL that `open_store` accepts in other processes and on other machines."""
         return self._files.location
 
     def absolute(self) -> Store:
-        """Returns the same store with an absolute path, for when the working directory may change."""
+        """Return this store with an absolute path, so that it survives a change of the working directory."""
         return self if self.path.is_absolute() else Store(self.path.absolute())
 
     def refresh(self) -> None:
-        """Reads what other processes have written since."""
+        """Pick up changes that other processes have made."""
         self._files.refresh()
 
     def upload(self, name: str) -> str:
@@ -90,7 +91,7 @@ class Store:
         return self._files.address(name)
 
     def upload_report(self, page: Path) -> str:
-        """Uploads a page of this run with the files beside it; returns its address."""
+        """Upload a report page and all files in its folder, and return the page's path or URL."""
         if not page.is_relative_to(self.path):
             return str(page)
         files = [path for path in sorted(page.parent.rglob("*")) if path.is_file()]
@@ -101,12 +102,12 @@ class Store:
     # -- the run ---------------------------------------------------------------------------------------------------
 
     def exists(self) -> bool:
-        """Returns whether there is a run."""
-        found = find_file(self.path / "run.json")
-        return found is not None and stat.S_ISREG(found.st_mode)
+        """Return whether the folder contains a run."""
+        status = find_file(self.path / "run.json")
+        return status is not None and stat.S_ISREG(status.st_mode)
 
     def open(self, info: RunInfo) -> tuple[str, ...]:
-        """Makes the folders and writes run.json, keeping the creation time; returns a sentence if it was corrupt."""
+        """Create the folders and write run.json, keeping its creation time. Return a message if it was corrupt."""
         make_folders(self.path, "starts", *(f"cells/{method}" for method in info.methods))
         remove_leftovers(self.path)
         damage: tuple[str, ...] = ()
@@ -120,12 +121,12 @@ class Store:
         return damage
 
     def info(self) -> RunInfo:
-        """Returns the content of run.json."""
+        """Return the content of run.json."""
         self._fetch_latest("run.json")
         return read_info(self.path / "run.json")
 
     def info_or_none(self) -> RunInfo | None:
-        """Returns the content of run.json; None if there is none, or if it is corrupt and `open` is to replace it."""
+        """Return the content of run.json, or None if it is missing or corrupt."""
         try:
             return self.info()
         except CorruptFileError:
@@ -134,27 +135,27 @@ class Store:
     # -- records ---------------------------------------------------------------------------------------------------
 
     def records(self) -> list[Record]:
-        """Returns the records of the grid in run.json, in its order; raises CorruptFileError if one is damaged."""
+        """Return the records that run.json lists, in order. Raise CorruptFileError if one is corrupt."""
         records, _ = self.load_records()
         self.raise_if_corrupt()
         return records
 
     def raise_if_corrupt(self) -> None:
-        """Raises CorruptFileError if the latest `survey` found a damaged record."""
-        if self._damage:
-            more = f" (and {len(self._damage) - 1} more)" if len(self._damage) > 1 else ""
-            raise CorruptFileError(self._damage[0] + more)
+        """Raise CorruptFileError if the latest call of `load_records` found a corrupt record."""
+        if self._corruption_errors:
+            more = f" (and {len(self._corruption_errors) - 1} more)" if len(self._corruption_errors) > 1 else ""
+            raise CorruptFileError(self._corruption_errors[0] + more)
 
     @gc_disabled()
     def load_records(self) -> tuple[list[Record], tuple[str, ...]]:
-        """Returns the sound records of the grid in run.json, in its order, and a sentence per corrupt one.
+        """Return the valid records that run.json lists, in order, and a message for each corrupt one.
 
-        A record keeps the id that its prompt had when it was made. Another prompt may have that id today, so ids are
-        taken from run.json, by the text.
+        A record stores the ID that its prompt had at the time, which may now belong to another prompt. IDs are
+        therefore looked up in run.json by the prompt's text.
         """
         info = self.info()
-        today = {prompt.text_hash: prompt for prompt in info.prompts}
-        records, damage = [], []
+        current_prompts = {prompt.text_hash: prompt for prompt in info.prompts}
+        records, errors = [], []
         for name in info.cells:
             path = self.path / "cells" / f"{name}.json"
             if find_file(path) is None:
@@ -162,38 +163,40 @@ class Store:
             try:
                 record = read_record(path)
             except CorruptFileError as error:
-                damage.append(str(error))
+                errors.append(str(error))
             else:
-                named = today.get(record.prompt.text_hash, record.prompt)
-                records.append(replace(record, prompt=replace(record.prompt, id=named.id, tags=named.tags)))
-        self._damage = tuple(damage)
-        return records, self._damage
+                current = current_prompts.get(record.prompt.text_hash, record.prompt)
+                records.append(replace(record, prompt=replace(record.prompt, id=current.id, tags=current.tags)))
+        self._corruption_errors = tuple(errors)
+        return records, self._corruption_errors
 
     def unlisted_records(self) -> list[Record]:
-        """Returns the sound records of rows that run.json does not list, the latest of every prompt and seed.
+        """Return the latest valid record for each prompt and seed of the models that run.json does not list.
 
-        There are such rows where an earlier version wrote run.json, or where it was corrupt and was replaced.
+        Such models exist if an earlier release wrote run.json, or if it was replaced after corruption.
         """
         listed = set(self.info().methods)
-        rows = [folder.name for folder in list_visible(self.path / "cells") if folder.name not in listed]
-        found = {(r.method, r.prompt_key, r.seed): r for r in self.records_of_methods(rows)}
-        return list(found.values())
+        methods = [folder.name for folder in list_visible(self.path / "cells") if folder.name not in listed]
+        latest = {
+            (record.method, record.prompt_key, record.seed): record for record in self.records_of_methods(methods)
+        }
+        return list(latest.values())
 
     def records_of_methods(self, names: Iterable[str]) -> list[Record]:
-        """Returns the sound records of rows, those of earlier commands included, the latest last."""
+        """Return all valid records of the named models, including those of earlier commands, oldest first."""
         paths = [path for name in names for path in list_visible(self.path / "cells" / name, "*.json")]
-        found = []
+        records = []
         for path in sorted(paths, key=lambda path: (path.lstat().st_mtime, path.name)):
-            with suppress(CorruptFileError):  # `verify` names it
-                found.append(read_record(path))
-        return found
+            with suppress(CorruptFileError):  # `verify` reports corrupt records.
+                records.append(read_record(path))
+        return records
 
     def has_record(self, cell: Cell) -> bool:
-        """Returns whether a cell has a record, sound or not."""
+        """Return whether a cell has a record file, valid or not."""
         return self._files.stat(_file_name(cell, ".json")) is not None
 
     def find(self, cell: Cell | Record) -> Record | None:
-        """Returns the record of a cell, None if there is none; raises CorruptFileError if a file of it is damaged."""
+        """Return a cell's record, or None if it has none. Raise CorruptFileError if the record or video is corrupt."""
         name = _file_name(cell, ".json")
         self._files.fetch(name)
         record = read_record(self.path / name) if path_exists(self.path / name) else None
@@ -201,20 +204,20 @@ class Store:
         return record
 
     def find_valid(self, cell: Cell | Record) -> Record | None:
-        """Returns the record of a cell; None if there is none, or if it is damaged and the cell is to be made anew."""
+        """Return a cell's record, or None if it is missing or corrupt."""
         try:
             return self.find(cell)
         except CorruptFileError:
             return None
 
     def find_without_series(self, cell: Cell) -> Record | None:
-        """Returns what `find` returns, without the series; commands go through all cells so, several times."""
+        """Like `find`, but without per-frame values and cached, because commands scan all cells several times."""
         record = self._index.find_without_series(self._files, _file_name(cell, ".json"))
         self._check_size(record)
         return record
 
     def records_without_series(self) -> Iterator[Record]:
-        """Yields the sound records of the grid in run.json without their series, in its order; none without a grid."""
+        """Yield the valid records that run.json lists, in order and without per-frame values."""
         info = self.info_or_none()
         for name in info.cells if info is not None else ():
             with suppress(CorruptFileError):
@@ -222,32 +225,33 @@ class Store:
                     yield record
 
     def hash_video(self, path: Path, num_frames: int | None) -> HashedFiles:
-        """Returns what `hash_video` does; a video that has not changed is not read again."""
+        """Return the hashes of an external video. A video that has not changed is not read again."""
         return self._index.hash_video(path, num_frames)
 
     def save_index(self) -> None:
-        """Notes what this command has read, so that the next one is quick; see `bench.store.index`."""
+        """Save the index, which speeds up the next command; see `bench.store.index`."""
         self._index.save()
 
     def _check_size(self, record: Record | None) -> None:
-        """Raises CorruptFileError if the video of a record is missing or cut off."""
+        """Raise CorruptFileError if a record's generated video is missing or has the wrong size."""
         if record is None or record.status != "ok" or record.source:
             return
         name = _file_name(record, ".mkv")
         video = self._files.stat(name)
         if video is None:
-            raise CorruptFileError(f"{self.path / name}: the video is missing; it is made anew")
+            raise CorruptFileError(f"{self.path / name}: the video is missing; `run` regenerates it")
         if video.size != record.video_bytes:
             raise CorruptFileError(
-                f"{self.path / name}: the video has {video.size} bytes, not {record.video_bytes}; it is made anew"
+                f"{self.path / name}: the video has {video.size} bytes, not {record.video_bytes}; `run` regenerates it"
             )
 
     def save(self, record: Record) -> Record:
-        """Stores the record of a cell, after its video if there is one; returns the record that is stored now.
+        """Store a record, after its video if it has one, and return the record that is now stored.
 
-        A finished cell stays as it is when a later attempt fails or is skipped, and so does a score of its video.
+        A failed or skipped attempt never replaces a finished video or a finished score.
         """
-        name, video = _file_name(record, ".json"), _file_name(record, ".mkv")
+        name = _file_name(record, ".json")
+        video = _file_name(record, ".mkv")
         self._files.refresh(name, video)
         stored = self.find_valid(record)
         if stored is not None and stored.status == "ok":
@@ -263,33 +267,33 @@ class Store:
     # -- videos ----------------------------------------------------------------------------------------------------
 
     def record_path(self, record: Record) -> Path:
-        """Returns the path of a record."""
+        """Return the path of a record's JSON file."""
         return self.path / _file_name(record, ".json")
 
     def video_path(self, record: Record) -> Path:
-        """Returns the path of a record's video: in the folder, or that of the external video.
+        """Return the path of a record's generated or external video.
 
-        Of external videos a bundle has the names alone; nothing lies below its folder under them.
+        A bundle stores only the file names of external videos, so the returned path does not exist in that case.
         """
         return self.path / (record.source or _file_name(record, ".mkv"))
 
     def prepare_video_path(self, cell: Cell) -> Path:
-        """Returns the path under which the video of a cell is to be written."""
+        """Create the folder for a cell's video, and return the path to write the video to."""
         make_folders(self.path, f"cells/{cell.method}")
         return self.path / _file_name(cell, ".mkv")
 
     def verified_video(self, record: Record) -> Path:
-        """Returns the path of a record's video after comparing its SHA-256; raises CorruptFileError if it differs."""
+        """Return the path of a record's video. Raise CorruptFileError if its SHA-256 does not match the record."""
         if record.source:
             return verify_external_video(replace(record, source=str(self.video_path(record))))
         path = self.video_path(record)
         self._files.fetch(_file_name(record, ".mkv"))
         if file_digest(path) != record.video_sha256:
-            raise CorruptFileError(f"{path}: damaged, its SHA-256 is not the one in its record; it is made anew")
+            raise CorruptFileError(f"{path}: corrupt (its SHA-256 does not match the record); `run` regenerates it")
         return path
 
     def frames(self, record: Record) -> Generator[Frames, None, None]:
-        """Yields the frames [t, H, W, 3] of a finished video as they were scored, after checking its bytes."""
+        """Verify a finished video, and yield its frames [t, H, W, 3] as they were scored."""
         path = self.verified_video(record)
         if not record.source:
             yield from read_verified_video(path, record.num_frames)
@@ -302,7 +306,7 @@ class Store:
     # -- first chunks ----------------------------------------------------------------------------------------------
 
     def has_start(self, key: str) -> bool:
-        """Returns whether a first chunk is stored."""
+        """Return whether a first chunk is stored."""
         return self._files.stat(f"starts/{key}.json") is not None
 
     def save_start(
@@ -313,54 +317,55 @@ class Store:
         cost: Mapping[str, float | None] | None = None,
         memory: str = "",
     ) -> None:
-        """Stores a first chunk: its frames, its base frames where they differ, and last a JSON with their hashes."""
+        """Store a first chunk: its frames, its base frames if they differ, and finally a JSON file with the hashes."""
         make_folders(self.path, "starts")
         digest, base_digest = frames_digest(start.frames), frames_digest(start.base)
         videos = {f"starts/{key}.mkv": start.frames}
-        videos |= {f"starts/{key}.base.mkv": start.base} if base_digest != digest else {}
+        if base_digest != digest:
+            videos[f"starts/{key}.base.mkv"] = start.base
         for name, frames in videos.items():
             with VideoWriter(self.path / name, fps) as writer:
                 writer.write(frames)
             self._files.upload(name)
-        about = {"format": START_FORMAT, "release": current_release(), "cost": cost or {}, "memory": memory}
+        metadata = {"format": START_FORMAT, "release": current_release(), "cost": cost or {}, "memory": memory}
         hashes = {"sha256": digest, "base_sha256": base_digest, "base_differs": base_digest != digest}
-        write_json(self.path / f"starts/{key}.json", {**about, **hashes})
+        write_json(self.path / f"starts/{key}.json", {**metadata, **hashes})
         self._files.upload(f"starts/{key}.json")
 
     def load_start(self, key: str) -> tuple[InitialChunk, str]:
-        """Returns a stored first chunk and the SHA-256 of its frames; raises CorruptFileError if they differ."""
-        names = [f"starts/{key}{ending}" for ending in (".json", ".mkv", ".base.mkv")]
+        """Return a stored first chunk and the SHA-256 of its frames. Raise CorruptFileError on a hash mismatch."""
+        names = [f"starts/{key}{extension}" for extension in (".json", ".mkv", ".base.mkv")]
         self._fetch_latest(*names)
-        listing, video, base_video = (self.path / name for name in names)
-        about = read_json(listing)
-        check_format(listing, about, START_FORMAT)
+        metadata_path, video, base_video = (self.path / name for name in names)
+        metadata = read_json(metadata_path)
+        check_format(metadata_path, metadata, START_FORMAT)
         frames = read_whole_video(video)
-        base = read_whole_video(base_video) if about.get("base_differs") else frames
+        base = read_whole_video(base_video) if metadata.get("base_differs") else frames
         digest = frames_digest(frames)
-        if (digest, frames_digest(base)) != (about.get("sha256"), about.get("base_sha256")):
-            raise CorruptFileError(f"{video}: the first chunk is not the one that was stored; it is drawn again")
+        if (digest, frames_digest(base)) != (metadata.get("sha256"), metadata.get("base_sha256")):
+            raise CorruptFileError(f"{video}: the first chunk does not match its stored hash; `run` regenerates it")
         return InitialChunk(frames, base), digest
 
     # -- other processes -------------------------------------------------------------------------------------------
 
     @contextmanager
     def lock(self, cell: Cell, *, start: bool = False, wait: bool = False) -> Iterator[bool]:
-        """Holds the lock of a cell, or of its first chunk; yields False if another process does, unless told to wait.
+        """Lock a cell, or its first chunk if `start` is set. Yield False if it is locked and `wait` is not set.
 
-        The holder sees what others have written of it. Object storage has no locks: everybody gets them, and commands
-        should share the work by `--shard`.
+        The holder sees everything that other processes have written for the cell. Object storage has no locks, so every
+        process acquires them. Commands should then divide the work with `--shard`.
         """
         folder, key = ("starts", cell.start_key) if start else (f"cells/{cell.method}", cell.key)
-        with hold_lock(self.path / folder / f".lock-{key}", wait=wait) as mine:
+        with hold_lock(self.path / folder / f".lock-{key}", wait=wait) as acquired:
             self._files.refresh(f"{folder}/{key}.json", f"{folder}/{key}.mkv")
-            yield mine
+            yield acquired
 
     def _fetch_latest(self, *names: str) -> None:
         self._files.refresh(*names)
         self._files.fetch(*names)
 
     def log(self, entries: Sequence[str]) -> None:
-        """Appends entries to run.log; in object storage, of two commands at the same moment one's may be lost."""
+        """Append entries to run.log. In object storage, concurrent commands may lose each other's entries."""
         if not entries:
             return
         self._fetch_latest("run.log")
@@ -373,9 +378,9 @@ class Store:
 
 
 def open_store(location: str, records: bool = True) -> Store:
-    """Returns the store of a run, in a folder or at an address such as s3://bucket/run.
+    """Open the run in a folder or at a URL such as s3://bucket/run.
 
-    `records` says whether to fetch all records from there now; a worker needs only those of its own cells.
+    If `records` is set, all records in object storage are downloaded now. Workers need only those of their own cells.
     """
     if "://" in location:
         return Store(location, ObjectStorage(location, records))
@@ -384,21 +389,22 @@ def open_store(location: str, records: bool = True) -> Store:
 
 
 def find_latest_run(results: Path) -> Path:
-    """Returns the folder of the run that was worked on last, by the time in run.json: copies change that of files."""
+    """Return the most recently used results folder. The time in run.json decides, because copying changes mtimes."""
     runs = [folder for folder in list_visible(results) if Store(folder).exists()]
     if not runs:
-        raise StoreError(f"{results}: no run there; {CREATE_RUN_HINT}, or name a folder with --out")
+        raise StoreError(f"{results}: no run found; {CREATE_RUN_HINT}, or choose a folder with --out")
     return max(runs, key=_last_used)
 
 
 def _last_used(run: Path) -> tuple[datetime, float]:
-    """Returns the time in a run.json, and for ties that of the file; a damaged one has none."""
-    info, time = Store(run).info_or_none(), datetime.min
+    """Return the time stored in run.json (the earliest possible if it is corrupt), and its mtime to break ties."""
+    info = Store(run).info_or_none()
+    time = datetime.min
     with suppress(ValueError):
         time = datetime.fromisoformat((info.latest or info.created) if info else "")
     return time.replace(tzinfo=time.tzinfo or UTC), (run / "run.json").stat().st_mtime
 
 
-def _file_name(cell: Cell | Record, ending: str) -> str:
-    """Returns the name of a cell's file in the folder."""
-    return f"cells/{cell.method}/{cell.key}{ending}"
+def _file_name(cell: Cell | Record, extension: str) -> str:
+    """Return the path of a cell's file relative to the results folder."""
+    return f"cells/{cell.method}/{cell.key}{extension}"

@@ -1,11 +1,11 @@
-"""Reads every file of a run and lists those that are damaged; changes nothing.
+"""Read every file of a run and list the corrupt ones, without changing anything.
 
-Videos are compared with the hash in their record, and first chunks are decoded and compared with theirs: after a bit
-flip, FFV1 may decode to other frames without an error.
+Videos are compared with the hash in their record. First chunks are decoded and then compared with their hash, because
+FFV1 may decode a flipped bit to different frames without an error.
 
 Example:
     >>> Verification(52, 52, 4, 0).sentence()
-    '52 records, 52 videos, 4 first chunks: all whole'
+    '52 records, 52 videos, 4 first chunks: all intact'
 """
 
 from __future__ import annotations
@@ -25,14 +25,14 @@ from metrics.decoding.sources import stored_file
 
 @dataclass
 class Verification:
-    """Result of reading a whole run.
+    """The result of verifying a run.
 
     Attributes:
-        records: sound records, those outside the latest grid included.
-        unfinished: cells of the latest grid without a sound record.
-        damage: a sentence per damaged file, which says how it is repaired.
-        unread: a sentence per file that could not be read: it may be sound.
-        away: a sentence per external video that is not where it was scored, which damages nothing here.
+        records: The number of valid records, including those that run.json no longer lists.
+        unfinished: The number of videos in run.json without a valid record.
+        damage: A message for each corrupt file, which says how to repair it.
+        unread: A message for each file that could not be read, and that may still be valid.
+        away: A message for each external video that has moved since it was scored. This is not corruption.
     """
 
     records: int = 0
@@ -44,61 +44,69 @@ class Verification:
     away: list[str] = field(default_factory=list)
 
     def sentence(self) -> str:
-        """Returns the counts."""
-        rest = f", {self.unfinished} cells not made yet" if self.unfinished else ""
-        rest += f", {len(self.away)} external videos elsewhere" if self.away else ""
-        problems = [f"{len(self.damage)} damaged"] * bool(self.damage)
-        problems += [f"{len(self.unread)} could not be read"] * bool(self.unread)
+        """Return a one-line summary of the counts."""
+        rest = f", {self.unfinished} videos not generated yet" if self.unfinished else ""
+        rest += f", {len(self.away)} external videos moved" if self.away else ""
+        problems = []
+        if self.damage:
+            problems.append(f"{len(self.damage)} corrupt")
+        if self.unread:
+            problems.append(f"{len(self.unread)} could not be read")
         return (
             f"{self.records} records, {self.videos} videos, {self.starts} first chunks{rest}: "
-            f"{', '.join(problems) or 'all whole'}"
+            f"{', '.join(problems) or 'all intact'}"
         )
 
     @contextmanager
     def collect_errors(self) -> Iterator[None]:
-        """Returns a context that an error of the store ends; its sentence goes to `damage` or `unread`."""
+        """Catch a storage error in the block, and add its message to `damage` or `unread`."""
         try:
             yield
+        except CorruptFileError as error:
+            self.damage.append(str(error))
         except StoreError as error:
-            (self.damage if isinstance(error, CorruptFileError) else self.unread).append(str(error))
+            self.unread.append(str(error))
 
 
 def verify(store: Store) -> Verification:
-    """Reads every file of a run."""
+    """Read and check every file of a run."""
     if not any(find_file(store.path / name) for name in ("run.json", "cells")):
-        raise StoreError(f"{store.path}: no run there; name the folder of a run")
-    found, unfinished = Verification(), set[str]()
-    with found.collect_errors():
+        raise StoreError(f"{store.path}: no run found; specify a results folder")
+    result = Verification()
+    unfinished: set[str] = set()
+    with result.collect_errors():
         unfinished = set(store.info().cells)
-    listed, rows = frozenset(unfinished), {cell.partition("/")[0] for cell in unfinished}
-    for path in (
-        path for row in _list_entries(store.path / "cells", "*", found) for path in _list_entries(row, "*.json", found)
-    ):
-        with found.collect_errors():
+    listed = frozenset(unfinished)
+    methods = {cell.partition("/")[0] for cell in unfinished}
+    folders = _list_entries(store.path / "cells", "*", result)
+    record_paths = (path for folder in folders for path in _list_entries(folder, "*.json", result))
+    for path in record_paths:
+        with result.collect_errors():
             record = read_record(path)
-            found.records += 1
-            unfinished.discard(cell := f"{record.method}/{record.key}")
-            if record.source and record.method in rows and cell not in listed:
-                continue  # another video has taken its place in the table, and may have taken its path
+            result.records += 1
+            cell = f"{record.method}/{record.key}"
+            unfinished.discard(cell)
+            if record.source and record.method in methods and cell not in listed:
+                continue  # Another video has replaced this one in the run, possibly at the same path.
             if record.status == "ok" and record.source and not path_exists(stored_file(store.video_path(record))):
                 name = escape_text(record.source)
-                found.away.append(f"{name}: not there any more; its scores are whole, and `score` takes its new path")
+                result.away.append(f"{name}: moved or deleted. Its scores are intact; pass its new path to `score`")
             elif record.status == "ok":
                 store.verified_video(record)
-                found.videos += 1
-    for path in _list_entries(store.path / "starts", "*.json", found):
-        with found.collect_errors():
+                result.videos += 1
+    for path in _list_entries(store.path / "starts", "*.json", result):
+        with result.collect_errors():
             store.load_start(path.stem)
-            found.starts += 1
-    found.unfinished = len(unfinished)
-    return found
+            result.starts += 1
+    result.unfinished = len(unfinished)
+    return result
 
 
-def _list_entries(folder: Path, pattern: str, found: Verification) -> list[Path]:
-    """Returns what lies in a folder without temporary and other hidden files; archives leave out an empty one."""
+def _list_entries(folder: Path, pattern: str, result: Verification) -> list[Path]:
+    """List a folder without hidden files. A missing folder counts as empty, because archives omit empty folders."""
     entries: list[Path] = []
-    with found.collect_errors():
+    with result.collect_errors():
         if (folder.is_symlink() or path_exists(folder)) and not folder.is_dir():
-            raise CorruptFileError(f"{folder}: not a folder; move it away, and `run` makes it anew")
+            raise CorruptFileError(f"{folder}: not a folder; remove it, and `run` recreates the folder")
         entries += list_visible(folder, pattern)
     return entries

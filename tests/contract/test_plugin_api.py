@@ -189,7 +189,7 @@ def test_check_exits_with_the_plugin_error_code(tmp_path: Path, capsys: pytest.C
     assert exit_info.value.code == 3
     output = capsys.readouterr().out
     assert "FAIL c: it yields uint8 frames" in output
-    assert "FAIL c: it leaves the shared first chunk as it is: the same" in output
+    assert "FAIL c: it leaves the shared first chunk unchanged: the same" in output
 
 
 def test_check_reports_a_construction_failure_once(tmp_path: Path) -> None:

@@ -166,7 +166,7 @@ def test_a_given_row_of_another_length_is_not_ranked(here: Path, capsys: pytest.
             "none of these videos has a prompt and seed of out (p.txt, seeds 0): ",
         ),
         (("10.mkv", "", "Ours", ""), "10.mkv (no prompt)"),
-        (("10.mkv", CIRCLE, "Still", ""), "out has a row 'still' that was made by a method"),
+        (("10.mkv", CIRCLE, "Still", ""), "out already has a model 'still' with generated videos"),
     ],
 )
 def test_what_cannot_join_is_said_before_work_starts(
@@ -181,7 +181,7 @@ def test_what_cannot_join_is_said_before_work_starts(
 def test_a_method_cannot_take_the_name_of_a_given_row(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     score(("10.mkv", CIRCLE, "pan", ""))
     assert run("pan") == 2
-    assert "out has a row 'pan' that is of videos made elsewhere" in capsys.readouterr().err
+    assert "out already has a model 'pan' with external videos" in capsys.readouterr().err
 
 
 def test_several_folders_need_a_place_for_their_report(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -190,7 +190,7 @@ def test_several_folders_need_a_place_for_their_report(here: Path, capsys: pytes
         == 0
     )
     assert call("report", "out", "more") == 2
-    assert "say with --out where the report of several runs" in capsys.readouterr().err
+    assert "needs an output folder. Pass --out" in capsys.readouterr().err
     assert call("report", "out", "more", "--out", "both") == 0
     assert Path("both/index.html").is_file()
     assert not Path("out/report").exists()

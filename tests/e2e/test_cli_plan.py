@@ -102,7 +102,7 @@ def test_a_dry_run_says_what_is_left_and_changes_nothing(here: Path, capsys: pyt
     assert call("--dry-run", "--executor", "processes", "--workers", "2") == 0
     said = capsys.readouterr().out
     assert "corrupt" in said
-    assert "4 videos to generate, 0 to score again, by 2 processes of this machine" in said
+    assert "4 videos to generate, 0 to score again, by 2 processes on this machine" in said
     assert [line.split()[:4] for line in said.splitlines() if line.startswith(("still", "pan "))] == [
         ["still", "3", "1", "0"],
         ["pan", "3", "3", "0"],
@@ -122,7 +122,11 @@ def test_gpus_that_one_process_leaves_unused_are_counted(
     here: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, gpus: int, options: list[str]
 ) -> None:
     monkeypatch.setattr("bench.execution.executors.visible_gpus", lambda: tuple(map(str, range(gpus))))
-    said = ["note: one of 8 GPUs is used: --executor processes uses all of them"] if (gpus, options) == (8, []) else []
+    said = (
+        ["note: only one of 8 GPUs is used. Pass --executor processes to use all of them"]
+        if (gpus, options) == (8, [])
+        else []
+    )
     assert call("--dry-run", "--set", "run.device=cuda", *options) == 0
     assert [line for line in capsys.readouterr().out.splitlines() if "GPUs is used" in line] == said
     if not options:

@@ -65,7 +65,7 @@ def test_a_metric_with_a_network_says_how_to_install_it(videos: Path) -> None:
 def test_the_default_metrics_are_scored_as_far_as_they_need_no_network(videos: Path) -> None:
     scored = command(videos, "score", "new", "--reference", "old", "--out", "default")
     assert scored.returncode == 0, scored.stderr
-    assert "2 videos ok, no score by clip" in scored.stdout
+    assert "2 videos ok, clip" in scored.stdout
 
 
 def test_flow_metrics_are_scored_with_dis(videos: Path) -> None:

@@ -183,7 +183,7 @@ def test_the_same_bytes_whatever_carries_it_out_and_when_nodes_come_and_go(here:
         Path("go").touch()
         out, said = run.communicate(timeout=240)
     assert (run.returncode, out) == (0, "two: 6 videos ok. Next: python -m bench report --out two\n")
-    assert said.count("tried again on another one") == 1
+    assert said.count("retrying on another worker") == 1
     assert [line for line in said.splitlines() if not line.startswith(("[", "note: walk"))] == []
     records = Store("two").records()
     assert len(records) == len({record.key for record in records}) == 6
@@ -231,7 +231,7 @@ def test_an_autoscaling_cluster_is_asked_for_a_node(here, cluster, monkeypatch, 
             assert ran("out", *options, "run.gpus_per_worker=1").ok == 2
         assert "no node has 1 CPUs, 1 GPUs yet" in capsys.readouterr().err
         monkeypatch.setattr("bench.execution.executors.ray.SCALE_UP_SECONDS", 0.1)
-        with pytest.raises(ConfigError, match="no node of the cluster has that"):
+        with pytest.raises(ConfigError, match="which no node of the cluster has"):
             ran("never", *options, "run.gpus_per_worker=3")
     finally:
         for node in nodes:
@@ -246,7 +246,7 @@ def test_a_worker_that_is_asked_to_end_puts_nothing_down_as_the_methods_fault(he
         os.kill(worker, signal.SIGTERM)
         Path("go").touch()
         _, said = run.communicate(timeout=240)
-    assert (run.returncode, said.count("tried again on another one")) == (0, 1)
+    assert (run.returncode, said.count("retrying on another worker")) == (0, 1)
     assert {record.status for record in Store("out").records()} == {"ok"}
 
 
@@ -271,11 +271,11 @@ def test_a_driver_that_ends_leaves_no_worker_and_run_goes_on(
 @pytest.mark.parametrize(
     ("overrides", "words"),
     [
-        (["run.gpus_per_worker=3"], "a worker needs 1 CPUs, 3 GPUs, and no node of the cluster has that"),
-        (["run.device=cuda"], "a worker needs 1 CPUs, 1 GPUs, and no node of the cluster has that"),
-        (["run.cpus_per_worker=64"], "the most on one node are 1 CPUs"),
-        (["run.address=127.0.0.1:1"], "--address 127.0.0.1:1: nobody answers there"),
-        (["run.address=nowhere"], "--address 'nowhere': give local, auto, or HOST:PORT"),
+        (["run.gpus_per_worker=3"], "a worker needs 1 CPUs, 3 GPUs, and which no node of the cluster has"),
+        (["run.device=cuda"], "a worker needs 1 CPUs, 1 GPUs, and which no node of the cluster has"),
+        (["run.cpus_per_worker=64"], "The maximum per node is 1 CPUs"),
+        (["run.address=127.0.0.1:1"], "--address 127.0.0.1:1: no response"),
+        (["run.address=nowhere"], "--address 'nowhere': expected local, auto, or HOST:PORT"),
     ],
 )
 def test_what_a_cluster_cannot_do_is_said_before_work_starts(
@@ -291,7 +291,7 @@ def test_what_a_cluster_cannot_do_is_said_before_work_starts(
     ("raised", "words"),
     [
         (Exception("The current node timed out"), r"a Ray cluster \(The current node timed out\)"),
-        (ConnectionError("no\nand a paragraph"), r"--address local: no connection to a Ray cluster \(no\)"),
+        (ConnectionError("no\nand a paragraph"), r"--address local: cannot connect to a Ray cluster \(no\)"),
     ],
 )
 def test_a_cluster_that_does_not_start_is_one_sentence(
@@ -308,7 +308,9 @@ def test_a_cluster_that_does_not_start_is_one_sentence(
 def test_a_node_that_does_not_see_the_folder_or_has_another_version_is_named(here: Path) -> None:
     version, node = installed_version("longvideo-bench"), socket.gethostname()
     grid, store = lay_starts("out", seeds=1), Store("out")
-    with pytest.raises(StoreError, match=rf"node {node} does not see the run in .*/out: give --out a folder that all"):
+    with pytest.raises(
+        StoreError, match=rf"node {node} does not see the run in .*/out\. Set --out to a folder that all"
+    ):
         check_node(store, "2030-01-01", version)
     store.open(run_info(grid, find_plugins(plugins()), "out"))
     created = store.info().created

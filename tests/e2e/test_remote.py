@@ -98,7 +98,7 @@ def test_a_run_in_a_bucket_is_that_of_a_folder(bucket: str, executor: str, capsy
     capsys.readouterr()
     before = objects(there)
     assert call("run", *GRID, *options, "--out", there) == 0
-    assert "cells]" not in capsys.readouterr().err
+    assert "videos]" not in capsys.readouterr().err
     assert call("run", *GRID, *options, "--out", there, "--set", "run.metrics=['scuts','stillness']") == 0
     assert {len(record.scores) for record in open_store(there).records()} == {2}
     videos = {name: size for name, size in before.items() if name.endswith(".mkv")}
@@ -132,7 +132,7 @@ def test_given_videos_are_scored_into_a_bucket(bucket: str, capsys: pytest.Captu
     assert set(before) == {"run.json", *(f"cells/{record.method}/{record.key}.json" for record in records)}
     Path("b.mkv").rename("c.mkv")  # not scored again: its content is known, and its new path is kept
     assert call(*[word.replace("b.mkv", "c.mkv") for word in words]) == 0
-    assert "cells]" not in capsys.readouterr().err
+    assert "videos]" not in capsys.readouterr().err
     assert {Path(record.source).name for record in open_store(there).records()} == {"a.mkv", "c.mkv"}
     assert call("report", "--out", there) == 0
     assert "report/index.html" in objects(there)

@@ -66,8 +66,8 @@ def test_a_newer_format_is_refused_by_name(
     said = result.output + str(result.exception if isinstance(result.exception, BenchError) else "")
     assert result.exit_code != 0
     assert "newer release" in said
-    assert "update longvideo-bench" in said
-    assert "damaged" not in said
+    assert "Update longvideo-bench" in said
+    assert "corrupt" not in said
     assert "corrupt" not in said
 
 

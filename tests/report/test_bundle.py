@@ -211,7 +211,12 @@ def test_a_user_without_a_home_can_pack_a_bundle(store: Store, tmp_path: Path, m
 
 @pytest.mark.parametrize(
     ("name", "words"),
-    [("run", "a folder"), ("bundle", "name it FILE"), ("run.ZIP", "name it FILE"), ("kept.zip", "a folder lies there")],
+    [
+        ("run", "a folder"),
+        ("bundle", "must end in .zip"),
+        ("run.ZIP", "must end in .zip"),
+        ("kept.zip", "this is a folder"),
+    ],
 )
 def test_a_bundle_path_that_is_taken_or_not_a_zip_is_rejected(
     store: Store, tmp_path: Path, name: str, words: str
@@ -239,7 +244,7 @@ def test_a_corrupt_bundle_is_rejected(store: Store, tmp_path: Path, damage: str)
             bundle.writestr(name, content)
     if damage == "no zip":
         (tmp_path / "bad.zip").write_bytes(b"PK")
-    words = {"changed": "not the file that was packed", "no zip": "no bundle of a report"}
+    words = {"changed": "does not match its hash", "no zip": "not a report bundle"}
     with pytest.raises(StoreError, match=words.get(damage, "does not belong in a bundle")):
         unpack(tmp_path / "bad.zip", tmp_path / "scratch")
     assert not (tmp_path / "outside.txt").exists()

@@ -130,7 +130,7 @@ def test_a_corrupt_video_loses_only_its_preview(store: Store, report: Path, tmp_
     for video in copy.path.glob("cells/*/*.mkv"):
         video.write_bytes(b"torn")
     text = write_report(copy).read_text()
-    assert re.search(r"\.mkv: damaged", text)
+    assert re.search(r"\.mkv: corrupt", text)
     assert (copy.path / "report" / "table1.csv").read_bytes() == (report / "table1.csv").read_bytes()
 
 

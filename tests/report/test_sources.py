@@ -341,7 +341,7 @@ def test_videos_of_unknown_prompts_pair_with_none_and_have_intervals(shown: Stor
 def test_the_page_shows_given_videos_where_they_lie(shown: Store, tmp_path: Path) -> None:
     text = write_report(shown).read_text()
     assert f'href="{(tmp_path / "one 40.mkv").as_uri()}"' in text
-    assert "has moved" not in text
+    assert "was moved" not in text
     assert not (shown.path / "report" / "together.png").exists()
 
 
@@ -349,7 +349,7 @@ def test_given_videos_that_moved_or_changed_are_named(shown: Store, tmp_path: Pa
     (tmp_path / "one 40.mkv").rename(tmp_path / "elsewhere.mkv")
     film(tmp_path / "two 80.mkv", 7)
     text = write_report(shown).read_text()
-    assert re.search(r"one 40\.mkv: the video has moved or is gone", text)
+    assert re.search(r"one 40\.mkv: the video was moved or deleted", text)
     assert re.search(r"two 80\.mkv: the video has changed since it was scored", text)
     assert {row.title: row.scores["wobble"].mean for row in findings(shown).rows} == {"One": 80.0, "Two": 80.0}
 

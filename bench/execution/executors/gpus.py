@@ -1,6 +1,6 @@
-"""Which worker of this machine sees which GPU.
+"""Assign the GPUs of this machine to workers.
 
-A worker sees its own GPUs only, through `CUDA_VISIBLE_DEVICES`, which has to be set before torch is imported.
+Each worker sees only its own GPUs through `CUDA_VISIBLE_DEVICES`, which must be set before torch is imported.
 """
 
 from __future__ import annotations
@@ -16,9 +16,10 @@ VISIBLE_DEVICES_VARIABLE = "CUDA_VISIBLE_DEVICES"
 
 
 def visible_gpus() -> tuple[str, ...]:
-    """Returns the names by which this process may hand its GPUs to others; none without CUDA.
+    """Return the identifiers of the GPUs that this process can assign to workers, or () without CUDA.
 
-    Of the slices of divided GPUs (MIG) CUDA counts one, the first, whatever there are: each process sees its own only.
+    CUDA counts only the first of several MIG instances, because a process can use only one. MIG instances are therefore
+    taken from `CUDA_VISIBLE_DEVICES` instead of being counted.
     """
     import torch
 
@@ -30,17 +31,20 @@ def visible_gpus() -> tuple[str, ...]:
 
 
 def assign_gpus(gpus: Sequence[str], per_worker: float, workers: int) -> list[str]:
-    """Returns what each worker sees, as values of `CUDA_VISIBLE_DEVICES`.
+    """Return each worker's value of `CUDA_VISIBLE_DEVICES`.
 
-    `per_worker` is a whole number of GPUs, or a fraction for several workers on one; 0 workers are as many as fit.
+    Args:
+        gpus: The identifiers of the available GPUs.
+        per_worker: A whole number of GPUs per worker, or a fraction to let several workers share one.
+        workers: The number of workers, or 0 for as many as fit.
     """
     per_worker = per_worker or 1.0
     if not gpus:
-        raise ConfigError('device = "cuda", but this machine has no CUDA GPU: use --set run.device=cpu')
+        raise ConfigError('device = "cuda", but this machine has no CUDA GPU. Use --set run.device=cpu')
     if per_worker > 1 and any(map(is_mig_instance, gpus)):
-        raise ConfigError(f"--gpus-per-worker {per_worker:g}: a process can use one slice of a divided GPU (MIG) only")
+        raise ConfigError(f"--gpus-per-worker {per_worker:g}: a process can use only one MIG instance")
     if per_worker > len(gpus):
-        raise ConfigError(f"--gpus-per-worker {per_worker:g}: this machine has {_format_gpu_count(len(gpus))}")
+        raise ConfigError(f"--gpus-per-worker {per_worker:g}: this machine has only {_format_gpu_count(len(gpus))}")
     if per_worker >= 1:
         size = int(per_worker)
         slots = [",".join(gpus[first : first + size]) for first in range(0, len(gpus) - size + 1, size)]
@@ -48,28 +52,28 @@ def assign_gpus(gpus: Sequence[str], per_worker: float, workers: int) -> list[st
         slots = list(gpus) * int(1 / per_worker + 1e-9)
     if workers > len(slots):
         raise ConfigError(
-            f"--workers {workers} with {per_worker:g} GPUs each do not fit on {_format_gpu_count(len(gpus))}: "
-            f"give --workers {len(slots)} or fewer, or a smaller --gpus-per-worker"
+            f"--workers {workers} with {per_worker:g} GPUs each do not fit on {_format_gpu_count(len(gpus))}. "
+            f"Use --workers {len(slots)} or fewer, or a smaller --gpus-per-worker"
         )
     return slots[: workers or len(slots)]
 
 
 def check_gpu_index(run: RunSettings, gpus: Callable[[], Sequence[str]]) -> None:
-    """Raises ConfigError if a run names a GPU by a number that its workers do not have."""
+    """Raise ConfigError if the run's device has a GPU index that its workers cannot see."""
     kind, _, number = run.device.partition(":")
     if kind != "cuda" or not number:
         return
     if run.executor == "ray":
-        raise ConfigError(f'device = "{run.device}": Ray gives each worker GPUs of its own: use --set run.device=cuda')
+        raise ConfigError(f'device = "{run.device}": Ray assigns the GPUs itself. Use --set run.device=cuda')
     count = len(gpus())
     if count and int(number) >= count:
         raise ConfigError(
-            f'device = "{run.device}", but this process sees {_format_gpu_count(count)}, and numbers begin with 0'
+            f'device = "{run.device}", but this process sees {_format_gpu_count(count)}. Indices start at 0.'
         )
 
 
 def is_mig_instance(gpu: str) -> bool:
-    """Returns whether a name of `CUDA_VISIBLE_DEVICES` is that of a slice of a GPU."""
+    """Return whether an entry of `CUDA_VISIBLE_DEVICES` names a Multi-Instance GPU (MIG) partition."""
     return gpu.startswith("MIG-")
 
 

@@ -1,10 +1,10 @@
-"""Hands tasks to workers, wherever these are, and again to another one where one was lost.
+"""Distribute tasks to workers, and retry the tasks of workers that die.
 
-A task that ends without an outcome goes one of three ways:
+A task can end without an outcome in three ways:
 
-- Its worker was lost: it waits for a fresh one, `run.max_retries` times at most; then its cell is recorded as failed.
-- Another command has locked its cell: it goes to the end of the line, and its next worker waits for the lock.
-- The storage failed it: it is left to the next command, and this one ends with that error.
+- Its worker died. The task is retried on a new worker up to `run.max_retries` times, then recorded as failed.
+- Another command has locked its video. The task moves to the end of the queue, and then waits for the lock.
+- The storage failed. The task is left for the next command, and this command ends with the storage error.
 """
 
 from __future__ import annotations
@@ -22,156 +22,165 @@ from bench.store.records import StoredScore
 from bench.store.store import Store
 
 MAX_FAILED_STARTS = 5
-"""Workers that may die while they start, one after another, before the run ends."""
+"""The number of consecutive workers that may die during startup before the run is aborted."""
 
 
 class WorkerLost(Exception):
-    """A worker is gone; the text says how it ended, in a clause such as "killed by SIGKILL (signal 9)"."""
+    """A worker died. The message says how, for example "killed by SIGKILL (signal 9)"."""
 
 
 class WorkerHandle(Protocol):
-    """A worker somewhere, which does a task at a time and keeps its weights loaded."""
+    """A local or remote worker that runs one task at a time and keeps its weights loaded."""
 
     def submit(self, task: Task | None) -> Future[Any]:
-        """Gives it a task, or none first: that is done when it has started."""
+        """Send a task. The first call passes None, and its future completes when the worker has started."""
 
     def result(self, future: Future[Any]) -> Outcome | None:
-        """Returns what became of the task; raises WorkerLost, or what ends the run."""
+        """Return the outcome of a submitted task. Raise WorkerLost if the worker died, or the task's own error."""
 
     def end(self, *, now: bool) -> None:
-        """Ends it: at once, or after it has put its things away."""
+        """Stop the worker, immediately if `now` is set and otherwise after it has cleaned up."""
 
 
 class InProcessWorker:
-    """A worker in this process, which does its task when it is asked for the answer."""
+    """A worker in this process. It runs a task when `result` is called."""
 
     def __init__(self, grid: Grid, store: Store) -> None:
         self._worker = Worker(grid, store)
 
     def submit(self, task: Task | None) -> Future[Task | None]:
-        """Returns a future that holds the task."""
+        """Return a completed future that holds the task."""
         future = Future[Task | None]()
         future.set_result(task)
         return future
 
     def result(self, future: Future[Task | None]) -> Outcome | None:
-        """Does the task."""
+        """Run the task and return its outcome."""
         task = future.result()
         return None if task is None else self._worker.run(task)
 
     def end(self, *, now: bool) -> None:
-        """Does nothing: this process goes on."""
+        """Do nothing, because there is no process to stop."""
 
 
 class Pool:
-    """Workers that are started when there is work for them, and end with the block.
+    """A context manager that starts workers as tasks need them and stops them on exit.
 
     Args:
-        hire: starts a further worker.
-        size: says how many there may be now.
-        patience: seconds after which `size` is asked again although nobody has finished; None where it never changes.
+        spawn: Starts another worker.
+        size: Returns the current maximum number of workers.
+        poll_seconds: How often to call `size` while no task finishes, or None if the size is constant.
     """
 
     def __init__(
         self,
         grid: Grid,
         store: Store,
-        hire: Callable[[], WorkerHandle],
+        spawn: Callable[[], WorkerHandle],
         size: Callable[[], int],
-        patience: float | None = None,
+        poll_seconds: float | None = None,
     ) -> None:
-        self._grid, self._store, self._hire, self.size, self._patience = grid, store, hire, size, patience
-        self._loaded: dict[WorkerHandle, set[str]] = {}  # all workers, and the methods of the tasks that each has had
+        self._grid = grid
+        self._store = store
+        self._spawn = spawn
+        self.size = size
+        self._poll_seconds = poll_seconds
+        self._loaded: dict[WorkerHandle, set[str]] = {}  # The methods that each worker has run.
         self._idle: list[WorkerHandle] = []
         self._busy: dict[Future[Any], tuple[WorkerHandle, Task | None]] = {}
         self._failed_starts = 0
 
     def __enter__(self) -> Self:
-        """Returns itself."""
+        """Return the pool."""
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        """Ends the workers; at once if something went wrong."""
-        with ThreadPoolExecutor() as together:
-            list(together.map(lambda hand: hand.end(now=kind is not None), self._loaded))
+        """Stop all workers in parallel, immediately if an exception occurred."""
+        with ThreadPoolExecutor() as threads:
+            list(threads.map(lambda worker: worker.end(now=kind is not None), self._loaded))
 
     def run(self, tasks: Sequence[Task], note: Callable[[str], None]) -> Iterator[Outcome]:
-        """Yields one outcome per task, in the order they finish; `note` takes a sentence about each that has to wait.
+        """Yield one outcome per task in order of completion. `note` is called for each postponed or retried task.
 
         Raises:
-            StoreError: the storage failed a task; the others are done before, or where it is gone, those under way.
-            BenchError: workers cannot start.
+            StoreError: The storage failed during a task. After a transient failure, all other tasks run first.
+                Otherwise only the running ones are finished.
+            BenchError: Workers cannot start.
         """
-        waiting, errors = list(tasks), list[StoreError]()
-        while missing := len(waiting) + sum(task is not None for _, task in self._busy.values()):
-            self._hand_out(waiting, missing)
-            for future in wait(self._busy, self._patience, FIRST_COMPLETED).done:
-                hand, task = self._busy.pop(future)
-                self._idle.append(hand)
+        waiting = list(tasks)
+        errors: list[StoreError] = []
+        while unfinished := len(waiting) + sum(task is not None for _, task in self._busy.values()):
+            self._dispatch(waiting, unfinished)
+            for future in wait(self._busy, self._poll_seconds, FIRST_COMPLETED).done:
+                worker, task = self._busy.pop(future)
+                self._idle.append(worker)
                 try:
-                    outcome = hand.result(future)
+                    outcome = worker.result(future)
                 except WorkerLost as lost:
-                    yield from self._lost(task, str(lost), waiting, note)
+                    yield from self._handle_lost_worker(task, str(lost), waiting, note)
                     continue
                 except StoreError as error:
                     if task is None:
                         raise
-                    note(f"left for later: {error}")
+                    note(f"left for the next run: {error}")
                     errors.append(error)
                     if not isinstance(error, TransientStorageError):
                         waiting.clear()
                     continue
                 self._failed_starts = 0
                 if outcome is not None and outcome.status == "locked":
-                    note(f"{_task_label(outcome.task)}: another command is at it; this one waits for it in the end")
+                    note(f"{_task_label(outcome.task)}: locked by another process; will retry after the others")
                     waiting.append(replace(outcome.task, waits=True))
                 elif outcome is not None:
                     yield outcome
         if errors:
             raise errors[0]
 
-    def _hand_out(self, waiting: list[Task], missing: int) -> None:
-        """Starts workers that are missing, and gives a task to each that has none.
+    def _dispatch(self, waiting: list[Task], unfinished: int) -> None:
+        """Start more workers if needed, and give a task to each idle worker.
 
-        It takes the first one whose method it has loaded, or nobody has; else the first of all.
+        A worker takes the first task whose method it has already loaded or no other worker has. If there is none, it
+        takes the first task in the queue.
         """
-        for _ in range(min(self.size(), missing) - len(self._loaded)):
-            hand = self._hire()
-            self._loaded[hand] = set()
-            self._busy[hand.submit(None)] = hand, None
+        for _ in range(min(self.size(), unfinished) - len(self._loaded)):
+            worker = self._spawn()
+            self._loaded[worker] = set()
+            self._busy[worker.submit(None)] = worker, None
         while self._idle and waiting:
-            hand = self._idle.pop(0)
-            of_others = set[str]().union(*self._loaded.values()) - self._loaded[hand]
-            place = next((place for place, task in enumerate(waiting) if task.cell.method not in of_others), 0)
-            task = waiting.pop(place)
+            worker = self._idle.pop(0)
+            loaded_elsewhere = set[str]().union(*self._loaded.values()) - self._loaded[worker]
+            index = next((index for index, task in enumerate(waiting) if task.cell.method not in loaded_elsewhere), 0)
+            task = waiting.pop(index)
             if task.cell.external is None:  # An external video needs no method, so any worker can take it.
-                self._loaded[hand].add(task.cell.method)
-            self._busy[hand.submit(task)] = hand, task
+                self._loaded[worker].add(task.cell.method)
+            self._busy[worker.submit(task)] = worker, task
 
-    def _lost(self, task: Task | None, how: str, waiting: list[Task], note: Callable[[str], None]) -> Iterator[Outcome]:
-        """Ends a lost worker and lets its task wait again; yields the task's outcome if that has happened too often.
+    def _handle_lost_worker(
+        self, task: Task | None, cause: str, waiting: list[Task], note: Callable[[str], None]
+    ) -> Iterator[Outcome]:
+        """Stop a lost worker and queue its task again, or yield a failed outcome if the task is out of retries.
 
-        All that have no task go with it: their machine may be the one that is gone, and each would cost the task a try.
+        All idle workers are stopped too. They may be on the same failed machine, and each would cost the task a retry.
         """
         while self._idle:
-            gone = self._idle.pop()
-            del self._loaded[gone]
-            gone.end(now=True)
+            idle_worker = self._idle.pop()
+            del self._loaded[idle_worker]
+            idle_worker.end(now=True)
         if task is None:
             self._failed_starts += 1
             if self._failed_starts == MAX_FAILED_STARTS:
-                raise BenchError(f"{MAX_FAILED_STARTS} workers died while they started, the last one so: {how}")
+                raise BenchError(f"{MAX_FAILED_STARTS} workers died during startup. The last one: {cause}")
         elif len(task.lost) < self._grid.profile.run.max_retries:
-            note(f"{_task_label(task)}: worker {how}; tried again on another one")
-            waiting.insert(0, replace(task, lost=(*task.lost, how)))
+            note(f"{_task_label(task)}: worker {cause}; retrying on another worker")
+            waiting.insert(0, replace(task, lost=(*task.lost, cause)))
         else:
-            yield record_lost_task(self._grid, self._store, replace(task, lost=(*task.lost, how)))
+            yield record_lost_task(self._grid, self._store, replace(task, lost=(*task.lost, cause)))
 
 
 def record_lost_task(grid: Grid, store: Store, task: Task) -> Outcome:
-    """Returns the outcome of a task whose workers were lost too often; the record of its cell says how they ended.
+    """Record a task as failed after it has lost too many workers, and return its outcome.
 
-    A video or a score that was finished meanwhile stays: `Store.save` sees to that.
+    The record lists how each worker died. `Store.save` keeps any video or score that was finished in the meantime.
     """
     times = f"{len(task.lost)} times" if len(task.lost) > 1 else "once"
     reason = f"its worker was lost {times}: {'; then '.join(dict.fromkeys(task.lost))}"

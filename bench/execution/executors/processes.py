@@ -1,4 +1,4 @@
-"""Workers in processes of this machine, which are spawned, not forked: torch and CUDA do not survive a fork."""
+"""Run workers in local processes. They are spawned, because torch and CUDA do not survive a fork."""
 
 from __future__ import annotations
 
@@ -28,49 +28,50 @@ from bench.planning.task import Outcome, Task
 from bench.store.store import open_store
 
 SHUTDOWN_SECONDS = 10.0
-"""Seconds that a process gets to end by itself."""
+"""The time that a process has to exit before it is killed."""
 
 ALLOCATOR_VARIABLES = {
     "MALLOC_MMAP_THRESHOLD_": str(2**30),
     "MALLOC_TRIM_THRESHOLD_": str(2**30),
     "THP_MEM_ALLOC_ENABLE": "1",
 }
-"""Variables by which the GNU C library and torch keep the memory that they free, for the next tensor.
+"""Environment variables that make glibc and torch keep freed memory for the next tensor.
 
-Else every large block goes back to the kernel at once, the next layer of a network asks for one of the same size, and
-each of its pages is cleared and mapped anew: a tenth of the time of a small network.
+Without them, each large block is returned to the kernel at once. The next layer then requests a block of the same size,
+whose pages must be cleared and mapped again. That takes a tenth of the run time of a small network.
 """
 
 
 class Footprint(NamedTuple):
-    """What a worker process needs once it has loaded its metrics."""
+    """The resources that a worker process uses once it has loaded its metrics."""
 
     resident_bytes: int
     uses_torch: bool
 
 
 class ProcessWorker:
-    """A process with a worker.
+    """A handle to a worker in its own process.
 
-    `free` holds the GPUs that no process sees, as `CUDA_VISIBLE_DEVICES` names them, or None for all; it takes the
-    first, and gives it back in the end.
+    `free` lists the unused values of `CUDA_VISIBLE_DEVICES` (None means all GPUs). The worker takes the first entry and
+    returns it when it ends.
 
     Attributes:
         opencv_threads: The size of OpenCV's thread pool for the next tasks, or 0 to leave it at one thread per core.
     """
 
     def __init__(self, grid: Grid, location: str, free: list[str | None]) -> None:
-        self._free, self._gpus = free, free.pop(0)
+        self._free = free
+        self._gpus = free.pop(0)
         self._context = TrackingSpawnContext()
         self.opencv_threads = 0
-        with safe_path_env():  # Python starts a process of its own that looks after semaphores
+        with safe_path_env():  # This also starts Python's resource tracker process.
             self._pool = ProcessPoolExecutor(1, self._context, _initialize_process, (grid, location))
 
     def submit(self, task: Task | None) -> Future[Any]:
-        """Sends a task, or starts the process; one that died meanwhile is found by `answer`."""
-        seen = {} if self._gpus is None else {VISIBLE_DEVICES_VARIABLE: self._gpus}
+        """Send a task, or start the process if `task` is None. If the process has died, `result` reports it."""
+        gpu_variables = {} if self._gpus is None else {VISIBLE_DEVICES_VARIABLE: self._gpus}
         try:
-            with temporary_env(**seen, **ALLOCATOR_VARIABLES), safe_path_env(), _without_main():
+            with temporary_env(**gpu_variables, **ALLOCATOR_VARIABLES), safe_path_env(), _without_main():
                 return self._pool.submit(_run_task, task, self.opencv_threads)
         except BrokenProcessPool as error:
             future: Future[Any] = Future()
@@ -78,9 +79,9 @@ class ProcessWorker:
             return future
 
     def result(self, future: Future[Any]) -> Outcome | None:
-        """Returns what the process has answered."""
-        answer: Outcome | None = self._wait_for(future)
-        return answer
+        """Wait for a task and return its outcome."""
+        outcome: Outcome | None = self._wait_for(future)
+        return outcome
 
     def load_metrics(self, names: Sequence[str], prompt: str) -> Footprint:
         """Load metrics in the started process and return its footprint. Raises WorkerLost if one fails to load."""
@@ -94,37 +95,37 @@ class ProcessWorker:
     def _wait_for(self, future: Future[Any]) -> Any:
         error = future.exception()
         if isinstance(error, BrokenProcessPool):
-            self._pool.shutdown()  # it knows how the process ended when it has waited for it
+            self._pool.shutdown()  # The exit code is known only after the process is joined.
             raise WorkerLost(describe_exit(self._context.latest.exitcode))
         if isinstance(error, KeyboardInterrupt):
             raise WorkerLost("interrupted")
         return future.result()
 
     def end(self, *, now: bool) -> None:
-        """Ends the process, by force if it does not end by itself."""
-        force = threading.Timer(0.0 if now else SHUTDOWN_SECONDS, self._context.latest.kill)
-        force.start()
+        """Stop the process, and kill it if it does not exit in time."""
+        kill_timer = threading.Timer(0.0 if now else SHUTDOWN_SECONDS, self._context.latest.kill)
+        kill_timer.start()
         self._pool.shutdown()
-        force.cancel()
+        kill_timer.cancel()
         self._free.append(self._gpus)
 
 
 class TrackingSpawnContext(SpawnContext):
-    """Starts processes anew, not as copies of this one, and remembers the latest."""
+    """A multiprocessing context that spawns processes and remembers the latest one."""
 
     latest: SpawnProcess
 
     def Process(self, *args: Any, **options: Any) -> SpawnProcess:  # type: ignore[override]
-        """Returns a process to start; an executor asks its context for them."""
+        """Create a process. `ProcessPoolExecutor` calls this method."""
         self.latest = SpawnProcess(*args, **options)
         return self.latest
 
 
 @contextlib.contextmanager
 def _without_main() -> Iterator[None]:
-    """Keeps processes that start in this context from importing the caller's `__main__`.
+    """Prevent processes that start in this block from importing the caller's `__main__`.
 
-    That would run a script once more where it has no `if __name__ == "__main__"`. Workers need nothing of it.
+    Importing it would run a script again if it has no `if __name__ == "__main__"` guard. Workers do not need it.
     """
     main = sys.modules["__main__"]
     sys.modules["__main__"] = ModuleType("__main__")
@@ -135,16 +136,16 @@ def _without_main() -> Iterator[None]:
 
 
 def describe_exit(exit_code: int | None) -> str:
-    """Returns how a process ended, in a clause; `multiprocessing` gives minus the number of a signal that ended it.
+    """Describe how a process ended. `multiprocessing` reports death by a signal as a negative exit code.
 
     Example:
-        >>> ending(-15)
+        >>> describe_exit(-15)
         'killed by SIGTERM (signal 15)'
     """
     if exit_code is None or exit_code >= 0:
         return f"ended with exit code {exit_code}"
-    memory = ", as the kernel does where memory runs out: try fewer --workers" if exit_code == -signal.SIGKILL else ""
-    return f"killed by {signal.Signals(-exit_code).name} (signal {-exit_code}){memory}"
+    hint = ", probably because memory ran out; try fewer --workers" if exit_code == -signal.SIGKILL else ""
+    return f"killed by {signal.Signals(-exit_code).name} (signal {-exit_code}){hint}"
 
 
 # -- in the process ----------------------------------------------------------------------------------------------------
@@ -155,9 +156,8 @@ WORKERS: list[Worker | BenchError] = []
 
 def _initialize_process(grid: Grid, location: str) -> None:
     threading.Thread(target=_end_with_parent, daemon=True).start()
-    signal.signal(signal.SIGINT, signal.SIG_IGN)  # a task hears Ctrl-C; between two, the parent ends this process
-    # The lock that tqdm makes for itself is a semaphore of the system, and Python warns of those that a process leaves
-    # behind: this one may be killed.
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # Tasks handle Ctrl-C. Between tasks, the parent stops this process.
+    # The default lock of tqdm is a system semaphore. If this process is killed, Python warns that it leaked.
     tqdm.set_lock(threading.RLock())
     try:
         WORKERS.append(Worker(grid, open_store(location, records=False)))
@@ -192,7 +192,7 @@ def _load_metrics(names: Sequence[str], prompt: str) -> Footprint:
 
 
 def _end_with_parent() -> None:
-    """Ends this process when its parent is gone, in the middle of a cell too: an orphan would go on for hours."""
+    """Exit as soon as the parent process dies, even during a task. An orphan could keep running for hours."""
     parent = multiprocessing.parent_process()
     if parent is not None:
         wait([parent.sentinel])

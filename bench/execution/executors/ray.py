@@ -1,12 +1,13 @@
-"""Carries tasks out on a Ray cluster: one actor per worker, which keeps its weights loaded.
+"""Run tasks on a Ray cluster, with one actor per worker that keeps its weights loaded.
 
-The driver owns the queue and the actors end with it. Only tasks and records travel; frames go from a worker straight
-into the folder of the run, which every node must see. That is asked of each worker before its first task.
+The driver owns the queue, and the actors end with it. Only tasks and records are sent over the network. Workers write
+frames directly to the results folder, which must be visible to every node. Each worker checks this before its first
+task.
 
 Source: Ray 2.60, docs.ray.io, "Actors" (fault tolerance, resources, lifetimes) and "Token authentication".
 
 Example:
-    >>> fits({"CPU": 1.0, "GPU": 0.5}, {"CPU": 8.0, "GPU": 2.0})
+    >>> count_workers_on_node({"CPU": 1.0, "GPU": 0.5}, {"CPU": 8.0, "GPU": 2.0})
     4
 """
 
@@ -38,10 +39,10 @@ from bench.planning.task import Outcome, Task
 from bench.store.store import Store, open_store
 
 POLL_SECONDS = 2.0
-"""Seconds after which the cluster is asked again whether it has room for more workers."""
+"""The interval at which the cluster is checked for capacity for more workers."""
 
 CONNECT_SECONDS = 5.0
-"""How long an address may take to answer."""
+"""The timeout for connecting to the head node."""
 
 SCALE_UP_SECONDS = 1200.0
 """How long to wait for an autoscaler to add the first suitable node. Cloud machines with GPUs take minutes to start."""
@@ -54,95 +55,97 @@ GIGABYTE = 1e9
 
 @contextmanager
 def open_actor_pool(grid: Grid, store: Store, tasks: int) -> Iterator[Pool]:
-    """Returns a context with as many actors as were asked for, else as the cluster has room for while they work."""
-    run, need = grid.profile.run, worker_resources(grid.profile.run)
-    sent = replace(grid, cells=())
-    # Ray prints a paragraph about every lost worker to standard output; what matters of it is in the pool's notes.
-    with Path(os.devnull).open("w") as nowhere, redirect_stdout(nowhere), connect(run.address, run.workers, need):
+    """Open a pool with the requested number of actors. By default, the pool follows the cluster's capacity."""
+    run = grid.profile.run
+    need = worker_resources(run)
+    worker_grid = replace(grid, cells=())
+    # Ray prints a paragraph about each lost worker to stdout. The pool's notes already report the loss.
+    with Path(os.devnull).open("w") as devnull, redirect_stdout(devnull), connect(run.address, run.workers, need):
         if not cluster_capacity(need) and run.address != "local" and _has_autoscaler():
             _wait_for_node(need)
         require_capacity(need)
         with Pool(
             grid,
             store,
-            hire=lambda: ActorHandle(sent, store, need),
+            spawn=lambda: ActorHandle(worker_grid, store, need),
             size=lambda: max(1, min(run.workers or cluster_capacity(need), tasks)),
-            patience=POLL_SECONDS,
+            poll_seconds=POLL_SECONDS,
         ) as pool:
             yield pool
 
 
 class RayWorker:
-    """A worker as an actor."""
+    """The actor class, which wraps a `Worker` on a cluster node."""
 
     def __init__(self, grid: Grid, location: str) -> None:
-        # Ray ends workers whose driver is gone by SIGTERM, which it turns into an exception inside the cell that is
-        # under way; that would be put down as the method's. Ended at once, the cell is merely unfinished.
+        # When the driver dies, Ray sends SIGTERM and turns it into an exception in the running task, which would be
+        # recorded as a failure of the method. With the default handler, the video simply stays unfinished.
         signal.signal(signal.SIGTERM, signal.SIG_DFL)
         self._worker = Worker(grid, open_store(location, records=False))
 
-    def greet(self, created: str, version: str | None) -> str:
-        """Returns the name of this node; raises as `check_node`."""
+    def check_setup(self, created: str, version: str | None) -> str:
+        """Run `check_node` on this node and return the node's name."""
         return check_node(self._worker.store, created, version)
 
     def run(self, task: Task) -> Outcome:
-        """Does a task."""
+        """Run a task."""
         return self._worker.run(task)
 
 
 class ActorHandle:
-    """An actor of the cluster, seen from here, which starts when a node has what it needs."""
+    """The driver's handle to an actor, which starts as soon as a node has the resources for it."""
 
     def __init__(self, grid: Grid, store: Store, need: Mapping[str, float]) -> None:
         import ray
 
         reserved = {"num_cpus": need["CPU"], "num_gpus": need.get("GPU", 0.0), "memory": need.get("memory")}
-        # Ray restarts none: the pool starts a fresh one.
+        # The pool replaces lost actors, so Ray must not restart them.
         self._actor = ray.remote(RayWorker).options(max_restarts=0, **reserved).remote(grid, store.location)
-        self._created, self._node = store.info().created, ""
+        self._created = store.info().created
+        self._node = ""
 
     def submit(self, task: Task | None) -> Future[Any]:
-        """Sends a task, or asks the actor which node it is on."""
+        """Send a task, or have the actor check its node if `task` is None."""
         if task is None:
-            asked = self._actor.greet.remote(self._created, installed_version("longvideo-bench"))
+            object_ref = self._actor.check_setup.remote(self._created, installed_version("longvideo-bench"))
         else:
-            asked = self._actor.run.remote(task)
-        future: Future[Any] = asked.future()
+            object_ref = self._actor.run.remote(task)
+        future: Future[Any] = object_ref.future()
         return future
 
     def result(self, future: Future[Any]) -> Outcome | None:
-        """Returns what the actor has answered."""
+        """Wait for a task and return its outcome, or None for the initial check."""
         import ray
 
         try:
-            answer: str | Outcome = future.result()
+            response: str | Outcome = future.result()
         except ray.exceptions.RayTaskError as error:
             raise error.cause from error
         except ray.exceptions.RayError as error:
             raise WorkerLost(_describe_actor_loss(error, self._node)) from error
-        if isinstance(answer, str):
-            self._node = answer
+        if isinstance(response, str):
+            self._node = response
             return None
-        return answer
+        return response
 
     def end(self, *, now: bool) -> None:
-        """Ends the actor, which has nothing to put away."""
+        """Kill the actor, which needs no cleanup."""
         import ray
 
         ray.kill(self._actor, no_restart=True)
 
 
 def _describe_actor_loss(error: Exception, node: str) -> str:
-    """Returns how an actor was lost, in a clause."""
-    import ray.exceptions as known
+    """Describe how an actor was lost."""
+    from ray import exceptions
 
     if not node:  # The actor has not answered yet.
         return f"could not start: {_extract_cause(error)}"
-    if isinstance(error, known.OutOfMemoryError):
+    if isinstance(error, exceptions.OutOfMemoryError):
         return f"killed on node {node} by Ray's memory monitor, because memory ran out: try fewer --workers"
-    if isinstance(error, known.ActorUnavailableError):
-        return f"out of reach on node {node}"
-    if isinstance(error, known.RayActorError):
+    if isinstance(error, exceptions.ActorUnavailableError):
+        return f"unreachable on node {node}"
+    if isinstance(error, exceptions.RayActorError):
         return f"died on node {node}" + (", which was preempted" if error.preempted else "")
     return f"lost on node {node} ({type(error).__name__})"
 
@@ -158,30 +161,30 @@ def _extract_cause(error: Exception) -> str:
 
 
 def worker_resources(run: RunSettings) -> dict[str, float]:
-    """Returns what one worker reserves, as Ray names it: cores, GPUs or a fraction of one, bytes of memory."""
+    """Return the Ray resources that one worker reserves: CPUs, GPUs (possibly a fraction) and bytes of memory."""
     gpus = run.gpus_per_worker or float(run.device.startswith("cuda"))
     need = {"CPU": run.cpus_per_worker or run.threads, "GPU": gpus, "memory": round(run.memory_gb * GIGABYTE)}
     return {name: amount for name, amount in need.items() if amount}
 
 
 def count_workers_on_node(need: Mapping[str, float], resources: Mapping[str, float]) -> int:
-    """Returns how many workers fit on a node with these resources."""
+    """Return how many workers fit on a node with these resources."""
     return min(int(resources.get(name, 0.0) / amount + 1e-9) for name, amount in need.items())
 
 
 def cluster_capacity(need: Mapping[str, float]) -> int:
-    """Returns how many workers the living nodes have room for, whoever uses them now."""
+    """Return how many workers fit on the live nodes, regardless of what currently runs there."""
     return sum(count_workers_on_node(need, node["Resources"]) for node in _live_nodes())
 
 
 def require_capacity(need: Mapping[str, float]) -> None:
-    """Raises ConfigError if no node has what a worker needs."""
+    """Raise ConfigError if no node has the resources for one worker."""
     if cluster_capacity(need):
         return
-    most = {name: max(node["Resources"].get(name, 0.0) for node in _live_nodes()) for name in ("CPU", "GPU")}
+    largest = {name: max(node["Resources"].get(name, 0.0) for node in _live_nodes()) for name in ("CPU", "GPU")}
     raise ConfigError(
-        f"a worker needs {_describe_resources(need)}, and no node of the cluster has that: the most on one node "
-        f"are {most['CPU']:g} CPUs and {most['GPU']:g} GPUs. Give a smaller --gpus-per-worker or --cpus-per-worker, or "
+        f"a worker needs {_describe_resources(need)}, which no node of the cluster has. The maximum per node is "
+        f"{largest['CPU']:g} CPUs and {largest['GPU']:g} GPUs. Lower --gpus-per-worker or --cpus-per-worker, or use "
         "--set run.device=cpu"
     )
 
@@ -224,21 +227,22 @@ def _wait_for_node(need: Mapping[str, float]) -> None:
 
 
 def check_node(store: Store, created: str, version: str | None) -> str:
-    """Returns the name of this node, if it sees the run that the driver has created, and has the driver's version."""
-    node, run = socket.gethostname(), store.info_or_none()
+    """Check that this node sees the driver's run and has the same package version. Return the node's name."""
+    node = socket.gethostname()
+    run = store.info_or_none()
     if run is None or run.created != created:
         raise StoreError(
-            f"node {node} does not see the run in {store.location}: give --out a folder that all nodes share under the "
-            "same path, or an s3:// address"
+            f"node {node} does not see the run in {store.location}. Set --out to a folder that all nodes share under "
+            "the same path, or to an s3:// address"
         )
-    if (here := installed_version("longvideo-bench")) != version:
-        raise ConfigError(f"node {node} has longvideo-bench {here}, this machine {version}: install one")
+    if (node_version := installed_version("longvideo-bench")) != version:
+        raise ConfigError(f"node {node} has longvideo-bench {node_version}; install the driver's version, {version}")
     return node
 
 
 @contextmanager
 def connect(address: str, workers: int, need: Mapping[str, float]) -> Iterator[None]:
-    """Returns a context with a connection to a cluster; with "local" one is started that holds so many workers."""
+    """Connect to a Ray cluster for the duration of the block. "local" starts one with room for `workers` workers."""
     _set_ray_defaults(address)
     try:
         import ray
@@ -246,14 +250,14 @@ def connect(address: str, workers: int, need: Mapping[str, float]) -> Iterator[N
         raise ConfigError("--executor ray needs Ray: pip install 'longvideo-bench[ray]'") from cause
     if address not in ("local", "auto"):
         _check_reachable(address)
-    own: dict[str, Any] = {}
+    local_options: dict[str, Any] = {}
     if address == "local":
-        own = {"include_dashboard": False, "num_cpus": max(count_usable_cores(), workers * int(need["CPU"]))}
+        local_options = {"include_dashboard": False, "num_cpus": max(count_usable_cores(), workers * int(need["CPU"]))}
     try:
-        ray.init(address=address, log_to_driver=False, logging_level=logging.ERROR, **own)
-    except Exception as cause:  # on a machine that is too busy Ray raises this very class
+        ray.init(address=address, log_to_driver=False, logging_level=logging.ERROR, **local_options)
+    except Exception as cause:  # On an overloaded machine, Ray raises a plain Exception.
         first_line = (str(cause).strip().splitlines() or [type(cause).__name__])[0]
-        raise ConfigError(f"--address {address}: no connection to a Ray cluster ({first_line})") from cause
+        raise ConfigError(f"--address {address}: cannot connect to a Ray cluster ({first_line})") from cause
     try:
         yield
     finally:
@@ -261,14 +265,14 @@ def connect(address: str, workers: int, need: Mapping[str, float]) -> Iterator[N
 
 
 def _set_ray_defaults(address: str) -> None:
-    """Decides what Ray would otherwise decide with a warning at its first use; the user's own choices stay.
+    """Set the environment variables that Ray would otherwise warn about. Values that the user set are kept.
 
-    A cluster that is started here is closed to others by a token that only it and this process know; Ray's own way
-    would be to write one into the home folder.
+    A local cluster is protected by a token that only it and this process know. By default, Ray would write a token to
+    the home directory.
     """
     os.environ.setdefault("RAY_USAGE_STATS_ENABLED", "0")
     os.environ.setdefault("RAY_ACCEL_ENV_VAR_OVERRIDE_ON_ZERO", "0")
-    os.environ.setdefault("RAY_worker_niceness", "0")  # seconds are measured: workers run as those of `processes` do
+    os.environ.setdefault("RAY_worker_niceness", "0")  # Timings must be comparable with those of local processes.
     if address == "local" and "RAY_AUTH_MODE" not in os.environ:
         os.environ.update(RAY_AUTH_MODE="token", RAY_AUTH_TOKEN=secrets.token_hex(32))
 
@@ -283,12 +287,12 @@ def _check_reachable(address: str) -> None:
     host, _, port = address.removeprefix("ray://").rpartition(":")
     if address.startswith("ray://") or not host or not port.isdigit():
         raise ConfigError(
-            f"--address {address!r}: give local, auto, or HOST:PORT of the head node (port 6379 by default)"
+            f"--address {address!r}: expected local, auto, or HOST:PORT of the head node (port 6379 by default)"
         )
     try:
         socket.create_connection((host, int(port)), CONNECT_SECONDS).close()
     except (OSError, OverflowError) as cause:
         raise ConfigError(
-            f"--address {address}: nobody answers there ({cause}). Start the head node with `ray start --head`, "
-            "or give another address"
+            f"--address {address}: no response ({cause}). Start the head node with `ray start --head`, "
+            "or use another address"
         ) from cause

@@ -1,4 +1,4 @@
-"""Chooses how many processes score external videos on a CPU, and starts them.
+"""Choose how many processes score external videos on a CPU, and start them.
 
 The number of workers is limited by the job's cores, by the available memory, and by the amount of work: starting a
 process takes about a second, so a few small videos are scored in the calling process. The first worker loads the
@@ -119,11 +119,11 @@ def open_scaled_pool(grid: Grid, store: Store, tasks: Sequence[Task], note: Call
 @contextmanager
 def _open_processes(grid: Grid, store: Store, tasks: Sequence[Task], budget: WorkerBudget) -> Iterator[Pool]:
     """Start the workers, measure the first one, and open a pool of those that fit. Raises WorkerLost on entry."""
-    sent = replace(grid, cells=())
+    worker_grid = replace(grid, cells=())
     started: list[ProcessWorker] = []
 
     def start_worker() -> ProcessWorker:
-        return ProcessWorker(sent, store.location, [None])
+        return ProcessWorker(worker_grid, store.location, [None])
 
     try:
         try:
@@ -144,7 +144,7 @@ def _open_processes(grid: Grid, store: Store, tasks: Sequence[Task], budget: Wor
             worker.opencv_threads = max(1, budget.cores // count)  # OpenCV's results do not depend on its threads.
             return worker
 
-        with Pool(grid, store, hire=next_worker, size=lambda: count) as pool:
+        with Pool(grid, store, spawn=next_worker, size=lambda: count) as pool:
             yield pool
     finally:
         for unused in started:

@@ -37,7 +37,7 @@ def test_a_torn_run_json_is_written_anew(here: Path, capsys: pytest.CaptureFixtu
     before = json.loads(Path("out/run.json").read_text())
     Path("out/run.json").write_text("")
     assert call("report", "--out", "out") == 4
-    assert "the same `run` command makes it anew" in capsys.readouterr().err
+    assert "the same `run` command regenerates it" in capsys.readouterr().err
     assert command() == 0
     assert "note: out/run.json: corrupt" in capsys.readouterr().err
     times = {"created": "", "latest": ""}
@@ -69,17 +69,17 @@ def test_a_damaged_video_is_made_anew_when_it_is_read_again(
     capsys.readouterr()
     assert call("verify", "out") == 4
     assert capsys.readouterr().out.splitlines() == [
-        f"{video}: damaged, its SHA-256 is not the one in its record; it is made anew",
-        "out: 2 records, 1 videos, 4 first chunks: 1 damaged",
+        f"{video}: corrupt (its SHA-256 does not match the record); `run` regenerates it",
+        "out: 2 records, 1 videos, 4 first chunks: 1 corrupt",
     ]
     assert command(*again) == 0
     output = capsys.readouterr()
-    assert "out: 2 videos ok, 1 damaged files made anew." in output.out
-    assert f"{video}: damaged" in output.err
+    assert "out: 2 videos ok, 1 corrupt file regenerated." in output.out
+    assert f"{video}: corrupt" in output.err
     assert videos("out") == before
     assert scores("out") == scores("clean")
     assert call("verify", "out") == 0
-    assert capsys.readouterr().out == "out: 2 records, 2 videos, 4 first chunks: all whole\n"
+    assert capsys.readouterr().out == "out: 2 records, 2 videos, 4 first chunks: all intact\n"
 
 
 def test_sheets_show_no_damaged_video(here: Path) -> None:
@@ -87,12 +87,12 @@ def test_sheets_show_no_damaged_video(here: Path) -> None:
     (video, _) = sorted(Path("out").glob("cells/walk/*.mkv"))
     flip_a_bit(video)
     assert call("report", "--out", "out") == 0
-    assert f"{video.name}: damaged" in Path("out/report/index.html").read_text()
+    assert f"{video.name}: corrupt" in Path("out/report/index.html").read_text()
 
 
 def test_verify_says_where_no_run_is(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     Path("g.zip").write_bytes(b"PK")
-    for name, words in ((".", "no run there"), ("g.zip", "no run there"), ("x", "no run there")):
+    for name, words in ((".", "no run found"), ("g.zip", "no run found"), ("x", "no run found")):
         assert call("verify", name) == 4
         assert words in capsys.readouterr().err
 
@@ -110,7 +110,7 @@ def test_verify_reads_everything_and_changes_nothing(here: Path, capsys: pytest.
     said = capsys.readouterr().out
     for path in ("out/run.json", str(record), "out/cells/walk/pipe.json", str(start.with_suffix(".mkv"))):
         assert f"{path}: " in said
-    assert said.endswith("out: 1 records, 1 videos, 3 first chunks: 4 damaged\n")
+    assert said.endswith("out: 1 records, 1 videos, 3 first chunks: 4 corrupt\n")
     assert before == {p: (p.lstat().st_mtime_ns, p.lstat().st_size) for p in Path("out").rglob("*")}
 
 

@@ -17,7 +17,7 @@ from tests.support.tiny_grid import arguments, call, videos
     [
         ("raises", "faulty raised ZeroDivisionError: half way"),
         ("float", "faulty yielded float64 frames; yield uint8 [t, 16, 24, 3]"),
-        ("few", "faulty stopped 1 frames short: 21 new frames were asked for; yield exactly those"),
+        ("few", "faulty stopped 1 frames short: it must yield exactly 21 new frames"),
         ("many", "faulty yielded at least 21 frames too many"),
         ("size", "faulty yielded frames of shape [21, 15, 24, 3]"),
         ("grey", "faulty yielded frames of shape [21, 16, 24]"),
@@ -50,14 +50,14 @@ def test_once_weights_are_fetched_the_same_command_makes_what_lacked_them(
     assert command(*options, methods="faulty,still") == 0
     said = capsys.readouterr()
     assert "4 videos ok, 4 skipped" in said.out
-    assert "[4/4 cells] faulty" in said.err
+    assert "[4/4 videos] faulty" in said.err
     assert call(*arguments(*options, "--dry-run", methods="faulty,still")) == 0
     assert "4 videos to generate" in capsys.readouterr().out
     Path("fetched").touch()
     assert command(*options, methods="faulty,still") == 0
     assert "out: 8 videos ok. " in capsys.readouterr().out
     assert command(*options, methods="faulty,still") == 0
-    assert "cells]" not in capsys.readouterr().err
+    assert "videos]" not in capsys.readouterr().err
 
 
 def test_once_weights_are_fetched_the_same_command_computes_the_scores_that_lacked_them(
@@ -69,15 +69,15 @@ def test_once_weights_are_fetched_the_same_command_computes_the_scores_that_lack
         unread.setattr("bench.execution.worker.read_verified_video", None)  # without a metric, no video is read
         assert command(*options) == 1
     said = capsys.readouterr()
-    assert "4 videos ok, no score by darkness: weights are missing" in said.out
-    assert "error: asked for by name, but not computed: darkness" in said.err
+    assert "4 videos ok, darkness not computed: weights are missing" in said.out
+    assert "error: requested metrics were not computed: darkness" in said.err
     Path("fetched").touch()
     made = videos("out")
     assert command(*options) == 0
     assert "out: 4 videos ok. " in capsys.readouterr().out
     assert videos("out") == made
     assert command(*options) == 0
-    assert "cells]" not in capsys.readouterr().err
+    assert "videos]" not in capsys.readouterr().err
 
 
 def test_a_metric_of_the_profile_that_lacks_weights_is_a_sentence(
@@ -119,10 +119,10 @@ def test_a_method_without_its_weights_is_skipped_before_the_run_and_keeps_its_vi
     said = capsys.readouterr()
     assert "3 videos ok, 1 skipped" in said.out
     assert "1 x no me/mine" in said.err
-    assert "[2/2 cells] still" in said.err
+    assert "[2/2 videos] still" in said.err
     assert videos("out") == made
     assert command(*options, methods="networked,still") == 0
-    assert "cells]" not in capsys.readouterr().err
+    assert "videos]" not in capsys.readouterr().err
     Path("weights/me/mine").mkdir()
     assert command(*options, methods="networked,still") == 0
     assert "4 videos ok. " in capsys.readouterr().out
@@ -137,11 +137,11 @@ def test_what_no_fetch_can_mend_waits_for_redo(
     assert command(*options, methods="faulty") == code
     assert f"1 video ok, 1 {counted}" in capsys.readouterr().out
     assert command(*options, methods="faulty") == code
-    assert "cells]" not in capsys.readouterr().err
+    assert "videos]" not in capsys.readouterr().err
     assert command(*options, "--redo", "failed", methods="faulty") == code
-    assert "[1/1 cells] faulty · p002" in capsys.readouterr().err
+    assert "[1/1 videos] faulty · p002" in capsys.readouterr().err
     assert command(*options, "--redo", "all", methods="faulty") == code
-    assert "[2/2 cells]" in capsys.readouterr().err
+    assert "[2/2 videos]" in capsys.readouterr().err
 
 
 def test_a_process_that_dies_loses_its_own_cell_only(here: Path) -> None:
@@ -167,7 +167,7 @@ def test_a_faulty_metric_loses_its_own_score_only(here: Path, capsys: pytest.Cap
         assert (lost.value, lost.status) == (None, "failed")
         assert re.fullmatch(rf"darkness raised KeyError: '{breaks}' \(plugin\.py, line \d+\)", lost.reason)
     assert command(*options) == 1
-    assert "cells]" not in capsys.readouterr().err
+    assert "videos]" not in capsys.readouterr().err
     assert command(*options, "--redo", "failed", "--set", "metrics.darkness.breaks=never") == 0
 
 

@@ -53,7 +53,7 @@ def test_a_run_leaves_videos_scores_and_costs(here: Path, capsys: pytest.Capture
     table, last = output.out.rsplit("\n\n", 1)
     assert table.splitlines()[0].split() == ["model", "Brightness", "↑"]
     assert last == "out: 4 videos ok. Next: python -m bench report --out out\n"
-    assert "[4/4 cells] walk · p002 · seed 1: ok" in output.err
+    assert "[4/4 videos] walk · p002 · seed 1: ok" in output.err
     records = Store("out").records()
     assert [(r.prompt.id, r.seed) for r in records] == [("p001", 0), ("p001", 1), ("p002", 0), ("p002", 1)]
     for record in records:
@@ -216,7 +216,7 @@ def test_a_run_that_goes_on_completes_the_first_prompt_first(here: Path, capsys:
     Path("first.txt").write_text("a red circle\n")
     assert command("--prompts", "first.txt", methods="pan") == 0
     assert command(methods="pan,still") == 0
-    lines = re.findall(r"\[./3 cells\] (\w+ · \w+)", capsys.readouterr().err)
+    lines = re.findall(r"\[./3 videos\] (\w+ · \w+)", capsys.readouterr().err)
     assert lines == ["still · p001", "pan · p002", "still · p002"]
 
 

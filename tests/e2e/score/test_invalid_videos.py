@@ -66,7 +66,7 @@ def test_a_folder_that_lost_its_pictures_is_named(here: Path) -> None:
     shutil.rmtree("pictures")
     Path("pictures").mkdir()
     main(["report", "--out", "results/scores"])
-    assert "pictures: the video cannot be read any more" in Path("results/scores/report/index.html").read_text()
+    assert "pictures: the video can no longer be read" in Path("results/scores/report/index.html").read_text()
 
 
 def test_a_video_that_moved_keeps_its_scores_and_one_that_changed_does_not(here: Path) -> None:

@@ -215,7 +215,7 @@ def test_scores_against_a_replaced_reference_are_left_out(rows: Path, blank_figu
     video(rows / "bf16" / "fox", added=4)
     table = score([rows / "bf16"], metrics="scuts", out=rows / "out")
     assert table.query("method == 'same' and metric == 'psnr'").value.dropna().tolist() == [IDENTICAL_PSNR]
-    assert "same: scores against videos that bf16 has no more are left out" in report(rows / "out").read_text()
+    assert "same: scores against replaced videos of bf16 are omitted" in report(rows / "out").read_text()
     assert call("verify", str(rows / "out")) == 0
 
 
@@ -227,7 +227,7 @@ def test_a_second_report_names_videos_that_have_changed_or_are_gone(rows: Path, 
     video(rows / "bf16" / "fox", added=4)
     page = report(rows / "out").read_text()
     assert "fox: the video has changed since it was scored" in page
-    assert "boat: the video has moved or is gone" in page
+    assert "boat: the video was moved or deleted" in page
 
 
 def test_identical_frames_give_no_drift(rows: Path, blank_figures: None) -> None:

@@ -83,7 +83,7 @@ def test_files_folders_and_globs_are_scored(here: Path, capsys: pytest.CaptureFi
     assert content["rows"][0]["mean"] == {"brightness": 15}
     output = capsys.readouterr()
     assert output.out.endswith("3 videos ok. Next: python -m bench report --out results/scores\n")
-    assert "[3/3 cells] pictures: ok" in output.err
+    assert "[3/3 videos] pictures: ok" in output.err
     assert "frames/s" in output.err
     assert [record["source"] for record in load_records()] == [
         f"{here}/{name}" for name in ("a.mkv", "b.mkv", "pictures")
@@ -274,8 +274,8 @@ def test_a_video_that_was_moved_is_away_not_damaged(here: Path, capsys: pytest.C
         main(["verify", "results/scores"])
     said = capsys.readouterr().out
     assert end.value.code == 0
-    assert "a.mkv: not there any more; its scores are whole" in said
-    assert said.endswith("2 records, 1 videos, 0 first chunks, 1 external videos elsewhere: all whole\n")
+    assert "a.mkv: moved or deleted. Its scores are intact" in said
+    assert said.endswith("2 records, 1 videos, 0 first chunks, 1 external videos elsewhere: all intact\n")
 
 
 def test_shards_of_given_videos_share_none_and_leave_none(here: Path, capsys: pytest.CaptureFixture[str]) -> None:

@@ -84,13 +84,13 @@ def test_a_plugin_that_cannot_load_in_a_worker_stays_serial(worthwhile, capfd, p
 @pytest.mark.parametrize(
     ("options", "expected"),
     [
-        ([], "up to 2 processes of this machine"),
-        (["--executor", "processes"], "up to 2 processes of this machine"),
-        (["--workers", "3"], "up to 3 processes of this machine"),
+        ([], "up to 2 processes on this machine"),
+        (["--executor", "processes"], "up to 2 processes on this machine"),
+        (["--workers", "3"], "up to 3 processes on this machine"),
         (["--workers", "1"], "this process"),
         (["--executor", "serial", "--workers", "3"], "this process"),
         (["--profile", "serial.toml"], "this process"),
-        (["--profile", "inherits.toml"], "up to 2 processes of this machine"),
+        (["--profile", "inherits.toml"], "up to 2 processes on this machine"),
         (["--device", "mps"], "this process"),
         (["--set", "metrics.clip.device=mps"], "this process"),
     ],
@@ -103,7 +103,7 @@ def test_options_decide(worthwhile, capsys, options, expected):
 
 def test_the_workers_of_one_command_do_not_bind_the_next(worthwhile, capsys):
     score("clips/0.mkv", "--workers", "1", metrics="scuts")
-    assert planned_workers(capsys) == "up to 2 processes of this machine"
+    assert planned_workers(capsys) == "up to 2 processes on this machine"
 
 
 def test_scores_that_still_lack_weights_start_no_process(worthwhile, capsys):

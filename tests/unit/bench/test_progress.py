@@ -13,8 +13,8 @@ from bench.reporting.terminal.scores_table import suggest_weightless_options
 from bench.store.cell import Cell
 from bench.store.records import Record, StoredScore
 
-LACKED = "What lacked weights is tried again by the same command."
-FAILED = "What failed is tried again with --redo failed."
+LACKED = "Once the missing weights are available, run the same command again."
+FAILED = "To retry the failures, pass --redo failed."
 
 CELLS = {method: Cell(method, method, Prompt("p1", "a ball"), 0, "start") for method in ("still", "svd")}
 

@@ -116,7 +116,7 @@ def test_records_keep_chunk_times_and_earlier_ones_say_unknown(tmp_path: Path) -
     path.write_text(json.dumps(earlier))
     assert video_costs(read_record(path)) == dict.fromkeys(LIVE_COSTS)
     path.write_text(json.dumps({**earlier, "chunks": [{"seconds": 2, "frames": 8}, {"seconds": 1, "frames": 8}]}))
-    with pytest.raises(CorruptFileError, match="do not ascend"):
+    with pytest.raises(CorruptFileError, match="are not in ascending order"):
         read_record(path)
 
 
@@ -194,6 +194,6 @@ def test_chunk_times_join_scored_videos_and_stay(
 
     scored()
     assert scored(timing="t.csv") == (1.0, 3.0, 2.0, "NVIDIA H100")
-    assert "b.mkv: its chunk times are left out: of 99 frames, and it has 16" in capsys.readouterr().err
+    assert "b.mkv: chunk times are ignored: they cover 99 frames, the video has 16" in capsys.readouterr().err
     assert scored(redo="all") == (1.0, 3.0, 2.0, "NVIDIA H100")
     assert [len(record.chunks) for record in Store("out").records()] == [2, 0]

@@ -125,8 +125,8 @@ def test_check_tries_the_sections_of_a_profile(tmp_path: Path) -> None:
     file = tmp_path / "own.toml"
     file.write_text(f'extends = "mini"\nname = "own"\n[methods.mine]\n{WAN}')
     checks = {check.check: check for check in check_plugins(str(file), load_profile(str(file)))}
-    assert checks["it is a dataclass whose settings have defaults or stand in the profile"].ok
-    assert 'no weights at "w"' in checks["it leaves the shared first chunk as it is"].detail
+    assert checks["it is a dataclass whose settings have defaults or are set in the profile"].ok
+    assert 'no weights at "w"' in checks["it leaves the shared first chunk unchanged"].detail
     file.write_text('extends = "mini"\nname = "own"\n')
     with pytest.raises(PluginError, match="nothing to check"):
         list(check_plugins(str(file), load_profile(str(file))))

@@ -146,12 +146,12 @@ def test_a_video_is_tried_until_no_option_saves_more(file: str, tmp_path: Path) 
     assert [record.status for record in made] == ["failed"] * 3
     assert tries(run) == ["none", "model", "sequential", "sequential", "sequential"]
     assert "hungry raised OutOfMemoryError" in made[0].reason
-    assert 'no further try: offload = "sequential" saves the most memory there is' in made[2].reason
+    assert 'cannot retry: offload = "sequential" already saves the most memory' in made[2].reason
 
 
 @pytest.mark.parametrize(
     ("method", "why"),
-    [("bare", "bare has no setting `offload`"), ("stubborn", "it keeps its networks on the device")],
+    [("bare", "bare has no `offload` setting"), ("stubborn", "it keeps its networks on the device")],
 )
 def test_methods_that_cannot_save_memory_say_so(file: str, tmp_path: Path, method: str, why: str) -> None:
     run, spec = worker(file, tmp_path, method)
@@ -212,5 +212,5 @@ def test_errors_of_memory() -> None:
     assert not is_out_of_memory(RuntimeError("CUDA out of luck"))
     assert not is_out_of_memory(None)
     assert next_offload({"offload": "model"}, "x") == {"offload": "sequential"}
-    with pytest.raises(ConfigError, match="x has no setting `offload`"):
+    with pytest.raises(ConfigError, match="x has no `offload` setting"):
         next_offload({"offload": "a little"}, "x")

@@ -52,7 +52,7 @@ class Mute(Exception):
 def test_whatever_is_raised_comes_out_as_one_error(raised: BaseException, words: str) -> None:
     with pytest.raises(MethodFailure) as caught, wrap_errors(MethodFailure, "x"):
         raise raised
-    assert re.fullmatch(rf"{re.escape(words)} \(test_bench_guards\.py, line \d+\)", str(caught.value))
+    assert re.fullmatch(rf"{re.escape(words)} \(test_plugin_isolation\.py, line \d+\)", str(caught.value))
     str(caught.value).encode()
 
 
@@ -147,16 +147,16 @@ def test_scores_that_are_none_name_the_metric(score: Any, words: str) -> None:
 @pytest.mark.parametrize(
     ("change", "name"),
     [
-        (lambda: np.seterr(all="raise"), "NumPy's handling of errors"),
+        (lambda: np.seterr(all="raise"), "NumPy's error handling"),
         (lambda: torch.set_default_dtype(torch.float64), "torch's default dtype"),
         (lambda: torch.set_default_device("meta"), "torch's default device"),
         (lambda: torch.set_num_threads(torch.get_num_threads() + 1), "torch's number of threads"),
-        (lambda: torch.set_grad_enabled(False), "torch's recording of gradients"),
+        (lambda: torch.set_grad_enabled(False), "torch's gradient mode"),
         (lambda: torch.use_deterministic_algorithms(True), "torch's deterministic algorithms"),
-        (lambda: setattr(torch.backends.cudnn, "benchmark", True), "torch's choice of algorithms"),
-        (lambda: torch.set_float32_matmul_precision("high"), "torch's precision of products"),
-        (lambda: setattr(torch.backends.cudnn, "allow_tf32", False), "torch's precision of products"),
-        (lambda: setattr(torch.backends.cuda.matmul, "fp32_precision", "tf32"), "torch's precision of products"),
+        (lambda: setattr(torch.backends.cudnn, "benchmark", True), "torch's cuDNN settings"),
+        (lambda: torch.set_float32_matmul_precision("high"), "torch's float32 precision"),
+        (lambda: setattr(torch.backends.cudnn, "allow_tf32", False), "torch's float32 precision"),
+        (lambda: setattr(torch.backends.cuda.matmul, "fp32_precision", "tf32"), "torch's float32 precision"),
     ],
 )
 def test_what_is_changed_is_named_and_put_back(change: Callable[[], object], name: str) -> None:
@@ -224,7 +224,7 @@ def test_threads_left_behind_are_named() -> None:
     with isolated_state(0, 1, warned := []):
         for thread in threads:
             thread.start()
-    assert warned == ["a plugin left the thread t behind: the command waits for its end"]
+    assert warned == ["a plugin left the thread t running; the command waits for it"]
     go_on.set()
     for thread in threads:
         thread.join()

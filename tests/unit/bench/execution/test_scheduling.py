@@ -62,7 +62,7 @@ class Mortal:
 
 class Fake(Pool):
     def __init__(self, grid: Grid, store: Store, size: int, deadly: dict[str, int]) -> None:
-        super().__init__(grid, store, hire=lambda: Mortal(self), size=lambda: size)
+        super().__init__(grid, store, spawn=lambda: Mortal(self), size=lambda: size)
         self.deadly, self.given = dict(deadly), dict[Mortal, list[str]]()
         self.started, self.ended = 0, list[Mortal]()
 
@@ -105,7 +105,7 @@ def test_a_lost_task_is_done_by_another_worker_and_given_up_after_three(size: in
     (survivor,) = (outcome for outcome in outcomes if outcome.task.cell.key == "a1")
     assert survivor.status == "ok"
     assert len(notes) == 4
-    assert "a · p: worker killed by SIGKILL (signal 9); tried again on another one" in notes
+    assert "a · p: worker killed by SIGKILL (signal 9); retrying on another worker" in notes
     assert len(pool.ended) == pool.started
 
 
@@ -121,13 +121,16 @@ def test_what_the_storage_fails_for_a_moment_is_left_and_the_others_are_done(tmp
     with Fake(grid, Store(tmp_path), 1, {}) as pool, pytest.raises(StoreError, match="hindered 1"):
         done.extend(outcome.task.cell.key for outcome in pool.run([task("a", key) for key in keys], notes.append))
     assert done == ["a1", "a2"]
-    assert notes == ["left for later: hindered 1", "left for later: hindered 2"]
+    assert notes == ["left for the next run: hindered 1", "left for the next run: hindered 2"]
 
 
 def test_workers_that_cannot_start_end_the_run_and_cost_no_task_a_try(tmp_path: Path, grid: Grid) -> None:
     with Fake(grid, Store(tmp_path), 2, {"": 4}) as pool:
         assert [outcome.status for outcome in pool.run([task("a")], print)] == ["ok"]
-    with Fake(grid, Store(tmp_path), 2, {"": 5}) as pool, pytest.raises(BenchError, match="5 workers died while they"):
+    with (
+        Fake(grid, Store(tmp_path), 2, {"": 5}) as pool,
+        pytest.raises(BenchError, match="5 workers died during startup"),
+    ):
         list(pool.run([task("a")], print))
 
 
@@ -185,7 +188,7 @@ def test_every_slice_of_a_divided_gpu_has_its_worker(monkeypatch: pytest.MonkeyP
     slices = ["MIG-4f1c", "MIG-GPU-8a2b/1/0", "MIG-9d3e"]
     assert worker_slots(run_of("device=cuda"), visible_gpus) == slices
     assert worker_slots(run_of("device=cuda", "gpus_per_worker=0.5"), visible_gpus) == slices * 2
-    with pytest.raises(ConfigError, match="one slice of a divided GPU"):
+    with pytest.raises(ConfigError, match="only one MIG instance"):
         worker_slots(run_of("device=cuda", "gpus_per_worker=2"), visible_gpus)
     monkeypatch.setattr(torch.cuda, "device_count", lambda: 0)
     assert visible_gpus() == ()
@@ -203,7 +206,7 @@ def test_a_gpu_that_a_worker_does_not_have_is_refused_before_it_starts() -> None
     ("gpus", "per_worker", "workers", "words"),
     [
         ("", 0, 0, "this machine has no CUDA GPU"),
-        ("01", 4, 0, "--gpus-per-worker 4: this machine has 2 GPUs"),
+        ("01", 4, 0, "--gpus-per-worker 4: this machine has only 2 GPUs"),
         ("0", 1, 2, "give --workers 1 or fewer"),
         ("01", 0.5, 5, "give --workers 4 or fewer"),
     ],
@@ -243,7 +246,7 @@ def test_a_senseless_share_of_gpus_is_refused(value: str) -> None:
 
 
 def test_the_note_on_a_killed_process_says_what_may_have_killed_it() -> None:
-    assert describe_exit(-9).startswith("killed by SIGKILL (signal 9), as the kernel does where memory runs out")
+    assert describe_exit(-9).startswith("killed by SIGKILL (signal 9), probably because memory ran out")
     assert describe_exit(3) == "ended with exit code 3"
 
 

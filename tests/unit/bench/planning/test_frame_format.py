@@ -124,5 +124,5 @@ def test_the_plan_names_what_is_left_to_make_rows_alike(tmp_path: Path, capsys: 
     options = ["--size", "32x32", "--rate", "8", "--frames", "20"]
     for given in (0, 2, 4, 6):
         main([*command, *options[:given], "--dry-run"])
-        said = re.findall("To make them match, pass (.*)", capsys.readouterr().err)
+        said = re.findall("To make them match, pass (.*?)(?: \\(lengths.*)?\n", capsys.readouterr().err)
         assert " ".join(said) == " ".join(options[given:])

@@ -224,7 +224,7 @@ def test_classes_that_are_no_dataclass_or_lack_defaults_are_refused() -> None:
 def test_wrong_sections_and_settings_stop_before_the_run(grey: str, prompts: str) -> None:
     with pytest.raises(ConfigError, match=r"unknown method in \[methods\.gray\].*set `class` to one of: command"):
         grid(grey, prompts, "methods.gray.level=3")
-    with pytest.raises(ConfigError, match=r"\[metrics\.mwae\] is no metric"):
+    with pytest.raises(ConfigError, match=r"unknown metric in \[metrics\.mwae\]"):
         grid(grey, prompts, "metrics.mwae.size=3")
     with pytest.raises(ConfigError, match="scuts: its settings raised SettingError"):
         grid(grey, prompts, "metrics.scuts.rule=newest")

@@ -40,7 +40,7 @@ def test_what_a_safety_checker_reads_by_itself_is_asked_for_too(
     (tmp_path / "cosmos_guardrail.py").touch()
     monkeypatch.syspath_prepend(tmp_path)
     lacking = " ".join(reasons("cosmos2_2b", "modern", LARGE, f"run.weights_dir={tmp_path}"))
-    assert "no nvidia/Cosmos-1.0-Guardrail" in lacking
+    assert "nvidia/Cosmos-1.0-Guardrail" in lacking
     for entry in required_weights("cosmos2_2b"):
         if entry.read_by:
             folder = hub_snapshot(entry.repository, "main")
@@ -57,16 +57,16 @@ def test_a_gpu_that_is_too_small_is_named() -> None:
 
 
 def test_without_a_gpu_the_memory_that_one_needs_is_said() -> None:
-    for name, profile, memory in (("helios_base", "modern", "networks take 28.6 GB"), ("svd", "paper", "about 20 GB")):
+    for name, profile, memory in (("helios_base", "modern", "weights need 28.6 GB"), ("svd", "paper", "about 20 GB")):
         assert any("no CUDA GPU" in reason and memory in reason for reason in reasons(name, profile, Machine((), 1e6)))
 
 
 @pytest.mark.parametrize(
     ("name", "gpu", "sentence"),
     [
-        ("framepack", 24.0, r"networks take 25\.7 GB of GPU memory, .* 24 GB"),
-        ("helios_base", 24.0, r"take 28\.6 GB"),
-        ("wan21_vace_1_3b", 12.0, r"take 16\.2 GB"),
+        ("framepack", 24.0, r"weights need 25\.7 GB of GPU memory, .* 24 GB"),
+        ("helios_base", 24.0, r"need 28\.6 GB"),
+        ("wan21_vace_1_3b", 12.0, r"need 16\.2 GB"),
         ("wan21_i2v_14b", 48.0, ""),
         ("ltx2_19b", 24.0, ""),
     ],

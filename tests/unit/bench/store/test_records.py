@@ -65,7 +65,7 @@ def test_a_digit_that_flipped_is_found(path: Path) -> None:
     write_record(path, record)
     text = path.read_text()
     path.write_text(text.replace('"num_frames": 64', '"num_frames": 65'))
-    with pytest.raises(StoreError, match="its checksum is another one"):
+    with pytest.raises(StoreError, match="checksum mismatch"):
         read_record(path)
 
 
@@ -135,7 +135,7 @@ def test_a_wrong_field_is_named_and_the_cell_made_anew(path: Path, field: str, v
         read_record(path)
     said = str(refused.value)
     assert str(path) in said
-    assert "anew" in said
+    assert "regenerates" in said
     assert field.split(".")[0] in said or "it is the record of" in said
 
 

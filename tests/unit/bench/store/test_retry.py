@@ -45,4 +45,4 @@ def test_only_what_may_be_over_soon_is_tried_again(
             retry_transient(ask)(code)  # a request within another one is not waited for twice
     assert asked == [errno.EIO] * 7 + [errno.EACCES]
     assert pauses == [0.1, 0.5, 2.0, 5.0, 20.0, 60.0]
-    assert capsys.readouterr().err.splitlines() == [f"note: trying again in {pause} s: no" for pause in (5, 20, 60)]
+    assert capsys.readouterr().err.splitlines() == [f"note: retrying in {pause} s: no" for pause in (5, 20, 60)]

@@ -101,7 +101,7 @@ def test_numbers_that_are_not_finite_become_null(store: Store) -> None:
 def test_a_torn_record_is_named(store: Store, text: str) -> None:
     path = store.prepare_video_path(CELL).with_suffix(".json")
     path.write_text(text, encoding="utf-8", errors="surrogateescape")
-    with pytest.raises(StoreError, match=r"k1\.json.*anew"):
+    with pytest.raises(StoreError, match=r"k1\.json.*regenerates"):
         store.records()
 
 
@@ -111,7 +111,7 @@ def test_a_torn_video_is_named(store: Store, content: bytes | None) -> None:
     video.unlink()
     if content is not None:
         video.write_bytes(content)
-    with pytest.raises(StoreError, match=r"k1\.mkv: the video .*anew"):
+    with pytest.raises(StoreError, match=r"k1\.mkv: the video .*regenerates"):
         store.find(CELL)
 
 
@@ -130,7 +130,7 @@ def test_a_pipe_in_the_place_of_a_file_is_named_and_nobody_waits_for_it(store: S
     path = store.prepare_video_path(CELL).with_suffix(suffix)
     path.unlink()
     os.mkfifo(path)
-    with pytest.raises(StoreError, match=rf"k1\{suffix}: .*anew"):
+    with pytest.raises(StoreError, match=rf"k1\{suffix}: .*regenerates"):
         store.find(CELL)
     with atomic_write(store.prepare_video_path(CELL)) as temporary:
         temporary.write_bytes(b"abc")
@@ -189,14 +189,14 @@ def test_a_folder_in_the_place_of_a_file_stays(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("name", "words"),
     [
-        ("videos", "a folder lies there"),
-        (".", "a folder lies there"),
-        ("/", "a folder lies there"),
+        ("videos", "this is a folder"),
+        (".", "this is a folder"),
+        ("/", "this is a folder"),
         ("pipe.json", "a pipe or a device"),
         ("none/a.json", "No such file or directory"),
         ("file.json/a.json", "Not a directory"),
         ("a" * 300 + ".json", "File name too long"),
-        ("a.mp4", "name it FILE.json"),
+        ("a.mp4", "must end in .json"),
     ],
 )
 def test_a_name_that_cannot_be_a_file_is_refused_and_nothing_is_left(
@@ -226,7 +226,7 @@ def test_temporary_files_that_no_process_writes_are_swept(store: Store) -> None:
 
 
 def test_latest_is_the_run_started_last(tmp_path: Path) -> None:
-    with pytest.raises(StoreError, match="no run there"):
+    with pytest.raises(StoreError, match="no run found"):
         find_latest_run(tmp_path)
     for age, name in enumerate(("a", "b")):
         Store(tmp_path / name).open(info())
@@ -422,7 +422,7 @@ def test_objects_that_do_not_arrive_are_not_called_damaged(tmp_path: Path, monke
     def refuse(*_: object, **__: object) -> None:
         raise TimeoutError(errno.ETIMEDOUT, "HTTP 503")
 
-    for name, failing, words in (("get_file", cut, "2 bytes arrived of 3"), ("get_file", refuse, "HTTP 503")):
+    for name, failing, words in (("get_file", cut, "received 2 of 3 bytes"), ("get_file", refuse, "HTTP 503")):
         with monkeypatch.context() as patched:
             patched.setattr(LocalFileSystem, name, failing)
             with pytest.raises(StoreError, match=words) as raised:
