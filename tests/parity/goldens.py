@@ -1,4 +1,4 @@
-"""What the parity tests share: a folder of golden data, inputs and outputs of inner modules."""
+"""Shared code of the parity tests: golden data folders, and hooks that record intermediate outputs."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from tests.conftest import golden
 
 
 class Golden:
-    """One folder of golden data of a network; every size comes from its `config.json`."""
+    """A folder with one model's golden data. All sizes come from its `config.json`."""
 
     def __init__(self, name: str, *, holds: str = "io.safetensors", travels: bool = False) -> None:
         self.folder = golden("baselines", name, holds, travels=travels).parent
@@ -46,13 +46,13 @@ def assert_near(ours: Tensor, theirs: Tensor, limit: float, name: str = "output"
 
 
 def relative(ours: Tensor, theirs: Tensor) -> float:
-    """Returns the relative error in the L2 norm."""
+    """Return the relative error in the L2 norm."""
     assert ours.shape == theirs.shape
     return float(torch.linalg.vector_norm(ours - theirs) / torch.linalg.vector_norm(theirs))
 
 
 def captured(modules: dict[str, nn.Module]) -> dict[str, Tensor]:
-    """Returns a dict that holds each module's latest output once the network has run."""
+    """Return a dict that holds each module's latest output once the network has run."""
     outputs: dict[str, Tensor] = {}
     for name, module in modules.items():
 
@@ -65,7 +65,7 @@ def captured(modules: dict[str, nn.Module]) -> dict[str, Tensor]:
 
 @contextmanager
 def inputs_and_outputs(modules: dict[str, nn.Module], out: dict[str, tuple[Any, Any]]) -> Iterator[None]:
-    """Puts each module's latest inputs and output into `out` while the block runs."""
+    """Record each module's latest inputs and output in `out` while the context is active."""
 
     def keep(name: str, module: nn.Module) -> Any:
         def hook(module: nn.Module, inputs: Any, output: Any) -> None:
@@ -82,19 +82,19 @@ def inputs_and_outputs(modules: dict[str, nn.Module], out: dict[str, tuple[Any, 
 
 
 def attention_levels(constructor: dict[str, Any]) -> tuple[bool, ...]:
-    """Returns at which levels a VGen network attends to the text: the scale halves with every level."""
+    """Return whether each level of a VGen model has cross-attention. The scale halves at every level."""
     return tuple(0.5**level in constructor["attn_scales"] for level in range(len(constructor["dim_mult"])))
 
 
 def block_types(levels: tuple[bool, ...]) -> dict[str, tuple[str, ...]]:
-    """Returns diffusers' names of the blocks of a 3D UNet, down and up."""
+    """Return diffusers' names of the blocks of a 3D UNet, down and up."""
     down = tuple("CrossAttnDownBlock3D" if attends else "DownBlock3D" for attends in levels)
     up = tuple("CrossAttnUpBlock3D" if attends else "UpBlock3D" for attends in reversed(levels))
     return {"down_block_types": down, "up_block_types": up}
 
 
 def resize_temporal_parts(network: nn.Module, head_dim: int, heads: int, norm_groups: int, conv_groups: int) -> None:
-    """Gives the halves of a streaming network the heads and groups of the original, where diffusers has others."""
+    """Rebuild a streaming model's temporal layers with the original's head and group counts, which diffusers lacks."""
     for half in [module for module in network.modules() if hasattr(module, "transformer_in")]:
         half.transformer_in = TransformerTemporalModel(
             heads, head_dim, half.conv_in.out_channels, num_layers=1, norm_num_groups=norm_groups
@@ -106,5 +106,5 @@ def resize_temporal_parts(network: nn.Module, head_dim: int, heads: int, norm_gr
 
 
 def official_mawe(warp_error, motion):
-    """Returns the MAWE of the released script, given the numbers of frame pairs."""
+    """Compute MAWE from per-pair values as the official script does."""
     return Mawe().window({"warp_error": warp_error, "motion": motion, "motion_squared": motion}, 0, len(motion) + 1)

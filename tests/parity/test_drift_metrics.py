@@ -1,4 +1,4 @@
-"""Colour drift, motion drift and chunk discontinuity against the scripts that long-video papers use."""
+"""Color drift, motion drift and chunk discontinuity against the scripts that long-video papers use."""
 
 from __future__ import annotations
 
@@ -18,27 +18,27 @@ from tests.conftest import golden
 GOLDEN = golden("fidelity", travels=False)
 MOTION = json.loads((GOLDEN / "motion_drift.json").read_text())
 JUMPS = json.loads((GOLDEN / "chunk_discontinuity.json").read_text())["given_flow"]
-COLOURS = json.loads((GOLDEN / "colour_drift.json").read_text())
+COLORS = json.loads((GOLDEN / "colour_drift.json").read_text())
 
 
-@pytest.mark.parametrize("name", COLOURS["clips"])
-def test_colour_drift(name: str) -> None:
-    found = score(GOLDEN / "clips" / f"{name}.mkv", metrics=["color_drift"])["color_drift"]
-    expected = COLOURS["clips"][name]
-    assert found.value == pytest.approx(100 * (1 - expected["whole"]["l1"] / 2), abs=1e-6)
+@pytest.mark.parametrize("name", COLORS["clips"])
+def test_color_drift(name: str) -> None:
+    result = score(GOLDEN / "clips" / f"{name}.mkv", metrics=["color_drift"])["color_drift"]
+    expected = COLORS["clips"][name]
+    assert result.value == pytest.approx(100 * (1 - expected["whole"]["l1"] / 2), abs=1e-6)
     for end in (1, 8):
-        own = ColorDrift().window(found.series, 0, end)
+        own = ColorDrift().window(result.series, 0, end)
         assert own == pytest.approx(100 * (1 - expected[f"end_{end}"]["l1"] / 2), abs=1e-6)
-    assert ColorDrift().window(found.series, 1, 4) is None
+    assert ColorDrift().window(result.series, 1, 4) is None
 
 
-class Positions:
-    """Stands for the flow network: the grey level of a frame is the place of a pattern, in pixels."""
+class PositionFlowModel:
+    """A fake flow model that treats a frame's gray level as a position in pixels."""
 
     smallest_side, device = 16, "cpu"
 
     def stream(self):
-        return Positions.Stream()
+        return PositionFlowModel.Stream()
 
     class Stream:
         def __init__(self):
@@ -58,10 +58,10 @@ class Positions:
 
 @pytest.fixture
 def given_flow(monkeypatch):
-    monkeypatch.setattr("metrics.flow.estimators.load_vbench_raft", lambda *settings: Positions())
+    monkeypatch.setattr("metrics.flow.estimators.load_vbench_raft", lambda *settings: PositionFlowModel())
 
 
-def scored(metric, fps, positions, side=64):
+def score_positions(metric, fps, positions, side=64):
     accumulator = metric.begin("", fps)
     frames = np.array(positions, np.uint8)[:, None, None, None].repeat(side, 1).repeat(side, 2).repeat(3, 3)
     for chunk in np.array_split(frames, max(1, len(frames) // 7)):
@@ -72,14 +72,14 @@ def scored(metric, fps, positions, side=64):
 @pytest.mark.parametrize("name", MOTION["cases"])
 def test_motion_drift(given_flow, name):
     case = MOTION["cases"][name]
-    found, expected = scored(MotionDrift(), float(case["fps"]), case["position"]), case["result"]
+    result, expected = score_positions(MotionDrift(), float(case["fps"]), case["position"]), case["result"]
     if expected is None:
-        assert found.value is None
-        assert found.reason
+        assert result.value is None
+        assert result.reason
         return
     first, last = expected["first_move"], expected["last_move"]
-    assert (found.parts["first_moves"], found.parts["last_moves"]) == (first, last)
-    assert found.value == (0 if first and not last else 100)
+    assert (result.parts["first_moves"], result.parts["last_moves"]) == (first, last)
+    assert result.value == (0 if first and not last else 100)
 
 
 @pytest.mark.parametrize("name", JUMPS)
@@ -89,5 +89,5 @@ def test_chunk_discontinuity(given_flow, name):
     for step in motion:  # there and back again, so that every place is a grey level
         positions.append(positions[-1] + (step if positions[-1] + step < 256 else -step))
     for jumps, expected in JUMPS[name]["score_by_k"].items():
-        found = scored(ChunkDiscontinuity(jumps=int(jumps)), 8.0, positions, side=16)
-        assert found.value == (None if expected == "nan" else pytest.approx(expected, rel=1e-6))
+        result = score_positions(ChunkDiscontinuity(jumps=int(jumps)), 8.0, positions, side=16)
+        assert result.value == (None if expected == "nan" else pytest.approx(expected, rel=1e-6))

@@ -1,4 +1,4 @@
-"""PSNR, SSIM and LPIPS against the values of the scripts that people use."""
+"""PSNR, SSIM and LPIPS against the results of widely used scripts."""
 
 from __future__ import annotations
 
@@ -21,16 +21,16 @@ VALUES = json.loads((GOLDEN / "fidelity.json").read_text())
 REFERENCE = GOLDEN / "clips" / "ref.mkv"
 
 
-def scored(name: str, metric: Fidelity) -> tuple[float, np.ndarray, dict[str, object]]:
+def score_clip(name: str, metric: Fidelity) -> tuple[float, np.ndarray, dict[str, object]]:
     video = REFERENCE if name == "equal" else GOLDEN / "clips" / f"{name}.mkv"
-    found = score(video, metrics=[metric])[metric.info.name]
-    return found.value, np.array(found.series[metric.column]), dict(found.parts)
+    result = score(video, metrics=[metric])[metric.info.name]
+    return result.value, np.array(result.series[metric.column]), dict(result.parts)
 
 
 @pytest.mark.parametrize("name", VALUES["pairs"])
-def test_psnr_is_that_of_the_mean_error(name: str) -> None:
+def test_psnr_uses_the_mean_squared_error(name: str) -> None:
     expected = VALUES["pairs"][name]
-    value, errors, parts = scored(name, Psnr(str(REFERENCE)))
+    value, errors, parts = score_clip(name, Psnr(str(REFERENCE)))
     np.testing.assert_allclose(errors, expected["per_frame"]["mse_0_255"], rtol=1e-6)
     assert value == (IDENTICAL_PSNR if name == "equal" else pytest.approx(expected["own_whole"]["psnr"], rel=1e-6))
     assert parts["mean_of_frames"] == pytest.approx(expected["scripts"]["teacache"]["psnr"], abs=1e-3)
@@ -40,29 +40,27 @@ def test_psnr_is_that_of_the_mean_error(name: str) -> None:
 
 
 def test_the_two_videos_may_come_in_different_chunks(monkeypatch: pytest.MonkeyPatch) -> None:
-    whole, _, _ = scored("noisy", Psnr(str(REFERENCE)))
+    whole, _, _ = score_clip("noisy", Psnr(str(REFERENCE)))
     monkeypatch.setattr(reader, "CHUNK_PIXELS", 0)  # one frame at a time, as where frames are large
-    assert scored("noisy", Psnr(str(REFERENCE)))[0] == whole
+    assert score_clip("noisy", Psnr(str(REFERENCE)))[0] == whole
 
 
 @pytest.mark.parametrize("name", VALUES["pairs"])
 def test_ssim_has_a_gaussian_window_and_no_border(name: str) -> None:
     expected = VALUES["pairs"][name]
-    value, similarities, _ = scored(name, Ssim(str(REFERENCE)))
+    value, similarities, _ = score_clip(name, Ssim(str(REFERENCE)))
     np.testing.assert_allclose(similarities, expected["per_frame"]["ssim_gauss11_valid_skimage"], atol=1e-6)
     assert value == pytest.approx(expected["own_whole"]["ssim"], abs=1e-6)
 
 
-def test_a_large_frame_is_compared_strip_by_strip(monkeypatch: pytest.MonkeyPatch) -> None:
-    whole, _, _ = scored("noisy", Ssim(str(REFERENCE)))
+def test_ssim_does_not_depend_on_the_strip_height(monkeypatch: pytest.MonkeyPatch) -> None:
+    whole, _, _ = score_clip("noisy", Ssim(str(REFERENCE)))
     monkeypatch.setattr(fidelity, "SSIM_STRIP_ROWS", 7)
-    assert scored("noisy", Ssim(str(REFERENCE)))[0] == pytest.approx(whole, rel=1e-12)
+    assert score_clip("noisy", Ssim(str(REFERENCE)))[0] == pytest.approx(whole, rel=1e-12)
 
 
 @pytest.mark.parametrize("package", ["here", "missing"])
-def test_missing_weights_are_named_with_the_line_that_fetches_them(
-    package: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_missing_weights_error_names_the_fetch_command(package: str, monkeypatch: pytest.MonkeyPatch) -> None:
     if package == "missing":
         monkeypatch.setitem(sys.modules, "lpips", None)
     with pytest.raises(WeightsError, match=f"python -m bench fetch lpips.*{ALEXNET_FILE}"):
@@ -85,14 +83,14 @@ def alexnet(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.mark.parametrize("name", ["equal", "noisy", "hue", "jump"])
-def test_lpips_is_that_of_its_authors(name: str, alexnet: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_lpips_matches_the_official_implementation(name: str, alexnet: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("metrics.runtime.weights.file_sha256", lambda path: "7be5be79")
     expected = VALUES["pairs"][name]
-    value, distances, _ = scored(name, Lpips(str(REFERENCE), weights=str(alexnet)))
+    value, distances, _ = score_clip(name, Lpips(str(REFERENCE), weights=str(alexnet)))
     np.testing.assert_allclose(distances, expected["per_frame"]["lpips_alex"], atol=1e-6)
     assert value == pytest.approx(expected["own_whole"]["lpips"], abs=1e-6)
 
 
-def test_a_file_that_is_not_the_released_one_is_refused(alexnet: Path) -> None:
+def test_weights_with_the_wrong_hash_are_rejected(alexnet: Path) -> None:
     with pytest.raises(WeightsError, match="is not the official alexnet-owt"):
         Lpips(str(REFERENCE), weights=str(alexnet)).begin("", 8.0)

@@ -1,4 +1,4 @@
-"""The metrics against what the miniature world knows: exact flow, exact cuts, faults one put in oneself."""
+"""The metrics against the ground truth of toy videos: exact flow, exact cuts and injected corruptions."""
 
 import numpy as np
 import pandas as pd
@@ -18,28 +18,28 @@ from metrics.continuity.scuts import SceneCuts
 from metrics.flow.warping import pair_numbers
 from metrics.scoring import VideoScorer
 
-TOOLS = instruments()
+METRICS = instruments()
 SCENE = parse("a striped red square sliding left and right on sand, the camera pans left")
 
 
-def errors_of(estimator, weights, clips):
-    """Returns the mean errors of an estimator by reading."""
+def mean_flow_errors(estimator, weights, clips):
+    """Return the mean errors of an estimator by reading."""
     rows = [row for clip in range(clips) for row in flow_rows(estimator, weights, clip)]
     return pd.DataFrame(rows).mean(numeric_only=True)
 
 
 def test_the_end_point_error_of_dis_is_below_that_of_no_flow():
-    found = errors_of("dis", "", 8)
-    assert found["all"] < 0.7 * found["nothing moves"]
-    assert found["visible"] <= found["all"]
-    assert found["true flow"] < 0.2 * found["no flow"]
+    result = mean_flow_errors("dis", "", 8)
+    assert result["all"] < 0.7 * result["nothing moves"]
+    assert result["visible"] <= result["all"]
+    assert result["true flow"] < 0.2 * result["no flow"]
 
 
-def test_the_mini_network_is_better_than_dis():
-    assert errors_of("mini", str(resolve_weights(RAFT)), 4)["all"] < errors_of("dis", "", 4)["all"]
+def test_toy_raft_is_more_accurate_than_dis():
+    assert mean_flow_errors("mini", str(resolve_weights(RAFT)), 4)["all"] < mean_flow_errors("dis", "", 4)["all"]
 
 
-def test_the_true_flow_of_whole_pixels_is_warped_without_any_error():
+def test_true_integer_flow_has_no_warp_error():
     clip = Clip(parse("a red square standing still on sand, the camera pans left"), 5)
     step = 2.0 / clip.flow(0, 1)[0][0, 0, 0]  # so many frames that the ground moves by two pixels
     frames = torch.from_numpy(clip.render_at(np.array([0.0, step]))).permute(0, 3, 1, 2)
@@ -61,32 +61,32 @@ def test_fast_pans_raise_no_alarm(speed):
     assert [row["found"] for video in range(3) for row in cut_rows("pan", video, speed)] == [0] * 3
 
 
-def scores(fault, num_frames=64):
-    scorer = VideoScorer(TOOLS, "", FPS)
+def compute_scores(fault, num_frames=64):
+    scorer = VideoScorer(METRICS, "", FPS)
     for frames in FaultyClip(SCENE, 7, fault, num_frames).stream():
         scorer.update(frames)
     return scorer.compute(SEAMS)
 
 
 def test_seams_are_seen_by_the_seam_metric_and_not_by_scuts():
-    sound, jumping = scores(Fault("seam", 0, 16, 16)), scores(Fault("seam", 2, 16, 16))
+    sound, jumping = compute_scores(Fault("seam", 0, 16, 16)), compute_scores(Fault("seam", 2, 16, 16))
     assert jumping["scuts"].value == sound["scuts"].value == 0
     assert jumping["seams"].value > 1.3 * sound["seams"].value
 
 
 def test_freezing_is_seen_by_stillness_and_not_by_the_warp_error():
-    sound, frozen = scores(Fault("freeze", 0)), scores(Fault("freeze", 48, 16))
+    sound, frozen = compute_scores(Fault("freeze", 0)), compute_scores(Fault("freeze", 48, 16))
     assert frozen["stillness"].value > 70 > sound["stillness"].value
     assert frozen["stillness"].parts["flag"] == "frozen"
     assert frozen["mawe"].parts["mean_warp_error"] < 0.5 * sound["mawe"].parts["mean_warp_error"]
 
 
-def test_a_measured_scene_answers_to_flicker():
-    errors = [row["value"] for row in dose_rows(TOOLS, 2, kinds=("flicker",)) if row["reading"] == "warp_error"]
+def test_warp_error_increases_with_flicker():
+    errors = [row["value"] for row in dose_rows(METRICS, 2, kinds=("flicker",)) if row["reading"] == "warp_error"]
     assert errors == sorted(errors)
 
 
-def test_lossy_coding_moves_no_cut():
+def test_lossy_compression_does_not_move_cuts():
     scene, fault = SCENE, KINDS[1]
     frames = FaultyClip(scene, 7, fault, 64).render(0, 64)
     for video in (frames, coded(enlarged(frames, 4), 28)):

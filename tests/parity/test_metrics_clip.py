@@ -1,4 +1,4 @@
-"""CLIP scores against the reference recipe on a tiny open_clip model with both activations."""
+"""CLIP scores against the reference implementation, on a tiny open_clip model with both activations."""
 
 import json
 
@@ -41,10 +41,10 @@ def tiny(request, tmp_path_factory):
 
 with np.load(GOLDEN / "clip" / "clip_golden.npz") as file:
     ARRAYS = file.files
-SCORED = named("(.+)__cos_gelu", ARRAYS)
+CLIP_NAMES = named("(.+)__cos_gelu", ARRAYS)
 
 
-@pytest.mark.parametrize("clip", SCORED)
+@pytest.mark.parametrize("clip", CLIP_NAMES)
 def test_cosines_scores_and_prefixes(tiny, recorded, clip):
     activation, metric = tiny
     frames = read_clip(clip)
@@ -66,14 +66,14 @@ def test_raw_features(tiny, recorded):
     activation, metric = tiny
     feature = metric.features()[0]
     running = metric.open(feature, json.loads((GOLDEN / "clip" / "prompts.json").read_text())[0])
-    running.update(read_clip(SCORED[0]))
+    running.update(read_clip(CLIP_NAMES[0]))
     arrays = running.arrays()
-    np.testing.assert_allclose(arrays["image"], recorded[f"{SCORED[0]}__image_raw_{activation}"], atol=1e-4)
+    np.testing.assert_allclose(arrays["image"], recorded[f"{CLIP_NAMES[0]}__image_raw_{activation}"], atol=1e-4)
     np.testing.assert_allclose(arrays["text"], recorded[f"text_raw_{activation}"][0], atol=1e-4)
 
 
 @pytest.mark.parametrize("key", named(r"(pre\d+_pil_.+)", ARRAYS))
-def test_frames_are_fitted_as_by_the_reference(recorded, key):
+def test_preprocessing_matches_the_reference(recorded, key):
     size, _, clip = key.removeprefix("pre").split("_", 2)
     fitted = image_transform_v2(PreprocessCfg(size=int(size), mean=(0, 0, 0), std=(1, 1, 1)), is_train=False)
     expected = recorded[key].reshape(-1, int(size), int(size), 3)

@@ -1,4 +1,4 @@
-"""MAWE against numbers of the released script, given the same flow, and through a seeded RAFT."""
+"""MAWE against the results of the official script, with precomputed flow and with a seeded RAFT."""
 
 import hashlib
 import importlib.util
@@ -21,13 +21,13 @@ from tests.parity.goldens import official_mawe
 GOLDEN = golden("metrics")
 
 
-def holding(array):
-    """Returns the names of the files that hold an array."""
-    found = []
+def list_goldens_with(array):
+    """Return the names of the files that hold an array."""
+    result = []
     for path in sorted((GOLDEN / "mawe").glob("*.npz")):
         with np.load(path) as file:
-            found += [path.stem] if array in file.files else []
-    return found
+            result += [path.stem] if array in file.files else []
+    return result
 
 
 def load(name):
@@ -35,21 +35,21 @@ def load(name):
         return {key: file[key] for key in file.files}
 
 
-def clip_of(name, data):
-    """Returns the clip of a file: the one it names, or its own name; "resized_CLIP_SIZE" where there is a size."""
+def get_clip_name(name, data):
+    """Return the clip of a file: the one it names, or its own name; "resized_CLIP_SIZE" where there is a size."""
     if "clip" in data:
         return str(data["clip"])
     return name.removeprefix("resized_").rsplit("_", 1)[0] if "size" in data else name
 
 
-def test_clips_decode_to_the_bytes_the_goldens_were_made_from():
+def test_clips_match_the_hashes_of_the_goldens():
     meta = json.loads((GOLDEN / "clips" / "meta.json").read_text())
     assert {n: hashlib.sha256(read_clip(n).tobytes()).hexdigest() for n in meta} == {
         n: m["sha256_rgb"] for n, m in meta.items()
     }
 
 
-class GivenFlow:
+class ReplayedFlow:
     """A flow estimator that replays a flow."""
 
     device = "cpu"
@@ -64,12 +64,12 @@ class GivenFlow:
         return _PairwiseStream(lambda left, right: next(replay))
 
 
-@pytest.mark.parametrize("name", holding("flow"))
-def test_given_flow_gives_the_scripts_numbers(name):
+@pytest.mark.parametrize("name", list_goldens_with("flow"))
+def test_precomputed_flow_reproduces_the_official_script(name):
     data = load(name)
-    frames = read_clip(clip_of(name, data))[: int(data["n_frames"])]
+    frames = read_clip(get_clip_name(name, data))[: int(data["n_frames"])]
     size = tuple(int(s) for s in data["size"]) if "size" in data else 0
-    running = FlowStatisticsPass(GivenFlow(data["flow"]), size)
+    running = FlowStatisticsPass(ReplayedFlow(data["flow"]), size)
     running.update(frames)
     pairs = running.arrays()
     np.testing.assert_array_equal(pairs["known"], data["known_pixels"])
@@ -92,21 +92,21 @@ def test_given_flow_gives_the_scripts_numbers(name):
             assert Mawe().window(series, 0, int(stop)) == expected
 
 
-@pytest.mark.parametrize("name", holding("warped0"))
+@pytest.mark.parametrize("name", list_goldens_with("warped0"))
 def test_first_warped_frame_and_its_holes(name):
     data = load(name)
     size = tuple(int(s) for s in data["size"]) if "size" in data else 0
-    left = resize_frames(read_clip(clip_of(name, data))[:1], size)
+    left = resize_frames(read_clip(get_clip_name(name, data))[:1], size)
     warped, known = forward_warp(left, torch.from_numpy(data["flow"][:1].astype(np.float32)))
     np.testing.assert_array_equal(known[0].numpy(), ~data["unknown0"])
     np.testing.assert_array_equal(np.where(known[0], warped[0], 0), np.where(data["unknown0"], 0, data["warped0"]))
 
 
-@pytest.mark.parametrize("name", holding("resized_first2"))
-def test_resize_is_the_scripts(name):
+@pytest.mark.parametrize("name", list_goldens_with("resized_first2"))
+def test_resize_matches_the_official_script(name):
     data = load(name)
     size = tuple(int(s) for s in data["size"])
-    resized = resize_frames(read_clip(clip_of(name, data))[:2], size)
+    resized = resize_frames(read_clip(get_clip_name(name, data))[:2], size)
     np.testing.assert_array_equal(resized.numpy(), data["resized_first2"])
 
 

@@ -1,4 +1,4 @@
-"""SCuts against PySceneDetect's own reading of the same files, and against its version 0.6.2."""
+"""SCuts against the results of PySceneDetect on the same files, including its version 0.6.2."""
 
 import json
 
@@ -13,7 +13,7 @@ GOLDEN = golden("metrics")
 NAMES = sorted(path.stem for path in (GOLDEN / "scene").glob("*.json"))
 
 
-def cuts_of(frames, fps, rule="installed"):
+def detect_cuts(frames, fps, rule="installed"):
     accumulator = SceneCuts(rule).begin("", fps)
     accumulator.update(frames)
     return accumulator.compute()
@@ -24,11 +24,11 @@ def test_cuts_of_both_rules_and_of_every_prefix(name):
     golden = json.loads((GOLDEN / "scene" / f"{name}.json").read_text())
     fps = json.loads((GOLDEN / "clips" / "meta.json").read_text())[name]["fps"]
     frames = read_clip(name)
-    score = cuts_of(frames, fps)
+    score = detect_cuts(frames, fps)
     assert score.series["cuts"] == golden["cuts"]
     assert score.value == golden["n_cuts"]
     assert [score.parts["detector_height"], score.parts["detector_width"]] == golden["processed_size_hw"]
-    assert cuts_of(frames, fps, "0.6.2").series["cuts"] == golden["cuts_by_version"]["0.6.2"]
+    assert detect_cuts(frames, fps, "0.6.2").series["cuts"] == golden["cuts_by_version"]["0.6.2"]
     for stop, cuts in golden["cuts_prefix"].items():
         assert SceneCuts().window(score.series, 0, int(stop)) == len(cuts), stop
 

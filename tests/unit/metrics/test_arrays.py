@@ -1,4 +1,4 @@
-"""Scoring frames in memory, and metrics that other packages bring."""
+"""Scoring of frames in memory, and metrics installed by other packages."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from metrics.registry import metric_entry_points
 from metrics.vbench.dynamic_degree import DynamicDegree
 from tests.conftest import handed
 
-ELSEWHERE = """
+PLUGIN_SOURCE = """
 from dataclasses import dataclass
 from metrics.api import Score, metric
 
@@ -50,7 +50,7 @@ class Count:
     def compute(self, seams=()):
         return Score(float(self.count), {"fps": self.fps, "longest": max(self.calls), "seams": list(seams)})
 """
-ANNOUNCED = """[bench.metrics]
+PLUGIN_ENTRY_POINTS = """[bench.metrics]
 length = elsewhere:Length
 misnamed = elsewhere:Length
 absent = elsewhere:Absent
@@ -58,45 +58,45 @@ homeless = no_such_module:Length
 """
 
 
-def install(folder: Path) -> None:
-    """Puts a package with a metric into a folder, as `pip install` would."""
-    (folder / "elsewhere.py").write_text(ELSEWHERE)
+def install_plugin(folder: Path) -> None:
+    """Write a package with a metric into a folder, as `pip install` would."""
+    (folder / "elsewhere.py").write_text(PLUGIN_SOURCE)
     info = folder / "elsewhere-1.dist-info"
     info.mkdir()
     (info / "METADATA").write_text("Metadata-Version: 2.1\nName: elsewhere\nVersion: 1\n")
-    (info / "entry_points.txt").write_text(ANNOUNCED)
+    (info / "entry_points.txt").write_text(PLUGIN_ENTRY_POINTS)
 
 
 @pytest.fixture
 def installed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
-    """Has a package with a metric on the path."""
-    install(tmp_path)
+    """Put a package with a metric on the import path."""
+    install_plugin(tmp_path)
     monkeypatch.syspath_prepend(str(tmp_path))
     yield
     sys.modules.pop("elsewhere", None)
 
 
-def moving(count: int) -> np.ndarray[Any, np.dtype[np.uint8]]:
+def make_moving_frames(count: int) -> np.ndarray[Any, np.dtype[np.uint8]]:
     texture = np.random.default_rng(3).integers(0, 256, (24, 40, 3), dtype=np.uint8).repeat(4, 0).repeat(4, 1)
     return np.stack([texture[:96, i : i + 96] for i in range(count)])
 
 
 @pytest.mark.usefixtures("installed")
-def test_a_metric_of_an_installed_package_is_found_by_name(tmp_path: Path) -> None:
+def test_installed_metric_is_found_by_name(tmp_path: Path) -> None:
     frames = np.zeros((40, 8, 8, 3), np.uint8)
-    found = score_frames(frames, 12, metrics=["length", "scuts"], seams=(16,))
-    assert list(found) == ["length", "scuts"]
-    assert found["length"] == Score(40.0, {"fps": 12.0, "longest": 16, "seams": [16]})
+    result = score_frames(frames, 12, metrics=["length", "scuts"], seams=(16,))
+    assert list(result) == ["length", "scuts"]
+    assert result["length"] == Score(40.0, {"fps": 12.0, "longest": 16, "seams": [16]})
     path = tmp_path / "a.mkv"
     with VideoWriter(path, 12.0) as video:
         video.write(frames)
     assert score(path, metrics=["length"])["length"].value == 40.0
 
 
-def test_a_package_installed_meanwhile_is_found(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_package_installed_at_runtime_is_found(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.syspath_prepend(str(tmp_path))
     before = metric_entry_points()
-    install(tmp_path)
+    install_plugin(tmp_path)
     assert metric_entry_points().keys() - before == {"length", "misnamed", "absent", "homeless"}
 
 
@@ -110,18 +110,18 @@ def test_a_package_installed_meanwhile_is_found(tmp_path: Path, monkeypatch: pyt
         ("lenght", r"unknown metric 'lenght'\. Available: .*length, .*mawe, misnamed"),
     ],
 )
-def test_a_metric_that_cannot_be_had_is_named(name: str, message: str) -> None:
+def test_unavailable_metric_is_named_in_the_error(name: str, message: str) -> None:
     with pytest.raises(SettingError, match=message):
         score_frames(np.zeros((2, 8, 8, 3), np.uint8), 8, metrics=[name])
 
 
-def test_two_metrics_of_one_name_are_refused() -> None:
+def test_duplicate_metric_names_are_rejected() -> None:
     with pytest.raises(SettingError, match="two metrics are named 'mawe'"):
         score_frames(np.zeros((2, 8, 8, 3), np.uint8), 8, metrics=["mawe", Mawe(flow="dis")])
 
 
-def test_array_and_iterators_and_file_give_one_score(tmp_path: Path) -> None:
-    frames = moving(20)
+def test_arrays_iterators_and_files_give_the_same_score(tmp_path: Path) -> None:
+    frames = make_moving_frames(20)
     path = tmp_path / "a.mkv"
     with VideoWriter(path, 8.0) as video:
         video.write(frames)
@@ -144,44 +144,44 @@ def test_array_and_iterators_and_file_give_one_score(tmp_path: Path) -> None:
         ([], "at least two frames, got 0"),
     ],
 )
-def test_what_is_no_video_is_refused(frames: Any, message: str) -> None:
+def test_invalid_frames_are_rejected(frames: Any, message: str) -> None:
     with pytest.raises(VideoError, match=message):
         score_frames(frames, 8, metrics=["scuts"])
 
 
 @pytest.mark.parametrize("fps", [0, -1, float("nan"), float("inf"), 1e-6, "10"])
-def test_a_rate_that_is_none_is_refused(fps: Any) -> None:
+def test_invalid_frame_rate_is_rejected(fps: Any) -> None:
     with pytest.raises(SettingError, match=r"fps must be a number from 0.01 to 1000"):
         score_frames(np.zeros((2, 8, 8, 3), np.uint8), fps, metrics=["scuts"])
 
 
-def test_an_assumed_rate_stays_one() -> None:
-    frames = moving(20)
+def test_assumed_frame_rate_is_passed_to_metrics() -> None:
+    frames = make_moving_frames(20)
     chosen = [DynamicDegree(flow="mini", flow_weights=str(resolve_weights("mini:raft")))]
     assert score_frames(frames, 10, metrics=chosen)["dynamic_degree"].value is not None
     assert "no frame rate" in score_frames(frames, AssumedFps(10), metrics=chosen)["dynamic_degree"].reason
 
 
 @pytest.mark.parametrize("num_frames", [1, 0, -1])
-def test_fewer_than_two_frames_of_a_file_cannot_be_asked_for(tmp_path: Path, num_frames: int) -> None:
+def test_num_frames_below_two_is_rejected(tmp_path: Path, num_frames: int) -> None:
     with pytest.raises(SettingError, match="num_frames must be 2 or more"):
         score(tmp_path, metrics=["scuts"], num_frames=num_frames)
 
 
-def test_a_file_that_is_not_sound_is_warned_of() -> None:
+def test_corrupt_file_triggers_a_warning() -> None:
     with pytest.warns(UserWarning, match=r"dmg_flip_base.mp4: \d damaged frames"):
         score(handed("inputs") / "dmg_flip_base.mp4", metrics=["scuts"])
 
 
-def test_a_changing_text_can_be_copied_and_sent() -> None:
+def test_prompt_schedule_survives_copying_and_pickling() -> None:
     text = PromptSchedule("rain", ((2, "sunshine"),))
     for again in (copy.copy(text), copy.deepcopy(text), pickle.loads(pickle.dumps(text))):
         assert (again, again.changes) == (text, text.changes)
 
 
-def test_a_profile_gives_the_numbers_of_the_command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_profile_gives_the_same_scores_as_bench(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
-    frames = moving(20)
+    frames = make_moving_frames(20)
     with VideoWriter(Path("a.mkv"), 8.0) as writer:
         writer.write(frames)
     Path("prompt.txt").write_text("a red circle on sand\n")
@@ -189,30 +189,30 @@ def test_a_profile_gives_the_numbers_of_the_command(tmp_path: Path, monkeypatch:
     table = bench.score("a.mkv", Path("prompt.txt"), profile="mini", metrics=names, cache=False)
     told = dict(zip(table.metric, table.value, strict=True))
     here = score_frames(frames, fps=8, prompt="a red circle on sand", metrics=names, profile="mini")
-    assert {name: found.value for name, found in here.items()} == told
+    assert {name: result.value for name, result in here.items()} == told
     assert list(score_frames(frames, fps=8, profile="mini")) == list(load_profile("mini").run.metrics)
 
 
-def test_a_metric_without_weights_takes_no_other_one_down(tmp_path: Path) -> None:
-    frames = moving(4)
+def test_missing_weights_skip_only_the_affected_metric(tmp_path: Path) -> None:
+    frames = make_moving_frames(4)
     lacking = ClipScore(weights=str(tmp_path))
     with pytest.warns(UserWarning, match="clip is not scored: CLIP"):
-        found = score_frames(frames, fps=8, metrics=["scuts", lacking, "exposure"])
-    assert [(name, s.value is None) for name, s in found.items()] == [
+        result = score_frames(frames, fps=8, metrics=["scuts", lacking, "exposure"])
+    assert [(name, s.value is None) for name, s in result.items()] == [
         ("scuts", False),
         ("clip", True),
         ("exposure", False),
     ]
-    assert "open_clip_config.json" in found["clip"].reason
+    assert "open_clip_config.json" in result["clip"].reason
     with pytest.raises(WeightsError, match=r"open_clip_config\.json"):
         score_frames(frames, fps=8, metrics=[lacking])
 
 
-def test_a_profile_that_is_not_there_is_named() -> None:
+def test_unknown_profile_is_named_in_the_error() -> None:
     with pytest.raises(SettingError, match="'minni'"):
-        score_frames(moving(4), fps=8, profile="minni")
+        score_frames(make_moving_frames(4), fps=8, profile="minni")
 
 
 @pytest.mark.parametrize("feature", [MusiqScores(), DinoFeatures()])
-def test_a_pass_without_weights_has_a_name(feature: Feature) -> None:
+def test_feature_identity_works_without_weights(feature: Feature) -> None:
     assert feature.identity("").count("missing") == 2

@@ -1,4 +1,4 @@
-"""Bad input: one frame, no rate, small or black frames, features without length. No value, and a reason for each."""
+"""Degenerate input, such as one frame or an unknown frame rate, gives an undefined score with a reason."""
 
 import numpy as np
 import pytest
@@ -32,13 +32,13 @@ def metrics(tmp_path_factory):
     return small_metrics(tmp_path_factory.mktemp("judges"))
 
 
-def moving(num_frames, side=64):
+def make_moving_frames(num_frames, side=64):
     texture = np.random.default_rng(0).integers(0, 256, (24, 48, 3), dtype=np.uint8).repeat(8, 0).repeat(8, 1)
     return np.stack([texture[:side, 2 * i : 2 * i + side] for i in range(num_frames)])
 
 
-def undefined(metrics, frames, fps=FPS):
-    """Returns the reasons of the metrics that have no value; all others have a finite one and no reason."""
+def collect_undefined_reasons(metrics, frames, fps=FPS):
+    """Return the reasons of the metrics that have no value; all others have a finite one and no reason."""
     scorer = VideoScorer(metrics, StyledPrompt("a red disc in watercolour", "watercolour"), fps)
     scorer.update(frames)
     scores = scorer.compute([seam for seam in SEAMS if seam < len(frames)])
@@ -56,12 +56,12 @@ def undefined(metrics, frames, fps=FPS):
     return reasons
 
 
-def test_sound_frames_have_every_value(metrics):
-    assert undefined(metrics, moving(NUM_FRAMES)) == {}
+def test_valid_frames_give_a_value_for_every_metric(metrics):
+    assert collect_undefined_reasons(metrics, make_moving_frames(NUM_FRAMES)) == {}
 
 
-def test_of_one_frame_nothing_is_known_but_what_it_shows(metrics):
-    reasons = undefined(metrics, moving(1))
+def test_single_frame_is_scored_only_by_per_frame_metrics(metrics):
+    reasons = collect_undefined_reasons(metrics, make_moving_frames(1))
     assert set(metrics) - set(reasons) == SCORED_FRAME_BY_FRAME | {"overall_consistency"}
     assert "boundaries" in reasons.pop("seams")
     assert "at least 11 frames" in reasons.pop("repetition")
@@ -69,8 +69,8 @@ def test_of_one_frame_nothing_is_known_but_what_it_shows(metrics):
         assert "two" in reason or "2 frames" in reason, name
 
 
-def test_without_a_rate_nothing_is_said_that_depends_on_it(metrics):
-    reasons = undefined(metrics, moving(NUM_FRAMES), AssumedFps(10.0))
+def test_time_based_metrics_are_undefined_without_a_frame_rate(metrics):
+    reasons = collect_undefined_reasons(metrics, make_moving_frames(NUM_FRAMES), AssumedFps(10.0))
     assert set(reasons) == {"dynamic_degree", "subject_consistency_long", "background_consistency_long"}
     for name, reason in reasons.items():
         assert "states no frame rate" in reason, name
@@ -79,34 +79,34 @@ def test_without_a_rate_nothing_is_said_that_depends_on_it(metrics):
 def test_exposure_has_no_slope_without_a_rate():
     accumulators = [Exposure().begin("", fps) for fps in (10.0, AssumedFps(10.0))]
     for accumulator in accumulators:
-        accumulator.update(moving(NUM_FRAMES))
+        accumulator.update(make_moving_frames(NUM_FRAMES))
     stated, assumed = (accumulator.compute() for accumulator in accumulators)
     assert assumed.value == stated.value
     assert stated.parts["luma_per_10s"] is not None
     assert assumed.parts["luma_per_10s"] is None
 
 
-def test_black_frames_have_no_motion_to_divide_by(metrics):
-    reasons = undefined(metrics, np.zeros((NUM_FRAMES, 64, 64, 3), np.uint8))
+def test_mawe_is_undefined_for_black_frames(metrics):
+    reasons = collect_undefined_reasons(metrics, np.zeros((NUM_FRAMES, 64, 64, 3), np.uint8))
     assert set(reasons) == {"mawe"}
     assert "no motion" in reasons["mawe"]
 
 
 def test_small_frames_have_no_dynamic_degree(metrics):
-    reasons = undefined(metrics, moving(NUM_FRAMES, side=16))
+    reasons = collect_undefined_reasons(metrics, make_moving_frames(NUM_FRAMES, side=16))
     assert set(reasons) == {"dynamic_degree"}
     assert "too small" in reasons["dynamic_degree"]
 
 
-def test_frames_below_what_the_flow_can_read_are_refused_in_a_sentence():
+def test_frames_too_small_for_optical_flow_are_rejected():
     for flow, weights, words in (("dis", "", "at least 12 pixels"), ("mini", RAFT, "at least 64 pixels")):
         scorer = VideoScorer({"mawe": Mawe(flow=flow, flow_weights=weights, size=0)}, "", FPS)
         with pytest.raises(SettingError, match=words):
-            scorer.update(moving(8, side=8))
+            scorer.update(make_moving_frames(8, side=8))
 
 
-def tables_of(image):
-    """What the passes of seams find in 30 frames with these CLIP features."""
+def make_feature_tables(image):
+    """Return the feature tables of a 30-frame video with these CLIP features."""
     draw = np.random.default_rng(0)
     pairs = {name: draw.random(29) for name in ("warp_error", "flow_change")}
     return {
@@ -122,25 +122,25 @@ def tables_of(image):
     }
 
 
-def alone(metric, image):
-    """The metric, and its one pass with these features."""
+def pair_with_features(metric, image):
+    """Return the metric and a feature table that holds these image features."""
     (feature,) = metric.features()
     return metric, {feature: {"image": image}}
 
 
 @pytest.mark.parametrize("silent", [[3], range(30)], ids=["one frame", "all frames"])
-def test_features_without_length_have_no_value(tmp_path, silent):
+def test_zero_image_features_give_undefined_scores(tmp_path, silent):
     image = np.random.default_rng(0).random((30, 4)).astype(np.float32)
     image[list(silent)] = 0
     torch.save(torch.nn.Linear(4, 1).state_dict(), tmp_path / "head.pth")
     cases = [
-        (ClipScore(weights="unread"), tables_of(image)),
-        (Seams(flow="dis", size=0, clip_weights="unread"), tables_of(image)),
-        alone(SubjectConsistency(weights="unread"), image),
-        alone(SubjectConsistencyLong(weights="unread", between="dino"), image),
-        alone(BackgroundConsistency(weights="unread"), image),
-        alone(BackgroundConsistencyLong(weights="unread"), image),
-        alone(AestheticQuality(weights="unread", head=str(tmp_path / "head.pth")), image),
+        (ClipScore(weights="unread"), make_feature_tables(image)),
+        (Seams(flow="dis", size=0, clip_weights="unread"), make_feature_tables(image)),
+        pair_with_features(SubjectConsistency(weights="unread"), image),
+        pair_with_features(SubjectConsistencyLong(weights="unread", between="dino"), image),
+        pair_with_features(BackgroundConsistency(weights="unread"), image),
+        pair_with_features(BackgroundConsistencyLong(weights="unread"), image),
+        pair_with_features(AestheticQuality(weights="unread", head=str(tmp_path / "head.pth")), image),
     ]
     for metric, tables in cases:
         for seams in ((), SEAMS):
@@ -149,29 +149,29 @@ def test_features_without_length_have_no_value(tmp_path, silent):
             assert "zero length" in score.reason, metric.info.name
 
 
-def test_a_text_without_length_has_no_score():
-    tables = tables_of(np.ones((30, 4), np.float32))
+def test_zero_text_features_give_an_undefined_clip_score():
+    tables = make_feature_tables(np.ones((30, 4), np.float32))
     tables[ClipFeatures(weights="unread")]["text"][:] = 0
     score = ClipScore(weights="unread").read(tables, VideoFacts("a red disc", FPS, 30))
     assert score.value is None
     assert "zero length" in score.reason
 
 
-def fading(start, stop):
+def declining_value(start, stop):
     return 50.0 - (start + stop) / 8
 
 
 @pytest.mark.parametrize("name", DRIFTS)
-def test_every_drift_has_a_value_of_a_sound_video_and_a_reason_for_none(name):
+def test_drift_is_defined_for_valid_videos_and_explained_otherwise(name):
     definition = DRIFTS[name]
-    assert definition.read(fading, 100, 10.0) is not None
+    assert definition.read(declining_value, 100, 10.0) is not None
     for num_frames in (0, 1):
-        assert definition.read(fading, num_frames, 10.0) is None
+        assert definition.read(declining_value, num_frames, 10.0) is None
         assert (
             why_undefined(definition, num_frames, 10.0)
             == f"a video of {num_frames} frames is too short for this definition"
         )
-    without_rate = definition.read(fading, 100, 0.0)
+    without_rate = definition.read(declining_value, 100, 0.0)
     assert (without_rate is None) == definition.in_seconds
     if definition.in_seconds:
         assert "no frame rate" in why_undefined(definition, 100, 0.0)
@@ -181,7 +181,7 @@ def test_every_drift_has_a_value_of_a_sound_video_and_a_reason_for_none(name):
     assert "undefined on one of the compared windows" in why_undefined(definition, 100, 10.0)
 
 
-def test_drifts_counted_in_seconds_are_those_that_the_rate_changes():
+def test_time_based_drift_definitions_are_marked():
     assert {name for name, d in DRIFTS.items() if d.in_seconds} == {
         "first_last_5s",
         "std_2s",
@@ -190,13 +190,13 @@ def test_drifts_counted_in_seconds_are_those_that_the_rate_changes():
     }
 
 
-def test_the_last_frame_of_a_sampled_pair_lies_in_its_window() -> None:
+def test_window_must_contain_both_frames_of_a_sampled_pair() -> None:
     series = {"top5": [6.0], "frame": [0.0], "step": [3.0], "threshold": [6.0]}  # frames 0 and 3
     assert [DynamicDegree().window(series, 0, stop) for stop in (2, 3, 4)] == [None, None, 1.0]
 
 
-class Broken:
-    """A flow network one of whose numbers is not finite."""
+class NanFlowModel:
+    """A flow model whose output contains a NaN."""
 
     smallest_side, device = 8, "cpu"
 
@@ -213,24 +213,24 @@ class Broken:
 
 
 def test_flow_that_is_not_finite_gives_no_dynamic_degree(monkeypatch):
-    monkeypatch.setattr(DynamicDegree, "network", Broken())
+    monkeypatch.setattr(DynamicDegree, "network", NanFlowModel())
     scorer = VideoScorer({"it": DynamicDegree()}, "", 8.0)
-    scorer.update(moving(4))
-    found = scorer.compute()["it"]
-    assert found.value is None
-    assert "not finite" in found.reason
-    assert None in found.series["top5"]
-    assert "dynamic" not in found.parts
+    scorer.update(make_moving_frames(4))
+    result = scorer.compute()["it"]
+    assert result.value is None
+    assert "not finite" in result.reason
+    assert None in result.series["top5"]
+    assert "dynamic" not in result.parts
 
 
 def test_flow_that_is_not_finite_gives_no_seams():
     metric = Seams(flow="dis", size=64, clip_model="")
     scorer = VideoScorer({"it": metric}, "", 8.0)
-    scorer.update(moving(32))
+    scorer.update(make_moving_frames(32))
     assert scorer.compute((16,))["it"].value is not None
     tables = {feature: dict(arrays) for feature, arrays in scorer.tables.items()}
     flow = next(arrays for arrays in tables.values() if "flow_change" in arrays)
     flow["motion"] = np.append(flow["motion"][:-1], np.float32("nan"))
-    found = metric.read(tables, VideoFacts("", 8.0, 32, (16,)))
-    assert found.value is None
-    assert "not finite" in found.reason
+    result = metric.read(tables, VideoFacts("", 8.0, 32, (16,)))
+    assert result.value is None
+    assert "not finite" in result.reason

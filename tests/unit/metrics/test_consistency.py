@@ -1,4 +1,4 @@
-"""Consistencies on what is at hand: the miniature networks, and features that are given."""
+"""Subject and background consistency with toy models and precomputed features."""
 
 import json
 
@@ -22,23 +22,23 @@ from metrics.vbench.quality import AestheticQuality, ImagingQuality
 ENCODER = str(resolve_weights("mini:svd/image_encoder"))
 
 
-def scored(metric, frames, chunk):
+def score_in_chunks(metric, frames, chunk):
     scorer = VideoScorer({"it": metric}, "", fps=3.0)
     for start in range(0, len(frames), chunk):
         scorer.update(frames[start : start + chunk])
     return scorer.compute()["it"]
 
 
-def test_the_miniature_encoder_stands_in_and_chunks_change_nothing():
+def test_consistency_does_not_depend_on_chunking():
     draw = np.random.default_rng(0)
     frames = np.concatenate([draw.integers(0, 256, (1, 48, 64, 3), np.uint8).repeat(6, 0) for _ in range(2)])
     metric = SubjectConsistency(weights=ENCODER)
-    whole = scored(metric, frames, 12)
-    assert whole == scored(metric, frames, 5)
+    whole = score_in_chunks(metric, frames, 12)
+    assert whole == score_in_chunks(metric, frames, 5)
     assert whole.series["previous"][5] < 0.999 < min(whole.series["previous"][:5])
     assert whole.value < metric.window(whole.series, 0, 6)
     assert metric.window(whole.series, 0, 6) == pytest.approx(1, abs=1e-5)
-    long = scored(SubjectConsistencyLong(weights=ENCODER, long_weights=ENCODER), frames, 7)
+    long = score_in_chunks(SubjectConsistencyLong(weights=ENCODER, long_weights=ENCODER), frames, 7)
     assert long.parts["clips"] == 2
     assert long.parts["clip_to_clip"] < long.parts["in_clip"]
 
@@ -53,12 +53,12 @@ def test_the_miniature_encoder_stands_in_and_chunks_change_nothing():
         (AestheticQuality(), "LAION-AI"),
     ],
 )
-def test_missing_weights_are_said_before_any_frame(metric, words):
+def test_missing_weights_are_reported_before_the_first_frame(metric, words):
     with pytest.raises(WeightsError, match=words):
         metric.begin("", 8.0)
 
 
-def test_files_of_other_networks_are_refused(tmp_path):
+def test_weights_of_other_models_are_rejected(tmp_path):
     save_file({"layer.weight": torch.zeros(2, 2)}, tmp_path / "model.safetensors")
     with pytest.raises(WeightsError, match="does not hold a DINO transformer"):
         SubjectConsistency(weights=str(tmp_path)).begin("", 8.0)
@@ -72,7 +72,7 @@ def test_files_of_other_networks_are_refused(tmp_path):
 @pytest.mark.parametrize(
     ("kind", "swiglu"), [(Dinov2Model, False), (Dinov2Model, True), (Dinov2ForImageClassification, False)]
 )
-def test_dinov2_of_transformers_gives_the_features_of_that_library(tmp_path, kind, swiglu):
+def test_dinov2_features_match_transformers(tmp_path, kind, swiglu):
     torch.manual_seed(0)
     sizes = {"hidden_size": 32, "num_hidden_layers": 1, "num_attention_heads": 2, "image_size": 518}
     network = kind(Dinov2Config(**sizes, use_swiglu_ffn=swiglu, initializer_range=0.5)).eval()
@@ -83,7 +83,7 @@ def test_dinov2_of_transformers_gives_the_features_of_that_library(tmp_path, kin
         torch.testing.assert_close(load_dino(str(tmp_path), "cpu")(pictures), expected)
 
 
-def test_dinov2_with_missing_weights_is_refused(tmp_path):
+def test_dinov2_with_missing_weights_is_rejected(tmp_path):
     sizes = {"hidden_size": 32, "num_hidden_layers": 1, "num_attention_heads": 4}
     (tmp_path / "config.json").write_text(json.dumps({"model_type": "dinov2", **sizes}))
     save_file({"layernorm.weight": torch.zeros(32)}, tmp_path / "model.safetensors", {"format": "pt"})
@@ -91,7 +91,7 @@ def test_dinov2_with_missing_weights_is_refused(tmp_path):
         load_dino(str(tmp_path), "cpu")
 
 
-def test_features_without_length_have_no_direction_and_no_value():
+def test_zero_features_give_an_undefined_score():
     metric = SubjectConsistency(weights="unread")
     features = np.ones((5, 4), np.float32)
     features[2] = 0
@@ -105,7 +105,7 @@ def test_features_without_length_have_no_direction_and_no_value():
     assert "two" in single.reason
 
 
-def test_the_lag_curve_falls_as_features_turn():
+def test_lag_curve_decreases_as_features_rotate():
     angles = np.linspace(0, np.pi / 2, 41)
     features = np.stack([np.cos(angles), np.sin(angles)], axis=1)
     curve = lag_curve(features)
@@ -115,16 +115,16 @@ def test_the_lag_curve_falls_as_features_turn():
 
 
 def test_negative_cosines_count_as_zero():
-    found = similarities(np.array([[1.0, 0.0], [-1.0, 0.0], [1.0, 0.0]]))
-    assert consistency(**found) == pytest.approx((0 + 0 + 0 + 1) / 4)
+    result = similarities(np.array([[1.0, 0.0], [-1.0, 0.0], [1.0, 0.0]]))
+    assert consistency(**result) == pytest.approx((0 + 0 + 0 + 1) / 4)
 
 
-def test_a_checkpoint_says_its_own_shape():
+def test_architecture_is_inferred_from_the_checkpoint():
     sizes = {"width": 64, "depth": 2, "heads": 1, "patch": 8, "table": 4, "mlp": 96, "scaled": True}
     assert sizes_of(VisionTransformer(**sizes).state_dict()) == sizes
 
 
-def test_only_a_square_picture_that_fits_takes_the_table_as_it_is():
+def test_position_table_is_interpolated_unless_the_image_fits():
     table = torch.randn(1, 1 + 16, 8, generator=torch.Generator().manual_seed(0))
     assert position_table(table, 4, 4, square=True) is table
     shifted = position_table(table, 4, 4, square=False)
@@ -133,13 +133,13 @@ def test_only_a_square_picture_that_fits_takes_the_table_as_it_is():
     assert position_table(table, 4, 7, square=False).shape == (1, 1 + 28, 8)
 
 
-def test_the_background_reads_other_pixels_than_the_clip_score(tmp_path):
+def test_background_consistency_uses_vbench_preprocessing(tmp_path):
     (feature,) = BackgroundConsistency(weights=str(tmp_path)).features()
     assert feature.preprocess == "vbench"
     assert "vbench" in feature.identity("")
 
 
-def long_series(num_frames, fps=10.0):
+def make_constant_clip_series(num_frames, fps=10.0):
     """The series of a video whose clips are all alike, inside and among each other."""
     spans = clip_spans(num_frames, fps)
     starts, stops = ([float(edge) for edge in edges] for edges in zip(*spans, strict=True))
@@ -155,16 +155,18 @@ def long_series(num_frames, fps=10.0):
 
 @pytest.mark.parametrize("metric", [SubjectConsistencyLong(), BackgroundConsistencyLong()])
 @pytest.mark.parametrize("num_frames", [45, 200, 600])
-def test_a_video_that_stays_as_it_is_shows_no_drift_of_long_consistency(metric, num_frames):
-    window = bind_window(metric, long_series(num_frames))
-    found = {name: drift.read(window, num_frames, 10.0) for name, drift in DRIFTS.items()}
-    assert {name: value for name, value in found.items() if value not in (None, pytest.approx(0))} == {}
+def test_constant_video_has_no_long_consistency_drift(metric, num_frames):
+    window = bind_window(metric, make_constant_clip_series(num_frames))
+    result = {name: drift.read(window, num_frames, 10.0) for name, drift in DRIFTS.items()}
+    assert {name: value for name, value in result.items() if value not in (None, pytest.approx(0))} == {}
     if num_frames == 600:
-        assert found["start_end_15"] == found["first_last_5s"] == found["slope_10s"] == pytest.approx(0)
+        assert result["start_end_15"] == result["first_last_5s"] == result["slope_10s"] == pytest.approx(0)
 
 
-def test_the_first_clip_alone_has_a_long_consistency_where_it_is_the_video():
+def test_first_clip_alone_is_scored_only_if_it_is_the_whole_video():
     metric = SubjectConsistencyLong()
-    assert metric.window(long_series(20), 0, 20) == pytest.approx(0.9)
-    assert metric.window(long_series(60), 0, 20) is None
-    assert metric.window(long_series(60), 0, 60) == pytest.approx(metric.window(long_series(60), 20, 60))
+    assert metric.window(make_constant_clip_series(20), 0, 20) == pytest.approx(0.9)
+    assert metric.window(make_constant_clip_series(60), 0, 20) is None
+    assert metric.window(make_constant_clip_series(60), 0, 60) == pytest.approx(
+        metric.window(make_constant_clip_series(60), 20, 60)
+    )

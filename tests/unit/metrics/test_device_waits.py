@@ -1,4 +1,4 @@
-"""Networks keep a GPU busy: the CPU does not wait for it in every batch, step or window, but once per video."""
+"""The CPU synchronizes with the GPU once per video, not once per batch, step or window."""
 
 from __future__ import annotations
 
@@ -27,8 +27,8 @@ from tests.support.fake_cuda import Dispatch, pretended_gpu
 from tests.support.small_metrics import CLIP, ENCODER, RAFT
 
 
-def added_by_more(gpu: Dispatch, run: Callable[[int], object]) -> Counter[str]:
-    """Returns the waits that three of something have and one has not, once what is kept on the GPU is there."""
+def count_extra_waits(gpu: Dispatch, run: Callable[[int], object]) -> Counter[str]:
+    """Return the GPU synchronizations that `run(3)` has in excess of `run(1)`, after a warm-up run."""
     counts = []
     for number in (1, 1, 3):
         gpu.waits.clear()
@@ -37,8 +37,8 @@ def added_by_more(gpu: Dispatch, run: Callable[[int], object]) -> Counter[str]:
     return counts[2] - counts[1]
 
 
-def small_viclip(folder: Path) -> str:
-    """Writes weights of ViCLIP in a tiny size, and returns their path."""
+def write_tiny_viclip(folder: Path) -> str:
+    """Write weights of ViCLIP in a tiny size, and returns their path."""
     sizes = {"width": 28, "layers": 1, "heads": 2, "text_width": 8, "text_layers": 1, "text_heads": 2, "features": 12}
     (folder / "config.json").write_text(json.dumps(sizes))
     torch.manual_seed(0)
@@ -46,7 +46,7 @@ def small_viclip(folder: Path) -> str:
     return str(folder / "viclip.safetensors")
 
 
-def test_metrics_fetch_their_numbers_at_the_end(tmp_path: Path) -> None:
+def test_metrics_copy_results_from_the_gpu_only_at_the_end(tmp_path: Path) -> None:
     flow = {"flow": "mini", "flow_weights": RAFT, "size": 64, "device": "cuda"}
     metrics = {
         "mawe": Mawe(**flow),
@@ -54,7 +54,7 @@ def test_metrics_fetch_their_numbers_at_the_end(tmp_path: Path) -> None:
         "clip": ClipScore(weights=CLIP, device="cuda"),
         "subject": SubjectConsistency(weights=ENCODER, device="cuda"),
         "dynamic": DynamicDegree(flow="mini", flow_weights=RAFT, device="cuda"),
-        "overall": OverallConsistency(small_viclip(tmp_path), device="cuda"),
+        "overall": OverallConsistency(write_tiny_viclip(tmp_path), device="cuda"),
     }
     draw = np.random.default_rng(0)  # frames that come again are not computed again
 
@@ -65,10 +65,10 @@ def test_metrics_fetch_their_numbers_at_the_end(tmp_path: Path) -> None:
         assert scorer.compute()["mawe"].value is not None
 
     with pretended_gpu() as gpu:
-        assert added_by_more(gpu, score) == Counter()
+        assert count_extra_waits(gpu, score) == Counter()
 
 
-def test_pictures_are_cut_into_patches_on_the_device() -> None:
+def test_patches_are_extracted_on_the_device() -> None:
     with pretended_gpu() as gpu:
         pictures = torch.zeros(1, 3, 48, 80, device="cuda")
         gpu.waits.clear()
@@ -76,7 +76,7 @@ def test_pictures_are_cut_into_patches_on_the_device() -> None:
         assert gpu.waits == Counter()
 
 
-def test_solvers_send_their_noise_ahead() -> None:
+def test_samplers_upload_noise_without_synchronizing() -> None:
     latents = torch.zeros(1, 4, 2, 4, 4)
 
     def ddim(steps: int) -> torch.Tensor:
@@ -84,11 +84,14 @@ def test_solvers_send_their_noise_ahead() -> None:
         return ddim_sample(lambda x, _: x / 2, latents.to("cuda"), schedule, "epsilon", 1.0, generator)
 
     with pretended_gpu() as gpu:
-        assert added_by_more(gpu, ddim) == Counter()
-        assert added_by_more(gpu, lambda steps: denoise(lambda x, _: x / 2, latents.to("cuda"), 3 + steps)) == Counter()
+        assert count_extra_waits(gpu, ddim) == Counter()
+        assert (
+            count_extra_waits(gpu, lambda steps: denoise(lambda x, _: x / 2, latents.to("cuda"), 3 + steps))
+            == Counter()
+        )
 
 
-def test_streaming_t2v_waits_in_no_step_and_no_window() -> None:
+def test_streaming_t2v_does_not_synchronize_per_step_or_window() -> None:
     mini = {"weights": "mini:streaming_t2v", "base_weights": "mini:text_to_video", "image_weights": "mini:svd"}
     method = StreamingT2VRefined(**mini, refiner_weights="mini:refiner", device="cuda", refiner_dtype="float16")
     with pretended_gpu() as gpu:
@@ -104,6 +107,6 @@ def test_streaming_t2v_waits_in_no_step_and_no_window() -> None:
             refiner.steps = steps
             assert list(refiner.refine([torch.zeros(3, 64, 64)] * 2 * steps, "a red disc", 64, 64, seed=0))
 
-        assert added_by_more(gpu, stream) == Counter()
+        assert count_extra_waits(gpu, stream) == Counter()
         assert sum(gpu.waits.values()) <= 3  # text and anchor
-        assert added_by_more(gpu, refine) == Counter()
+        assert count_extra_waits(gpu, refine) == Counter()

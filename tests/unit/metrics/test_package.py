@@ -1,4 +1,4 @@
-"""The package as a whole: its examples run, and finding a metric stays cheap."""
+"""Doctests of all packages, and the cost of importing metrics."""
 
 import doctest
 import importlib
@@ -43,7 +43,7 @@ def test_metric_classes_import_without_heavy_libraries():
     assert done.stdout.strip() == "[]"
 
 
-def test_kept_features_are_named_without_torch():
+def test_feature_identity_does_not_import_torch():
     code = (
         "import sys\n"
         "from metrics.motion.mawe import Mawe\n"
@@ -54,12 +54,12 @@ def test_kept_features_are_named_without_torch():
     assert done.stdout.strip() == "True False"
 
 
-def test_an_unknown_metric_is_named_with_the_known_ones():
+def test_unknown_metric_error_lists_available_metrics():
     with pytest.raises(metrics.SettingError, match=r"'mawee'.*clip.*mawe.*scuts"):
         metrics.score("nowhere.mp4", metrics=["mawee"])
 
 
-def test_a_profile_for_gpus_scores_on_the_processor_where_there_is_none(monkeypatch):
+def test_gpu_profile_falls_back_to_the_cpu(monkeypatch):
     from bench.planning.scoring_settings import build_profile_metrics
 
     for there, device in ((False, "cpu"), (True, "cuda")):

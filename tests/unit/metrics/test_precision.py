@@ -1,4 +1,4 @@
-"""Flow in full float32, whichever of torch's switches a program has set, and the program's settings behind it."""
+"""Models run in full float32 regardless of torch's global settings, which are restored afterward."""
 
 import numpy as np
 import pytest
@@ -16,13 +16,13 @@ OWNERS = (
 )  # fmt: skip
 
 
-def precisions():
+def read_precisions():
     return [owner.fp32_precision for owner in OWNERS]
 
 
 @pytest.fixture(autouse=True)
-def _as_it_was():
-    """Puts back what a test sets: the general switch, the switch of products, and the older one of both."""
+def _restore_precision():
+    """Reset the global, matmul and legacy precision settings after each test."""
     yield
     BACKENDS.fp32_precision = "none"
     torch.set_float32_matmul_precision("highest")
@@ -30,40 +30,40 @@ def _as_it_was():
         owner.fp32_precision = "none"
 
 
-def set_general():
+def set_global_tf32():
     BACKENDS.fp32_precision = "tf32"
 
 
-def set_products():
+def set_matmul_tf32():
     BACKENDS.cuda.matmul.fp32_precision = "tf32"
 
 
-def set_older():
+def set_legacy_precision():
     torch.set_float32_matmul_precision("medium")
 
 
-@pytest.mark.parametrize("program", [set_general, set_products, set_older])
-def test_networks_run_in_float32_and_settings_come_back(program):
+@pytest.mark.parametrize("program", [set_global_tf32, set_matmul_tf32, set_legacy_precision])
+def test_full_float32_overrides_and_restores_settings(program):
     program()
-    before = precisions()
+    before = read_precisions()
     assert "tf32" in before
     with full_float32():
-        assert set(precisions()) == {"ieee"}
+        assert set(read_precisions()) == {"ieee"}
         assert (BACKENDS.cudnn.deterministic, BACKENDS.cudnn.benchmark) == (True, False)
-    assert precisions() == before
+    assert read_precisions() == before
     with full_float32(allow_tf32=True):
-        assert set(precisions()) == {"tf32"}
-    assert precisions() == before
+        assert set(read_precisions()) == {"tf32"}
+    assert read_precisions() == before
 
 
-def test_settings_that_were_inherited_still_are():
+def test_inherited_settings_stay_inherited():
     with full_float32():
         pass
     BACKENDS.fp32_precision = "tf32"
-    assert set(precisions()) == {"tf32"}
+    assert set(read_precisions()) == {"tf32"}
 
 
-def test_flow_does_not_depend_on_the_switches():
+def test_flow_does_not_depend_on_precision_settings():
     torch.manual_seed(0)
     estimator = RaftFlow(build_raft(RAFT_MINI))
     frames = torch.randint(0, 256, (3, 3, 64, 64), dtype=torch.uint8)
@@ -73,13 +73,13 @@ def test_flow_does_not_depend_on_the_switches():
         return torch.cat([pairs.flow for pairs in (*stream.push(frames), *stream.flush())])
 
     expected = flow()
-    for program in (set_general, set_products):
+    for program in (set_global_tf32, set_matmul_tf32):
         program()
         assert torch.equal(flow(), expected)
 
 
-@pytest.mark.parametrize("program", [set_general, set_products, set_older])
-def test_frames_are_scored_whichever_switch_is_set(program):
+@pytest.mark.parametrize("program", [set_global_tf32, set_matmul_tf32, set_legacy_precision])
+def test_scoring_works_with_any_precision_setting(program):
     frames = np.random.default_rng(0).integers(0, 256, (6, 64, 64, 3), dtype=np.uint8)
     program()
     scores = score_frames(frames, 8.0, "a red circle", ["mawe", "clip"], profile="mini")

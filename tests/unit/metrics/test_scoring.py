@@ -1,4 +1,4 @@
-"""Scoring a stream: chunking never changes a bit, shared work is done once, windows agree with shorter videos."""
+"""`VideoScorer`: scores do not depend on chunking, features are shared, and windows match shorter videos."""
 
 import dataclasses
 import itertools
@@ -36,7 +36,7 @@ TINY_CLIP = {
 }
 
 
-def walk(num_frames, height=64, width=64, seed=0):
+def make_random_walk(num_frames, height=64, width=64, seed=0):
     """Frames of a texture under a wandering window, with one exact duplicate and one cut."""
     draw = np.random.default_rng(seed)
     texture = draw.integers(0, 256, (40, 40, 3), dtype=np.uint8).repeat(4, 0).repeat(4, 1)
@@ -62,7 +62,7 @@ def weights(tmp_path_factory):
 
 
 @pytest.fixture(scope="module")
-def everything(weights):
+def all_metrics(weights):
     flow = {"flow": "mini", "size": 64, "flow_weights": str(weights / "raft")}
     clip = str(weights / "clip")
     return {
@@ -75,7 +75,7 @@ def everything(weights):
     }
 
 
-def scores(metrics, frames, cuts=(), seams=(8,)):
+def compute_scores(metrics, frames, cuts=(), seams=(8,)):
     scorer = VideoScorer(metrics, "a texture", fps=8.0)
     edges = [0, *sorted(set(cuts)), len(frames)]
     for start, stop in itertools.pairwise(edges):
@@ -86,46 +86,46 @@ def scores(metrics, frames, cuts=(), seams=(8,)):
 
 @settings(max_examples=5, suppress_health_check=[HealthCheck.too_slow, HealthCheck.function_scoped_fixture])
 @given(st.integers(2, 18), st.lists(st.integers(1, 17), max_size=6))
-def test_how_a_video_is_cut_into_calls_never_changes_a_bit(everything, num_frames, cuts):
-    frames = walk(num_frames)
-    whole = scores(everything, frames)
-    assert scores(everything, frames, [c for c in cuts if c < num_frames]) == whole
+def test_scores_do_not_depend_on_chunking(all_metrics, num_frames, cuts):
+    frames = make_random_walk(num_frames)
+    whole = compute_scores(all_metrics, frames)
+    assert compute_scores(all_metrics, frames, [c for c in cuts if c < num_frames]) == whole
 
 
-def test_an_array_that_is_used_again_for_the_next_frames_does_no_harm(everything):
-    frames = walk(18)
-    scorer, buffer = VideoScorer(everything, "a texture", fps=8.0), np.empty_like(frames[:4])
+def test_caller_may_reuse_its_frame_buffer(all_metrics):
+    frames = make_random_walk(18)
+    scorer, buffer = VideoScorer(all_metrics, "a texture", fps=8.0), np.empty_like(frames[:4])
     for start in range(0, 18, 4):
         count = len(frames[start : start + 4])
         buffer[:count] = frames[start : start + 4]
         scorer.update(buffer[:count])
-    assert scorer.compute((8,)) == scores(everything, frames)
+    assert scorer.compute((8,)) == compute_scores(all_metrics, frames)
 
 
-def test_a_metric_alone_gives_what_it_gives_in_company(everything):
-    frames = walk(10)
-    together = scores(everything, frames)
-    for name, one in everything.items():
+def test_metric_gives_the_same_score_alone_and_with_others(all_metrics):
+    frames = make_random_walk(10)
+    together = compute_scores(all_metrics, frames)
+    for name, one in all_metrics.items():
         accumulator = one.begin("a texture", fps=8.0)
         accumulator.update(frames)
         assert accumulator.compute((8,)) == together[name], name
 
 
-def test_flow_and_clip_features_are_computed_once(everything, monkeypatch):
+def test_flow_and_clip_features_are_computed_once(all_metrics, monkeypatch):
     opened = []
-    for one in everything.values():
+    for one in all_metrics.values():
         if isinstance(one, SceneCuts):
             continue
         sanitized = one.open
         monkeypatch.setattr(
             one, "open", lambda source, prompt, sanitized=sanitized: opened.append(source) or sanitized(source, prompt)
         )
-    scores(everything, walk(9))
+    compute_scores(all_metrics, make_random_walk(9))
     assert len(opened) == len(set(opened)) == 6  # mini flow, dis flow, clip, three frame statistics
 
 
-def test_a_metric_has_only_those_frame_statistics_computed_that_it_reads():
-    frames = walk(9)
+def test_only_requested_frame_statistics_are_computed():
+    frames = make_random_walk(9)
     together = FrameStatistics().load().begin("")
     together.update(frames)
     columns = together.arrays()
@@ -139,28 +139,28 @@ def test_a_metric_has_only_those_frame_statistics_computed_that_it_reads():
     assert Flickering().features() == (FrameStatistics("difference"),)
 
 
-def test_series_are_what_json_holds_and_windows_read_the_whole(everything):
-    frames = walk(10)
-    for name, score in scores(everything, frames).items():
+def test_series_are_json_serializable_and_reproduce_the_score(all_metrics):
+    frames = make_random_walk(10)
+    for name, score in compute_scores(all_metrics, frames).items():
         assert json.loads(json.dumps(dict(score.series))) == dict(score.series), name
         json.dumps(dict(score.parts))
-        assert everything[name].window(score.series, 0, len(frames)) == score.value, name
+        assert all_metrics[name].window(score.series, 0, len(frames)) == score.value, name
 
 
 @pytest.mark.parametrize("name", ["paper", "scuts", "stillness"])
-def test_a_prefix_window_is_the_score_of_the_shorter_video(everything, name):
-    one, frames = everything[name], walk(22)
-    series = scores({name: one}, frames)[name].series
+def test_a_prefix_window_is_the_score_of_the_shorter_video(all_metrics, name):
+    one, frames = all_metrics[name], make_random_walk(22)
+    series = compute_scores({name: one}, frames)[name].series
     for stop in (2, 8, 9, 15):
-        assert one.window(series, 0, stop) == pytest.approx(scores({name: one}, frames[:stop])[name].value)
+        assert one.window(series, 0, stop) == pytest.approx(compute_scores({name: one}, frames[:stop])[name].value)
 
 
-def test_a_printed_score_is_a_line():
+def test_score_repr_omits_the_series():
     score = Score(1.5, {"frames": 2}, {"luma": [0.1, 0.2]})
     assert str(score) == "Score(value=1.5, parts={'frames': 2}, reason='')"
 
 
-def test_a_third_party_metric_needs_neither_tracks_nor_weights():
+def test_third_party_metric_needs_no_features_or_weights():
     @metric(name="red", title="Red", unit="0..255", better="neither", version="1")
     @dataclasses.dataclass
     class Red:
@@ -187,20 +187,20 @@ def test_a_third_party_metric_needs_neither_tracks_nor_weights():
 
 
 def test_a_frozen_video_has_no_mawe_and_says_why():
-    score = scores({"mawe": Mawe(flow="dis", size=0)}, walk(1).repeat(5, axis=0))["mawe"]
+    score = compute_scores({"mawe": Mawe(flow="dis", size=0)}, make_random_walk(1).repeat(5, axis=0))["mawe"]
     assert score.value is None
     assert score.reason == "4 of 4 frame pairs have no motion to divide by"
     assert score.parts["zero_motion_pairs"] == score.parts["zero_error_pairs"] == 4
 
 
-def test_one_frame_gives_no_value_but_reasons(everything):
-    for name, score in scores(everything, walk(1)).items():
+def test_single_frame_gives_undefined_scores_with_reasons(all_metrics):
+    for name, score in compute_scores(all_metrics, make_random_walk(1)).items():
         if name in ("mawe", "paper", "stillness"):
             assert score.value is None, name
             assert "two" in score.reason
 
 
-def test_one_bad_pair_shows_in_the_parts():
+def test_degenerate_pairs_are_reported_in_parts():
     from metrics.motion.mawe import _count_unusual_pairs, _summarize_pairs
 
     pairs = {
@@ -226,7 +226,7 @@ def test_one_bad_pair_shows_in_the_parts():
 
 def test_clip_without_a_prompt_and_with_a_long_one(weights):
     one = ClipScore(weights=str(weights / "clip"))
-    frames = walk(3)
+    frames = make_random_walk(3)
     empty = VideoScorer({"clip": one}, " ", 8.0)
     empty.update(frames)
     score = empty.compute()["clip"]
@@ -237,8 +237,8 @@ def test_clip_without_a_prompt_and_with_a_long_one(weights):
         assert scorer.compute()["clip"].parts["prompt_truncated"] is truncated
 
 
-def test_a_long_prompt_is_found_out_where_the_end_also_pads():
-    """The tokenizer of the miniature CLIP pads with its end, as some released ones do."""
+def test_truncation_is_detected_if_the_end_token_is_also_padding():
+    """The tokenizer of the toy CLIP pads with its end token, like some pretrained ones."""
     weights = REPOSITORY / "generators" / "mini" / "weights" / "clip_score"
     network = ClipFeatures(weights=str(weights)).load()
     longest = network._tokenizer.context_length - 2
@@ -252,8 +252,8 @@ def test_a_long_prompt_is_found_out_where_the_end_also_pads():
 
 def test_half_precision_towers_stay_close(weights):
     full, half = (ClipScore(weights=str(weights / "clip"), dtype=dtype) for dtype in ("float32", "bfloat16"))
-    frames = walk(4)
-    values = [scores({"clip": one}, frames)["clip"].value for one in (full, half)]
+    frames = make_random_walk(4)
+    values = [compute_scores({"clip": one}, frames)["clip"].value for one in (full, half)]
     assert values[0] == pytest.approx(values[1], abs=0.2)  # 0.08 measured; another video differs by 1.9
     assert values[0] != values[1]
 
@@ -261,16 +261,18 @@ def test_half_precision_towers_stay_close(weights):
 @pytest.mark.parametrize("mode", ["crop", "squash", "pad"])
 def test_preprocessing_modes_take_wide_frames(weights, mode):
     one = ClipScore(weights=str(weights / "clip"), preprocess=mode)
-    assert scores({"clip": one}, walk(2, 50, 90))["clip"].value is not None
+    assert compute_scores({"clip": one}, make_random_walk(2, 50, 90))["clip"].value is not None
 
 
 @pytest.mark.parametrize(("resize_mode", "mode"), [("squash", "squash"), ("longest", "pad"), ("shortest", "crop")])
-def test_frames_are_fitted_as_the_model_was_trained(weights, tmp_path, resize_mode, mode):
+def test_preprocessing_defaults_to_the_models_training_setting(weights, tmp_path, resize_mode, mode):
     (tmp_path / "open_clip_model.safetensors").symlink_to(weights / "clip" / "open_clip_model.safetensors")
     described = {"model_cfg": TINY_CLIP, "preprocess_cfg": {"resize_mode": resize_mode}}
     (tmp_path / "open_clip_config.json").write_text(json.dumps(described))
-    frames = walk(2, 50, 90)
-    own, named = (scores({"clip": ClipScore(weights=str(tmp_path), preprocess=p)}, frames)["clip"] for p in ("", mode))
+    frames = make_random_walk(2, 50, 90)
+    own, named = (
+        compute_scores({"clip": ClipScore(weights=str(tmp_path), preprocess=p)}, frames)["clip"] for p in ("", mode)
+    )
     assert own == named
     assert own.parts["preprocess"] == mode
     theirs = open_clip.create_model_and_transforms(f"local-dir:{tmp_path}", require_pretrained=True)[2]
@@ -289,17 +291,17 @@ def test_frames_are_fitted_as_the_model_was_trained(weights, tmp_path, resize_mo
         (lambda: Mawe(flow="dis", size=-1).begin("", 8.0), "side of a square"),
     ],
 )
-def test_wrong_settings_are_named(make, message):
+def test_invalid_settings_are_rejected(make, message):
     with pytest.raises(SettingError, match=message):
         make()
 
 
-def test_a_clip_folder_that_is_not_there_is_named(tmp_path):
+def test_missing_clip_folder_error_names_the_expected_files(tmp_path):
     with pytest.raises(WeightsError, match=r"open_clip_config\.json and open_clip_model\.safetensors"):
         ClipScore(weights=str(tmp_path / "nowhere")).begin("x", 8.0)
 
 
-def test_weights_that_nobody_fetched_are_a_short_sentence(tmp_path, monkeypatch):
+def test_missing_weights_error_names_the_fetch_command(tmp_path, monkeypatch):
     monkeypatch.setattr("huggingface_hub.constants.HF_HUB_OFFLINE", True)
     monkeypatch.setattr("huggingface_hub.constants.HF_HUB_CACHE", str(tmp_path))
     with pytest.raises(
@@ -316,7 +318,7 @@ def test_weights_that_nobody_fetched_are_a_short_sentence(tmp_path, monkeypatch)
         (lambda folder: MusiqScores(weights=str(folder / "musiq.pth")), "config.json"),
     ],
 )
-def test_kept_features_know_the_configuration_beside_the_weights(tmp_path, feature, configuration):
+def test_feature_identity_depends_on_the_model_config(tmp_path, feature, configuration):
     (tmp_path / configuration).write_text('{"heads": 6}')
     before = feature(tmp_path).identity("")
     (tmp_path / configuration).write_text('{"heads": 12}')
@@ -324,13 +326,13 @@ def test_kept_features_know_the_configuration_beside_the_weights(tmp_path, featu
 
 
 @pytest.mark.parametrize(("name", "content"), [("a.safetensors", b"version https://git-lfs"), ("a.pth", b"")])
-def test_what_holds_no_weights_is_named(tmp_path, name, content):
+def test_invalid_weights_file_is_named_in_the_error(tmp_path, name, content):
     (tmp_path / name).write_bytes(content)
     with pytest.raises(WeightsError, match=f"{name} cannot be read as weights"):
         read_tensors(tmp_path / name)
 
 
-def test_a_training_checkpoint_is_not_taken_for_weights(tmp_path):
+def test_training_checkpoint_is_rejected(tmp_path):
     torch.save({"student": {"weight": torch.ones(1)}}, tmp_path / "a.pth")
     with pytest.raises(WeightsError, match="a training checkpoint"):
         read_tensors(tmp_path / "a.pth")

@@ -1,4 +1,4 @@
-"""Seams, stillness and curves: what they see on videos whose faults are known."""
+"""Seams, stillness and drift curves on videos with known defects."""
 
 import numpy as np
 import pytest
@@ -16,7 +16,7 @@ from tests.conftest import handed
 WITHOUT_CLIP = Seams(flow="dis", size=128, clip_model="")
 
 
-def pan(num_frames, jump_every=0, jump=24, side=96):
+def make_pan(num_frames, jump_every=0, jump=24, side=96):
     """A texture panning two pixels a frame, which jumps at every multiple of `jump_every`."""
     draw = np.random.default_rng(1)
     texture = draw.integers(0, 256, (40, 400, 3), dtype=np.uint8).repeat(4, 0).repeat(4, 1)
@@ -32,39 +32,39 @@ def score(metric, frames, seams=()):
     return scorer.compute(seams)["it"]
 
 
-def test_a_jump_at_a_boundary_shows_and_its_absence_too():
-    jumping = score(WITHOUT_CLIP, pan(48, jump_every=16), seams=(16, 32))
-    smooth = score(WITHOUT_CLIP, pan(48), seams=(16, 32))
+def test_seam_contrast_is_high_only_with_a_jump():
+    jumping = score(WITHOUT_CLIP, make_pan(48, jump_every=16), seams=(16, 32))
+    smooth = score(WITHOUT_CLIP, make_pan(48), seams=(16, 32))
     assert jumping.value > 3
     assert smooth.value == pytest.approx(1, abs=0.25)
     assert set(jumping.series) >= {"seam", "contrast", "warp_error", "flow_change", "luminance", "colour"}
     assert jumping.parts["worst_frame"] in (16, 32)
 
 
-def test_boundaries_outside_the_video_or_without_an_inside_are_not_invented():
-    assert score(WITHOUT_CLIP, pan(12), seams=(0, 12, 40)).value is None
-    single = score(WITHOUT_CLIP, pan(2), seams=(1,))
+def test_invalid_boundaries_give_an_undefined_score():
+    assert score(WITHOUT_CLIP, make_pan(12), seams=(0, 12, 40)).value is None
+    single = score(WITHOUT_CLIP, make_pan(2), seams=(1,))
     assert single.value is None
     assert single.series["contrast"] == [None]
 
 
 def test_undeclared_boundaries_are_suggested_as_a_guess():
-    found = score(WITHOUT_CLIP, pan(48, jump_every=12))
-    assert found.value is None
-    assert found.reason.startswith("no chunk boundaries are declared")
-    assert (found.parts["guess"], found.parts["guess_period"]) == ("boundaries 12,24,36", 12)
-    assert score(WITHOUT_CLIP, pan(48)).parts["guess"] == "none found"
+    result = score(WITHOUT_CLIP, make_pan(48, jump_every=12))
+    assert result.value is None
+    assert result.reason.startswith("no chunk boundaries are declared")
+    assert (result.parts["guess"], result.parts["guess_period"]) == ("boundaries 12,24,36", 12)
+    assert score(WITHOUT_CLIP, make_pan(48)).parts["guess"] == "none found"
 
 
-def test_a_rhythm_is_found_in_an_hour():
+def test_periodic_jumps_are_found_in_an_hour_long_video():
     signal = np.exp(np.random.default_rng(3).uniform(-0.5, 0.5, 36_000))
     signal[99::240] *= 30
-    found = guess_boundaries({"warp_error": signal}, {"warp_error": 0.5})
-    assert found.period == 240
-    assert found.boundaries[:2] == (100, 340)
+    result = guess_boundaries({"warp_error": signal}, {"warp_error": 0.5})
+    assert result.period == 240
+    assert result.boundaries[:2] == (100, 340)
 
 
-def test_noise_has_no_rhythm():
+def test_noise_gives_no_boundary_guess():
     draw = np.random.default_rng(0)
     guesses = [guess_boundaries({"warp_error": draw.gamma(4.0, size=239)}, {"warp_error": 1.0}) for _ in range(20)]
     assert sum(guess is not None for guess in guesses) <= 1
@@ -88,20 +88,20 @@ def test_known_seams_of_real_videos_show_clearly(file, seams, control, tmp_path)
     assert undeclared.parts["guess"] == "boundaries " + ",".join(map(str, seams))
 
 
-def test_a_frozen_a_looping_and_a_moving_video():
+def test_stillness_distinguishes_frozen_looping_and_moving_videos():
     still = Stillness(flow="dis", size=96)
-    frozen = score(still, pan(1).repeat(24, axis=0))
+    frozen = score(still, make_pan(1).repeat(24, axis=0))
     assert (frozen.value, frozen.parts["flag"], frozen.parts["longest_frozen_span"]) == (100.0, "frozen", 23)
     assert (frozen.parts["motion_floor"], frozen.parts["period"]) == (0.0, None)
-    looping = score(still, np.tile(pan(12), (4, 1, 1, 1)))
+    looping = score(still, np.tile(make_pan(12), (4, 1, 1, 1)))
     assert (looping.value, looping.parts["flag"], looping.parts["period"]) == (0.0, "loop", 12)
-    moving = score(still, pan(48))
+    moving = score(still, make_pan(48))
     assert (moving.value, moving.parts["flag"]) == (0.0, "")
     assert moving.parts["motion_floor"] == pytest.approx(2, abs=0.3)
 
 
-def test_a_freeze_in_the_second_half_is_half():
-    frames = np.concatenate([pan(25), pan(25)[-1:].repeat(24, axis=0)])
+def test_half_frozen_video_scores_fifty():
+    frames = np.concatenate([make_pan(25), make_pan(25)[-1:].repeat(24, axis=0)])
     half = score(Stillness(flow=""), frames)
     assert half.value == 50.0
     assert "motion_floor" not in half.parts
@@ -134,6 +134,6 @@ def test_theil_sen_ignores_an_outlier_and_undefined_points():
     assert theil_sen([], []) is None
 
 
-def test_the_slope_of_very_many_points_is_that_of_some_of_them():
+def test_theil_sen_subsamples_long_inputs():
     x = np.arange(50_000)
     assert theil_sen(x.tolist(), (3.0 * x).tolist()) == pytest.approx(3)

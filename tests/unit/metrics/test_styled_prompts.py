@@ -1,4 +1,4 @@
-"""The phrase that names a prompt's style, from the list to the score."""
+"""The style phrase of a prompt, from the prompt list to the score."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from metrics.api import StyledPrompt
 from tests.conftest import golden
 
 TEXT, STYLE = "A boat at sea, Van Gogh style", "Van Gogh style"
-FORMS = {
+PROMPT_FILES = {
     "list.jsonl": json.dumps({"text": TEXT, "style": STYLE}),
     "list.csv": f'prompt,style\n"{TEXT}",{STYLE}\n',
     "VBench_full_info.json": json.dumps(
@@ -31,17 +31,17 @@ FORMS = {
 }
 
 
-@pytest.mark.parametrize("name", FORMS)
-def test_lists_name_styles(tmp_path: Path, name: str) -> None:
-    (tmp_path / name).write_text(FORMS[name])
+@pytest.mark.parametrize("name", PROMPT_FILES)
+def test_style_is_read_from_every_list_format(tmp_path: Path, name: str) -> None:
+    (tmp_path / name).write_text(PROMPT_FILES[name])
     first, *others = load_prompts(str(tmp_path / name)).prompts
     assert isinstance(first.scored_text, StyledPrompt)
     assert (first.scored_text, first.scored_text.style) == (TEXT, STYLE)
     assert [prompt.style for prompt in others] == [""] * len(others)
 
 
-def test_repeated_prompts_are_one_with_all_that_the_list_says(tmp_path: Path) -> None:
-    entries = json.loads(FORMS["VBench_full_info.json"])[:1]
+def test_duplicate_prompts_merge_their_tags_and_style(tmp_path: Path) -> None:
+    entries = json.loads(PROMPT_FILES["VBench_full_info.json"])[:1]
     entries.append({"prompt_en": TEXT, "dimension": ["imaging_quality"]})
     (tmp_path / "list.json").write_text(json.dumps(entries))
     (prompt,) = load_prompts(str(tmp_path / "list.json")).prompts
@@ -49,19 +49,19 @@ def test_repeated_prompts_are_one_with_all_that_the_list_says(tmp_path: Path) ->
     assert prompt.style == STYLE
 
 
-def test_a_style_changes_neither_the_video_nor_how_it_is_paired() -> None:
+def test_style_does_not_change_the_prompt_identity() -> None:
     plain, styled = Prompt("a", TEXT), Prompt("a", TEXT, style=STYLE)
     assert (plain.identity, plain.text_hash) == (styled.identity, styled.text_hash)
     assert serialize_prompt(plain.scored_text) != serialize_prompt(styled.scored_text)
 
 
-def test_a_changing_prompt_has_no_style(tmp_path: Path) -> None:
+def test_prompt_schedule_with_a_style_is_rejected(tmp_path: Path) -> None:
     (tmp_path / "list.jsonl").write_text(json.dumps({"prompts": ["rain", "sun"], "style": STYLE}))
     with pytest.raises(ConfigError, match="leave it out"):
         load_prompts(str(tmp_path / "list.jsonl"))
 
 
-def test_a_style_named_later_gives_the_column_its_value(tmp_path: Path) -> None:
+def test_adding_a_style_triggers_rescoring(tmp_path: Path) -> None:
     clip = golden("metrics", "clips", "zoom.mkv")
     manifest = tmp_path / "videos.jsonl"
     wanted = {"metrics": "appearance_style", "profile": "mini", "out": str(tmp_path / "run"), "method": "ours"}

@@ -1,4 +1,4 @@
-"""Totals of columns: VBench's, with missing dimensions named, and those of other papers."""
+"""Total scores of VBench and other papers, including missing dimensions."""
 
 import pytest
 
@@ -6,11 +6,11 @@ from metrics.aggregation.totals import Formula, totals
 from metrics.vbench.totals import DIMENSIONS, LONG, SEMANTIC, weighted
 from tests.support.vbench_totals import final_scores
 
-ENDS = {name: high for name, (_, high) in DIMENSIONS.items()}
+MAX_SCORES = {name: high for name, (_, high) in DIMENSIONS.items()}
 
 
 def test_a_dimension_at_its_highest_value_counts_as_one():
-    assert {name: total.value for name, total in final_scores(ENDS).items()} == {
+    assert {name: total.value for name, total in final_scores(MAX_SCORES).items()} == {
         "quality": pytest.approx(1),
         "semantic": pytest.approx(1),
         "total": pytest.approx(1),
@@ -18,18 +18,18 @@ def test_a_dimension_at_its_highest_value_counts_as_one():
 
 
 def test_percent_and_fractions_give_the_same_total():
-    percent = {name: 90 * high for name, high in ENDS.items()}
-    fractions = {name: 0.9 * high for name, high in ENDS.items()}
+    percent = {name: 90 * high for name, high in MAX_SCORES.items()}
+    fractions = {name: 0.9 * high for name, high in MAX_SCORES.items()}
     assert final_scores(percent, full=100)["total"].value == pytest.approx(100 * final_scores(fractions)["total"].value)
 
 
 def test_a_missing_dimension_leaves_no_total_and_is_named():
-    scores = {**ENDS, "color": None}
-    found = final_scores(scores)
-    assert found["quality"].value == pytest.approx(1)
-    assert (found["semantic"].value, found["semantic"].missing) == (None, ("color",))
-    assert (found["total"].value, found["total"].missing) == (None, ("color",))
-    only_quality = {name: value for name, value in ENDS.items() if name not in SEMANTIC}
+    scores = {**MAX_SCORES, "color": None}
+    result = final_scores(scores)
+    assert result["quality"].value == pytest.approx(1)
+    assert (result["semantic"].value, result["semantic"].missing) == (None, ("color",))
+    assert (result["total"].value, result["total"].missing) == (None, ("color",))
+    only_quality = {name: value for name, value in MAX_SCORES.items() if name not in SEMANTIC}
     assert final_scores(only_quality)["total"].missing == SEMANTIC
 
 
@@ -40,15 +40,15 @@ def test_the_total_of_six_dimensions():
     assert totals({**printed, "motion_smoothness": None}, [total])["total"].missing == ("motion_smoothness",)
 
 
-def test_a_total_that_is_given_is_what_later_ones_build_on():
+def test_given_total_overrides_the_computed_one_in_later_formulas():
     formulas = [
         Formula("consistency", {"subject": 1, "background": 1}),
         Formula("total", {"consistency": 1, "clip": 1}),
     ]
-    found = totals({"subject": 90.0, "background": 80.0, "consistency": 95.0, "clip": 25.0}, formulas)
-    assert (found["consistency"].value, found["total"].value) == (85.0, 60.0)
+    result = totals({"subject": 90.0, "background": 80.0, "consistency": 95.0, "clip": 25.0}, formulas)
+    assert (result["consistency"].value, result["total"].value) == (85.0, 60.0)
 
 
-def test_steps_are_whole_and_bounded():
+def test_stepped_total_is_rounded_up_and_clamped():
     steps = Formula("score", {"rate": 1 / 3.2}, divisor=1, steps=(1, 10))
     assert [totals({"rate": rate}, [steps])["score"].value for rate in (0.5, 19.5, 60.0)] == [1, 7, 10]

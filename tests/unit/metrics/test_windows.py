@@ -1,4 +1,4 @@
-"""`windows`, the second form of a metric's `window`, gives the same numbers for many videos at once."""
+"""The vectorized `windows` method gives the same results as `window`."""
 
 import numpy as np
 import pytest
@@ -38,24 +38,24 @@ METRICS = (
 
 @pytest.mark.parametrize("metric", METRICS, ids=lambda metric: metric.info.name)
 @pytest.mark.parametrize("window", [(0, FRAMES), (5, 21), (39, 40), (7, 7), (30, 46)])
-def test_many_videos_score_as_one_by_one(metric, window) -> None:
+def test_batched_windows_match_single_windows(metric, window) -> None:
     assert isinstance(metric, SupportsBatchedWindows)
     rng = np.random.default_rng(0)
     series = {name: rng.uniform(-0.2, 1, size=(VIDEOS, FRAMES)) for name in SERIES[metric.info.name]}
     series |= {"motion": np.abs(series["motion"])} if "motion" in series else {}
-    found = metric.windows(series, *window)
+    result = metric.windows(series, *window)
     for video in range(VIDEOS):
         alone = metric.window({name: values[video].tolist() for name, values in series.items()}, *window)
-        assert np.isnan(found[video]) if alone is None else found[video] == alone
+        assert np.isnan(result[video]) if alone is None else result[video] == alone
 
 
 @pytest.mark.parametrize("metric", METRICS, ids=lambda metric: metric.info.name)
-def test_an_undefined_value_leaves_only_its_windows_without_one(metric) -> None:
+def test_undefined_value_affects_only_windows_that_contain_it(metric) -> None:
     names = SERIES[metric.info.name]
     series = {name: np.random.default_rng(1).uniform(0.1, 1, FRAMES).tolist() for name in names}
     series[names[0]][20] = None
     reader = WindowReader(metric, [series], together=False)
     for window in ((0, 8), (15, 25), (30, 38)):
-        (found,), alone = reader.values(*window), metric.window(series, *window)
-        assert np.isnan(found) if alone is None else found == alone
+        (result,), alone = reader.values(*window), metric.window(series, *window)
+        assert np.isnan(result) if alone is None else result == alone
     assert np.isfinite(reader.values(0, 8)).all()

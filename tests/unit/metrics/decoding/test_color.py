@@ -1,4 +1,4 @@
-"""RGB from our graph of filters is, byte for byte, that of PyAV's converter with the same flags, which is slower."""
+"""Our RGB conversion is byte-identical to PyAV's slower converter with the same flags."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ FORMATS += ["yuva420p", "ayuv64le", "gray", "gray10le", "ya8", "pal8", "rgb24", 
 @pytest.mark.parametrize("size", [(34, 66), (35, 67)])
 @pytest.mark.parametrize("matrix", [av.video.reformatter.Colorspace.ITU709, av.video.reformatter.Colorspace.ITU601])
 @pytest.mark.parametrize("name", FORMATS)
-def test_planes_and_packed_pixels_are_the_same_bytes(
+def test_planar_and_packed_conversion_are_identical(
     name: str, matrix: av.video.reformatter.Colorspace, size: tuple[int, int]
 ) -> None:
     frame = av.VideoFrame(size[1], size[0], name)
@@ -28,7 +28,7 @@ def test_planes_and_packed_pixels_are_the_same_bytes(
     for plane in frame.planes:
         plane.update(rng.integers(0, 256, plane.buffer_size, dtype=np.uint8).tobytes())
     frame.colorspace, frame.time_base = matrix, Fraction(1, 8)
-    # where chroma lies is unsaid in this frame, so that it needs no help to be converted
+    # The frame's chroma location is unspecified, as in our filter graph.
     packed = VideoReformatter().reformat(frame, format="rgb24", interpolation=EXACT).to_ndarray()
     np.testing.assert_array_equal(RgbConverter().convert(frame), packed)
 

@@ -1,4 +1,4 @@
-"""Files that were cut, flipped and joined: never a crash or a hang, and never a torn file without a flag.
+"""Truncated, corrupted and concatenated files never crash or hang the reader, or pass as complete videos.
 
 `LONGVIDEO_FUZZ=5000 python -m pytest tests/unit/metrics/decoding/test_fuzz.py` tries more than the suite does.
 """
@@ -27,8 +27,8 @@ from metrics.errors import VideoError
 EXAMPLES = int(os.environ.get("LONGVIDEO_FUZZ", "300"))
 SECONDS = 10.0
 FRAMES, HEIGHT, WIDTH, FPS = 20, 48, 64, 10
-PARTS = 10_000
-"""Places in a file are told in so many parts of its length."""
+POSITION_STEPS = 10_000
+"""Resolution of positions in a file, as a number of steps across its length."""
 
 Video = np.ndarray[Any, np.dtype[np.uint8]]
 
@@ -38,10 +38,10 @@ class Recipe:
     """How a small file is written.
 
     Attributes:
-        codec: of its pictures.
-        pixels: their format.
-        options: of the container.
-        sound: whether there is a second stream.
+        codec: The video codec.
+        pixels: The pixel format.
+        options: The container options.
+        sound: Whether to add an audio stream.
     """
 
     codec: str
@@ -68,28 +68,28 @@ RECIPES = {
     "moving.png": Recipe("png"),
 }
 
-UNKNOWN = ("live.mkv", "mpeg2.ts", "fragments.mp4", "h263.flv", "vp8.ivf")
-"""Files of which only a parser of their format could say that nothing is missing."""
+UNKNOWN_COMPLETENESS = ("live.mkv", "mpeg2.ts", "fragments.mp4", "h263.flv", "vp8.ivf")
+"""Files whose completeness cannot be verified without a dedicated parser."""
 
 
-class Made:
-    """A small file and the frames it gives whole."""
+class SampleFile:
+    """An intact sample file and its decoded frames."""
 
     def __init__(self, data: bytes, frames: Video) -> None:
         self.data, self.frames = data, frames
 
 
 @cache
-def made() -> Mapping[str, Made]:
-    """Returns the whole files; no fixture, or every falsifying example would print them."""
+def build_sample_files() -> Mapping[str, SampleFile]:
+    """Return the whole files; no fixture, or every falsifying example would print them."""
     files = {}
     with TemporaryDirectory() as folder:
         for name, recipe in RECIPES.items():
             write(Path(folder) / name, recipe)
             frames, flags = read(Path(folder) / name)
-            files[name] = Made((Path(folder) / name).read_bytes(), frames)
+            files[name] = SampleFile((Path(folder) / name).read_bytes(), frames)
             assert frames.shape == (FRAMES, HEIGHT, WIDTH, 3), name
-            assert flags == (("completeness unknown",) if name in UNKNOWN else ()), name
+            assert flags == (("completeness unknown",) if name in UNKNOWN_COMPLETENESS else ()), name
     return files
 
 
@@ -126,49 +126,49 @@ def read(path: Path) -> tuple[Video, tuple[str, ...]]:
 
 
 NAMES = st.sampled_from(sorted(RECIPES))
-PLACES = st.integers(0, PARTS - 1)
+POSITIONS = st.integers(0, POSITION_STEPS - 1)
 
 
 @st.composite
-def broken(draw: st.DrawFn) -> tuple[str, list[tuple[Any, ...]]]:
+def corruptions(draw: st.DrawFn) -> tuple[str, list[tuple[Any, ...]]]:
     steps = st.one_of(
-        st.tuples(st.just("end"), PLACES),
-        st.tuples(st.just("middle"), PLACES, PLACES),
-        st.tuples(st.just("zeros"), PLACES),
-        st.tuples(st.just("flip"), st.lists(st.tuples(PLACES, st.integers(0, 7)), min_size=1, max_size=20)),
+        st.tuples(st.just("end"), POSITIONS),
+        st.tuples(st.just("middle"), POSITIONS, POSITIONS),
+        st.tuples(st.just("zeros"), POSITIONS),
+        st.tuples(st.just("flip"), st.lists(st.tuples(POSITIONS, st.integers(0, 7)), min_size=1, max_size=20)),
         st.tuples(st.just("join"), NAMES),
     )
     return draw(NAMES), draw(st.lists(steps, min_size=1, max_size=3, unique_by=lambda step: step[0]))
 
 
-def apply(data: bytes, step: tuple[Any, ...]) -> bytes:
+def apply_corruption(data: bytes, step: tuple[Any, ...]) -> bytes:
     kind, *how = step
-    at = len(data) * how[0] // PARTS if isinstance(how[0], int) else 0
+    at = len(data) * how[0] // POSITION_STEPS if isinstance(how[0], int) else 0
     if kind == "end":
         return data[:at]
-    if kind == "zeros":  # a download whose place was taken on the disk beforehand
+    if kind == "zeros":  # an unfinished download into a preallocated file
         return (data[: max(0, min(at, len(data) - 64))]).ljust(len(data), b"\0")
     if kind == "middle":
-        return data[:at] + data[at + (len(data) - at) * how[1] // PARTS :]
+        return data[:at] + data[at + (len(data) - at) * how[1] // POSITION_STEPS :]
     if kind == "join":
-        return data + made()[how[0]].data
+        return data + build_sample_files()[how[0]].data
     flipped = bytearray(data)
     for place, bit in how[0]:
         if flipped:
-            flipped[len(flipped) * place // PARTS] ^= 1 << bit
+            flipped[len(flipped) * place // POSITION_STEPS] ^= 1 << bit
     return bytes(flipped)
 
 
 @settings(max_examples=EXAMPLES)
-@given(case=broken())
+@given(case=corruptions())
 @example(case=("moving.webp", [("zeros", 4224)]))
 @example(case=("moving.gif", [("middle", 141, 1)]))
 def test_broken_files_never_crash_hang_or_pass_as_shorter_videos(case: tuple[str, list[tuple[Any, ...]]]) -> None:
     name, steps = case
-    data = made()[name].data
+    data = build_sample_files()[name].data
     for step in steps:
-        data = apply(data, step)
-    began = time.process_time()  # what else runs on the machine does not count
+        data = apply_corruption(data, step)
+    began = time.process_time()  # CPU time is not affected by other processes
     with TemporaryDirectory() as folder:
         path = Path(folder) / f"broken{Path(name).suffix}"
         path.write_bytes(data)
@@ -183,10 +183,12 @@ def test_broken_files_never_crash_hang_or_pass_as_shorter_videos(case: tuple[str
     corrupt = bool(kinds & {"end", "middle", "zeros"}) and "flip" not in kinds
     event(f"read, {'flagged' if flags else 'not flagged'}")
     inside = [name, *(step[1] for step in steps if step[0] == "join")]
-    lacks_frames = corrupt and not any(starts_whole(frames, made()[film].frames) for film in inside)
+    lacks_frames = corrupt and not any(
+        starts_with_all_frames(frames, build_sample_files()[film].frames) for film in inside
+    )
     assert flags or not lacks_frames
 
 
-def starts_whole(frames: Video, whole: Video) -> bool:
-    """Returns whether all frames of a whole file are there: what was cut held none of them."""
+def starts_with_all_frames(frames: Video, whole: Video) -> bool:
+    """Return whether all frames of a whole file are there: what was cut held none of them."""
     return len(frames) >= len(whole) and bool(np.array_equal(frames[: len(whole)], whole))

@@ -1,4 +1,4 @@
-"""Chunks are read and prepared ahead: in order, with their errors, no more than one, and to the same scores."""
+"""Prefetching keeps the order of chunks and errors, reads one chunk ahead, and does not change scores."""
 
 import threading
 from collections.abc import Callable
@@ -31,7 +31,7 @@ METRICS = {
 }
 
 
-def test_one_chunk_is_read_while_the_last_is_used():
+def test_reader_stays_one_chunk_ahead():
     taken = []
 
     def chunks():
@@ -46,7 +46,7 @@ def test_one_chunk_is_read_while_the_last_is_used():
     assert len({thread for _, thread in taken}) == 1
 
 
-def test_an_error_is_raised_behind_the_chunks_before_it():
+def test_error_is_raised_after_earlier_chunks():
     def chunks():
         yield from range(3)
         raise VideoError("truncated", "cut off")
@@ -57,7 +57,7 @@ def test_an_error_is_raised_behind_the_chunks_before_it():
     assert seen == [0, 1, 2]
 
 
-def test_a_reader_that_stops_early_leaves_no_thread_and_closes_the_file():
+def test_stopping_early_ends_the_thread_and_closes_the_file():
     closed = []
 
     def chunks():
@@ -82,7 +82,7 @@ def threads(request):
 
 
 @pytest.mark.usefixtures("threads")
-def test_a_damaged_file_is_scored_as_in_one_thread(tmp_path):
+def test_corrupt_file_gets_the_same_scores_as_without_threads(tmp_path):
     path = write(tmp_path / "a.mp4", picture_frames(40), codec="mpeg4", pixels="yuv420p")
     data = bytearray(path.read_bytes())
     middle = data.index(b"mdat") + len(data) // 3
@@ -107,8 +107,8 @@ def test_a_video_is_opened_once(tmp_path, monkeypatch):
 
 
 @dataclass
-class Watched(FeatureReader):
-    """Reads a pass that notes what is done with it."""
+class InstrumentedMetric(FeatureReader):
+    """A metric whose feature pass calls the given hooks."""
 
     prepare: Callable[[int], object]
     take: Callable[[int], object]
@@ -117,7 +117,7 @@ class Watched(FeatureReader):
         return ("watched",)
 
     def open(self, feature, prompt):
-        return WatchedPass(self)
+        return InstrumentedPass(self)
 
     def read(self, tables, video):
         return Score(float(video.num_frames))
@@ -126,7 +126,7 @@ class Watched(FeatureReader):
         return None
 
 
-class WatchedPass(PreparingPass):
+class InstrumentedPass(PreparingPass):
     def __init__(self, metric):
         self.metric, self.count = metric, 0
 
@@ -142,18 +142,18 @@ class WatchedPass(PreparingPass):
         return {}
 
 
-def test_the_next_chunk_is_prepared_while_a_network_runs(tmp_path):
+def test_next_chunk_is_preprocessed_while_the_model_runs(tmp_path):
     path, prepared, taken = write(tmp_path / "a.mkv", picture_frames(48)), [threading.Event() for _ in range(4)], []
 
     def take(chunk):
         assert prepared[min(chunk, 2)].wait(timeout=60)  # by then the next one is there
         taken.append(chunk)
 
-    scored = score_file(path, {"watched": Watched(lambda chunk: prepared[chunk - 1].set(), take)})
+    scored = score_file(path, {"watched": InstrumentedMetric(lambda chunk: prepared[chunk - 1].set(), take)})
     assert (scored.num_frames, taken) == (48, [1, 2, 3])
 
 
-def test_what_fails_while_it_is_prepared_is_raised_where_it_is_taken(tmp_path):
+def test_preprocessing_error_is_raised_in_the_scoring_thread(tmp_path):
     path, taken = write(tmp_path / "a.mkv", picture_frames(48)), []
 
     def prepare(chunk):
@@ -162,6 +162,6 @@ def test_what_fails_while_it_is_prepared_is_raised_where_it_is_taken(tmp_path):
 
     running = threading.active_count()
     with pytest.raises(ZeroDivisionError, match="chunk 2"):
-        score_file(path, {"watched": Watched(prepare, taken.append)})
+        score_file(path, {"watched": InstrumentedMetric(prepare, taken.append)})
     assert taken == [1]
     assert threading.active_count() == running

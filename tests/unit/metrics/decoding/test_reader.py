@@ -1,4 +1,4 @@
-"""Reading video files: one rule for every oddity, and a named reason for everything that cannot be read."""
+"""Reading of video files, the error reason for each kind of unreadable input, and the feature cache."""
 
 import shutil
 import struct
@@ -44,14 +44,14 @@ def read(path, **options):
     return np.concatenate(list(read_frames(path, **options)))
 
 
-def reason_of(path):
+def read_error_reason(path):
     with pytest.raises(VideoError) as caught:
         read(path)
     assert str(path) in str(caught.value)
     return caught.value.reason
 
 
-def test_a_notebook_gets_the_frames_that_a_file_is_scored_by(tmp_path):
+def test_read_frames_yields_the_frames_that_score_uses(tmp_path):
     path = write(tmp_path / "a.mp4", picture_frames(), codec="mpeg4", pixels="yuv420p")
     frames = np.concatenate(list(metrics.read_frames(path, chunk=5)))
     chosen = [Mawe(flow="dis", size=0), "exposure"]
@@ -62,18 +62,18 @@ def test_a_notebook_gets_the_frames_that_a_file_is_scored_by(tmp_path):
     ("name", "codec", "pixels", "lossy"),
     [("a.mkv", "ffv1", "bgr0", False), ("a.mp4", "mpeg4", "yuv420p", True), ("a.gif", "gif", "rgb8", True)],
 )
-def test_a_probe_says_whether_pixels_were_lost(tmp_path, name, codec, pixels, lossy):
+def test_probe_reports_lossy_codecs(tmp_path, name, codec, pixels, lossy):
     assert probe(write(tmp_path / name, picture_frames(), codec=codec, pixels=pixels)).lossy is lossy
 
 
 @pytest.mark.parametrize(("name", "lossy"), [("0.png", False), ("0.jpg", True), ("0.tif", False)])
-def test_a_probe_of_a_folder_says_so_too(tmp_path, name, lossy):
+def test_probe_reports_lossy_image_folders(tmp_path, name, lossy):
     Image.new("RGB", (8, 8)).save(tmp_path / name)
     assert probe(tmp_path).lossy is lossy
 
 
 @pytest.mark.parametrize("suffix", ["mkv", "avi"])
-def test_a_lossless_file_comes_back_bit_for_bit(tmp_path, suffix):
+def test_lossless_file_is_read_exactly(tmp_path, suffix):
     frames = picture_frames()
     path = write(tmp_path / f"a.{suffix}", frames)
     assert probe(path) == Probe(8.0, 48, 64)
@@ -96,7 +96,7 @@ def test_variable_rate_gives_every_frame_once(tmp_path):
     np.testing.assert_array_equal(read(path), frames)
 
 
-def test_rotated_frames_come_upright(tmp_path):
+def test_rotated_frames_are_returned_upright(tmp_path):
     path = write(tmp_path / "a.mp4", picture_frames(), "mpeg4", pixels="yuv420p")
     lying = read(path)
     data = bytearray(path.read_bytes())
@@ -115,7 +115,7 @@ def test_a_folder_is_read_in_the_order_of_its_numbers(tmp_path):
     assert probe(tmp_path) == Probe(DEFAULT_FPS, 8, 8, fps_known=False)
 
 
-def test_what_cannot_be_read_has_a_reason(tmp_path):
+def test_unreadable_input_has_an_error_reason(tmp_path):
     (tmp_path / "empty.mp4").touch()
     (tmp_path / "text.mp4").write_text("this is not a video, whatever its name says" * 10)
     (tmp_path / "folder").mkdir()
@@ -124,46 +124,46 @@ def test_what_cannot_be_read_has_a_reason(tmp_path):
         Image.new("RGB", (side, side)).save(tmp_path / "mixed" / f"{i}.png")
     (tmp_path / "broken").mkdir()
     (tmp_path / "broken" / "0.png").write_bytes(b"no picture")
-    assert reason_of(tmp_path / "nowhere.mp4") == "missing"
-    assert reason_of(tmp_path / "empty.mp4") == "empty"
-    assert reason_of(tmp_path / "text.mp4") == "not-a-video"
-    assert reason_of(tmp_path / "folder") == "no-frames"
-    assert reason_of(tmp_path / "mixed") == "resized"
-    assert reason_of(tmp_path / "broken") == "not-a-video"
+    assert read_error_reason(tmp_path / "nowhere.mp4") == "missing"
+    assert read_error_reason(tmp_path / "empty.mp4") == "empty"
+    assert read_error_reason(tmp_path / "text.mp4") == "not-a-video"
+    assert read_error_reason(tmp_path / "folder") == "no-frames"
+    assert read_error_reason(tmp_path / "mixed") == "resized"
+    assert read_error_reason(tmp_path / "broken") == "not-a-video"
 
 
-def test_a_file_of_sound_only_is_no_video(tmp_path):
+def test_audio_only_file_is_rejected(tmp_path):
     path = tmp_path / "a.mp4"
     with wave.open(str(path), "wb") as sound:
         sound.setparams((1, 2, 8000, 0, "NONE", ""))
         sound.writeframes(bytes(1600))
-    assert reason_of(path) == "not-a-video"
+    assert read_error_reason(path) == "not-a-video"
 
 
 @pytest.mark.parametrize(("codec", "suffix"), [("ffv1", "mkv"), ("mpeg4", "mp4")])
-def test_torn_files_are_not_shorter_videos(tmp_path, codec, suffix):
+def test_truncated_files_are_rejected(tmp_path, codec, suffix):
     whole = write(tmp_path / f"a.{suffix}", picture_frames(40), codec, pixels="bgr0" if codec == "ffv1" else "yuv420p")
     corrupt = tmp_path / f"torn.{suffix}"
     corrupt.write_bytes(whole.read_bytes()[: whole.stat().st_size // 2])
-    assert reason_of(corrupt) in ("truncated", "not-a-video")
+    assert read_error_reason(corrupt) in ("truncated", "not-a-video")
 
 
-def test_a_torn_file_whose_header_comes_first_is_caught(tmp_path):
+def test_truncated_file_with_a_leading_header_is_rejected(tmp_path):
     for name in ("opensoraplan_sky_255f.mp4", "sam2_bedroom_200f.mp4", "bigbuckbunny_132f.mp4"):
         data = (handed("clips") / name).read_bytes()
         corrupt = tmp_path / name
         corrupt.write_bytes(data[: int(0.6 * len(data))])
-        assert reason_of(corrupt) in ("truncated", "not-a-video")
+        assert read_error_reason(corrupt) in ("truncated", "not-a-video")
 
 
-def test_odd_real_files_follow_the_rule():
+def test_real_files_with_several_streams_or_no_frame_rate():
     multi = handed("clips") / "nasa_13013_multistream.mp4"
     assert probe(multi) == Probe(25.0, 180, 320)
     assert sum(len(chunk) for chunk in read_frames(multi)) == 325
     assert probe(handed("clips") / "genlvideo_car_isolated_32f.gif") == Probe(DEFAULT_FPS, 256, 256, fps_known=False)
 
 
-def test_a_single_picture_is_no_video_to_score(tmp_path):
+def test_single_image_is_rejected(tmp_path):
     Image.new("RGB", (32, 32)).save(tmp_path / "0.png")
     with pytest.raises(VideoError, match="single image"):
         score_file(tmp_path, {"scuts": SceneCuts()})
@@ -181,14 +181,14 @@ def test_scoring_again_in_another_mode_computes_no_flow(tmp_path, monkeypatch):
     assert paper.scores["mawe"].value == first.scores["mawe"].parts["paper"]
 
 
-def test_the_cache_knows_content_settings_and_length_apart(tmp_path):
+def test_cache_key_depends_on_content_settings_and_length(tmp_path):
     a, b = (write(tmp_path / f"{s}.mkv", picture_frames(seed=s)) for s in (0, 1))
     assert len({content_hash(a), content_hash(b), content_hash(a, 5)}) == 3
     names = {FlowStatistics(flow="dis", size=size).identity("") for size in (0, 64)}
     assert len(names) == 2
 
 
-def test_the_cache_keeps_its_limit_and_drops_the_oldest_and_the_damaged(tmp_path):
+def test_cache_evicts_the_oldest_entries_and_ignores_corrupt_ones(tmp_path):
     import os
 
     cache = FeatureCache(tmp_path, max_bytes=30_000)
@@ -205,7 +205,7 @@ def test_the_cache_keeps_its_limit_and_drops_the_oldest_and_the_damaged(tmp_path
     assert cache.get("video", "3") is None
 
 
-def test_a_cache_that_cannot_be_used_warns_once_and_keeps_nothing(tmp_path, monkeypatch):
+def test_unusable_cache_warns_once_and_stores_nothing(tmp_path, monkeypatch):
     warned = []
     (tmp_path / "file").touch()
     arrays = {"noise": np.zeros(3)}
@@ -233,7 +233,7 @@ def test_scores_survive_a_cache_that_becomes_full(tmp_path, monkeypatch):
     assert not list((tmp_path / "cache").iterdir())
 
 
-def test_score_in_three_lines_with_the_users_cache(tmp_path, monkeypatch):
+def test_score_writes_to_the_default_cache_folder(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "home"))
     path = write(tmp_path / "a.mkv", picture_frames())
     scores = metrics.score(path, prompt="a texture", metrics=[Mawe(flow="dis", size=0), "scuts"], cache=True)

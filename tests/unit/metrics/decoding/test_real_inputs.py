@@ -1,4 +1,4 @@
-"""Files after public bug reports of other tools: frames, size and colours as FFmpeg gives them, or a refusal."""
+"""Files modeled on bug reports of other tools are decoded as FFmpeg decodes them, or are rejected."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tests.conftest import handed
 INPUTS = handed("inputs")
 EXPECTED: dict[str, dict[str, Any]] = json.loads((INPUTS / "expected.json").read_text())
 BY_FFMPEG = {name: facts for name, facts in EXPECTED.items() if "frames_ffmpeg" in facts}
-SOUND = sorted(name for name, facts in BY_FFMPEG.items() if facts["sound"])
+VALID_FILES = sorted(name for name, facts in BY_FFMPEG.items() if facts["sound"])
 ALL_FILES = {path.name for path in INPUTS.iterdir() if path.is_file()} - {"README.md", "expected.json"}
 
 TOLERANCE = 2.0
@@ -39,8 +39,8 @@ def test_every_file_is_expected() -> None:
     assert set(EXPECTED) == ALL_FILES
 
 
-@pytest.mark.parametrize("name", SOUND)
-def test_frames_size_and_colours_are_those_of_ffmpeg(name: str) -> None:
+@pytest.mark.parametrize("name", VALID_FILES)
+def test_frame_count_size_and_colors_match_ffmpeg(name: str) -> None:
     facts = BY_FFMPEG[name]
     reader = VideoReader(INPUTS / name)
     frames = np.concatenate(list(reader.frames()))
@@ -56,14 +56,14 @@ def test_frames_size_and_colours_are_those_of_ffmpeg(name: str) -> None:
     np.testing.assert_allclose(np.stack(corners, axis=1), facts["corners_rgb_8x8"], atol=tolerance)
 
 
-@pytest.mark.parametrize("name", sorted(set(BY_FFMPEG) - set(SOUND)))
-def test_torn_files_are_refused(name: str) -> None:
+@pytest.mark.parametrize("name", sorted(set(BY_FFMPEG) - set(VALID_FILES)))
+def test_truncated_files_are_rejected(name: str) -> None:
     with pytest.raises(VideoError, match="is truncated") as caught:
         read(INPUTS / name)
     assert caught.value.reason == "truncated"
 
 
-def test_damage_is_counted_and_refused_where_none_is_allowed() -> None:
+def test_corrupt_frames_are_counted_and_limited() -> None:
     list(VideoReader(INPUTS / "dmg_flip_base.mp4", max_damaged=2).frames())
     for allowed in (0, 1):
         with pytest.raises(VideoError, match=f"than the {allowed} allowed") as caught:
@@ -72,7 +72,7 @@ def test_damage_is_counted_and_refused_where_none_is_allowed() -> None:
     list(VideoReader(INPUTS / "base.mp4", max_damaged=0).frames())
 
 
-def test_moving_webp_is_read_with_its_durations() -> None:
+def test_animated_webp_uses_its_frame_durations() -> None:
     frames = read(INPUTS / "anim.webp")
     assert frames.shape == (16, 48, 64, 3)
     assert probe(INPUTS / "anim.webp") == Probe(10.0, 48, 64)
@@ -80,7 +80,7 @@ def test_moving_webp_is_read_with_its_durations() -> None:
     np.testing.assert_allclose(frames.mean(axis=(1, 2)), read(INPUTS / "anim.avif").mean(axis=(1, 2)), atol=3)
 
 
-def test_grey_pictures_of_16_bits_keep_their_high_byte() -> None:
+def test_16_bit_gray_images_keep_their_high_byte() -> None:
     frames = read(INPUTS / "grey16_tiff")
     from PIL import Image
 
@@ -91,7 +91,7 @@ def test_grey_pictures_of_16_bits_keep_their_high_byte() -> None:
         np.testing.assert_array_equal(frame, np.repeat((values >> 8)[..., None], 3, axis=2))
 
 
-def test_pictures_come_upright() -> None:
+def test_images_are_returned_upright() -> None:
     assert read(INPUTS / "exif6").shape == (6, 64, 48, 3)
 
 
@@ -104,19 +104,19 @@ def test_frames_named_by_seconds_come_in_order() -> None:
             np.testing.assert_array_equal(frame, np.asarray(picture.convert("RGB")))
 
 
-def test_ties_are_refused() -> None:
+def test_duplicate_frame_numbers_are_rejected() -> None:
     with pytest.raises(VideoError, match=r"'frame_01.png' and 'frame_1.png' have the same number") as caught:
         read(INPUTS / "ties")
     assert caught.value.reason == "order"
 
 
 @pytest.mark.parametrize(("name", "rate"), [("raw.h264", None), ("offset5.webm", 30), ("dropped.avi", 60)])
-def test_rates_are_stated_or_said_to_be_unknown(name: str, rate: float | None) -> None:
-    found = probe(INPUTS / name)
-    assert (found.fps if found.fps_known else None) == rate
+def test_frame_rate_is_read_or_reported_as_unknown(name: str, rate: float | None) -> None:
+    result = probe(INPUTS / name)
+    assert (result.fps if result.fps_known else None) == rate
 
 
-def test_scuts_counts_frames_whatever_their_times() -> None:
+def test_scuts_does_not_depend_on_timestamps() -> None:
     """The rule: scenes of 15 frames, never of half a second, so the same frames at another rate have the same cuts."""
     from metrics.continuity.scuts import SceneCuts
 

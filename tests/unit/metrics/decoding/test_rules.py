@@ -1,4 +1,4 @@
-"""The reading rules one by one, on files written here: orientation, depth, folders, animations, rates, structure."""
+"""The decoding rules on synthetic files: orientation, bit depth, folders, animations, frame rates and paths."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def read(path: Path) -> Video:
     return np.concatenate(list(read_frames(path)))
 
 
-def refusal(path: Path) -> VideoError:
+def read_error(path: Path) -> VideoError:
     with pytest.raises(VideoError) as caught:
         read(path)
     assert str(path) in str(caught.value)
@@ -51,7 +51,7 @@ def write(
 # -- orientation -------------------------------------------------------------------------------------------------------
 
 
-def with_matrix(path: Path, a: float, b: float, c: float, d: float) -> None:
+def set_display_matrix(path: Path, a: float, b: float, c: float, d: float) -> None:
     data = bytearray(path.read_bytes())
     place = data.index(b"tkhd") + 4 + 40
     fixed = (round(value * 65536) for value in (a, b, 0, c, d, 0, 0, 0))
@@ -61,19 +61,19 @@ def with_matrix(path: Path, a: float, b: float, c: float, d: float) -> None:
 
 @pytest.mark.parametrize("axes", [(1, 0, 0, 1), (-1, 0, 0, 1), (1, 0, 0, -1), (-1, 0, 0, -1)])
 @pytest.mark.parametrize("turned", [False, True])
-def test_frames_come_upright_from_every_right_angle_and_its_mirror(
+def test_all_right_angle_rotations_and_mirrors_are_applied(
     tmp_path: Path, axes: tuple[int, int, int, int], turned: bool
 ) -> None:
     path = write(tmp_path / "a.mp4")
-    lying = read(path)
+    stored_frames = read(path)
     a, b, c, d = (axes[1], axes[0], axes[3], axes[2]) if turned else axes
-    with_matrix(path, a, b, c, d)
-    height, width = lying.shape[1:3]
-    shown = np.zeros_like(lying.swapaxes(1, 2) if turned else lying)
+    set_display_matrix(path, a, b, c, d)
+    height, width = stored_frames.shape[1:3]
+    shown = np.zeros_like(stored_frames.swapaxes(1, 2) if turned else stored_frames)
     for y in range(height):
         for x in range(width):
             column, row = a * x + c * y, b * x + d * y
-            shown[:, row % shown.shape[1], column % shown.shape[2]] = lying[:, y, x]
+            shown[:, row % shown.shape[1], column % shown.shape[2]] = stored_frames[:, y, x]
     # A mirrored axis counts from the far end: -1 stands for the last column where x is 0 based, so shift it by one.
     shown = np.roll(shown, (-(b + d < 0), -(a + c < 0)), axis=(1, 2))
     np.testing.assert_array_equal(read(path), shown)
@@ -81,25 +81,25 @@ def test_frames_come_upright_from_every_right_angle_and_its_mirror(
 
 
 @pytest.mark.parametrize("degrees", [89.0, 91.5, 45.0, 87.0])
-def test_angles_near_a_right_one_count_as_it_and_others_are_refused(tmp_path: Path, degrees: float) -> None:
+def test_only_rotations_near_a_right_angle_are_accepted(tmp_path: Path, degrees: float) -> None:
     path = write(tmp_path / "a.mp4")
     turn = np.deg2rad(degrees)
-    with_matrix(path, np.cos(turn), np.sin(turn), -np.sin(turn), np.cos(turn))
+    set_display_matrix(path, np.cos(turn), np.sin(turn), -np.sin(turn), np.cos(turn))
     if abs(degrees - 90) <= 2:
         assert read(path).shape == (6, 64, 48, 3)
     else:
-        assert refusal(path).reason == "rotated"
-        assert f"rotated by {degrees:.0f} degrees" in str(refusal(path))
+        assert read_error(path).reason == "rotated"
+        assert f"rotated by {degrees:.0f} degrees" in str(read_error(path))
 
 
 @pytest.mark.parametrize("orientation", range(1, 9))
-def test_exif_orientation_is_heeded(tmp_path: Path, orientation: int) -> None:
+def test_exif_orientation_is_applied(tmp_path: Path, orientation: int) -> None:
     upright = np.zeros((6, 8, 3), np.uint8)
     upright[:3, :4] = 255  # the upper left quarter
-    lies = {1: (0, 0), 2: (0, 1), 3: (1, 1), 4: (1, 0), 5: (0, 0), 6: (1, 0), 7: (1, 1), 8: (0, 1)}[orientation]
+    corner = {1: (0, 0), 2: (0, 1), 3: (1, 1), 4: (1, 0), 5: (0, 0), 6: (1, 0), 7: (1, 1), 8: (0, 1)}[orientation]
     shape = (6, 8) if orientation < 5 else (8, 6)
     stored = np.zeros((*shape, 3), np.uint8)
-    rows, columns = (slice(0, n // 2) if not far else slice(n // 2, n) for n, far in zip(shape, lies, strict=True))
+    rows, columns = (slice(0, n // 2) if not far else slice(n // 2, n) for n, far in zip(shape, corner, strict=True))
     stored[rows, columns] = 255
     exif = Image.Exif()
     exif[0x0112] = orientation
@@ -111,7 +111,7 @@ def test_exif_orientation_is_heeded(tmp_path: Path, orientation: int) -> None:
 
 
 @pytest.mark.parametrize("kind", [np.uint8, np.uint16])
-def test_deep_pictures_are_turned_as_flat_ones(tmp_path: Path, kind: type) -> None:
+def test_16_bit_images_are_rotated_like_8_bit_images(tmp_path: Path, kind: type) -> None:
     exif = Image.Exif()
     exif[0x0112] = 6
     stored = np.zeros((4, 6), kind)
@@ -127,7 +127,7 @@ def test_deep_pictures_are_turned_as_flat_ones(tmp_path: Path, kind: type) -> No
 # -- depth -------------------------------------------------------------------------------------------------------------
 
 
-def test_deep_pictures_keep_their_range(tmp_path: Path) -> None:
+def test_16_bit_images_keep_their_range(tmp_path: Path) -> None:
     ramp = np.linspace(0, 65535, 64).round().astype(np.uint16).reshape(8, 8)
     for suffix in ("png", "tif"):
         Image.fromarray(ramp).save(tmp_path / f"{suffix}0.{suffix}")
@@ -135,7 +135,7 @@ def test_deep_pictures_keep_their_range(tmp_path: Path) -> None:
     np.testing.assert_array_equal(frames[..., 0], np.stack([ramp >> 8] * 2))
 
 
-def test_real_numbers_from_zero_to_one_are_grey_levels(tmp_path: Path) -> None:
+def test_floats_from_zero_to_one_become_gray_levels(tmp_path: Path) -> None:
     values = np.array([[0.0, 0.25], [0.5, 1.0]], np.float32)
     Image.fromarray(values).save(tmp_path / "0.tif")
     assert read(tmp_path)[0, ..., 0].tolist() == [[0, 64], [128, 255]]
@@ -149,10 +149,10 @@ def test_real_numbers_from_zero_to_one_are_grey_levels(tmp_path: Path) -> None:
         (np.array([[0.0, np.nan]], np.float32), "nan"),
     ],
 )
-def test_a_range_that_is_not_known_is_refused(tmp_path: Path, values: np.ndarray[Any, Any], seen: str) -> None:
+def test_unknown_value_range_is_rejected(tmp_path: Path, values: np.ndarray[Any, Any], seen: str) -> None:
     Image.fromarray(values).save(tmp_path / "0.tif")
-    assert refusal(tmp_path).reason == "depth"
-    assert seen in str(refusal(tmp_path))
+    assert read_error(tmp_path).reason == "depth"
+    assert seen in str(read_error(tmp_path))
 
 
 # -- folders -----------------------------------------------------------------------------------------------------------
@@ -169,18 +169,18 @@ def test_a_range_that_is_not_known_is_refused(tmp_path: Path, values: np.ndarray
         (["1.png", "01.png"], "order", "have the same number"),
     ],
 )
-def test_a_folder_says_what_it_needs(tmp_path: Path, names: list[str], reason: str, words: str) -> None:
+def test_invalid_folder_error_explains_the_problem(tmp_path: Path, names: list[str], reason: str, words: str) -> None:
     for name in names:
         (tmp_path / name).parent.mkdir(exist_ok=True)
         Image.new("RGB", (8, 8)).save(tmp_path / name, format="PNG")
-    assert refusal(tmp_path).reason == reason
-    assert words in str(refusal(tmp_path))
+    assert read_error(tmp_path).reason == reason
+    assert words in str(read_error(tmp_path))
 
 
-def test_a_moving_picture_among_frames_is_refused(tmp_path: Path) -> None:
+def test_animated_image_in_a_frame_folder_is_rejected(tmp_path: Path) -> None:
     pictures = [Image.new("RGB", (8, 8), (60 * i, 0, 0)) for i in range(3)]
     pictures[0].save(tmp_path / "0.webp", save_all=True, append_images=pictures[1:])
-    assert "contains several images" in str(refusal(tmp_path))
+    assert "contains several images" in str(read_error(tmp_path))
 
 
 # -- moving pictures ---------------------------------------------------------------------------------------------------
@@ -188,7 +188,7 @@ def test_a_moving_picture_among_frames_is_refused(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("suffix", ["webp", "png"])
 @pytest.mark.parametrize("default_image", [False, True])
-def test_moving_pictures_come_with_their_durations(tmp_path: Path, suffix: str, default_image: bool) -> None:
+def test_animated_images_use_their_frame_durations(tmp_path: Path, suffix: str, default_image: bool) -> None:
     pictures = [Image.new("RGB", (8, 6), (60 * i, 0, 0)) for i in range(4)]
     path = tmp_path / f"a.{suffix}"
     options: dict[str, Any] = {"lossless": True} if suffix == "webp" else {"default_image": default_image}
@@ -197,19 +197,19 @@ def test_moving_pictures_come_with_their_durations(tmp_path: Path, suffix: str, 
     assert read(path)[:, 0, 0, 0].tolist() == shown
     assert probe(path) == Probe(8.0, 6, 8)
     path.write_bytes(path.read_bytes()[:-30])
-    assert refusal(path).reason == "truncated"
+    assert read_error(path).reason == "truncated"
 
 
 # -- rates and structure -----------------------------------------------------------------------------------------------
 
 
-def test_an_average_rate_that_cannot_be_true_is_not_believed(tmp_path: Path) -> None:
+def test_implausible_average_frame_rate_is_ignored(tmp_path: Path) -> None:
     path = write(tmp_path / "a.dv", "dvvideo", fps=25, size=(720, 576))
     assert probe(path) == Probe(25.0, 576, 720)
 
 
 @pytest.mark.parametrize(("suffix", "codec", "known"), [("mkv", "mpeg4", True), ("ts", "mpeg2video", False)])
-def test_a_row_says_where_completeness_cannot_be_known(tmp_path: Path, suffix: str, codec: str, known: bool) -> None:
+def test_unknown_completeness_is_flagged(tmp_path: Path, suffix: str, codec: str, known: bool) -> None:
     reader = VideoReader(write(tmp_path / f"a.{suffix}", codec))
     assert reader.condition.flags() == ()
     list(reader.frames(num_frames=3))
@@ -219,7 +219,7 @@ def test_a_row_says_where_completeness_cannot_be_known(tmp_path: Path, suffix: s
     assert reader.condition.flags() == (() if known else ("completeness unknown",))
 
 
-def test_what_cannot_be_read_twice_is_refused_before_it_is_opened(tmp_path: Path) -> None:
+def test_pipes_and_devices_are_rejected_before_opening(tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "pipe")
     for path in (tmp_path / "pipe", Path("/dev/zero"), Path("/dev/stdin")):
         with pytest.raises(VideoError, match="a device, a pipe or a socket"):
@@ -231,13 +231,15 @@ def test_what_cannot_be_read_twice_is_refused_before_it_is_opened(tmp_path: Path
 @pytest.mark.parametrize(
     "text", ["#EXTM3U\na.mp4\n", "ffconcat version 1.0\nfile a.mp4\n", "<?xml version='1.0'?><MPD/>"]
 )
-def test_playlists_are_refused(tmp_path: Path, text: str) -> None:
+def test_playlists_are_rejected(tmp_path: Path, text: str) -> None:
     (tmp_path / "a.mp4").write_text(text)
-    assert "playlist" in str(refusal(tmp_path / "a.mp4"))
+    assert "playlist" in str(read_error(tmp_path / "a.mp4"))
 
 
 @pytest.mark.parametrize("name", ["file:a.mkv", "a: b.mkv", "-i.mkv", "%d.mkv", "http:x.mkv"])
-def test_names_are_no_addresses_and_no_patterns(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str) -> None:
+def test_file_names_are_not_interpreted_as_urls_or_patterns(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str
+) -> None:
     monkeypatch.chdir(tmp_path)
     write(Path("other.mkv")).rename(name)
     assert read(Path(name)).shape == (6, 48, 64, 3)
