@@ -185,9 +185,7 @@ def test_opensora_vae_loads_the_official_format(vae: OpenSoraVAE) -> None:
         other.load_released({n: v for n, v in state.items() if not n.startswith("temporal_vae.quant_conv")})
 
 
-@given(
-    steps=st.integers(1, 40), height=st.integers(64, 1280), width=st.integers(64, 1280), stretches=st.integers(1, 12)
-)
+@given(steps=st.integers(1, 40), height=st.integers(64, 1280), width=st.integers(64, 1280), segments=st.integers(1, 12))
 def test_timesteps_descend_from_pure_noise(steps: int, height: int, width: int, segments: int) -> None:
     t = sampling_timesteps(steps, height=height, width=width, num_frames=17 * segments)
     assert t[0] == pytest.approx(1000.0, rel=1e-5)
@@ -212,7 +210,7 @@ def test_conditioning_frames_stay_fixed_and_guidance_is_applied() -> None:
     torch.testing.assert_close(velocity(z[:1], steps[:1], None), 7.0 * z[:1])
 
 
-@given(latents=st.integers(1, 6), where=st.data())
+@given(latents=st.integers(1, 6), data=st.data())
 def test_mask_fold_moves_planes_and_loses_none(latents: int, data: st.DataObject) -> None:
     frames = 4 * (latents - 1) + 1
     frame = data.draw(st.integers(0, frames - 1))
@@ -331,7 +329,7 @@ def test_small_videos_are_not_tiled() -> None:
 
 
 def test_checkpoints_are_loaded_as_weights_only(tmp_path: Path) -> None:
-    with pytest.raises(MissingWeightsError, match="found none"):
+    with pytest.raises(MissingWeightsError, match="found: none"):
         read_tensors(tmp_path)
     torch.save({"ema_state_dict": {"module.a": torch.ones(2)}}, tmp_path / "a.ckpt")
     assert torch.equal(read_tensors(tmp_path, "ema_state_dict")["a"], torch.ones(2))
