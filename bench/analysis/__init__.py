@@ -1,1 +1,1 @@
-"""From records to results: one table of scores, and the statistics, tests and rankings read from it."""
+"""Analyze stored results: score tables, statistics, rankings and the regression gate."""

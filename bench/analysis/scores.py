@@ -1,14 +1,20 @@
-"""The frame `scores`: one row per video, metric and stretch of frames; and `load`, the scores of whole videos.
+"""Build the `scores` DataFrame, and the tidy table that `bench.load` returns.
 
-Columns: video (position of its record), prompt (number of its text), place (number of its text and seed, by which
-methods are paired), method, metric, reading (see `bench.analysis.temporal.windows.read_windows`; "video" is the score
-of the whole video), window (number within the reading), start, stop and value (NaN where undefined).
+`scores` has one row per video, metric and window, with these columns:
+
+- video: the index of the video's record.
+- prompt: the index of its prompt.
+- place: the index of its prompt and seed, by which the videos of different models are paired.
+- method, metric: their names.
+- reading: the kind of window, or "video" for the whole video. See `bench.analysis.temporal.windows.read_windows`.
+- window, start, stop: the index of the window within the reading, and its frame range.
+- value: the score, or NaN if it is undefined.
 
 Example:
     >>> from bench import load
-    >>> scores = load("results/table1")                                          # doctest: +SKIP
-    >>> scores.groupby(["metric", "title"]).value.mean()                         # doctest: +SKIP
-    >>> scores[scores.method == "streaming_t2v"].series("mawe")                  # doctest: +SKIP
+    >>> scores = load("results/table1")  # doctest: +SKIP
+    >>> scores.groupby(["metric", "title"]).value.mean()  # doctest: +SKIP
+    >>> scores[scores.method == "streaming_t2v"].series("mawe")  # doctest: +SKIP
 """
 
 from __future__ import annotations
@@ -56,11 +62,11 @@ from metrics.vbench.scale import RANGES, final_scale
 __all__ = ["Scores"]
 
 SEAMS = "seams"
-"""Name of the metric whose series `seam` (first frame after a boundary) and `contrast` make the reading "seam"."""
+"""The metric behind the reading "seam". Its series are `seam` (first frame after a boundary) and `contrast`."""
 
 
 class _Block(NamedTuple):
-    """Values of several videos on the same windows, [windows, videos]."""
+    """The values of several videos on the same windows, with shape [windows, videos]."""
 
     metric: str
     reading: str
@@ -75,15 +81,16 @@ def build_scores_table(
     classes: Mapping[str, type[Any]],
     shared: Callable[[Record], int],
 ) -> tuple[pd.DataFrame, tuple[str, ...]]:
-    """Returns the frame of a run, and sentences about metrics that cannot read their own series.
+    """Return the `scores` DataFrame, and notes on metrics whose stored series cannot be read.
 
     Args:
-        records: of its cells; only finished videos have rows.
-        metrics: its metrics.
-        classes: metric classes by name, to read scores over time of those that rank; none for whole videos only.
-        shared: number of frames of a video that are the shared first chunk.
+        records: The records of the run. Only finished videos get rows.
+        metrics: The metrics of the run.
+        classes: Metric classes by name, needed to compute scores over time. Empty for whole-video scores only.
+        shared: A function that returns the length of a video's shared first chunk.
     """
-    names, notes = [metric.name for metric in metrics], []
+    names = [metric.name for metric in metrics]
+    notes = []
     blocks = [_whole_video_block(records, name, VIDEO, _stored_value) for name in names]
     blocks += [_whole_video_block(records, name, VBENCH, _vbench_scaled_value) for name in names if name in RANGES]
     blocks += _seam_blocks(records)
@@ -100,7 +107,7 @@ def build_scores_table(
 def _whole_video_block(
     records: Sequence[Record], metric: str, reading: str, read: Callable[[str, StoredScore], float | None]
 ) -> _Block:
-    """Returns the stored score of every finished video; NaN where it is undefined or not scored yet."""
+    """Return the stored score of every finished video, with NaN if it is undefined or not scored yet."""
     videos = [number for number, record in enumerate(records) if record.status == "ok"]
     scores = [records[number].scores.get(metric) for number in videos]
     values = np.array([[None if score is None else read(metric, score) for score in scores]], dtype=np.float64)
@@ -112,20 +119,20 @@ def _stored_value(metric: str, score: StoredScore) -> float | None:
 
 
 def _vbench_scaled_value(metric: str, score: StoredScore) -> float | None:
-    """Returns a score stretched to 0..1 between VBench's constants; of the dynamic degree its yes or no."""
+    """Normalize a score to 0..1 with VBench's constants. The dynamic degree becomes VBench's binary decision."""
     if score.value is None:
         return None
     return final_scale(metric, float(bool(score.parts.get("dynamic"))) if metric == "dynamic_degree" else score.value)
 
 
 def _seam_blocks(records: Sequence[Record]) -> Iterator[_Block]:
-    """Yields the contrast at every seam; videos with the same seams stand in one block."""
-    alike: dict[tuple[int, ...], list[int]] = {}
+    """Yield the contrast at every seam, in one block per group of videos with the same seams."""
+    groups: dict[tuple[int, ...], list[int]] = {}
     for number, record in enumerate(records):
         score = record.scores.get(SEAMS)
         if record.status == "ok" and score is not None and score.value is not None and score.series:
-            alike.setdefault(tuple(int(seam or 0) for seam in score.series["seam"]), []).append(number)
-    for seams, videos in alike.items():
+            groups.setdefault(tuple(int(seam or 0) for seam in score.series["seam"]), []).append(number)
+    for seams, videos in groups.items():
         contrasts = np.array([records[number].scores[SEAMS].series["contrast"] for number in videos], dtype=np.float64)
         windows = [Window(seam, seam, seam + 1) for seam in seams]
         yield _Block(SEAMS, "seam", videos, windows, contrasts.reshape(len(videos), len(seams)).T)
@@ -134,88 +141,94 @@ def _seam_blocks(records: Sequence[Record]) -> Iterator[_Block]:
 def _window_blocks(
     records: Sequence[Record], metric: str, cls: type[Any], shared: Callable[[Record], int]
 ) -> Iterator[_Block]:
-    """Yields every reading of every video whose series this version of the metric reads."""
-    alike: dict[tuple[str, Layout, float, tuple[int, ...], bool], list[int]] = {}
+    """Yield all readings of the videos whose series the current version of the metric can read."""
+    groups: dict[tuple[str, Layout, float, tuple[int, ...], bool], list[int]] = {}
     for number, record in enumerate(records):
         score = record.scores.get(metric)
         if record.status == "ok" and score is not None and score.series and _can_read_series(cls.info, score):
             lengths = tuple(map(len, score.series.values()))
             layout = video_layout(record, shared(record))
             key = (repr(score.settings), layout, record.fps, lengths, is_complete(score.series))
-            alike.setdefault(key, []).append(number)
+            groups.setdefault(key, []).append(number)
     frames = [record.num_frames for record in records if record.status == "ok"]
     prefixes = prefix_lengths(min(frames, default=0), max(frames, default=0))
-    for (_, layout, fps, _, complete), videos in alike.items():
+    for (_, layout, fps, _, complete), videos in groups.items():
         scores = [records[number].scores[metric] for number in videos]
         reader = partial(WindowReader, restore_metric(scores[0], cls), [s.series for s in scores], together=complete)
-        found = [*read_windows(reader(), len(videos), layout, prefixes)]
-        if cls.info.unit == DECIBELS:  # identical frames have no level, so there is no difference from theirs
+        readings = [*read_windows(reader(), len(videos), layout, prefixes)]
+        if cls.info.unit == DECIBELS:  # identical frames have infinite PSNR, so differences skip them
             levels = read_windows(reader(below=IDENTICAL_PSNR), len(videos), layout, prefixes)
-            found = [other if one[0] in DIFFERENCES else one for one, other in zip(found, levels, strict=True)]
+            readings = [
+                reading_of_finite if reading_of_all[0] in DIFFERENCES else reading_of_all
+                for reading_of_all, reading_of_finite in zip(readings, levels, strict=True)
+            ]
         if cls.info.needs_reference:
-            found += first_seconds(reader(), layout.num_frames, fps)
-        for reading, windows, values in found:
+            readings += first_seconds(reader(), layout.num_frames, fps)
+        for reading, windows, values in readings:
             yield _Block(metric, reading, videos, windows, values)
 
 
 def _can_read_series(info: MetricInfo, score: StoredScore) -> bool:
-    """Returns whether a metric reads the series of a score: other versions may have meant something else by them.
+    """Return whether a score's series come from a compatible version of the metric.
 
-    What the hash of a plugin file adds to a version does not count.
+    The hash that a plugin file appends to its version is ignored.
     """
     return score.version.split("+")[0] in (info.version, *info.same_series)
 
 
 def _describe_unreadable_series(records: Sequence[Record], info: MetricInfo) -> list[str]:
-    """Returns a sentence about the rows whose series a metric does not read; none if it reads all."""
+    """Return a note that names the models whose series come from an incompatible version, if there are any."""
     scores = [(record.title, record.scores[info.name]) for record in records if info.name in record.scores]
     unread = [(title, score.version) for title, score in scores if score.series and not _can_read_series(info, score)]
     if not unread:
         return []
-    rows = ", ".join(dict.fromkeys(without_backticks(title) for title, _ in unread))
+    models = ", ".join(dict.fromkeys(without_backticks(title) for title, _ in unread))
     versions = " and ".join(sorted({version for _, version in unread}))
     return [
-        f"No scores over time for {without_backticks(info.title)} of {rows}: version {versions} computed them, and "
-        f"version {info.version} does not read their series; the command that made them scores them anew."
+        f"No scores over time for {without_backticks(info.title)} of {models}: version {versions} computed them, and "
+        f"version {info.version} cannot read their series. Rerun the original command to score them again."
     ]
 
 
 def _blocks_to_dataframe(blocks: Sequence[_Block], records: Sequence[Record], metrics: Sequence[str]) -> pd.DataFrame:
-    """Returns the blocks as one frame; names are categories, which take a byte or two each.
+    """Join the blocks into one DataFrame, with categorical columns for names to save memory.
 
-    Columns are built whole: frames of thousands of blocks take 36 times as long to join.
+    Each column is built at once, which is 36 times faster than concatenating thousands of small DataFrames.
     """
-    metrics, methods = list(dict.fromkeys(metrics)), list(dict.fromkeys(record.method for record in records))
+    metrics = list(dict.fromkeys(metrics))
+    methods = list(dict.fromkeys(record.method for record in records))
     sizes = [block.values.size for block in blocks]
 
-    def repeated(values: Sequence[int], kind: type[np.integer[Any]]) -> NDArray[Any]:
-        return np.repeat(np.array(values, dtype=kind), sizes)
+    def repeat_per_block(values: Sequence[int], dtype: type[np.integer[Any]]) -> NDArray[Any]:
+        return np.repeat(np.array(values, dtype=dtype), sizes)
 
-    def joined(parts: Iterator[Any], kind: type[np.generic]) -> NDArray[Any]:
-        return np.concatenate([np.empty(0, dtype=kind), *(np.asarray(part, dtype=kind) for part in parts)])
+    def concatenate(parts: Iterator[Any], dtype: type[np.generic]) -> NDArray[Any]:
+        return np.concatenate([np.empty(0, dtype=dtype), *(np.asarray(part, dtype=dtype) for part in parts)])
 
-    def of_windows(field: int) -> NDArray[Any]:
-        return joined((np.repeat([w[field] for w in b.windows], len(b.videos)) for b in blocks), np.int32)
+    def window_column(field: int) -> NDArray[Any]:
+        return concatenate((np.repeat([w[field] for w in b.windows], len(b.videos)) for b in blocks), np.int32)
 
-    videos = joined((np.tile(b.videos, len(b.windows)) for b in blocks), np.int32)
-    places = [(record.prompt_key, record.seed) for record in records]
-    ordered = {place: number for number, place in enumerate(sorted(set(places)))}
-    prompts = {prompt: number for number, prompt in enumerate(dict.fromkeys(prompt for prompt, _ in ordered))}
-    method_of = np.array([methods.index(record.method) for record in records], dtype=np.int16)
+    videos = concatenate((np.tile(b.videos, len(b.windows)) for b in blocks), np.int32)
+    pairing_keys = [(record.prompt_key, record.seed) for record in records]
+    key_codes = {key: number for number, key in enumerate(sorted(set(pairing_keys)))}
+    prompts = {prompt: number for number, prompt in enumerate(dict.fromkeys(prompt for prompt, _ in key_codes))}
+    method_codes = np.array([methods.index(record.method) for record in records], dtype=np.int16)
     return pd.DataFrame(
         {
             "video": videos,
-            "prompt": np.array([prompts[prompt] for prompt, _ in places], dtype=np.int32)[videos],
-            "place": np.array([ordered[place] for place in places], dtype=np.int32)[videos],
-            "method": pd.Categorical.from_codes(method_of[videos], methods),
-            "metric": pd.Categorical.from_codes(repeated([metrics.index(b.metric) for b in blocks], np.int16), metrics),
-            "reading": pd.Categorical.from_codes(
-                repeated([READINGS.index(b.reading) for b in blocks], np.int8), READINGS
+            "prompt": np.array([prompts[prompt] for prompt, _ in pairing_keys], dtype=np.int32)[videos],
+            "place": np.array([key_codes[key] for key in pairing_keys], dtype=np.int32)[videos],
+            "method": pd.Categorical.from_codes(method_codes[videos], methods),
+            "metric": pd.Categorical.from_codes(
+                repeat_per_block([metrics.index(b.metric) for b in blocks], np.int16), metrics
             ),
-            "window": of_windows(0),
-            "start": of_windows(1),
-            "stop": of_windows(2),
-            "value": joined((b.values.ravel() for b in blocks), np.float64),
+            "reading": pd.Categorical.from_codes(
+                repeat_per_block([READINGS.index(b.reading) for b in blocks], np.int8), READINGS
+            ),
+            "window": window_column(0),
+            "start": window_column(1),
+            "stop": window_column(2),
+            "value": concatenate((b.values.ravel() for b in blocks), np.float64),
         }
     )
 
@@ -223,53 +236,60 @@ def _blocks_to_dataframe(blocks: Sequence[_Block], records: Sequence[Record], me
 # -- load --------------------------------------------------------------------------------------------------------------
 
 NOT_SCORED, IS_REFERENCE = "not scored yet", "others are compared with it"
-"""Reasons where a metric of the table has no score of a finished video."""
+"""Values of the `reason` column for a finished video without a score."""
 
 COLUMNS = (
     *("method", "title", "prompt_id", "prompt", "seed", "metric", "value", "status", "reason", "frames", "fps", *COSTS),
     *("settings_hash", "video", "record", "score_prompt", "hardware"),
 )
-"""Columns of every table, in order; `extra.NAME` follow."""
+"""The columns of `Scores`, in order. Any `extra.NAME` columns follow."""
 
 
 class Scores(pd.DataFrame):  # type: ignore[misc]
-    """One row per video and metric: who made it, of which prompt and seed, and the score.
+    """A tidy DataFrame with one row per video and metric.
 
-    Columns: method, title, prompt_id, prompt, seed, metric, value (NaN where undefined), status and reason (why there
-    is no value), frames and fps (none of a video that failed), the cost columns
-    (`bench.analysis.dataframes.costs.COSTS`),
-    settings_hash (equal where a metric's version and settings are), video (path), record (path of its JSON),
-    score_prompt (the text that scored, where it is not the prompt), hardware (that the costs are of), `extra.NAME` for
-    further columns of a manifest, and where rows are steps of a training, step as a number.
+    Columns:
+        method, title, prompt_id, prompt, seed: Identify the video.
+        metric, value: The score. NaN if it is undefined.
+        status, reason: Explain a missing value.
+        frames, fps: Length and frame rate. Missing for a failed video.
+        seconds_per_frame and the other `bench.analysis.dataframes.costs.COSTS`: The costs of the video.
+        settings_hash: Equal for scores with the same metric version and settings.
+        video, record: The paths of the video and of its JSON record.
+        score_prompt: The prompt used for scoring, if it differs from `prompt`.
+        hardware: The hardware on which the costs were measured.
+        extra.NAME: Additional columns of a manifest.
+        step: The training step. Present only if the models are checkpoints of a training run.
     """
 
     _metadata: ClassVar[list[str]] = ["_stores"]
-    """Names what goes from a table to a selection of its rows: the stores, whose local copies end with them."""
+    """Attributes that pandas copies to slices. Holding the stores keeps their temporary local copies alive."""
 
     @property
     def _constructor(self) -> type[Scores]:
-        """Keeps selections of rows of this class."""
+        """The class that pandas uses for slices of this table."""
         return Scores
 
     def series(self, metric: str) -> pd.DataFrame:
-        """Returns the per-frame values of a metric for the videos in this table, in long form.
-
-        Columns: method, title, prompt_id, seed, series (its name), index (frame, pair or event, as the metric's
-        docstring says), value (NaN where undefined).
+        """Return the per-frame values of a metric for the videos in this table, in long format.
 
         Args:
-            metric: name of the metric.
+            metric: The name of the metric.
+
+        Returns:
+            A DataFrame with the columns method, title, prompt_id, seed, series (its name), index (a frame, frame pair
+                or event, as documented by the metric) and value (NaN if undefined).
 
         Raises:
-            KeyError: the table has no rows of that metric.
-            StoreError: a record has been damaged since.
+            UnknownMetricError: The table has no rows of this metric. This is both a `BenchError` and a `KeyError`.
+            StoreError: A record has become unreadable.
         """
-        own = self[self["metric"] == metric]
-        if own.empty:
+        selected = self[self["metric"] == metric]
+        if selected.empty:
             raise KeyError(f"no rows of metric {metric!r}: there are {', '.join(sorted(set(self['metric'])))}")
         rows = [
             (*names, series, index, value)
-            for path, *names in own[["record", "method", "title", "prompt_id", "seed"]].itertuples(index=False)
+            for path, *names in selected[["record", "method", "title", "prompt_id", "seed"]].itertuples(index=False)
             for series, values in _read_stored_series(Path(path), metric)
             for index, value in enumerate(values)
         ]
@@ -279,60 +299,65 @@ class Scores(pd.DataFrame):  # type: ignore[misc]
 
 
 def load_scores(folders: Sequence[str | Path], methods: str = "") -> Scores:
-    """Returns the scores of one run folder or several, of the same videos that their report shows.
+    """Load the scores of one or more runs, for the same videos that their report shows.
 
     Args:
-        folders: of runs, addresses in object storage, or bundles.
-        methods: names of the rows to take, separated by commas; empty for all.
+        folders: Results folders, object storage URLs or bundles.
+        methods: Comma-separated names of the models to load. Empty for all.
 
     Raises:
-        ConfigError: no folder has a row of that name.
-        StoreError: a folder holds no run, or a bundle is damaged.
+        ConfigError: A model is not in any of the runs.
+        StoreError: A folder contains no run, or a bundle is corrupt.
     """
     return build_tidy_scores(gather([open_records(str(folder)) for folder in folders], methods))
 
 
 @gc_disabled()
 def build_tidy_scores(sources: Sources) -> Scores:
-    """Returns the tidy table of what a report shows."""
-    reads, own = {metric.name: metric.inputs for metric in sources.info.metrics}, sources.info.reference
-    found = [(at, *score) for at, r in enumerate(sources.records) for score in _score_rows(r, reads, r.method == own)]
+    """Build the tidy table of the videos in `sources`."""
+    reads = {metric.name: metric.inputs for metric in sources.info.metrics}
+    reference = sources.info.reference
+    rows = [
+        (index, *score)
+        for index, r in enumerate(sources.records)
+        for score in _score_rows(r, reads, r.method == reference)
+    ]
     parts = ["metric", "value", "status", "reason", "settings_hash"]
-    scores = pd.DataFrame(found, columns=["at", *parts]).astype({**dict.fromkeys(parts, "str"), "value": "float64"})
+    scores = pd.DataFrame(rows, columns=["at", *parts]).astype({**dict.fromkeys(parts, "str"), "value": "float64"})
     videos = build_videos_table(sources)
-    about = videos.drop(columns=["key", "status", "reason"]).iloc[scores["at"]].reset_index(drop=True)
+    video_columns = videos.drop(columns=["key", "status", "reason"]).iloc[scores["at"]].reset_index(drop=True)
     extra = [name for name in videos if name.startswith(EXTRA_PREFIX)]
-    typed = Scores(pd.concat([about, scores], axis=1)[[*COLUMNS, *extra]])
-    steps = {row: step for row in typed["method"].unique() if (step := parse_step_name(row)) is not None}
+    table = Scores(pd.concat([video_columns, scores], axis=1)[[*COLUMNS, *extra]])
+    steps = {method: step for method in table["method"].unique() if (step := parse_step_name(method)) is not None}
     if steps:
-        typed["step"] = typed["method"].map(steps).astype("Int64")
-    typed._stores = tuple({store.location: store for store, _ in sources.places.values()}.values())
-    return typed
+        table["step"] = table["method"].map(steps).astype("Int64")
+    table._stores = tuple({store.location: store for store, _ in sources.places.values()}.values())
+    return table
 
 
 def _score_rows(
     record: Record, reads: Mapping[str, frozenset[str]], is_reference: bool
 ) -> Iterator[tuple[str, float | None, str, str, str]]:
-    """Yields metric, value, status, reason and hash of the settings of every score that a video has or lacks.
+    """Yield (metric, value, status, reason, settings hash) for each metric of a video, including missing scores.
 
-    `reads` says by metric what it reads beside the frames; one that reads a reference has no score of that.
+    `reads` gives each metric's inputs besides the frames. The reference model has no scores on reference metrics.
     """
     for metric in dict.fromkeys((*reads, *record.scores)):
         score = record.scores.get(metric)
         if score is None:
             status = record.status if record.status != "ok" else "skipped"
-            why = IS_REFERENCE if is_reference and "reference" in reads[metric] else NOT_SCORED
-            yield metric, None, status, record.reason or why, ""
+            reason = IS_REFERENCE if is_reference and "reference" in reads[metric] else NOT_SCORED
+            yield metric, None, status, record.reason or reason, ""
         else:
             yield metric, score.value, score.status, score.reason, settings_hash(score)
 
 
 def settings_hash(score: StoredScore) -> str:
-    """Returns a name that is equal for scores of the same version and settings of a metric."""
+    """Return a hash of the metric version and settings of a score."""
     return _settings_hash(score.version, msgspec.json.encode(score.settings))
 
 
-@lru_cache(maxsize=1000)  # most scores of a run share theirs
+@lru_cache(maxsize=1000)  # most scores of a run have the same settings
 def _settings_hash(version: str, settings: bytes) -> str:
     return content_key({"version": version, "settings": msgspec.json.decode(settings)})
 

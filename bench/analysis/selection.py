@@ -1,7 +1,7 @@
-"""Rows and columns chosen for the tables of a run, with their order and titles.
+"""Apply `--methods` and `--metrics`, which select, order and rename the models and columns of a table.
 
 Example:
-    >>> selected("clip, mawe=Warp error", {"mawe": "mawe", "clip": "clip"}, "--metrics")
+    >>> parse_selection("clip, mawe=Warp error", {"mawe": "mawe", "clip": "clip"}, "--metrics")
     {'clip': '', 'mawe': 'Warp error'}
 """
 
@@ -22,52 +22,57 @@ from metrics.api import MetricInfo
 
 
 def parse_selection(text: str, known: Mapping[str, str], option: str) -> dict[str, str]:
-    """Returns the chosen names in their order, each with its new title, "" where it keeps its own.
+    """Parse a selection into an ordered mapping from names to new titles ("" keeps the current title).
 
     Args:
-        text: names or titles separated by commas, each with "=TITLE" behind it or not; one with a comma in quotes.
-        known: names by every word that means them.
-        option: that the text was given for.
+        text: Comma-separated names or titles, each optionally followed by "=TITLE". Quote entries that contain a comma.
+        known: The canonical name for every accepted name or title.
+        option: The command-line option, for error messages.
     """
-    found = {}
-    for word in filter(None, next(csv.reader([" ".join(text.split())], skipinitialspace=True), [])):
-        name, title = normalize_nfc(word.strip()), ""
+    titles = {}
+    for entry in filter(None, next(csv.reader([" ".join(text.split())], skipinitialspace=True), [])):
+        name = normalize_nfc(entry.strip())
+        title = ""
         if name not in known:
             name, title = (part.strip() for part in name.partition("=")[::2])
         if name not in known:
-            raise ConfigError(f"{option} {word}: there are {', '.join(dict.fromkeys(known.values())) or 'none'}")
-        found[known[name]] = title
-    return found
+            raise ConfigError(
+                f"{option} {entry}: unknown name. Available: {', '.join(dict.fromkeys(known.values())) or 'none'}"
+            )
+        titles[known[name]] = title
+    return titles
 
 
 def select_models(info: RunInfo, records: Sequence[Record], text: str) -> tuple[RunInfo, tuple[Record, ...]]:
-    """Returns a run with the rows of `--methods`; published rows stay all unless it names some of them, too."""
+    """Keep the models named by `--methods`. Published models are filtered only if it names some of them, too."""
     published = [table for run in settings_of_runs(info) for table in run.get("published", ())]
-    systems = {row[0]: row[0] for table in published for row in table["rows"]}
-    known = systems | {record.title: record.method for record in records} | {name: name for name in info.methods}
+    published_models = {row[0]: row[0] for table in published for row in table["rows"]}
+    known = (
+        published_models | {record.title: record.method for record in records} | {name: name for name in info.methods}
+    )
     chosen = parse_selection(text, known, "--methods")
-    rows = {name: title for name, title in chosen.items() if name in info.methods}
-    if not rows:
-        raise ConfigError(f"--methods {text}: names no row of the run; there are {', '.join(info.methods)}")
-    kept = {name: title or name for name, title in chosen.items() if name not in rows}
-    settings = _filter_published_models(info.settings, kept) if kept else info.settings
-    cells = tuple(cell for cell in info.cells if cell.partition("/")[0] in rows)
-    shown = tuple(replace(r, title=rows[r.method] or r.title) for r in records if r.method in rows)
-    others = {_prompt_identity(record.prompt) for record in records} - {
+    titles = {name: title for name, title in chosen.items() if name in info.methods}
+    if not titles:
+        raise ConfigError(f"--methods {text}: selects no model of this run. Available: {', '.join(info.methods)}")
+    published_titles = {name: title or name for name, title in chosen.items() if name not in titles}
+    settings = _filter_published_models(info.settings, published_titles) if published_titles else info.settings
+    cells = tuple(cell for cell in info.cells if cell.partition("/")[0] in titles)
+    shown = tuple(replace(r, title=titles[r.method] or r.title) for r in records if r.method in titles)
+    unused = {_prompt_identity(record.prompt) for record in records} - {
         _prompt_identity(record.prompt) for record in shown
     }
-    prompts = tuple(prompt for prompt in info.prompts if _prompt_identity(prompt) not in others)
-    return replace(info, methods=tuple(rows), cells=cells, settings=settings, prompts=prompts), shown
+    prompts = tuple(prompt for prompt in info.prompts if _prompt_identity(prompt) not in unused)
+    return replace(info, methods=tuple(titles), cells=cells, settings=settings, prompts=prompts), shown
 
 
 def _prompt_identity(prompt: Prompt) -> str:
-    """Returns what tells a prompt from others: its text, or the name of a video whose text nobody knows."""
+    """Return the hash of a prompt's text, or the video's name if the prompt is unknown."""
     return prompt.text_hash if prompt.text else prompt.id
 
 
 def _filter_published_models(settings: Mapping[str, Any], titles: Mapping[str, str]) -> dict[str, Any]:
-    """Returns settings whose published tables hold these systems only, under these titles."""
-    found = {
+    """Return the settings with only the models in `titles` left in the published tables, under their new titles."""
+    filtered = {
         name: _filter_published_models(run, titles) if isinstance(run, Mapping) else run
         for name, run in settings.items()
     }
@@ -76,23 +81,25 @@ def _filter_published_models(settings: Mapping[str, Any], titles: Mapping[str, s
             {**table, "rows": [[titles[row[0]], *row[1:]] for row in table["rows"] if row[0] in titles]}
             for table in settings["published"]
         ]
-        found["published"] = [table for table in tables if table["rows"]]
-    return found
+        filtered["published"] = [table for table in tables if table["rows"]]
+    return filtered
 
 
 def select_metrics(info: RunInfo, protocol: Protocol | None, text: str) -> tuple[RunInfo, dict[str, str]]:
-    """Returns a run with the metrics of `--metrics`, whole if it has none of them, and the protocol's columns by title.
+    """Keep the metrics named by `--metrics`. Return the run, and the titles of the selected protocol columns.
 
-    A metric of the run stands for the columns that it measures, and a column for its metric.
+    Naming a metric selects the protocol columns based on it, and vice versa. If the selection includes no metric of the
+    run, the run keeps all its metrics.
     """
     columns = protocol.columns if protocol is not None else {}
     metrics = {metric.name: metric for metric in info.metrics}
     named = [*((name, column.title) for name, column in columns.items()), *((m.name, m.title) for m in info.metrics)]
     known = {title: name for name, title in named} | {name: name for name, _ in named}
-    scored, printed = dict[str, MetricInfo](), dict[str, str]()
+    selected = dict[str, MetricInfo]()
+    column_titles = dict[str, str]()
     for name, title in parse_selection(text, known, "--metrics").items():
         if metric := metrics.get(name if name in metrics else columns[name].metric):
-            scored.setdefault(metric.name, replace(metric, title=title or metric.title))
+            selected.setdefault(metric.name, replace(metric, title=title or metric.title))
         for key in [name] if name in columns else [key for key, column in columns.items() if column.metric == name]:
-            printed[key] = title or columns[key].title
-    return replace(info, metrics=tuple(scored.values()) or info.metrics), printed
+            column_titles[key] = title or columns[key].title
+    return replace(info, metrics=tuple(selected.values()) or info.metrics), column_titles

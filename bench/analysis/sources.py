@@ -1,11 +1,11 @@
-"""Reads one run folder or several as one grid: the records that one table can show, and where their videos are.
+"""Read one or more results folders into the set of records that one table shows.
 
-A folder shows every row it holds for the prompts, seeds and length of its latest `run`, whichever command made it. Rows
-of several folders stand in one table under different names; what cannot be compared in it, the table itself says.
+A folder contributes every model that it has for the prompts, seeds and video length of its latest `run`. Different
+models with the same name in several folders are renamed. The table flags models that cannot be compared.
 
 Example:
-    >>> sources = gather([Store("results/mini-1a2b3c"), Store("results/ours")])   # doctest: +SKIP
-    >>> sources.info.methods                                                      # doctest: +SKIP
+    >>> sources = gather([Store("results/mini-1a2b3c"), Store("results/ours")])  # doctest: +SKIP
+    >>> sources.info.methods  # doctest: +SKIP
     ('svd', 'still', 'ours')
 """
 
@@ -46,37 +46,37 @@ V = TypeVar("V")
 
 
 PREVIEW_ENCODING_VERSION = "1"
-"""Version of how `bench.reporting.html.previews` codes; part of every preview's name."""
+"""The version of the encoding in `bench.reporting.html.previews`. It is part of every preview's file name."""
 
 
 STORED_LABELS = {"of the videos": "the videos' own prompts"}
-"""Labels of prompts in run.json that reports show in other words."""
+"""Display text for prompt set labels stored in run.json."""
 
 FORMERLY_RANKED_METRICS = frozenset({"collapse"})
-"""Metrics by which earlier releases ranked, as their run.json says; they are diagnoses, and rank nobody."""
+"""Diagnostic metrics that the run.json of earlier releases lists as ranking metrics."""
 
 
 def preview_file(record: Record) -> str:
-    """Returns where the preview of a video lies below the folder of a report: named by content, so made once.
+    """Return the path of a video's preview within the report folder. It depends on the content, so it can be reused.
 
-    Of a given video the frames that were scored are shown, which may be its first ones only.
+    The preview of an external video shows only the frames that were scored.
     """
-    read = f"-{record.num_frames}" if record.source else ""
+    suffix = f"-{record.num_frames}" if record.source else ""
     if record.wanted is not None:
-        read += f"-{record.wanted.identity}"
-    return f"videos/{record.video_sha256[:24] or record.key}{read}-{PREVIEW_ENCODING_VERSION}.mp4"
+        suffix += f"-{record.wanted.identity}"
+    return f"videos/{record.video_sha256[:24] or record.key}{suffix}-{PREVIEW_ENCODING_VERSION}.mp4"
 
 
 @dataclass(frozen=True)
 class Sources:
-    """What a report is made from.
+    """The input of a report.
 
     Attributes:
-        info: as run.json of one folder would say it: of several folders, all their rows, prompts and seeds.
-        records: of the cells that exist, row by row.
-        places: folder of each record and its record there, by key; in another folder a row may have another name.
-        notes: sentences about what is left out or damaged.
-        imported: results of others, whose scores stand in `info` and `records`, too; None without any.
+        info: The description of the run. For several folders, the union of their models, prompts and seeds.
+        records: The existing records, grouped by model.
+        places: For each record key, its store and the record as stored there, where the model may have another name.
+        notes: Notes on omitted or corrupt records.
+        imported: Results imported from other benchmarks, or None. Their scores are also in `info` and `records`.
     """
 
     info: RunInfo
@@ -87,22 +87,22 @@ class Sources:
 
     @property
     def videos(self) -> dict[str, Path]:
-        """Where the video of every finished cell is, by key; a given one may have moved."""
+        """The path of every finished video, by record key. An external video may have moved since."""
         return {
-            record.key: store.video_path(there)
+            record.key: store.video_path(stored)
             for record in self.records
             if record.status == "ok"
-            for store, there in [self.places[record.key]]
+            for store, stored in [self.places[record.key]]
         }
 
     @property
     def viewable_keys(self) -> frozenset[str]:
-        """Keys of the videos that can be shown: a bundle has those of some prompts, and others may be gone."""
+        """The keys of the videos whose file or preview is available. A bundle has previews of only some prompts."""
         places = ((record, *self.places[record.key]) for record in self.records if record.status == "ok")
         return frozenset(
             record.key
-            for record, store, there in places
-            if "://" in store.location or path_exists(stored_file(store.video_path(there))) or self.preview(record)
+            for record, store, stored in places
+            if "://" in store.location or path_exists(stored_file(store.video_path(stored))) or self.preview(record)
         )
 
     def with_common_variant(self) -> Sources:
@@ -111,87 +111,86 @@ class Sources:
         return replace(self, info=replace(self.info, metrics=metrics), records=records, notes=(*self.notes, *notes))
 
     def changed(self, records: Iterable[Record]) -> Iterator[str]:
-        """Yields a sentence for each given video that has moved or changed since it was scored."""
-        for store, there in (self.places[record.key] for record in records):
-            if Path(there.source).is_absolute():  # a bundle has names alone
+        """Yield a message for each external video that has moved or changed since it was scored."""
+        for store, stored in (self.places[record.key] for record in records):
+            if Path(stored.source).is_absolute():  # a bundle stores only file names
                 try:
-                    store.verified_video(there)
+                    store.verified_video(stored)
                 except StoreError as error:
                     yield str(error)
 
     def preview(self, record: Record) -> Path | None:
-        """Returns the preview that an earlier report of the record's folder made, None if there is none."""
+        """Return the preview that an earlier report created in the record's folder, or None."""
         path = self.places[record.key][0].path / "report" / preview_file(record)
         return path if path.is_file() and not path.is_symlink() else None
 
     def frames(self, record: Record) -> Generator[Frames, None, None]:
-        """Yields the frames [t, H, W, 3] of a record: of the video that was made, or what was read of the given one.
-
-        Its bytes are checked before.
+        """Verify a video's hash and yield the frames that were scored, in batches of shape [T, H, W, 3].
 
         Raises:
-            StoreError: the video is missing, is not the one that was scored, or cannot be read.
+            StoreError: The video is missing, unreadable, or has changed since it was scored.
         """
-        store, there = self.places[record.key]
-        yield from store.frames(there)
+        store, stored = self.places[record.key]
+        yield from store.frames(stored)
 
 
 def gather(
     stores: Sequence[Store], methods: str = "", imports: Sequence[str] = (), *, keep_variants: bool = False
 ) -> Sources:
-    """Returns what the folders hold.
+    """Read and merge results folders.
 
     Args:
-        stores: one folder or several, each with a run.json.
-        methods: names or titles of the rows to show, as `selection.selected` reads them; empty for all.
-        imports: files with results of others, `[ROW=]FILE`, beside those that the folders keep.
-        keep_variants: Do not call `Sources.with_common_variant`, because the caller selects rows first.
+        stores: One or more folders, each with a run.json.
+        methods: The models to keep, in the format of `selection.parse_selection`. Empty for all.
+        imports: Result files of other benchmarks, as `[MODEL=]FILE`, in addition to those saved in the folders.
+        keep_variants: Do not call `Sources.with_common_variant`, because the caller selects models first.
 
     Raises:
-        ConfigError: none of the folders has a row of that name, or an import fits none.
-        StoreError: a run.json cannot be read.
+        ConfigError: A model is not in any folder, or an imported file matches no model.
+        StoreError: A run.json cannot be read.
     """
-    found = [_read_folder(store) for store in stores]
-    together = found[0]
-    for other in found[1:]:
-        together = _merge_sources(together, other)
-    together = _with_imports(together, stores, imports)
-    info, records = with_long_dynamics(together.info, together.records)
-    together = replace(together, info=info, records=records)
+    folders = [_read_folder(store) for store in stores]
+    merged = folders[0]
+    for other in folders[1:]:
+        merged = _merge_sources(merged, other)
+    merged = _with_imports(merged, stores, imports)
+    info, records = with_long_dynamics(merged.info, merged.records)
+    merged = replace(merged, info=info, records=records)
     if methods:
-        info, records = select_models(together.info, together.records, methods)
-        together = replace(together, info=info, records=records)
-    return together if keep_variants else together.with_common_variant()
+        info, records = select_models(merged.info, merged.records, methods)
+        merged = replace(merged, info=info, records=records)
+    return merged if keep_variants else merged.with_common_variant()
 
 
 def _with_imports(sources: Sources, stores: Sequence[Store], files: Sequence[str]) -> Sources:
-    """Returns what folders hold with results of others: those they keep, where these still fit, and further files."""
-    placed, notes = ImportedResults(sources.info, sources.records, {}), []
-    for row, results in (kept for store in stores for kept in load_saved_results(store.path)):
+    """Add the imported results saved in the folders, if they still match, and the results in `files`."""
+    merged = ImportedResults(sources.info, sources.records, {})
+    notes = []
+    for model, results in (saved for store in stores for saved in load_saved_results(store.path)):
         try:
-            placed = merge_results(placed, row, results)
+            merged = merge_results(merged, model, results)
         except ConfigError as error:
             notes.append(f"Imported results are not shown: {error}.")
-    for row, path in map(parse_import_argument, files):
-        placed = merge_results(placed, row, load_results(path))
-    if not placed.means:
+    for model, path in map(parse_import_argument, files):
+        merged = merge_results(merged, model, load_results(path))
+    if not merged.means:
         return replace(sources, notes=(*sources.notes, *notes))
-    return replace(sources, info=placed.info, records=placed.records, notes=(*sources.notes, *notes), imported=placed)
+    return replace(sources, info=merged.info, records=merged.records, notes=(*sources.notes, *notes), imported=merged)
 
 
 def check_imports(files: Sequence[str], store: Store) -> None:
-    """Raises ConfigError if a file holds no results, or a folder cannot keep them."""
+    """Raise ConfigError if a file contains no valid results, or if the store cannot save imports."""
     for row, path in map(parse_import_argument, files):
         check_scale(load_results(path), row)
     if files and "://" in store.location:
-        raise ConfigError(f"{store} is in object storage, which keeps no imports; give --import to `report`")
+        raise ConfigError(f"{store} is in object storage, where imports cannot be saved. Pass --import to `report`")
 
 
 def save_imports(files: Sequence[str], store: Store) -> None:
-    """Copies files with results of others into a run's folder; each must fit its videos.
+    """Copy result files of other benchmarks into a results folder.
 
     Raises:
-        ConfigError: one does not.
+        ConfigError: A file does not match the videos of the run.
     """
     if files:
         gather([store], imports=files)
@@ -206,50 +205,52 @@ def _read_folder(store: Store) -> Sources:
     info = store.info()
     metrics = tuple(replace(m, better="neither") if m.name in FORMERLY_RANKED_METRICS else m for m in info.metrics)
     info = replace(info, prompt_set=STORED_LABELS.get(info.prompt_set, info.prompt_set), metrics=metrics)
-    records, damage = store.load_records()
-    older = store.unlisted_records()
-    # Folders of earlier versions hold titles as they were given, which pictures and tables cannot show.
+    records, corruption_notes = store.load_records()
+    unlisted = store.unlisted_records()
+    # Earlier releases stored titles with line breaks, which figures and tables cannot show.
     records = [
         _fill_score_profiles(replace(record, title=to_one_line(record.title)), info.profile)
-        for record in (*records, *older)
+        for record in (*records, *unlisted)
     ]
     records, outdated = drop_outdated_scores(records, info.reference)
-    strange = _find_foreign_records(info, records) if generated_methods(info) else {}
-    info = _add_unlisted_records(info, older)
-    shown = tuple(record for record in records if record.key not in strange)
-    cells = tuple(cell for cell in info.cells if cell.partition("/")[2] not in strange)
+    foreign = _find_foreign_records(info, records) if generated_methods(info) else {}
+    info = _add_unlisted_records(info, unlisted)
+    shown = tuple(record for record in records if record.key not in foreign)
+    cells = tuple(cell for cell in info.cells if cell.partition("/")[2] not in foreign)
     counts = Counter(
-        (without_backticks(record.title), strange[record.key]) for record in records if record.key in strange
+        (without_backticks(record.title), foreign[record.key]) for record in records if record.key in foreign
     )
     notes = (
-        f"{title}: {number} of its videos {'is' if number == 1 else 'are'} not shown, for {why} than this table's."
-        for (title, why), number in counts.items()
+        f"{title}: {number} of its videos {'is' if number == 1 else 'are'} not shown (generated with {reason})."
+        for (title, reason), number in counts.items()
     )
-    rows = {cell.partition("/")[0] for cell in cells}
-    unknown = tuple(record.prompt for record in shown if not record.prompt.text)
-    methods = tuple(method for method in info.methods if method in rows)
-    info = replace(info, cells=cells, methods=methods, prompts=info.prompts + unknown)
+    listed_methods = {cell.partition("/")[0] for cell in cells}
+    unknown_prompts = tuple(record.prompt for record in shown if not record.prompt.text)
+    methods = tuple(method for method in info.methods if method in listed_methods)
+    info = replace(info, cells=cells, methods=methods, prompts=info.prompts + unknown_prompts)
     if not generated_methods(info):
         info = _with_current_prompts(info, shown)
-    return Sources(info, shown, {record.key: (store, record) for record in shown}, (*damage, *outdated, *notes))
+    return Sources(
+        info, shown, {record.key: (store, record) for record in shown}, (*corruption_notes, *outdated, *notes)
+    )
 
 
 def _fill_score_profiles(record: Record, profile: str) -> Record:
-    """Returns a record whose scores name their profile: earlier releases named it in run.json only."""
+    """Fill in the profile of scores from earlier releases, which stored it only in run.json."""
     unnamed = {name: replace(score, profile=profile) for name, score in record.scores.items() if not score.profile}
     return replace(record, scores={**record.scores, **unnamed}) if unnamed else record
 
 
 def _with_current_prompts(info: RunInfo, records: Sequence[Record]) -> RunInfo:
-    """Returns a run of given videos with the prompts that they have now; lists are corrected, and others join."""
-    own = {record.prompt.text_hash for record in records}
-    prompts = tuple(prompt for prompt in info.prompts if prompt.text_hash in own)
+    """Keep only the prompts that external videos currently use. Later commands may have corrected the list."""
+    used = {record.prompt.text_hash for record in records}
+    prompts = tuple(prompt for prompt in info.prompts if prompt.text_hash in used)
     label = identify_known_list(prompt.texts for prompt in prompts) or STORED_LABELS["of the videos"]
     return replace(info, prompts=prompts, prompt_set=label)
 
 
 def _add_unlisted_records(info: RunInfo, records: Sequence[Record]) -> RunInfo:
-    """Returns what run.json would say if it listed these records of further rows, too."""
+    """Add records that run.json does not list, and their models, to the description of a run."""
     titles = {record.method: record.title for record in records}
     external = {record.method for record in records if record.source}
     return replace(
@@ -261,91 +262,105 @@ def _add_unlisted_records(info: RunInfo, records: Sequence[Record]) -> RunInfo:
 
 
 def _find_foreign_records(info: RunInfo, records: Sequence[Record]) -> dict[str, str]:
-    """Returns the keys of the records that have no place in the table of a run, and why."""
-    length = info.settings.get("video", {}).get("num_frames")  # none in a bundle of several folders, which were asked
-    texts, found = {prompt.text_hash for prompt in info.prompts}, dict[str, str]()
+    """Return the records whose prompt, seed or length does not belong to the run, as a reason by record key."""
+    length = info.settings.get("video", {}).get("num_frames")  # None in a bundle of several folders: already filtered
+    texts = {prompt.text_hash for prompt in info.prompts}
+    reasons = dict[str, str]()
     for record in records:
         if record.prompt.text_hash not in texts:
-            found[record.key] = "other prompts"
+            reasons[record.key] = "other prompts"
         elif record.seed not in info.seeds:
-            found[record.key] = "other seeds"
+            reasons[record.key] = "other seeds"
         elif record.status == "ok" and not record.source and length is not None and record.num_frames != length:
-            found[record.key] = f"another length ({record.num_frames} frames)"
-    return found
+            reasons[record.key] = f"another length ({record.num_frames} frames)"
+    return reasons
 
 
 # -- several folders ---------------------------------------------------------------------------------------------------
 
 
 def _merge_sources(first: Sources, other: Sources) -> Sources:
-    """Returns both in one; a row of a name that is taken is called after its folder, too, unless it is the same row.
+    """Merge two runs, so that each adds the videos and scores that the other lacks.
 
-    Each adds the videos and the scores that the other lacks.
+    If two different models have the same name, the second one gets its run's name as a suffix.
     """
-    same, names, notes = _match_models(first, other), dict[str, str](), []
-    own_name, its_name = without_backticks(first.info.name), without_backticks(other.info.name)
+    matches = _match_models(first, other)
+    names: dict[str, str] = {}
+    notes = []
+    first_name = without_backticks(first.info.name)
+    other_name = without_backticks(other.info.name)
     for method in other.info.methods:
-        names[method] = same.get(method) or _unique_method_name(
+        names[method] = matches.get(method) or _unique_method_name(
             method, (*first.info.methods, *names.values()), other.info
         )
     known = {record.key: record for record in first.records}
     titles = {record.method: record.title for record in first.records}
-    records, places = dict(known), dict(first.places)
+    records = dict(known)
+    places = dict(first.places)
     for record in other.records:
-        there, name = known.get(record.key), names[record.method]
-        if there is not None and (there.status == "ok" or record.status != "ok"):
-            records[record.key] = replace(there, scores={**record.scores, **there.scores})
+        existing = known.get(record.key)
+        name = names[record.method]
+        if existing is not None and (existing.status == "ok" or record.status != "ok"):
+            records[record.key] = replace(existing, scores={**record.scores, **existing.scores})
             continue
         suffix = "" if name == record.method else f" ({other.info.name})"
-        title = titles.get(name, record.title) if record.method in same else record.title + suffix
+        title = titles.get(name, record.title) if record.method in matches else record.title + suffix
         records[record.key] = replace(record, method=name, title=title)
         places[record.key] = other.places[record.key]
     for method in dict.fromkeys(record.method for record in other.records if record.key in known):
-        notes.append(f"{its_name}: its row {method} is that of {own_name}, and stands once.")
+        notes.append(f"{other_name}: the model {method} is the same as in {first_name} and is listed once.")
     prompts = [{prompt.text_hash for prompt in run.info.prompts if prompt.text} for run in (first, other)]
     if prompts[0] != prompts[1] and set(first.info.methods) != set(names.values()):
         notes.append(
-            f"{own_name} and {its_name} do not have the same prompts: means are over each row's own, "
-            "tests over those that two rows share."
+            f"{first_name} and {other_name} do not have the same prompts: means cover each model's own prompts, "
+            "and tests use the prompts that two models share."
         )
     info = _merge_run_info(first.info, other.info, names)
     return Sources(info, tuple(records.values()), places, (*first.notes, *other.notes, *notes))
 
 
 def _match_models(first: Sources, other: Sources) -> dict[str, str]:
-    """Returns the rows of the second run that are rows of the first one, with their names there.
+    """Map the models of the second run that also occur in the first run to their names there.
 
-    Rows whose grids have a video in common are the same, as those of shards are. So are those of one method with the
-    same settings on other prompts: a table made in parts.
+    Two models match if their grids share a video, as shards do. They also match if they have the same method and
+    settings but disjoint prompts or seeds, as when a table is generated in parts.
     """
-    keys = {key: row for row, key in _planned_videos(first.info)}
-    shards = {row: keys[key] for row, key in _planned_videos(other.info) if key in keys}
-    held = [{(r.method, r.prompt_key, r.seed) for r in run.records} for run in (first, other)]
-    others = {method for method, _, _ in held[0] & held[1]}
-    others |= {record.method for run in (first, other) for record in run.records if not record.prompt.text}
-    made = {row: _generation_settings(first.info, row) for row in first.info.methods if row not in others}
-    parts = {row: row for row, how in made.items() if how is not None and how == _generation_settings(other.info, row)}
+    keys = {key: name for name, key in _planned_videos(first.info)}
+    shards = {name: keys[key] for name, key in _planned_videos(other.info) if key in keys}
+    contents = [{(r.method, r.prompt_key, r.seed) for r in run.records} for run in (first, other)]
+    excluded = {method for method, _, _ in contents[0] & contents[1]}
+    excluded |= {record.method for run in (first, other) for record in run.records if not record.prompt.text}
+    settings_by_method = {
+        name: _generation_settings(first.info, name) for name in first.info.methods if name not in excluded
+    }
+    parts = {
+        name: name
+        for name, settings in settings_by_method.items()
+        if settings is not None and settings == _generation_settings(other.info, name)
+    }
     return shards | parts
 
 
 def _generation_settings(info: RunInfo, method: str) -> Sequence[object] | None:
-    """Returns everything in a run's settings that decides the videos of a method; None where nothing says it."""
-    own = next((run for run in settings_of_runs(info) if method in run.get("methods", {})), None)
-    return None if own is None else (own["methods"][method], own.get("video"), own.get("first_chunk"))
+    """Return all settings of a run that determine a method's videos, or None if they were not recorded."""
+    settings = next((run for run in settings_of_runs(info) if method in run.get("methods", {})), None)
+    return (
+        None if settings is None else (settings["methods"][method], settings.get("video"), settings.get("first_chunk"))
+    )
 
 
 def _planned_videos(info: RunInfo) -> Iterator[tuple[str, str]]:
-    """Yields row and key of every cell in a grid, made or not."""
+    """Yield the method and key of every video in the grid, whether or not it was generated."""
     for cell in info.cells:
-        row, _, key = cell.partition("/")
-        yield row, key
+        method, _, key = cell.partition("/")
+        yield method, key
 
 
 def _merge_run_info(first: RunInfo, other: RunInfo, names: Mapping[str, str]) -> RunInfo:
-    """Returns what run.json of both folders in one would say, so that the page can say how each was made."""
+    """Merge the descriptions of two runs, keeping the settings and provenance of each. `names` renames methods."""
     taken = {cell.partition("/")[2] for cell in first.cells}
     cells = (cell.split("/", 1) for cell in other.cells)
-    own_stamps = {names[n]: replace(s, name=names[n]) for n, s in other.method_infos.items() if n in names}
+    renamed_infos = {names[n]: replace(s, name=names[n]) for n, s in other.method_infos.items() if n in names}
     return replace(
         first,
         name=f"{first.name} + {other.name}",
@@ -359,26 +374,28 @@ def _merge_run_info(first: RunInfo, other: RunInfo, names: Mapping[str, str]) ->
         provenance=_nest_by_run(first, first.provenance, other, other.provenance),
         plugins=tuple(dict.fromkeys((*first.plugins, *other.plugins))),
         cells=first.cells + tuple(f"{names[m]}/{key}" for m, key in cells if m in names and key not in taken),
-        method_infos={**own_stamps, **first.method_infos},
+        method_infos={**renamed_infos, **first.method_infos},
         columns=column_order([first.columns, other.columns]),
     )
 
 
 def _merge_prompts(first: Sequence[Prompt], other: Sequence[Prompt]) -> tuple[Prompt, ...]:
-    """Returns the prompts of both, those of one text once; of an unknown text there is one for each video."""
+    """Return the union of two prompt lists. Unknown prompts are all kept, because each stands for one video."""
     known = {prompt.text_hash for prompt in first if prompt.text}
     return (*first, *(prompt for prompt in other if prompt.text_hash not in known))
 
 
 def _nest_by_run(
-    first: RunInfo, content: Mapping[str, V], other: RunInfo, theirs: Mapping[str, V]
+    first: RunInfo, content: Mapping[str, V], other: RunInfo, other_content: Mapping[str, V]
 ) -> dict[str, V | Mapping[str, V]]:
-    """Returns what each run says of itself under its name; what several said before stands so already."""
-    found = dict[str, V | Mapping[str, V]](content if " + " in first.name else {first.name: content})
-    name, number = other.name, 2
-    while name in found:
-        name, number = f"{other.name} ({number})", number + 1
-    return found | {name: theirs}
+    """Nest the settings or provenance of two runs under their names. Content of a merged run is already nested."""
+    nested = dict[str, V | Mapping[str, V]](content if " + " in first.name else {first.name: content})
+    name = other.name
+    number = 2
+    while name in nested:
+        name = f"{other.name} ({number})"
+        number = number + 1
+    return nested | {name: other_content}
 
 
 def _join_labels(first: str, other: str) -> str:
@@ -386,11 +403,13 @@ def _join_labels(first: str, other: str) -> str:
 
 
 def _unique_method_name(method: str, taken: Collection[str], other: RunInfo) -> str:
-    """Returns the name of a row of another folder in the common table, which is no further row's of that folder."""
+    """Return a name for a model of the run `other` that is not taken and clashes with no other model of that run."""
     if method not in taken:
         return method
     suffix = "".join(char if char.isascii() and char.isalnum() else "_" for char in other.name.lower())
-    name, number = f"{method}_{suffix}"[:60], 2
+    name = f"{method}_{suffix}"[:60]
+    number = 2
     while name in {*taken, *other.methods}:
-        name, number = f"{method}_{suffix}"[:58] + f"_{number}", number + 1
+        name = f"{method}_{suffix}"[:58] + f"_{number}"
+        number = number + 1
     return name

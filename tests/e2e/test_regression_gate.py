@@ -85,7 +85,7 @@ def test_videos_that_are_coded_again_pass_and_frozen_ones_are_better_in_nothing(
     assert again.passed, again.failures
     assert "stillness" in frozen.failures
     assert "better" not in {*frozen.table.verdict}
-    assert "It counts as better in nothing" in " ".join(frozen.notes)
+    assert "No improvement counts" in " ".join(frozen.notes)
 
 
 @pytest.mark.slow

@@ -60,7 +60,7 @@ def test_a_run_brings_no_code_of_its_own(sample: Path) -> None:
     assert "brightness" not in curves()
     bench("compare", "run:drift", "run:still")
     assert not Path("imported").exists()
-    assert "give it with --plugin" in (sample / "run/report/index.html").read_text()
+    assert "pass it with --plugin" in (sample / "run/report/index.html").read_text()
     assert "brightness" in curves("--plugin", "brightness.py")
     assert "brightness" in curves()  # the file is known now
     assert "--plugin" not in (sample / "run/report/index.html").read_text()

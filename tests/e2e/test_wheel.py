@@ -17,7 +17,7 @@ import json
 from importlib.resources import files
 from pathlib import Path
 import bench
-from bench.analysis.protocols.table_1 import printed_row
+from bench.analysis.protocols.table_1 import find_published_row
 from bench.config.profile import load_profile
 from bench.inputs.prompt_lists import load_prompts
 from generators.weights import resolve_weights
@@ -27,7 +27,7 @@ print(json.dumps({
     "prompts": [len(load_prompts(name).prompts) for name in ("mini", "long50")],
     "template": files("bench.reporting").joinpath("page", "index.html.j2").is_file(),
     "weights": resolve_weights("mini:text_to_video").name,
-    "published": printed_row("svd").values["scuts"],
+    "published": find_published_row("svd").values["scuts"],
 }))
 """
 

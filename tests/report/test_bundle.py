@@ -197,7 +197,7 @@ def test_a_bundle_contains_file_names_but_no_local_directories(store: Store, tmp
     assert (again.records()[1].reason, again.info().plugins) == ("weights.pt is missing", ("mine.py",))
     assert again.records()[1].traceback == 'File "mine.py", line 3\n  File "x.py", line 4'
     page = write_report(again, folder=tmp_path / "again").read_text()
-    assert "If you trust mine.py, give it with --plugin" in page
+    assert "If you trust mine.py, pass it with --plugin" in page
     assert "original</a>" not in page
 
 
@@ -417,8 +417,8 @@ def test_judgements_of_hidden_videos_are_excluded_and_reported(
     ("answer", "words"),
     [
         ({"a": "one-fox", "b": "gone", "answer": "a"}, "all 1 answers are about videos that this run does not have"),
-        ({"a": "one-fox", "b": "two-crane", "answer": "a"}, "not about two methods on one prompt"),
-        ({"a": "one-fox", "b": "two-fox", "answer": "maybe"}, "not one of this version"),
+        ({"a": "one-fox", "b": "two-crane", "answer": "a"}, "does not compare two different models on the same prompt"),
+        ({"a": "one-fox", "b": "two-fox", "answer": "maybe"}, "must be a, b or tie"),
     ],
 )
 def test_invalid_judgement_files_are_rejected(
@@ -469,7 +469,7 @@ def test_judgements_from_a_combined_report_are_added_to_both_runs(
     file = write_export(tmp_path / "j.json", {"a": "one-fox", "b": "two-fox", "answer": "a"})
     with pytest.raises(SystemExit):
         main(["judge", str(file), "--out", str(store.path)])
-    assert "every run of a page of several" in capsys.readouterr().err
+    assert "all of the runs if the page combined several" in capsys.readouterr().err
     main(["judge", str(file), *(word for folder in split for word in ("--out", str(folder)))])
     assert "One: +" in capsys.readouterr().out
     main(["report", *map(str, split), "--out", str(page.parent)])

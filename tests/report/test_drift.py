@@ -194,7 +194,7 @@ def test_columns_that_standing_still_wins_name_what_to_read_beside(run):
     for metrics, words in (
         (
             (SubjectConsistency.info, DynamicDegree.info),
-            "scores best on Subject: read it beside Dynamic.",
+            "scores best on Subject consistency: read it beside Dynamic degree.",
         ),
         ((SubjectConsistency.info,), "`dynamic_degree` or `stillness`, which this table does not show"),
     ):

@@ -139,7 +139,7 @@ def test_a_run_without_finished_videos_can_be_reported(tmp_path: Path) -> None:
     store.open(replace(run_info(("alpha",), tmp_path / "gone.py")))
     text = write_report(store).read_text()
     assert "3 videos have not been generated or scored yet" in text
-    assert "give it with --plugin" in text
+    assert "pass it with --plugin" in text
 
 
 def copy_as_external(run: Store, folder: Path, **changes: object) -> Store:

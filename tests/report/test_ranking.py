@@ -610,7 +610,7 @@ def test_nobody_is_best_among_rows_that_cannot_be_compared() -> None:
     unstated = {"b": {"num_frames": 58, "fps": 24.0}, "c": {"num_frames": 90, "flags": (ASSUMED_RATE_FLAG,)}}
     for data, why in (
         (as_given(made, **unstated), f"--rate 10 --frames 24{UNKNOWN_RATE_NOTE}{JUDDER_NOTE}."),
-        (as_given(unknown), "they share no prompts; give all the same prompts."),
+        (as_given(unknown), "they share no prompts; use the same prompts for all models."),
         (as_given(made, **longer), f"score them with --size 96x64 --rate 10 --frames 24{JUDDER_NOTE}."),
     ):
         first = format_summary(data).splitlines()[0]
@@ -668,11 +668,11 @@ def test_the_numbers_of_miniature_networks_say_so_above_every_table() -> None:
     data = data_of({"svd": [1.0] * 3, "seine": [2.0] * 3})
     settings = {"methods": {"svd": {"weights": "mini:svd"}, "seine": {"weights": "mini:seine"}}}
     found = report_of(replace(data.info, settings=settings), data.results.records)
-    assert format_summary(found).startswith("Miniature networks, not the released systems.\n")
-    assert "Miniature networks, not the released systems." in format_results_latex(found)
+    assert format_summary(found).startswith("Toy models, not the pretrained ones.\n")
+    assert "Toy models, not the pretrained ones." in format_results_latex(found)
     settings["methods"]["seine"] = {"weights": "hub:seine"}
     found = report_of(replace(data.info, settings=settings), data.results.records)
-    assert found.caveats[0] == "Svd: miniature networks, not the released systems."
+    assert found.caveats[0] == "Svd: toy models, not the pretrained ones."
 
 
 def test_a_cut_that_the_column_of_cuts_does_not_count_is_told_apart() -> None:
@@ -708,7 +708,7 @@ def test_a_table_that_would_not_notice_a_frozen_video_says_so() -> None:
     exposure = replace(data_of(FAR, GROUPS).columns[0], name="exposure", title="Exposure")
     rows = data_of(FAR, GROUPS).rows
     (said,) = [sentence for sentence in write_caveats(rows, [exposure], []) if "frozen frames" in sentence]
-    assert "Exposure change. Score the metric stillness" in said
+    assert "Exposure change. Add `stillness` to `--metrics`" in said
     stillness = replace(exposure, name="stillness")
     assert not any("stand still" in sentence for sentence in write_caveats(rows, [exposure, stillness], []))
 

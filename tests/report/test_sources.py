@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from bench.analysis.leaderboard.footnotes import Note, NoteKind
 from bench.analysis.leaderboard.report import Report, ReportOptions
 from bench.analysis.leaderboard.rows import TableRow
 from bench.analysis.sources import gather
@@ -32,7 +33,7 @@ pytestmark = pytest.mark.usefixtures("blank_figures")
 def findings(*stores: Store, methods: str = "") -> Report:
     sources = gather(stores, methods)
     data = report_of(sources.info, sources.records)
-    return replace(data, notes=data.notes + sources.notes)
+    return replace(data, footnotes=(*data.footnotes, *(Note(NoteKind.OTHER, note) for note in sources.notes)))
 
 
 def rows(data: Report) -> dict[str, TableRow]:
@@ -50,7 +51,7 @@ def test_a_folder_shows_every_row_it_holds_whichever_command_made_it(tmp_path: P
     assert store.info().created == "of a"
     assert store.info().settings["methods"].keys() == {"pan", "still", "svd"}
     assert list(rows(findings(store, methods="svd,pan"))) == ["Svd", "Pan"]
-    with pytest.raises(ConfigError, match="--methods sdv: there are still, svd, pan"):
+    with pytest.raises(ConfigError, match=r"--methods sdv: unknown name\. Available: still, svd, pan"):
         findings(store, methods="sdv")
 
 
@@ -133,8 +134,8 @@ def test_rows_of_other_prompts_seeds_or_length_are_named_and_left_out(tmp_path: 
     assert list(found) == ["Svd", "Pan"]
     assert (found["Pan"].ok, found["Pan"].planned, found["Pan"].scores["wobble"].mean) == (2, 2, 1.5)
     text = "\n".join(data.notes)
-    assert "Pan: 1 of its videos is not shown, for other prompts than this table's." in text
-    assert "Naive: 2 of its videos are not shown, for another length (48 frames) than this table's." in text
+    assert "Pan: 1 of its videos is not shown (generated with other prompts)." in text
+    assert "Naive: 2 of its videos are not shown (generated with another length (48 frames))." in text
 
 
 @pytest.mark.parametrize("made_first", [True, False])
@@ -195,7 +196,7 @@ def test_the_same_row_in_two_folders_stands_once(tmp_path: Path) -> None:
     stores = [run(tmp_path / name, info(name, ["svd"]), {"svd": 4.0}) for name in "ab"]
     data = findings(*stores)
     assert [row.method for row in data.rows] == ["svd"]
-    assert "b: its row svd is that of a, and stands once." in data.notes
+    assert "b: the model svd is the same as in a and is listed once." in data.notes
 
 
 def test_a_table_can_be_made_in_parts(tmp_path: Path) -> None:
@@ -263,7 +264,7 @@ def test_prompts_that_differ_in_a_later_text_only_are_other_prompts(tmp_path: Pa
     store = run(tmp_path / "a", info("a", ["svd"], prompts=[snow]), {"svd": 4.0})
     data = findings(store)
     assert [row.title for row in data.rows] == ["Svd"]
-    assert "Pan: 1 of its videos is not shown, for other prompts than this table's." in data.notes
+    assert "Pan: 1 of its videos is not shown (generated with other prompts)." in data.notes
 
 
 @pytest.mark.parametrize(

@@ -1,14 +1,19 @@
-"""The frame `comparisons`: paired tests of every two ranked rows, on every column that ranks.
+"""Build the `comparisons` DataFrame: paired tests of every two ranked models on every ranking column.
 
-Columns: metric (name of the column), first, second, prompts (those that both have), difference (mean over these of
-first minus second), low and high (its 95 % interval), std, p, p_holm (corrected for all pairs that were tested
-together) and exact. What does not exist is NaN.
+Columns (NaN where undefined):
+
+- metric, first, second: the table column and the two methods.
+- prompts: the number of prompts that both have.
+- difference, std: mean and standard deviation of first minus second over these prompts.
+- low, high: the 95 % confidence interval of the difference.
+- p, p_holm: the p-value before and after Holm's correction.
+- exact: whether all sign flips were enumerated.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from itertools import chain, combinations
+from itertools import combinations
 
 import numpy as np
 import pandas as pd
@@ -24,7 +29,7 @@ COLUMNS = {
     **dict.fromkeys(("difference", "low", "high", "std", "p", "p_holm"), "float64"),
     "exact": "bool",
 }
-"""Type of every column."""
+"""The dtype of every column."""
 
 
 def compare_pairs(
@@ -34,51 +39,58 @@ def compare_pairs(
     *,
     over_metrics: bool = True,
 ) -> pd.DataFrame:
-    """Returns the tests of all pairs of methods, corrected over the pairs of a column.
-
-    There are none where no two rows share a prompt.
+    """Test all pairs of models on each column, with Holm's correction over the pairs of that column.
 
     Args:
-        methods: those that are compared, by column.
-        columns: to compare them on.
-        scores: the frame of that name.
-        over_metrics: whether two rows alone, or beside others that share no prompt with them, are asked about all
-            columns at once, so that their tests are corrected over these.
+        methods: The methods to compare, by column name.
+        columns: The columns to compare them on.
+        scores: The `scores` DataFrame.
+        over_metrics: If only one pair of models shares prompts, correct over the columns instead. If no pair does,
+            return no rows.
     """
     prompts = prompt_codes(scores)
-    present = scores.groupby(["metric", "reading"], observed=True)["method"].unique().to_dict()
-    names, values, levels = list[tuple[str, str, str]](), list[Array](), list[list[bool]]()
-    for column in (column for column in columns if column.better != "neither"):
-        known = present.get((column_metric(column.name), column_reading(column.name)), ())
-        own = [method for method in methods[column.name] if method in known]
-        if pairs := list(combinations(range(len(own)), 2)):
-            table = paired_values(scores, column.name, own)
-            is_level = column.unit == DECIBELS and column_reading(column.name) not in DIFFERENCES
-            names += [(column.name, own[first], own[second]) for first, second in pairs]
-            values.append(table[np.array(pairs).T])
-            levels.append([is_level] * len(pairs))
-    blocks = zip(values, levels, strict=True)
-    tests = [test for (first, second), own in blocks for test in paired_tests(first, second, prompts, own)]
-    if over_metrics and len({name[1:] for name, test in zip(names, tests, strict=True) if test.n}) == 1:
+    scored = scores.groupby(["metric", "reading"], observed=True)["method"].unique().to_dict()
+    labels: list[tuple[str, str, str]] = []
+    values: list[Array] = []
+    decibel_flags: list[bool] = []
+    tests: list[PairedTest] = []
+    for column in columns:
+        if column.better == "neither":
+            continue
+        reading = column_reading(column.name)
+        available = scored.get((column_metric(column.name), reading), ())
+        names = [method for method in methods[column.name] if method in available]
+        pairs = list(combinations(range(len(names)), 2))
+        if not pairs:
+            continue
+        pair_values = paired_values(scores, column.name, names)[np.array(pairs).T]  # [2, pairs, videos]
+        in_decibels = [column.unit == DECIBELS and reading not in DIFFERENCES] * len(pairs)
+        labels += [(column.name, names[first], names[second]) for first, second in pairs]
+        values.append(pair_values)
+        decibel_flags += in_decibels
+        tests += paired_tests(pair_values[0], pair_values[1], prompts, in_decibels)
+    tested_pairs = {label[1:] for label, test in zip(labels, tests, strict=True) if test.n}
+    if over_metrics and len(tested_pairs) == 1:
         first, second = np.concatenate(values, axis=1)
-        tests = paired_tests(first, second, prompts, list(chain(*levels)))
-    if over_metrics and not any(test.n for test in tests):
-        names, tests = [], []
-    told = [[*name, *_test_to_row(test)] for name, test in zip(names, tests, strict=True)]
-    return pd.DataFrame(told, columns=[*COLUMNS]).astype(COLUMNS)
+        tests = paired_tests(first, second, prompts, decibel_flags)
+    rows = [[*label, *_test_to_row(test)] for label, test in zip(labels, tests, strict=True)]
+    if over_metrics and not tested_pairs:
+        rows = []
+    return pd.DataFrame(rows, columns=[*COLUMNS]).astype(COLUMNS)
 
 
 def paired_values(scores: pd.DataFrame, column: str, methods: Sequence[str]) -> Array:
-    """Returns the values of methods on the same prompts and seeds, [methods, places]; NaN where there is none."""
-    own = scores[(scores["metric"] == column_metric(column)) & (scores["reading"] == column_reading(column))]
-    rows = pd.Index(methods).get_indexer(own["method"])
-    table, known = np.full((len(methods), scores["place"].max() + 1 if len(scores) else 0), np.nan), rows >= 0
-    table[rows[known], own["place"].to_numpy()[known]] = own["value"].to_numpy()[known]
+    """Return a column's values aligned by prompt and seed, with shape [methods, videos] and NaN where missing."""
+    selected = scores[(scores["metric"] == column_metric(column)) & (scores["reading"] == column_reading(column))]
+    rows = pd.Index(methods).get_indexer(selected["method"])
+    table = np.full((len(methods), scores["place"].max() + 1 if len(scores) else 0), np.nan)
+    is_requested = rows >= 0
+    table[rows[is_requested], selected["place"].to_numpy()[is_requested]] = selected["value"].to_numpy()[is_requested]
     return table
 
 
 def prompt_codes(scores: pd.DataFrame) -> list[int]:
-    """Returns the number of the prompt of every place."""
+    """Return the prompt index of each column of `paired_values`."""
     prompts = np.zeros(scores["place"].max() + 1 if len(scores) else 0, dtype=int)
     prompts[scores["place"]] = scores["prompt"]
     numbers: list[int] = prompts.tolist()
@@ -90,12 +102,12 @@ def _test_to_row(test: PairedTest) -> list[object]:
 
 
 def significant_pairs(comparisons: pd.DataFrame) -> pd.DataFrame:
-    """Returns the pairs whose corrected p is below the level of the tests."""
+    """Return the comparisons that are significant after Holm's correction."""
     return comparisons[comparisons["p_holm"] < SIGNIFICANCE_LEVEL]
 
 
 def holm_family_size(comparisons: pd.DataFrame) -> tuple[int, str]:
-    """Returns how many tests were corrected together at most, and of what they are: pairs of rows, or metrics."""
+    """Return the size of the largest Holm family, and a phrase for its members (metrics or pairs of models)."""
     tested = comparisons[comparisons["prompts"] > 0]
     if len(tested[["first", "second"]].drop_duplicates()) == 1:
         return len(tested), "metrics"

@@ -1,4 +1,4 @@
-"""The costs of a video and of a row: time, memory and operations, and the hardware that they are of."""
+"""The costs of a video and of a model: time, memory and FLOPs, with the hardware they were measured on."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ GENERATION_COSTS = {
     "gflops_per_frame": "GFLOP / frame",
     "metric_seconds": "scoring, s / video",
 }
-"""Head of the columns that say what making and scoring a video takes."""
+"""Column headers of the costs of generating and scoring a video."""
 
 LIVE_COSTS = {
     "steady_fps": "steady frames / s",
@@ -31,51 +31,51 @@ LIVE_COSTS = {
     "start_delay": "plays through after, s",
     "prompt_latency": "new text shows after, s",
 }
-"""Head of the columns that say whether a video can be watched while it is made; see `latency`."""
+"""Column headers of the streaming measurements. See `bench.analysis.dataframes.latency`."""
 
 COSTS = {**GENERATION_COSTS, **LIVE_COSTS}
-"""Head of every cost column, in the order of the table."""
+"""All cost columns with their headers, in table order."""
 
 PEAK_COSTS = ["peak_rss_mb", "peak_gpu_mb"]
-"""Costs where the largest video counts, not the mean."""
+"""Costs that are aggregated by their maximum instead of their mean."""
 
 TIME_COSTS = ["generation_seconds", "seconds_per_frame", "seconds_to_first_chunk", *LIVE_COSTS]
-"""Costs that hold the loading of weights in a video that is `cold`."""
+"""Costs that can include loading the weights if a video was a cold start."""
 
 UNKNOWN_HARDWARE = "unknown hardware"
-"""Stands where nobody noted what a video was made on."""
+"""The label for videos whose hardware was not recorded."""
 
 
-def summarize_costs(done: pd.DataFrame) -> tuple[str, dict[str, float | None]]:
-    """Returns the hardware that made most videos of a row, and their costs; scoring is over those of any hardware.
+def summarize_costs(finished: pd.DataFrame) -> tuple[str, dict[str, float | None]]:
+    """Return the hardware that generated most of a model's videos, and the costs of those videos.
 
-    Times are those of videos made with the weights already loaded, if there are any. Earlier releases stored the memory
-    of the whole process, which is nobody's.
+    Times exclude cold starts unless there are no other videos. Scoring time is averaged over all hardware. Peak memory
+    from early releases is ignored, because it covered the whole process.
 
     Args:
-        done: its finished videos, rows of the frame `videos`.
+        finished: The model's finished videos, as rows of the `videos` DataFrame.
     """
-    known = done["hardware"][done["hardware"] != UNKNOWN_HARDWARE]
+    known = finished["hardware"][finished["hardware"] != UNKNOWN_HARDWARE]
     hardware = known.value_counts(sort=False).idxmax() if len(known) else UNKNOWN_HARDWARE
-    made = done[done["hardware"] == hardware]
-    warm = made if made["cold"].all() else made[~made["cold"]]
-    costs = made[[*COSTS]].mean()
+    videos = finished[finished["hardware"] == hardware]
+    warm = videos if videos["cold"].all() else videos[~videos["cold"]]
+    costs = videos[[*COSTS]].mean()
     costs[TIME_COSTS] = warm[TIME_COSTS].mean()
-    costs[PEAK_COSTS] = made.loc[~made["release"].isin(UNNAMED_RELEASES), PEAK_COSTS].max()
-    costs["metric_seconds"] = done["metric_seconds"].mean()
+    costs[PEAK_COSTS] = videos.loc[~videos["release"].isin(UNNAMED_RELEASES), PEAK_COSTS].max()
+    costs["metric_seconds"] = finished["metric_seconds"].mean()
     return hardware, dict.fromkeys(COSTS) | costs.dropna().to_dict()
 
 
 def video_costs(record: Record) -> dict[str, float | None]:
-    """Returns all costs of a video by name: those that were stored, and those that follow from its chunk times.
+    """Return the stored costs of a video, and those derived from its chunk times.
 
-    The times of an external video stand under the names that they have where the video is made here.
+    The chunk times of an external video also fill the time columns that a generated video has.
     """
     costs = {**record.cost, **asdict(simulate_playback(record.chunks, record.fps))}
-    follows = record.follows_prompts or record.source  # given videos are taken for what their prompts say
-    given = max(0, record.num_frames - sum(chunk.frames for chunk in record.chunks))
-    changes = [change.at for change in record.prompt.changes if follows]
-    costs["prompt_latency"] = prompt_latency(record.chunks, changes, given)
+    follows_prompts = record.follows_prompts or record.source  # assume that external videos follow prompt changes
+    initial_frames = max(0, record.num_frames - sum(chunk.frames for chunk in record.chunks))
+    changes = [change.at for change in record.prompt.changes if follows_prompts]
+    costs["prompt_latency"] = prompt_latency(record.chunks, changes, initial_frames)
     if record.source and record.chunks:
         seconds = record.chunks[-1].seconds
         costs["generation_seconds"] = seconds
@@ -85,9 +85,9 @@ def video_costs(record: Record) -> dict[str, float | None]:
 
 
 def includes_loading(record: Record) -> bool:
-    """Returns whether the times of a video hold the loading of weights, as those of a program started for it do.
+    """Return whether a video's times include loading the weights.
 
-    What runs in our process has a peak of memory, and such programs have none.
+    This is so for an external program that starts once per video. Such programs have no recorded peak memory.
     """
     cost = record.cost
     earlier = record.release.startswith(LOADING_IN_TIMES) and bool(cost.get("loading_seconds"))
@@ -95,19 +95,18 @@ def includes_loading(record: Record) -> bool:
 
 
 def hardware_name(record: Record) -> str:
-    """Returns the hardware that a video was made on.
-
-    That is the name of the GPU or of the processor. Earlier releases did not note the processor: there, the computer.
+    """Return the name of the GPU or CPU that generated a video. Earlier releases recorded only the host for a CPU.
 
     Example:
         >>> from bench.config.prompt import Prompt
         >>> record = Record("k", "svd", "SVD", Prompt("p", "a fox"), 0, "ok", machine={"device": "cuda:1 (NVIDIA L4)"})
-        >>> hardware_of(record)
+        >>> hardware_name(record)
         'NVIDIA L4'
     """
     if record.source:
         return record.timed_on or UNKNOWN_HARDWARE
-    device, node = record.machine.get("device", ""), record.machine.get("node", "")
+    device = record.machine.get("device", "")
+    node = record.machine.get("node", "")
     if device.startswith("cuda"):
         named = re.search(r"\((.+)\)", device)
         return named[1] if named else f"GPU of {node}"
@@ -115,10 +114,13 @@ def hardware_name(record: Record) -> str:
 
 
 def timed_records_by_hardware(records: Sequence[Record]) -> dict[str, list[Record]]:
-    """Returns, by hardware, one video of every method whose chunk times are known: its first with loaded weights."""
-    found: dict[str, dict[str, Record]] = {}
+    """Return one video with chunk times per hardware and model, preferring the first that was not a cold start."""
+    chosen: dict[str, dict[str, Record]] = {}
     for record in sorted(records, key=lambda record: bool(record.cost.get("cold"))):
         if record.status == "ok" and record.chunks:
-            found.setdefault(hardware_name(record), {}).setdefault(record.method, record)
+            chosen.setdefault(hardware_name(record), {}).setdefault(record.method, record)
     order = list(dict.fromkeys(record.method for record in records))
-    return {where: sorted(of.values(), key=lambda r: order.index(r.method)) for where, of in sorted(found.items())}
+    return {
+        hardware: sorted(by_method.values(), key=lambda r: order.index(r.method))
+        for hardware, by_method in sorted(chosen.items())
+    }

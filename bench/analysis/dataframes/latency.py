@@ -1,10 +1,11 @@
-"""Playback of a video while it is made: speed, waits and stalls, from the times at which its chunks were ready.
+"""Streaming measurements: speed, stalls and latency when a video is played while it is being generated.
 
-Times count the method's own new frames, from the moment it begins; a shared first chunk is not among them.
+All values are derived from the times at which the chunks were ready. Times start when the method starts, and the shared
+first chunk is not counted.
 
 Example:
     >>> chunks = [ChunkTime(2.0, 8), ChunkTime(3.5, 8), ChunkTime(4.0, 8)]
-    >>> playback(chunks, fps=8.0)
+    >>> simulate_playback(chunks, fps=8.0)
     Playback(steady_fps=8.0, real_time_factor=1.0, stalls=1, stall_seconds=0.5, start_delay=2.5)
 """
 
@@ -18,19 +19,19 @@ from statistics import fmean
 from bench.store.records import ChunkTime
 
 STALL_TOLERANCE_SECONDS = 0.001
-"""Longest wait that is no stall, s: nobody sees it, and rounding makes some."""
+"""Shorter waits are not stalls. They are invisible, and rounding causes some."""
 
 
 @dataclass(frozen=True)
 class Playback:
-    """Figures of the playback of a video while it is made; None where one is unknown.
+    """The streaming measurements of one video. Unknown values are None.
 
     Attributes:
-        steady_fps: new frames per second from the first chunk on, without it; unknown with a single chunk.
-        real_time_factor: this speed over the frame rate of the video: from 1 on, frames are made as fast as they play.
-        stalls: how often playback waits if it starts as soon as the first chunk is ready.
-        stall_seconds: how long it waits in all.
-        start_delay: seconds from the method's beginning after which playback can start and never waits.
+        steady_fps: Frames generated per second after the first chunk. Unknown if there is only one chunk.
+        real_time_factor: `steady_fps` divided by the frame rate. At least 1 means real time.
+        stalls: Number of pauses if playback starts as soon as the first chunk is ready.
+        stall_seconds: Total duration of these pauses.
+        start_delay: The earliest time at which playback can start without ever pausing, in seconds.
     """
 
     steady_fps: float | None = None
@@ -41,38 +42,42 @@ class Playback:
 
 
 def simulate_playback(chunks: Sequence[ChunkTime], fps: float) -> Playback:
-    """Returns how a video plays while it is made.
+    """Simulate playing a video while it is being generated.
 
     Args:
-        chunks: when each chunk was ready, in order; empty where nobody knows.
-        fps: frame rate of the video.
+        chunks: The time and length of each chunk, in order. Empty if unknown.
+        fps: The frame rate of the video.
     """
     if not chunks or fps <= 0:
         return Playback()
-    first, last = chunks[0], chunks[-1]
-    seconds, frames = last.seconds - first.seconds, sum(chunk.frames for chunk in chunks[1:])
+    first = chunks[0]
+    last = chunks[-1]
+    seconds = last.seconds - first.seconds
+    frames = sum(chunk.frames for chunk in chunks[1:])
     steady = frames / seconds if seconds > 0 else None
-    # The latest moment at which playback may have begun for a chunk to be there when it is due.
-    begins = [chunk.seconds - due for chunk, due in zip(chunks, _chunk_start_times(chunks, fps), strict=True)]
-    start, stalls = first.seconds, 0
-    for begin in begins:
+    # For each chunk, the earliest playback start at which the chunk is ready when it is due.
+    earliest_starts = [chunk.seconds - due for chunk, due in zip(chunks, _chunk_start_times(chunks, fps), strict=True)]
+    start = first.seconds
+    stalls = 0
+    for earliest_start in earliest_starts:
         if (
-            begin > start + STALL_TOLERANCE_SECONDS
+            earliest_start > start + STALL_TOLERANCE_SECONDS
         ):  # playback waits for this chunk, and all that follows is shown later
-            start, stalls = begin, stalls + 1
-    return Playback(steady, steady / fps if steady else None, stalls, start - first.seconds, max(begins))
+            start = earliest_start
+            stalls = stalls + 1
+    return Playback(steady, steady / fps if steady else None, stalls, start - first.seconds, max(earliest_starts))
 
 
 def prompt_latency(chunks: Sequence[ChunkTime], changes: Sequence[int], given: int) -> float | None:
-    """Returns the mean wait from a change of the text to the first frames that follow it, s; None without a change.
+    """Return the mean delay in seconds from a prompt change to the first frames that follow it, or None.
 
-    The text changes when all chunks that end before its first frame are ready, and the next one to begin reads it. That
-    is one chunk where a method cuts there, and two where it does not.
+    A change is issued once all chunks that end before its frame are ready, and takes effect in the next chunk that
+    starts. The delay is therefore one chunk if the change falls on a chunk boundary, and two chunks otherwise.
 
     Args:
-        chunks: when each chunk was ready, in order.
-        changes: first frames of the later texts, counted from the start of the video.
-        given: frames in front of the first chunk; changes in them are none while the video is made.
+        chunks: The time and length of each chunk, in order.
+        changes: The first frame of each later prompt, counted from the start of the video.
+        given: Number of frames before the first generated chunk. Changes within them are ignored.
 
     Example:
         >>> chunks = [ChunkTime(2.0, 8), ChunkTime(3.5, 8), ChunkTime(4.0, 8)]
@@ -80,16 +85,16 @@ def prompt_latency(chunks: Sequence[ChunkTime], changes: Sequence[int], given: i
         (1.5, 2.0)
     """
     edges = pairwise(accumulate((chunk.frames for chunk in chunks), initial=given))
-    placed = [(start, stop, chunk.seconds) for (start, stop), chunk in zip(edges, chunks, strict=True)]
+    spans = [(start, stop, chunk.seconds) for (start, stop), chunk in zip(edges, chunks, strict=True)]
     waits = []
     for change in changes:
-        changed = max((seconds for _, stop, seconds in placed if stop <= change), default=0.0)
-        followed = [seconds for start, _, seconds in placed if start >= change]
-        if followed and change > given:
-            waits.append(followed[0] - changed)
+        issued_at = max((seconds for _, stop, seconds in spans if stop <= change), default=0.0)
+        ready_times = [seconds for start, _, seconds in spans if start >= change]
+        if ready_times and change > given:
+            waits.append(ready_times[0] - issued_at)
     return fmean(waits) if waits else None
 
 
 def _chunk_start_times(chunks: Sequence[ChunkTime], fps: float) -> list[float]:
-    """Returns the second of the video at which each chunk begins."""
+    """Return the playback position at which each chunk starts, in seconds."""
     return [frames / fps for frames in accumulate((chunk.frames for chunk in chunks[:-1]), initial=0)]

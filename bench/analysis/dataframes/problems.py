@@ -1,4 +1,4 @@
-"""Videos and scores without a result, and why."""
+"""List the videos and scores that have no result, with the reasons."""
 
 from __future__ import annotations
 
@@ -12,20 +12,21 @@ from metrics.aggregation.drift import DRIFTS, why_undefined
 
 
 def list_missing_results(report: Report) -> dict[tuple[str, str, str, str], list[str]]:
-    """Returns the prompts without a result by method, what is missing ("video" or a column), status and reason."""
-    found: dict[tuple[str, str, str, str], list[str]] = {}
+    """Return the prompts without a result, grouped by (method, "video" or column name, status, reason)."""
+    missing: dict[tuple[str, str, str, str], list[str]] = {}
     for record in report.results.sources.records:
         prompt = f"{record.prompt.id}, seed {record.seed}" if record.seed else record.prompt.id
-        for what, status, reason in _missing_results(record, report):
-            found.setdefault((record.method, what, status, reason), []).append(prompt)
-    return found
+        for item, status, reason in _missing_results(record, report):
+            missing.setdefault((record.method, item, status, reason), []).append(prompt)
+    return missing
 
 
 def _missing_results(record: Record, report: Report) -> Iterator[tuple[str, str, str]]:
     if record.status != "ok":
         yield "video", record.status, record.reason
         return
-    values, reading = report.values[record.key], report.reading
+    values = report.values[record.key]
+    reading = report.reading
     for name, score in record.scores.items():
         if score.value is None:
             yield name, "undefined" if score.status == "ok" else score.status, score.reason

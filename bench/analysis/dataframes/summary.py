@@ -1,72 +1,112 @@
-"""The frame `summary`: means over the videos of each method, for every metric, reading and window.
+"""Build the `summary` DataFrame: each model's mean over videos, for every metric, reading and window.
 
-Every table of a report, and every line of a figure, is a selection of its rows. Columns: metric, method, reading (see
-`bench.analysis.temporal.windows.read_windows`; "video" is the score of the whole video), window (number within the
-reading), start, stop, and the parts of `bench.analysis.stats.intervals.Summary`, NaN where there is none.
+Every table and curve of a report is a selection of its rows. The columns are `KEY_COLUMNS`, as in the `scores`
+DataFrame, followed by the fields of `bench.analysis.stats.intervals.Summary` (NaN where undefined).
 """
 
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
+from itertools import product
+from typing import Any, NamedTuple
 
 import numpy as np
 import pandas as pd
+from numpy.typing import NDArray
 
-from bench.analysis.stats.intervals import DECIBELS, Summary, summarize_decibels, summarize_rows
+from bench.analysis.stats.intervals import DECIBELS, Array, Summary, summarize_decibels, summarize_rows
 from bench.analysis.temporal.windows import DIFFERENCES, READINGS, column_name
 from metrics.api import MetricInfo
 
 KEY_COLUMNS = ["metric", "method", "reading", "window", "start", "stop"]
-"""Columns that say of what a row is the summary."""
+"""The columns that identify a row."""
 
 STATISTIC_COLUMNS = [field.name for field in dataclasses.fields(Summary)]
-"""Columns of the summary itself."""
+"""The columns that hold the statistics."""
 
 WITHOUT_INTERVALS = ("sliding", "second")
-"""Readings of so many windows that their intervals would take most of the time."""
+"""Readings with so many windows that their confidence intervals would dominate the run time."""
 
 
 def summarize_scores(scores: pd.DataFrame, metrics: Sequence[MetricInfo], *, intervals: bool = True) -> pd.DataFrame:
-    """Returns one row per metric, method, reading and window; `undefined` counts videos that end before it, too.
+    """Return one row per metric, model, reading and window.
+
+    The column `undefined` also counts videos that end before the window.
 
     Args:
-        scores: the frame of that name.
-        metrics: of the run; of those in decibels, the mean is that of the errors that these stand for.
-        intervals: False to leave them out, which take nearly all of the time.
+        scores: The `scores` DataFrame.
+        metrics: The metrics of the run. Metrics in decibels are averaged as mean squared errors.
+        intervals: False skips the confidence intervals, which take almost all of the time.
     """
-    in_decibels = {metric.name for metric in metrics if metric.unit == DECIBELS}
+    decibel_metrics = {metric.name for metric in metrics if metric.unit == DECIBELS}
     columns = {name: scores[name].to_numpy() for name in ("video", "prompt", "window", "value")}
-    reading = scores["reading"].cat.codes.to_numpy().astype(np.int64)
-    differences = [READINGS.index(name) for name in DIFFERENCES]
-    firsts, present, points = [], [], list[Summary]()
+    columns["reading"] = scores["reading"].cat.codes.to_numpy().astype(np.int64)
+    key_rows: list[int] = []
+    summaries: list[Summary] = []
+    video_counts: list[int] = []
     for (metric, _), rows in scores.groupby(["metric", "method"], observed=True).indices.items():
-        places = reading[rows] * 2**32 + columns["window"][rows]
-        _, first, place, count = np.unique(places, return_index=True, return_inverse=True, return_counts=True)
-        _, at, video = np.unique(columns["video"][rows], return_index=True, return_inverse=True)
-        table = np.full((len(first), len(at)), np.nan)
-        table[place, video] = columns["value"][rows]
-        prompts, kinds = columns["prompt"][rows][at].tolist(), reading[rows][first]
-        levels = ~np.isin(kinds, differences) & (metric in in_decibels)
-        bare = np.isin(kinds, [*map(READINGS.index, WITHOUT_INTERVALS)]) | (not intervals)
-        found = np.empty(len(first), dtype=object)
-        for summarise, alike in ((summarize_decibels, levels), (summarize_rows, ~levels)):
-            for some, whole in ((alike & ~bare, True), (alike & bare, False)):
-                found[some] = summarise(table[some], prompts, intervals=whole)
-        points += found.tolist()
-        firsts.append(rows[first])
-        present.append(count)
-    table = scores[KEY_COLUMNS].iloc[np.concatenate([np.empty(0, np.int64), *firsts])].reset_index(drop=True)
-    parts = pd.DataFrame([dataclasses.astuple(point) for point in points], columns=STATISTIC_COLUMNS)
-    parts = parts.astype({name: np.int64 if name in ("n", "undefined") else np.float64 for name in STATISTIC_COLUMNS})
-    # A video without a seam at some frame is none whose contrast is undefined there.
-    at_seams = (table["reading"] == "seam").to_numpy()
-    parts.loc[at_seams, "undefined"] = (np.concatenate([np.empty(0, np.int64), *present]) - parts["n"])[at_seams]
-    return pd.concat([table, parts], axis=1)
+        matrix = _pivot_windows({name: column[rows] for name, column in columns.items()})
+        summaries += _summarize_windows(matrix, in_decibels=metric in decibel_metrics, intervals=intervals)
+        key_rows += rows[matrix.first_rows].tolist()
+        video_counts += matrix.video_counts.tolist()
+
+    keys = scores[KEY_COLUMNS].iloc[key_rows].reset_index(drop=True)
+    dtypes = {name: np.int64 if name in ("n", "undefined") else np.float64 for name in STATISTIC_COLUMNS}
+    statistics = pd.DataFrame(map(dataclasses.astuple, summaries), columns=STATISTIC_COLUMNS).astype(dtypes)
+    # A video that has no seam at some frame does not count as undefined there.
+    is_seam = (keys["reading"] == "seam").to_numpy()
+    statistics.loc[is_seam, "undefined"] = (np.array(video_counts, dtype=np.int64) - statistics["n"])[is_seam]
+    return pd.concat([keys, statistics], axis=1)
+
+
+class _WindowMatrix(NamedTuple):
+    """The scores of one model on one metric.
+
+    Attributes:
+        values: [windows, videos] The scores, with NaN where missing.
+        prompts: [videos] The prompt index of each video.
+        readings: [windows] The index of each window's reading in `READINGS`.
+        first_rows: [windows] The first input row of each window.
+        video_counts: [windows] The number of videos that have each window.
+    """
+
+    values: Array
+    prompts: list[int]
+    readings: NDArray[np.int64]
+    first_rows: NDArray[np.intp]
+    video_counts: NDArray[np.intp]
+
+
+def _pivot_windows(columns: Mapping[str, NDArray[Any]]) -> _WindowMatrix:
+    """Pivot the score columns of one model and metric from long format to a matrix."""
+    window_ids = columns["reading"] * 2**32 + columns["window"]  # sorts by reading, then by window
+    _, first_rows, window_index, video_counts = np.unique(
+        window_ids, return_index=True, return_inverse=True, return_counts=True
+    )
+    _, video_rows, video_index = np.unique(columns["video"], return_index=True, return_inverse=True)
+    values = np.full((len(first_rows), len(video_rows)), np.nan)
+    values[window_index, video_index] = columns["value"]
+    prompts = columns["prompt"][video_rows].tolist()
+    return _WindowMatrix(values, prompts, columns["reading"][first_rows], first_rows, video_counts)
+
+
+def _summarize_windows(matrix: _WindowMatrix, *, in_decibels: bool, intervals: bool) -> list[Summary]:
+    """Return the summary of each window. Windows that need the same computation are summarized as one batch."""
+    is_difference = np.isin(matrix.readings, [READINGS.index(name) for name in DIFFERENCES])
+    is_decibels = ~is_difference & in_decibels  # differences of decibels are averaged directly
+    is_dense = np.isin(matrix.readings, [READINGS.index(name) for name in WITHOUT_INTERVALS])
+    has_interval = ~is_dense & intervals
+    summaries = np.empty(len(matrix.values), dtype=object)
+    for as_decibels, with_interval in product((True, False), repeat=2):
+        batch = (is_decibels == as_decibels) & (has_interval == with_interval)
+        summarize_batch = summarize_decibels if as_decibels else summarize_rows
+        summaries[batch] = summarize_batch(matrix.values[batch], matrix.prompts, intervals=with_interval)
+    return list(summaries)
 
 
 def index_summaries(summary: pd.DataFrame, readings: Collection[str]) -> dict[tuple[str, str, int], Summary]:
-    """Returns some readings of the frame by column (`windows.column_name`), method and window."""
+    """Return the summaries of some readings, keyed by (table column, method, window)."""
     rows = summary[summary["reading"].isin(readings)]
     parts = rows[STATISTIC_COLUMNS].astype(object).where(rows[STATISTIC_COLUMNS].notna(), None)
     return {

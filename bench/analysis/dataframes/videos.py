@@ -1,11 +1,16 @@
-"""The frame `videos`: one row per video that a run has or has tried to make, with what it cost and where it is.
+"""Build the `videos` DataFrame: one row per finished or attempted video, with its costs and location.
 
-Columns: key (of its record), method, title, prompt_id, prompt, seed, status, reason, frames and fps (none of a video
-that failed); the cost columns (`bench.analysis.dataframes.costs.COSTS`), cold (weights were loaded for it),
-with_loading (its
-times hold that), hardware and release that made it; video (path), file (its path below the folder of its run; the whole
-path of a given video), record (path of its JSON), score_prompt (the text that scored, where it is not the prompt), and
-`extra.NAME` for further columns of a manifest.
+Columns:
+
+- key, method, title, prompt_id, prompt, seed, status, reason: as in the video's record.
+- frames, fps: length and frame rate. Missing for a failed video.
+- The cost columns `bench.analysis.dataframes.costs.COSTS`.
+- cold, with_loading: whether weights were loaded for this video, and whether its times include that.
+- hardware, release: the hardware and the release of this package that generated it.
+- video, record: the paths of the video and of its JSON record.
+- file: the video's path within the results folder, or the full path of an external video.
+- score_prompt: the prompt used for scoring, if it differs from `prompt`.
+- extra.NAME: additional columns of a manifest.
 """
 
 from __future__ import annotations
@@ -23,7 +28,7 @@ from bench.store.run_info import column_order
 from bench.store.store import Store
 
 EXTRA_PREFIX = "extra."
-"""Before the name of a column that a manifest carried along."""
+"""The prefix of columns copied from a manifest."""
 
 TYPES = {
     **dict.fromkeys(("key", "method", "title", "prompt_id", "prompt"), "str"),
@@ -35,11 +40,11 @@ TYPES = {
     **dict.fromkeys(("cold", "with_loading"), "bool"),
     **dict.fromkeys(("hardware", "release", "video", "file", "record", "score_prompt"), "str"),
 }
-"""Type of every column, in order; numbers that are undefined are NaN, unknown frames <NA>; see `seed_type`."""
+"""The dtype of every column, in order. See also `seed_type`."""
 
 
 def build_videos_table(sources: Sources) -> pd.DataFrame:
-    """Returns the frame of all videos that a report is made from, in the order of their records."""
+    """Return the `videos` DataFrame, in the order of the records."""
     present = {name for record in sources.records for name in record.extra}
     order = column_order([sources.info.columns, *(tuple(record.extra) for record in sources.records)])
     extra = [EXTRA_PREFIX + name for name in order if name in present]
@@ -47,20 +52,21 @@ def build_videos_table(sources: Sources) -> pd.DataFrame:
         [_video_row(record, *sources.places[record.key]) for record in sources.records], columns=[*TYPES, *extra]
     )
     typed = table.astype({**TYPES, "seed": seed_type(table["seed"]), **dict.fromkeys(extra, "str")})
-    for name in extra:  # pandas 2 makes a text "nan" of what a row lacks
+    for name in extra:  # pandas 2 converts missing values to the string "nan"
         typed[name] = typed[name].mask(table[name].isna())
     return typed
 
 
 def seed_type(seeds: Iterable[int]) -> Literal["int64", "uint64"]:
-    """Returns the type of a column of seeds: unsigned only where one needs it."""
+    """Return the dtype for a column of seeds: unsigned only if a seed does not fit into int64."""
     return "uint64" if max(seeds, default=0) > MAX_STORED_INT else "int64"
 
 
-def _video_row(record: Record, store: Store, there: Record) -> dict[str, Any]:
-    """Returns the row of a record, which `store` keeps as `there`."""
-    costs, path = video_costs(record), store.video_path(there) if record.status == "ok" else None
-    address = "://" in store.location and not record.source
+def _video_row(record: Record, store: Store, stored: Record) -> dict[str, Any]:
+    """Return the row of one video. `stored` is its record as found in `store`, before any renaming."""
+    costs = video_costs(record)
+    path = store.video_path(stored) if record.status == "ok" else None
+    is_remote = "://" in store.location and not record.source
     file = "" if path is None else escape_text(str(path)) if record.source else path.relative_to(store.path).as_posix()
     return {
         "key": record.key,
@@ -78,9 +84,9 @@ def _video_row(record: Record, store: Store, there: Record) -> dict[str, Any]:
         "with_loading": includes_loading(record),
         "hardware": hardware_name(record) if path is not None else "",
         "release": record.release,
-        "video": f"{store.location.rstrip('/')}/{file}" if address and file else escape_text(str(path or "")),
+        "video": f"{store.location.rstrip('/')}/{file}" if is_remote and file else escape_text(str(path or "")),
         "file": file,
-        "record": str(store.record_path(there).absolute()),
+        "record": str(store.record_path(stored).absolute()),
         "score_prompt": record.prompt.score_prompt,
         **{EXTRA_PREFIX + name: text for name, text in record.extra.items()},
     }

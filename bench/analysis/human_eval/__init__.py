@@ -1,1 +1,1 @@
-"""Judgements of pairs of videos by people, and the strengths of systems that follow from them."""
+"""Pairwise human evaluation: import judgements of video pairs and estimate each model's strength."""

@@ -1,7 +1,7 @@
-"""What judges said of a run, beside what the metrics say.
+"""Summarize the human judgements of a run, and measure how well each metric agrees with them.
 
 Example:
-    >>> judged(report).agreements["mawe"]   # doctest: +SKIP
+    >>> summarize_judgements(report).agreements["mawe"]  # doctest: +SKIP
     0.75
 """
 
@@ -17,13 +17,13 @@ from bench.analysis.leaderboard.report import Report
 
 @dataclass(frozen=True)
 class HumanEvaluation:
-    """Strengths of the judged methods, the strongest first, and how well each metric's order agrees with theirs.
+    """The result of the pairwise judgements of a run.
 
     Attributes:
-        strengths: by method.
-        agreements: by metric; None where nothing can be compared.
-        judgements: how many there are of the videos of the table.
-        others: how many the folders keep of videos that the table does not show.
+        strengths: The Bradley-Terry strength of each method, strongest first.
+        agreements: The pairwise accuracy of each metric against the judges. None if there is no pair to compare.
+        judgements: Number of judgements of videos in the table.
+        others: Number of saved judgements of videos that are not in the table.
     """
 
     strengths: Mapping[str, Strength]
@@ -33,37 +33,36 @@ class HumanEvaluation:
 
 
 def summarize_judgements(report: Report) -> HumanEvaluation | None:
-    """Returns what the judgements say that the folders keep, or None if they keep none.
-
-    Of judgements about videos that the table does not show, nothing but their number.
-    """
+    """Summarize the judgements saved in the results folders, or return None if there are none."""
     sources = report.results.sources
     folders = dict.fromkeys(store.path for store, _ in sources.places.values())
-    found, others = load_saved_judgements(folders, sources.records)
-    if not found and not others:
+    judgements, others = load_saved_judgements(folders, sources.records)
+    if not judgements and not others:
         return None
-    strengths = fit_judgements(found)
-    people = {method: strength.value for method, strength in strengths.items()}
+    strengths = fit_judgements(judgements)
+    human_scores = {method: strength.value for method, strength in strengths.items()}
     agreements = {}
     for column in report.columns:
         if column.better != "neither":
             sign = 1.0 if column.better == "higher" else -1.0
             compared = [row for row in report.rows if row.is_compared_on(column.name)]
             means = {row.method: row.scores[column.name].mean for row in compared}
-            known = {method: sign * mean for method, mean in means.items() if mean is not None}
-            agreements[column.name] = pairwise_accuracy(people, known)
-    return HumanEvaluation(strengths, agreements, len(found), others)
+            metric_scores = {method: sign * mean for method, mean in means.items() if mean is not None}
+            agreements[column.name] = pairwise_accuracy(human_scores, metric_scores)
+    return HumanEvaluation(strengths, agreements, len(judgements), others)
 
 
-def format_human_evaluation(found: HumanEvaluation, titles: Mapping[str, str]) -> list[str]:
-    """Returns the strengths and agreements as lines for a terminal; `titles` by name of method and of metric."""
+def format_human_evaluation(evaluation: HumanEvaluation, titles: Mapping[str, str]) -> list[str]:
+    """Format the strengths and agreements as terminal lines. `titles` covers both methods and metrics."""
     lines = []
-    for method, strength in found.strengths.items():
-        ends = "" if strength.low is None else f" [{strength.low:.2f}, {strength.high:.2f}]"
-        lines.append(f"{titles[method]}: {round(strength.value, 2) + 0.0:+.2f}{ends}, {strength.judgements} judgements")
-    for metric, share in found.agreements.items():
-        if share is not None:
-            lines.append(f"{titles[metric]} orders {100 * share:.0f} % of the pairs as the judges do")
-    if found.others:
-        lines.append(f"{found.others} judgements are about videos that this table does not show, and do not count")
+    for method, strength in evaluation.strengths.items():
+        interval = "" if strength.low is None else f" [{strength.low:.2f}, {strength.high:.2f}]"
+        lines.append(
+            f"{titles[method]}: {round(strength.value, 2) + 0.0:+.2f}{interval}, {strength.judgements} judgements"
+        )
+    for metric, accuracy in evaluation.agreements.items():
+        if accuracy is not None:
+            lines.append(f"{titles[metric]} orders {100 * accuracy:.0f} % of the pairs as the judges do")
+    if evaluation.others:
+        lines.append(f"{evaluation.others} judgements are about videos that this table does not show, and do not count")
     return lines

@@ -1,7 +1,7 @@
-"""Strengths of systems from judgements of pairs, with intervals over prompts.
+"""Fit Bradley-Terry strengths to pairwise judgements, with bootstrap confidence intervals over prompts.
 
 Example:
-    >>> fit_strengths(np.array([[0.0, 3.0], [1.0, 0.0]])).round(2)   # the first has won three of four
+    >>> fit_strengths(np.array([[0.0, 3.0], [1.0, 0.0]])).round(2)   # the first model won three of four
     array([ 0.52, -0.52])
 """
 
@@ -16,34 +16,33 @@ import numpy as np
 from bench.analysis.stats.intervals import MIN_CLUSTERS, Array
 
 PRIOR = 0.1
-"""Weight of the prior in judgements: keeps a system that won every pair at a finite strength."""
+"""Precision of the Gaussian prior. It keeps the strength of an undefeated model finite."""
 
 FIT_STEPS = 50
-"""Newton steps at most; some ten do."""
+"""Maximum number of Newton steps. About ten are usually enough."""
 
 STRENGTH_RESAMPLES = 500
-"""Bootstrap resamples: the ends of an interval then move by a few percent of its width."""
+"""Number of bootstrap resamples. The interval bounds are then accurate to a few percent of the width."""
 
 MIN_INTERVAL_WIDTH = 1e-6
-"""Width below which the resamples of an interval are one strength but for rounding."""
+"""A narrower interval means that all resamples are equal up to rounding."""
 
 LEVEL = 0.95
-"""Coverage of the intervals."""
+"""The confidence level of the intervals."""
 
 Wins = Mapping[tuple[str, str], float]
-"""Wins of the first over the second; a tie is half a win for both."""
+"""Wins by (winner, loser). A tie counts as half a win for each."""
 
 
 @dataclass(frozen=True)
 class Strength:
-    """How well one system did with its judges.
+    """The Bradley-Terry strength of one model.
 
     Attributes:
-        value: natural logarithm of the odds; two systems that differ by d meet with the odds e^d. The mean is 0.
-        low: lower end of its 95 % bootstrap interval over prompts; None for fewer than three prompts, and
-            where all prompts say the same.
-        high: upper end, likewise.
-        judgements: judgements it took part in.
+        value: The strength in log-odds, centered at 0. A lead of d gives winning odds of e^d.
+        low: Lower bound of the 95 % confidence interval. None with fewer than three prompts or zero variance.
+        high: Upper bound of the interval.
+        judgements: Number of judgements that involve the model.
     """
 
     value: float
@@ -53,21 +52,22 @@ class Strength:
 
 
 def fit_strengths(won: Array) -> Array:
-    """Returns the strength of each system: the most probable ones, with mean 0.
+    """Return the maximum a posteriori strength of each model, centered at 0.
 
     Args:
-        won: [systems, systems] how often the system of a row has won against that of a column.
+        won: [models, models] The entry (i, j) counts the wins of model i over model j.
 
-    Source: Bradley and Terry (1952), Rank analysis of incomplete block designs, Biometrika 39: the odds of i against
-    j are e^(s_i - s_j). Ties count half for both; a normal prior of precision `PRIOR` on each strength makes the
-    maximum exist; Newton's method finds it, since the logarithm of the likelihood is concave.
+    Source: Bradley and Terry (1952), Rank analysis of incomplete block designs, Biometrika 39: the odds of i against j
+    are e^(s_i - s_j). Ties count half for both. A Gaussian prior of precision `PRIOR` ensures that the maximum exists,
+    and Newton's method finds it because the log-likelihood is concave.
     """
-    games, s = won + won.T, np.zeros(len(won))
+    games = won + won.T
+    s = np.zeros(len(won))
     for _ in range(FIT_STEPS):
-        chance = 1 / (1 + np.exp(s[None, :] - s[:, None]))
-        slope = won.sum(axis=1) - (games * chance).sum(axis=1) - PRIOR * s
-        weight = games * chance * (1 - chance)
-        step = np.linalg.solve(np.diag(weight.sum(axis=1) + PRIOR) - weight, slope)
+        win_probability = 1 / (1 + np.exp(s[None, :] - s[:, None]))
+        gradient = won.sum(axis=1) - (games * win_probability).sum(axis=1) - PRIOR * s
+        weight = games * win_probability * (1 - win_probability)
+        step = np.linalg.solve(np.diag(weight.sum(axis=1) + PRIOR) - weight, gradient)
         s += step
         if np.abs(step).max(initial=0.0) < 1e-10:
             break
@@ -75,31 +75,31 @@ def fit_strengths(won: Array) -> Array:
 
 
 def estimate_strengths(by_prompt: Mapping[str, Wins], *, seed: int = 0) -> dict[str, Strength]:
-    """Returns the strength of every system that was judged, the strongest first, with intervals over prompts.
+    """Return the strength of every judged model with its confidence interval, strongest first.
 
     Args:
-        by_prompt: wins by prompt; the bootstrap draws whole prompts, since judgements of one prompt hang together.
-        seed: fixes the resampling.
+        by_prompt: The wins for each prompt. Whole prompts are resampled, because their judgements are correlated.
+        seed: The random seed of the bootstrap.
     """
-    systems = sorted({system for wins in by_prompt.values() for pair in wins for system in pair})
-    won = np.array([[[wins.get((a, b), 0.0) for b in systems] for a in systems] for wins in by_prompt.values()])
+    models = sorted({model for wins in by_prompt.values() for pair in wins for model in pair})
+    won = np.array([[[wins.get((a, b), 0.0) for b in models] for a in models] for wins in by_prompt.values()])
     draws = np.random.default_rng(seed).integers(0, len(won), size=(STRENGTH_RESAMPLES, len(won)))
-    drawn = [fit_strengths(won[draw].sum(axis=0)) for draw in draws]
-    lows, highs = np.quantile(drawn, [(1 - LEVEL) / 2, (1 + LEVEL) / 2], axis=0).tolist()
-    values, games = fit_strengths(won.sum(axis=0)).tolist(), won.sum(axis=(0, 1)) + won.sum(axis=(0, 2))
-    found = {}
-    for system, value, low, high, count in zip(systems, values, lows, highs, games, strict=True):
-        known = len(won) >= MIN_CLUSTERS and high - low > MIN_INTERVAL_WIDTH
-        found[system] = Strength(value, low if known else None, high if known else None, round(count))
-    return dict(sorted(found.items(), key=lambda item: -item[1].value))
+    replicates = [fit_strengths(won[draw].sum(axis=0)) for draw in draws]
+    lows, highs = np.quantile(replicates, [(1 - LEVEL) / 2, (1 + LEVEL) / 2], axis=0).tolist()
+    values = fit_strengths(won.sum(axis=0)).tolist()
+    games = won.sum(axis=(0, 1)) + won.sum(axis=(0, 2))
+    strengths = {}
+    for model, value, low, high, count in zip(models, values, lows, highs, games, strict=True):
+        has_interval = len(won) >= MIN_CLUSTERS and high - low > MIN_INTERVAL_WIDTH
+        strengths[model] = Strength(value, low if has_interval else None, high if has_interval else None, round(count))
+    return dict(sorted(strengths.items(), key=lambda item: -item[1].value))
 
 
 def pairwise_accuracy(first: Mapping[str, float], second: Mapping[str, float]) -> float | None:
-    """Returns the share of pairs that two orders agree on, a tie in one of them half; None for fewer than two systems.
+    """Return the fraction of model pairs that two scorings order in the same way. A tie counts half.
 
-    Args:
-        first: by system, larger is better.
-        second: likewise; systems that only one of them has are left out.
+    Both arguments map models to scores, where higher is better. Only models in both are used. The result is None if
+    there are fewer than two.
 
     Source: Kocmi et al. (2021), To ship or not to ship, WMT 2021: pairwise accuracy of a metric against judges.
     """

@@ -1,8 +1,8 @@
-"""What judges said of pairs of videos: read from the page's exports, kept with the run, turned into strengths.
+"""Read pairwise judgements exported from the report page, save them with a run, and fit strengths to them.
 
 Example:
-    >>> judged = read_judgements(Path("judgements.json"), records)   # doctest: +SKIP
-    >>> judged[0].answer                                             # doctest: +SKIP
+    >>> judged = read_judgements(Path("judgements.json"), records)  # doctest: +SKIP
+    >>> judged[0].answer  # doctest: +SKIP
     'tie'
 """
 
@@ -22,15 +22,15 @@ from bench.store.files import check_format, list_visible, write_json
 from bench.store.records import Record
 
 JUDGEMENT_FORMAT = "longvideo-bench judgements 1"
-"""First field of an export; another one is another version, and a table has none."""
+"""The value of an export's `format` field. A plain table has no such field."""
 
 COLUMNS = TableSchema("judgements", ("a", "b", "answer", "id"), ("answer",))
 
 TAKEN_BACK = "taken_back"
-"""Field of an export: ids of answers that its judge took back, with blanks between. Earlier releases wrote none."""
+"""The export field with the space-separated ids of retracted answers. Absent in earlier releases."""
 
 FOLDER = "judgements"
-"""Where a run keeps the exports that were folded in, below its folder."""
+"""The subfolder of a run in which imported judgements are saved."""
 
 Preference = Literal["a", "b", "tie"]
 
@@ -41,11 +41,11 @@ _WINS: Mapping[Preference, tuple[float, float]] = {"a": (1.0, 0.0), "b": (0.0, 1
 
 @dataclass(frozen=True)
 class Judgement:
-    """One answer: which of two videos of the same prompt is better.
+    """A judge's preference between two videos of the same prompt.
 
     Attributes:
-        first: record of the video called A.
-        second: record of the video called B.
+        first: The record of video A.
+        second: The record of video B.
         answer: "a", "b" or "tie".
     """
 
@@ -55,27 +55,27 @@ class Judgement:
 
 
 def read_judgements(path: Path, records: Sequence[Record]) -> list[Judgement]:
-    """Returns the judgements in one export; those of videos that this run has no longer are left out.
+    """Read the judgements in one export, skipping those of videos that the run no longer has.
 
     Args:
-        path: a file that the page exported, or a table of its answers.
-        records: of the run it is about.
+        path: A file exported from the report page, or a table of its answers.
+        records: The records of the judged run.
 
     Raises:
-        ConfigError: it is no export, or all of videos that this run does not have.
+        ConfigError: The file is not an export, or none of its videos belongs to this run.
     """
     answers = _read_export(path)["answers"]
-    found, others = _parse_answers([(path, number, answer) for number, answer in enumerate(answers, 1)], records)
-    if others and not found:
+    judgements, others = _parse_answers([(path, number, answer) for number, answer in enumerate(answers, 1)], records)
+    if others and not judgements:
         raise ConfigError(
-            f"{path}: all {others} answers are about videos that this run does not have; name the run of the page with "
-            "--out, and every run of a page of several"
+            f"{path}: all {others} answers are about videos that this run does not have. Pass the judged run with "
+            "--out, and all of the runs if the page combined several"
         )
-    return found
+    return judgements
 
 
 def _read_export(path: Path, quiet: bool = False) -> dict[str, Any]:
-    """Returns what the page exported, from whatever program saved it since; `quiet` as for `read_table`."""
+    """Read an export in any table format. See `read_table` for `quiet`."""
     table = read_table(path, COLUMNS, quiet)
     check_format(path, table.beside, JUDGEMENT_FORMAT)
     if table.beside.get("format", JUDGEMENT_FORMAT) != JUDGEMENT_FORMAT:
@@ -85,62 +85,64 @@ def _read_export(path: Path, quiet: bool = False) -> dict[str, Any]:
 
 
 def save_judgements(path: Path, run: Path) -> Path:
-    """Copies an export into a run's folder under a name made from its content and returns the copy's path.
+    """Copy an export into a results folder, named by its hash, and return the path of the copy.
 
-    The page exports all its answers every time. An export that does not say which were taken back replaces the earlier
-    ones of its page, which are known by an answer that both have.
+    Every export contains all answers given so far. An export without a list of retractions therefore replaces earlier
+    exports of the same page, which are recognized by a shared answer id.
 
     Raises:
-        StoreError: the folder cannot be written.
+        StoreError: The folder is not writable.
     """
-    content, target = _read_export(path, quiet=True), _stored_export_path(path, run)
+    content = _read_export(path, quiet=True)
+    target = _stored_export_path(path, run)
     try:
         target.parent.mkdir(exist_ok=True)
     except OSError as cause:
         raise StoreError(
-            f"{target.parent}: judgements cannot be kept there ({cause.strerror}); copy the run to a folder "
-            "that you can write, and name that with --out"
+            f"{target.parent}: judgements cannot be saved there ({cause.strerror}). Copy the run to a writable "
+            "folder and pass that folder with --out"
         ) from cause
     write_json(target, content)
     if TAKEN_BACK not in content:
-        for kept in list_visible(run / FOLDER, "*.json"):
-            earlier = _read_export(kept)
-            if kept != target and TAKEN_BACK not in earlier and _answer_ids(content) & _answer_ids(earlier):
-                kept.unlink()
+        for saved in list_visible(run / FOLDER, "*.json"):
+            earlier = _read_export(saved)
+            if saved != target and TAKEN_BACK not in earlier and _answer_ids(content) & _answer_ids(earlier):
+                saved.unlink()
     return target
 
 
 def remove_judgements(path: Path, run: Path) -> int:
-    """Takes the answers of an export out of all that a run keeps; returns how many there were."""
-    unwanted, copy, removed = _answer_ids(_read_export(path, quiet=True)), _stored_export_path(path, run), 0
-    for kept in list(list_visible(run / FOLDER, "*.json")):
-        export = _read_export(kept)
+    """Remove the answers of an export from a run's saved judgements, and return how many were removed."""
+    unwanted = _answer_ids(_read_export(path, quiet=True))
+    copy = _stored_export_path(path, run)
+    removed = 0
+    for saved in list(list_visible(run / FOLDER, "*.json")):
+        export = _read_export(saved)
         answers = export["answers"]
-        left = [] if kept == copy else [answer for answer in answers if str(answer.get("id")) not in unwanted]
-        removed += len(answers) - len(left)
-        if not left:
-            kept.unlink()
-        elif len(left) < len(answers):
-            write_json(kept, {**export, "answers": left})
+        remaining = [] if saved == copy else [answer for answer in answers if str(answer.get("id")) not in unwanted]
+        removed += len(answers) - len(remaining)
+        if not remaining:
+            saved.unlink()
+        elif len(remaining) < len(answers):
+            write_json(saved, {**export, "answers": remaining})
     return removed
 
 
 def _stored_export_path(path: Path, run: Path) -> Path:
-    """Returns where a run keeps an export."""
+    """Return the path at which a run saves an export."""
     return run / FOLDER / f"{hashlib.sha256(path.read_bytes()).hexdigest()[:16]}.json"
 
 
 def _answer_ids(export: Mapping[str, Any]) -> set[str]:
-    """Returns the ids of the answers in an export; a table may have none."""
+    """Return the ids of an export's answers. A plain table may have none."""
     return {str(answer["id"]) for answer in export["answers"] if answer.get("id")}
 
 
 def load_saved_judgements(runs: Iterable[Path], records: Sequence[Record]) -> tuple[list[Judgement], int]:
-    """Returns the judgements that runs keep of these videos, and how many they keep of others.
+    """Return the saved judgements of these videos, and the number of judgements of other videos.
 
-    A table may show some of a run's rows, and a row that was made anew has other videos than were judged. The page
-    exports all its answers every time, so an answer in several exports, known by its `id`, counts once; and so does
-    an export that several of the runs keep, known by its name, which is made from its content.
+    Other videos belong to models that the table omits, or have been regenerated since. An answer that appears in
+    several exports (same `id`) counts once. So does an export saved in several runs (same file name).
     """
     exports = {path.name: path for run in runs for path in list_visible(run / FOLDER, "*.json")}
     answers: dict[str, tuple[Path, int, Any]] = {}
@@ -150,37 +152,39 @@ def load_saved_judgements(runs: Iterable[Path], records: Sequence[Record]) -> tu
         taken_back.update(str(export.get(TAKEN_BACK, "")).split())
         for number, answer in enumerate(export["answers"], start=1):
             answers.setdefault(str(answer.get("id") or f"{path.name} {number}"), (path, number, answer))
-    return _parse_answers((answer for known_by, answer in answers.items() if known_by not in taken_back), records)
+    return _parse_answers((answer for answer_id, answer in answers.items() if answer_id not in taken_back), records)
 
 
 def fit_judgements(judgements: Sequence[Judgement]) -> dict[str, Strength]:
-    """Returns the strength of each judged method, the strongest first."""
+    """Return the strength of each judged method, strongest first."""
     by_prompt: dict[str, dict[tuple[str, str], float]] = {}
     for judgement in judgements:
-        a, b = judgement.first.method, judgement.second.method
+        a = judgement.first.method
+        b = judgement.second.method
         wins = by_prompt.setdefault(judgement.first.prompt_key, {})
         for pair, won in zip(((a, b), (b, a)), _WINS[judgement.answer], strict=True):
             wins[pair] = wins.get(pair, 0.0) + won
-    found: Mapping[str, Wins] = by_prompt
-    return estimate_strengths(found) if found else {}
+    all_wins: Mapping[str, Wins] = by_prompt
+    return estimate_strengths(all_wins) if all_wins else {}
 
 
 def _parse_answers(answers: Iterable[tuple[Path, int, Any]], records: Sequence[Record]) -> tuple[list[Judgement], int]:
-    """Returns the answers about these videos, and how many there are about others."""
+    """Return the judgements of these videos, and the number of answers about other videos."""
     known = {record.key: record for record in records if record.status == "ok"}
-    found = [_parse_answer(path, number, answer, known) for path, number, answer in answers]
-    return [judgement for judgement in found if judgement is not None], found.count(None)
+    parsed = [_parse_answer(path, number, answer, known) for path, number, answer in answers]
+    return [judgement for judgement in parsed if judgement is not None], parsed.count(None)
 
 
 def _parse_answer(path: Path, number: int, answer: Any, known: Mapping[str, Record]) -> Judgement | None:
-    """Returns what an answer says; None if it is about other videos than the known ones."""
+    """Convert an answer to a judgement, or return None if one of its videos is not in `known`."""
     fields = [str(answer.get(name)) for name in ("a", "b", "answer")] if isinstance(answer, dict) else []
     preference = _ANSWERS.get(fields[2].lower()) if fields else None
     if preference is None:
-        raise ConfigError(f"{path}: answer {number} is not one of this version")
+        raise ConfigError(f"{path}: answer {number} is invalid: the field 'answer' must be a, b or tie")
     if not set(fields[:2]) <= known.keys():
         return None
-    first, second = known[fields[0]], known[fields[1]]
+    first = known[fields[0]]
+    second = known[fields[1]]
     if first.prompt_key != second.prompt_key or first.method == second.method:
-        raise ConfigError(f"{path}: answer {number} is not about two methods on one prompt")
+        raise ConfigError(f"{path}: answer {number} does not compare two different models on the same prompt")
     return Judgement(first, second, preference)

@@ -1,4 +1,4 @@
-"""The columns of the table: metrics, or what another reading says of them."""
+"""The columns of the results table: metric scores, their VBench-scaled values, or their drift."""
 
 from __future__ import annotations
 
@@ -56,14 +56,14 @@ def display_title(column: MetricInfo) -> str:
 
 
 def table_columns(results: Results, reading: str) -> tuple[MetricInfo, ...]:
-    """Returns the columns, each with the name, title and unit of a metric; of scores, the published ones first.
+    """Return the columns of the table. For plain scores, the metrics of StreamingT2V's Table 1 come first.
 
     Args:
-        results: of the run.
-        reading: "video" for scores, "vbench" for its final scale, or a name in `DRIFTS`.
+        results: The results of the run.
+        reading: "video" for plain scores, "vbench" for VBench's final scale, or a key of `DRIFTS`.
 
     Raises:
-        ConfigError: the run has nothing of this reading.
+        ConfigError: The run has no values for this reading.
     """
     metrics = results.info.metrics
     if reading == VIDEO:
@@ -71,14 +71,16 @@ def table_columns(results: Results, reading: str) -> tuple[MetricInfo, ...]:
     if reading == VBENCH:
         if scaled := [_vbench_scaled_column(metric) for metric in metrics if metric.name in RANGES]:
             return tuple(scaled)
-        raise ConfigError(f"--scale vbench: the run has none of {', '.join(RANGES)}; score it with --metrics vbench")
+        raise ConfigError(
+            f"--scale vbench: the run has no VBench metric ({', '.join(RANGES)}). Score it with --metrics vbench"
+        )
     if reading not in DRIFTS:
-        raise ConfigError(f"--drift {reading!r}: there are {', '.join(DRIFTS)}")
-    read = {*results.scores["metric"][results.scores["reading"] == reading]}
+        raise ConfigError(f"--drift {reading!r}: unknown drift definition. Available: {', '.join(DRIFTS)}")
+    available = {*results.scores["metric"][results.scores["reading"] == reading]}
     return tuple(
         MetricInfo(column_name(m.name, reading), f"{m.title}, {reading}", m.unit, DRIFTS[reading].better, m.version)
         for m in metrics
-        if m.name in read
+        if m.name in available
     )
 
 

@@ -1,7 +1,7 @@
-"""Whether a changed model is still the same one: how far its videos are from those of the untouched model.
+"""Summarize how closely the videos of a modified model match those of the reference model.
 
-Two runs of one model part for good after some seconds, and from then on every setting scores alike. So the windows of a
-report are short at the beginning, and the whole video says least.
+Any small change makes two runs of a model diverge within seconds, after which all settings score alike. The report
+therefore focuses on short windows at the start of the videos. The score of the whole video is the least informative.
 """
 
 from __future__ import annotations
@@ -16,11 +16,11 @@ from bench.execution.reference_scoring import describe_uncompared
 from metrics.reference.fidelity import IDENTICAL_PSNR
 
 MIN_MATCHING_PSNR = 25.0
-"""PSNR in dB above which a second still shows the same: a picture moved by two pixels has some 22, H.264 leaves 39."""
+"""PSNR in dB above which two videos still match. A shift by two pixels gives about 22 dB, H.264 about 39 dB."""
 
 
 def fidelity_table(results: Results) -> pd.DataFrame:
-    """Returns the means of every row in each of `SPANS`: method, metric, start and stop in seconds, value, videos."""
+    """Return each model's mean scores in the time windows `SPANS`, with one row per model, metric and window."""
     spans = results.summary[(results.summary["reading"] == "span") & (results.summary["n"] > 0)]
     longest = max((record.num_frames / record.fps for record in results.records if record.num_frames), default=0.0)
     rows = [
@@ -31,7 +31,7 @@ def fidelity_table(results: Results) -> pd.DataFrame:
 
 
 def describe_fidelity(results: Results) -> Iterator[str]:
-    """Yields why videos are not compared with the reference row, and how long each row with a PSNR follows it."""
+    """Yield why videos were not compared with the reference model, and how long each model matches it."""
     if not results.info.reference:
         return
     titles = {record.method: record.title for record in results.records}
@@ -42,14 +42,15 @@ def describe_fidelity(results: Results) -> Iterator[str]:
         yield f"{titles[method]} {_describe_divergence(results, method, seconds, name)}."
 
 
-def _describe_divergence(results: Results, method: str, seconds: pd.DataFrame, name: str) -> str:
-    """Returns how long a row follows the reference `name`: until the first second whose PSNR is below `MIN_MATCHING_PSNR`."""
+def _describe_divergence(results: Results, method: str, seconds: pd.DataFrame, reference_title: str) -> str:
+    """Return a clause that says when a model's PSNR to the reference first drops below `MIN_MATCHING_PSNR`."""
     records = [r for r in results.finished(method) if "psnr" in r.scores and r.scores["psnr"].value is not None]
     if all(record.scores["psnr"].value == IDENTICAL_PSNR for record in records):
-        return f"is identical to {name}"
-    parted = min(seconds["window"][seconds["mean"] < MIN_MATCHING_PSNR], default=None)
-    if parted == 0:
-        return f"parts from {name} in the first second (PSNR below {MIN_MATCHING_PSNR:g} dB)"
+        return f"is identical to {reference_title}"
+    diverged_at = min(seconds["window"][seconds["mean"] < MIN_MATCHING_PSNR], default=None)
+    if diverged_at == 0:
+        return f"diverges from {reference_title} in the first second (PSNR below {MIN_MATCHING_PSNR:g} dB)"
     lengths = [record.num_frames / record.fps for record in records]
-    whole = " to ".join(dict.fromkeys(f"{round(length, 1):g}" for length in (min(lengths), max(lengths))))
-    return f"follows {name} for {f'all {whole}' if parted is None else parted} s (PSNR above {MIN_MATCHING_PSNR:g} dB)"
+    duration = " to ".join(dict.fromkeys(f"{round(length, 1):g}" for length in (min(lengths), max(lengths))))
+    extent = f"all {duration}" if diverged_at is None else diverged_at
+    return f"follows {reference_title} for {extent} s (PSNR above {MIN_MATCHING_PSNR:g} dB)"

@@ -1,7 +1,7 @@
-"""Flags of the rows of a table: what keeps them from being compared or ranked, or has to be known of their videos.
+"""Flags: warnings about a model's videos, some of which exclude the model from comparisons or from the ranking.
 
-Of several values for one prompt and seed, that of most methods counts; on a tie the one that most videos of the run
-have, and then that of the method that comes first.
+If the videos of one prompt and seed differ in a property such as the resolution, the value that most models have is the
+norm. A tie goes to the value that is most common in the whole run, and then to the first model.
 
 Example:
     >>> settings_label(StoredScore(1.0, version="2", settings={"size": 720, "device": "cpu"}))
@@ -30,29 +30,30 @@ from metrics.decoding import END_UNKNOWN, UNEVEN_FPS_PREFIX
 from metrics.decoding.sources import IRREGULAR_STEPS
 
 STILLNESS = "stillness"
-"""Name of the metric whose part `flag` says "frozen", "loop" or nothing."""
+"""The metric whose detail `flag` is "frozen", "loop" or empty."""
 
-EXPOSURE, APPEARANCE_SERIES = "exposure", ("luma", "saturation", "contrast")
-"""The metric that keeps how the frames look, and its series of that, 0..1."""
+EXPOSURE = "exposure"
+APPEARANCE_SERIES = ("luma", "saturation", "contrast")
+"""Per-frame series of the `exposure` metric, each in the range 0 to 1."""
 
 FROZEN_TOLERANCE = 1e-5
-"""Largest change between two frames of the same picture: any motion changes one of these series by more."""
+"""Largest change of `APPEARANCE_SERIES` between identical frames. Any motion changes one of them by more."""
 
 MIN_STATIC_FRACTION = 0.5
-"""Share of flagged videos from which a row is not ranked: standing still must not win."""
+"""Fraction of frozen or looping videos at which a model is no longer ranked, so that it cannot win by freezing."""
 
 PROMPT_TRUNCATED_KEY = "prompt_truncated"
-"""Name of the part that says whether a metric's network took the whole prompt."""
+"""The score detail that is true if the prompt exceeded the token limit of the metric's model."""
 
 FLOW = "flow"
-"""Setting that names the flow estimator of a metric which reads optical flow."""
+"""The setting that names a metric's optical flow estimator."""
 
 ADJACENT_FRAME_METRICS = frozenset({"flickering", "motion_smoothness"})
-"""Metrics without optical flow that score neighbouring frames: the less time is between these, the better."""
+"""Metrics that compare adjacent frames without optical flow. They improve with the frame rate."""
 
 
 class FlagKind(Enum):
-    """What a flag is about. Code tests the kind of a flag, never its wording."""
+    """The subject of a flag. Code tests the kind of a flag, never its wording."""
 
     STATIC = auto()
     NO_SHARED_PROMPTS = auto()
@@ -78,18 +79,21 @@ class FlagKind(Enum):
     REMARK = auto()
 
 
-# -- in what videos of one prompt and seed differ ----------------------------------------------------------------------
+# -- Differences between videos of one prompt and seed------------------------------------------------------------------
 
 
-def _is_same_length(one: tuple[int, float], other: tuple[int, float]) -> bool:
-    """Returns whether two videos are of one length, each given as its number of frames and its rate.
+def _is_same_length(first: tuple[int, float], second: tuple[int, float]) -> bool:
+    """Return whether two videos, each given as (number of frames, frame rate), have the same length.
 
-    Videos of as many frames are, and so are those of different rates that last as long, to a frame.
+    They do if they have the same number of frames, or if their frame rates differ and their durations agree to one
+    frame.
     """
-    (frames, rate), (others, other_rate) = one, other
-    if frames == others or not rate or not other_rate or nearly_equal(rate, other_rate):
-        return frames == others
-    seconds, other_seconds = frames / rate, others / other_rate
+    frames, rate = first
+    other_frames, other_rate = second
+    if frames == other_frames or not rate or not other_rate or nearly_equal(rate, other_rate):
+        return frames == other_frames
+    seconds = frames / rate
+    other_seconds = other_frames / other_rate
     return nearly_equal(seconds, other_seconds) or abs(seconds - other_seconds) <= 1 / min(rate, other_rate)
 
 
@@ -100,96 +104,102 @@ VIDEO_PROPERTIES: Mapping[str, tuple[Callable[[Record], Any], Callable[[Any, Any
     "rate": (lambda record: stated_rate(record) or None, nearly_equal),
     "coding": (lambda record: record.lossy if record.source else bool(record.lossy), eq),
 }
-"""In what videos may differ: the fact of a video, None where unknown, and when two are one."""
+"""Properties in which videos may differ, each with a getter (None if unknown) and an equality test."""
 
 
-def find_mismatched_models(records: Sequence[Record], what: str) -> frozenset[str]:
-    """Returns the methods whose videos differ from those of most in one of `VIDEO_PROPERTIES`, for some prompt and seed."""
-    fact, alike = VIDEO_PROPERTIES[what]
-    known = [(r.method, r.prompt_key, r.seed, fact(r)) for r in records if r.status == "ok"]
-    return _find_minority([entry for entry in known if entry[-1] is not None], alike)
+def find_mismatched_models(records: Sequence[Record], property_name: str) -> frozenset[str]:
+    """Return the models that differ from the majority in one of `VIDEO_PROPERTIES`, for some prompt and seed."""
+    get_value, is_equal = VIDEO_PROPERTIES[property_name]
+    entries = [(r.method, r.prompt_key, r.seed, get_value(r)) for r in records if r.status == "ok"]
+    return _find_minority([entry for entry in entries if entry[-1] is not None], is_equal)
 
 
-def _find_minority(facts: Sequence[tuple[str, str, int, Any]], alike: Callable[[Any, Any], bool]) -> frozenset[str]:
-    """Returns the methods with another fact than most methods; given are method, prompt, seed and fact of videos."""
+def _find_minority(
+    entries: Sequence[tuple[str, str, int, Any]], is_equal: Callable[[Any, Any], bool]
+) -> frozenset[str]:
+    """Return the models whose value differs from the majority's. Each entry is (method, prompt, seed, value)."""
 
-    def count(fact: Any, counts: Mapping[Any, int]) -> int:
-        return sum(number for other, number in counts.items() if alike(fact, other))
+    def count(value: Any, counts: Mapping[Any, int]) -> int:
+        return sum(number for other, number in counts.items() if is_equal(value, other))
 
-    places: dict[tuple[str, int], dict[str, Any]] = {}
-    for method, prompt, seed, fact in facts:
-        places.setdefault((prompt, seed), {})[method] = fact
-    everywhere = Counter(fact for *_, fact in facts)
-    found = set()
-    for by_method in places.values():
-        here = Counter(by_method.values())
-        # The whole run decides a tie, so that a row of mixed videos is found, and not its neighbour.
-        usual = max(here, key=lambda fact: (count(fact, here), count(fact, everywhere)))
-        found |= {method for method, fact in by_method.items() if not alike(fact, usual)}
-    return frozenset(found)
+    groups: dict[tuple[str, int], dict[str, Any]] = {}
+    for method, prompt, seed, value in entries:
+        groups.setdefault((prompt, seed), {})[method] = value
+    overall_counts = Counter(value for *_, value in entries)
+    minority = set()
+    for by_method in groups.values():
+        group_counts = Counter(by_method.values())
+        # The whole run decides a tie, so that the model with mixed videos is the one that gets flagged.
+        majority = max(group_counts, key=lambda value: (count(value, group_counts), count(value, overall_counts)))
+        minority |= {method for method, value in by_method.items() if not is_equal(value, majority)}
+    return frozenset(minority)
 
 
-# -- in what scores of one metric differ -------------------------------------------------------------------------------
+# -- Differences between scores of one metric---------------------------------------------------------------------------
 
 
 def uses_optical_flow(records: Sequence[Record], metric: str) -> bool:
-    """Returns whether a metric reads optical flow, as its settings say.
+    """Return whether a metric's stored settings name an optical flow estimator.
 
-    Flow is in pixels a frame: the same motion is another number in frames of another size or rate. And what
-    compression leaves out of a picture, or adds to it, decides how well one frame predicts the next.
+    Such scores depend on the video format. Flow is measured in pixels per frame, so it scales with resolution and frame
+    rate. Compression also changes how well one frame predicts the next.
     """
     return any(FLOW in record.scores[metric].settings for record in records if metric in record.scores)
 
 
 def depends_on_rate(records: Sequence[Record], metric: str) -> bool:
-    """Returns whether the same motion has another score by a metric where more frames show it."""
+    """Return whether a metric scores the same motion differently at another frame rate."""
     return metric in ADJACENT_FRAME_METRICS or uses_optical_flow(records, metric)
 
 
 def settings_label(score: StoredScore) -> str:
-    """Returns how a score was computed, such as "version 2, mode = official, size = 720": all but the device.
+    """Describe how a score was computed, such as "version 2, mode = official, size = 720".
 
-    An empty text is a setting that nobody made: weights at their own place, an option that is off.
+    The device is omitted. So are empty strings, which stand for default weights or a disabled option.
     """
-    told = sorted((name, value) for name, value in score.settings.items() if name != "device" and value != "")
-    return ", ".join([f"version {score.version}", *(f"{name} = {value}" for name, value in told)])
+    settings = sorted((name, value) for name, value in score.settings.items() if name != "device" and value != "")
+    return ", ".join([f"version {score.version}", *(f"{name} = {value}" for name, value in settings)])
 
 
 def settings_labels(records: Sequence[Record], metric: str) -> list[str]:
-    """Returns the different settings that a metric was computed with, each as a `settings_label`."""
+    """Return the distinct `settings_label` values of a metric's scores."""
     scores = (record.scores.get(metric) for record in records if record.status == "ok")
     return sorted({settings_label(score) for score in scores if score is not None and score.status == "ok"})
 
 
 def find_other_settings(records: Sequence[Record], metric: str) -> frozenset[str]:
-    """Returns the methods whose scores by a metric were computed in another way than those of most methods.
+    """Return the models that were scored with another version or other settings of a metric than the majority.
 
-    The way is the metric's version and settings, but for the device. The mean of a method whose own scores were
-    computed in several ways is comparable with nobody's.
+    The device is ignored. A model whose own scores have mixed settings is always included.
     """
     scores = ((record.method, record.scores.get(metric)) for record in records if record.status == "ok")
     scored = [(method, score) for method, score in scores if score is not None and score.status == "ok"]
-    # What an earlier release did not write down contradicts nothing.
-    unsaid = {name for name in UNRECORDED_VERSIONS if any(name not in score.settings for _, score in scored)}
-    ways: dict[str, set[str]] = {}
+    # Ignore settings that earlier releases did not record.
+    unrecorded = {name for name in UNRECORDED_VERSIONS if any(name not in score.settings for _, score in scored)}
+    labels_by_method: dict[str, set[str]] = {}
     for method, score in scored:
-        said = {name: value for name, value in score.settings.items() if name not in unsaid}
-        ways.setdefault(method, set()).add(settings_label(replace(score, settings=said)))
-    mixed = frozenset(method for method, own in ways.items() if len(own) > 1)
-    return mixed | _find_minority([(method, "", 0, min(own)) for method, own in ways.items() if len(own) == 1], eq)
+        settings = {name: value for name, value in score.settings.items() if name not in unrecorded}
+        labels_by_method.setdefault(method, set()).add(settings_label(replace(score, settings=settings)))
+    mixed = frozenset(method for method, labels in labels_by_method.items() if len(labels) > 1)
+    return mixed | _find_minority(
+        [(method, "", 0, min(labels)) for method, labels in labels_by_method.items() if len(labels) == 1], eq
+    )
 
 
 def find_incomparable_metrics(records: Sequence[Record], metrics: Sequence[str]) -> dict[str, set[str]]:
-    """Returns the metrics on which a method is not compared with others, by method."""
-    found: dict[str, set[str]] = {record.method: set() for record in records}
-    size, rate, coding = (find_mismatched_models(records, what) for what in ("size", "rate", "coding"))
+    """Return, for each model, the metrics on which it cannot be compared with the other models."""
+    incomparable: dict[str, set[str]] = {record.method: set() for record in records}
+    other_format = find_mismatched_models(records, "size") | find_mismatched_models(records, "coding")
+    other_rate = find_mismatched_models(records, "rate")
     for metric in metrics:
-        apart = find_other_settings(records, metric)
-        apart |= size | coding if uses_optical_flow(records, metric) else frozenset()
-        apart |= rate if depends_on_rate(records, metric) else frozenset()
-        for method in apart:
-            found[method].add(metric)
-    return found
+        excluded = find_other_settings(records, metric)
+        if uses_optical_flow(records, metric):
+            excluded |= other_format
+        if depends_on_rate(records, metric):
+            excluded |= other_rate
+        for method in excluded:
+            incomparable[method].add(metric)
+    return incomparable
 
 
 # -- flags -------------------------------------------------------------------------------------------------------------
@@ -217,7 +227,7 @@ class Flag:
 OTHER_VIDEOS = "so its means cover different videos. Tests use only the videos that two models share."
 
 FLAGS: Mapping[FlagKind, Flag] = {
-    FlagKind.STATIC: Flag("{what} {count}", "{said}.", "{why}"),
+    FlagKind.STATIC: Flag("{what} {count}", "{clause}.", "{why}"),
     FlagKind.NO_SHARED_PROMPTS: Flag(
         "other prompts", "shares no prompt and seed with another model.", "no shared prompts", compared=False
     ),
@@ -306,40 +316,44 @@ DETAILS: Mapping[FlagKind, Callable[[Record], object]] = {
         [f"`{name}`" for name, s in record.scores.items() if s.parts.get(PROMPT_TRUNCATED_KEY)]
     ),
 }
-"""What single videos have that earns their row a flag; empty or 0 for nothing."""
+"""Flags that apply to single videos, each with a function that returns its detail, or a false value if it is absent."""
 
 PairingKey = tuple[str, int]
-"""Prompt and seed of a video."""
+"""The prompt key and seed by which the videos of different models are paired."""
 
 
 def collect_flags(
     methods: Sequence[str], records: Sequence[Record], infos: Mapping[str, MethodInfo]
 ) -> dict[str, tuple[Flag, ...]]:
-    """Returns the flags of every row by method; `infos` describe the methods that are known."""
-    unlike = {what: find_mismatched_models(records, what) for what in VIDEO_PROPERTIES}
-    made: dict[str, list[Record]] = {method: [] for method in methods}
+    """Return the flags of every model, by method name. `infos` describes the methods that are known."""
+    mismatched = {name: find_mismatched_models(records, name) for name in VIDEO_PROPERTIES}
+    records_by_method: dict[str, list[Record]] = {method: [] for method in methods}
     for record in records:
-        made.setdefault(record.method, []).append(record)
-    places = {method: {(r.prompt_key, r.seed) for r in own if r.status == "ok"} for method, own in made.items()}
-    held, rows = Counter(place for own in places.values() for place in own), sum(map(bool, places.values()))
-    usual = {place for place, count in held.items() if 2 * count > rows}
-    shared = {place for place, count in held.items() if count > 1 or rows == 1}
-    found = {}
-    for method, own in made.items():
-        finished = [record for record in own if record.status == "ok"]
-        told = dict(_video_flags(finished))
-        told |= dict(_coverage_flags(places[method], usual, shared))
-        told |= {
-            MISMATCH_FLAGS[what]: _describe_formats(finished) for what, others in unlike.items() if method in others
+        records_by_method.setdefault(record.method, []).append(record)
+    keys_by_method = {
+        method: {(r.prompt_key, r.seed) for r in items if r.status == "ok"}
+        for method, items in records_by_method.items()
+    }
+    models_per_key = Counter(key for keys in keys_by_method.values() for key in keys)
+    num_models = sum(map(bool, keys_by_method.values()))
+    majority_keys = {key for key, count in models_per_key.items() if 2 * count > num_models}
+    shared_keys = {key for key, count in models_per_key.items() if count > 1 or num_models == 1}
+    flags = {}
+    for method, items in records_by_method.items():
+        finished = [record for record in items if record.status == "ok"]
+        fields = dict(_video_flags(finished))
+        fields |= dict(_coverage_flags(keys_by_method[method], majority_keys, shared_keys))
+        fields |= {
+            MISMATCH_FLAGS[name]: _describe_formats(finished) for name, models in mismatched.items() if method in models
         }
-        told |= dict(_method_flags(infos.get(method), any(record.prompt.changes for record in own)))
-        found[method] = tuple(_fill_flag(kind, told[kind]) for kind in FLAGS if kind in told)
-    return found
+        fields |= dict(_method_flags(infos.get(method), any(record.prompt.changes for record in items)))
+        flags[method] = tuple(_fill_flag(kind, fields[kind]) for kind in FLAGS if kind in fields)
+    return flags
 
 
-def find_static_flag(done: Sequence[Record]) -> Flag | None:
-    """Returns the flag of a row with these finished videos if some of them stand still, or repeat themselves."""
-    return next((_fill_flag(kind, told) for kind, told in _static_flags(done)), None)
+def find_static_flag(finished: Sequence[Record]) -> Flag | None:
+    """Return the flag for a model's finished videos if some of them are frozen or loop."""
+    return next((_fill_flag(kind, fields) for kind, fields in _static_flags(finished)), None)
 
 
 def _fill_flag(kind: FlagKind, fields: Mapping[str, object]) -> Flag:
@@ -359,67 +373,75 @@ def _describe_formats(finished: Sequence[Record]) -> Mapping[str, object]:
     return {"sizes": sizes, "rates": rates}
 
 
-def _video_flags(done: Sequence[Record]) -> FlagFields:
+def _video_flags(finished: Sequence[Record]) -> FlagFields:
     """Yield the flags that follow from a model's finished videos alone."""
-    yield from _static_flags(done)
-    if len(lengths := sorted({record.num_frames for record in done})) > 1:
+    yield from _static_flags(finished)
+    if len(lengths := sorted({record.num_frames for record in finished})) > 1:
         yield FlagKind.MIXED_LENGTHS, {"lengths": ", ".join(map(str, lengths))}
     for kind, detail in DETAILS.items():
-        if details := [str(found) for record in done if (found := detail(record))]:
-            videos = "its videos" if len(details) == len(done) else f"{len(details)} of its {len(done)} videos"
-            yield kind, {"count": f"{len(details)}/{len(done)}", "detail": details[-1], "videos": videos}
+        if details := [str(value) for record in finished if (value := detail(record))]:
+            videos = "its videos" if len(details) == len(finished) else f"{len(details)} of its {len(finished)} videos"
+            yield kind, {"count": f"{len(details)}/{len(finished)}", "detail": details[-1], "videos": videos}
 
 
 def detect_static(record: Record) -> str | None:
-    """Returns "frozen" or "loop" for a video that does not go on, "" for one that does, None where nothing tells.
+    """Return "frozen" or "loop" for a static video, "" for a normal one, and None if no score can tell.
 
-    Where the stillness metric has not looked, a video is frozen if half of its neighbouring frames or more have the
-    same brightness, saturation and contrast.
+    Without a `stillness` score, a video counts as frozen if at least half of its adjacent frames have the same
+    brightness, saturation and contrast.
     """
-    score, picture = record.scores.get(STILLNESS), record.scores.get(EXPOSURE)
+    score = record.scores.get(STILLNESS)
+    exposure = record.scores.get(EXPOSURE)
     if score is not None and score.status == "ok":
         return str(score.parts.get("flag") or "")
-    if picture is None or not all(picture.series.get(name) for name in APPEARANCE_SERIES):
+    if exposure is None or not all(exposure.series.get(name) for name in APPEARANCE_SERIES):
         return None
-    looks = np.array([picture.series[name] for name in APPEARANCE_SERIES], dtype=np.float64)
-    same = np.abs(np.diff(looks)).max(axis=0) <= FROZEN_TOLERANCE
-    return "frozen" if len(same) and same.mean() >= MIN_STATIC_FRACTION else ""
+    appearance = np.array([exposure.series[name] for name in APPEARANCE_SERIES], dtype=np.float64)
+    is_unchanged = np.abs(np.diff(appearance)).max(axis=0) <= FROZEN_TOLERANCE
+    return "frozen" if len(is_unchanged) and is_unchanged.mean() >= MIN_STATIC_FRACTION else ""
 
 
-def _static_flags(done: Sequence[Record]) -> FlagFields:
-    """Yields how many videos are frozen or a loop, if any is."""
-    flags = [flag for record in done if (flag := detect_static(record)) is not None]
-    found = Counter(filter(None, flags))
-    if found:
-        number, videos = found.total(), len(flags)
+def _static_flags(finished: Sequence[Record]) -> FlagFields:
+    """Yield the `STATIC` flag if any video is frozen or loops."""
+    flags = [flag for record in finished if (flag := detect_static(record)) is not None]
+    counts = Counter(filter(None, flags))
+    if counts:
+        number = counts.total()
+        videos = len(flags)
         verbs = {"loop": "loops" if number == 1 else "loop", "frozen": "is frozen" if number == 1 else "are frozen"}
-        who = f"{number} of {videos} videos"
+        subject = f"{number} of {videos} videos"
         if number == videos:
-            who = "its video" if videos == 1 else f"all {videos} videos"
-        said = f"{who} {' or '.join(verbs.get(what, what) for what in sorted(found, reverse=True))}"
-        why = said if number >= MIN_STATIC_FRACTION * videos else ""
+            subject = "its video" if videos == 1 else f"all {videos} videos"
+        clause = f"{subject} {' or '.join(verbs.get(kind, kind) for kind in sorted(counts, reverse=True))}"
+        unranked = clause if number >= MIN_STATIC_FRACTION * videos else ""
         yield (
             FlagKind.STATIC,
-            {"what": found.most_common(1)[0][0], "count": f"{number}/{videos}", "said": said, "why": why},
+            {"what": counts.most_common(1)[0][0], "count": f"{number}/{videos}", "clause": clause, "why": unranked},
         )
 
 
-def _coverage_flags(own: Set[PairingKey], usual: Set[PairingKey], shared: Set[PairingKey]) -> FlagFields:
-    """Yields what a row with videos lacks of those that most rows have, what it has beyond, or that it is alone."""
-    if own and not own & shared:
+def _coverage_flags(keys: Set[PairingKey], majority: Set[PairingKey], shared: Set[PairingKey]) -> FlagFields:
+    """Yield flags for a model whose prompts and seeds differ from those of the other models.
+
+    Args:
+        keys: The prompts and seeds of the model's videos.
+        majority: The prompts and seeds that more than half of the models have.
+        shared: The prompts and seeds that at least two models have.
+    """
+    if keys and not keys & shared:
         yield FlagKind.NO_SHARED_PROMPTS, {}
-    if own and len(own & usual) < len(usual):
-        yield FlagKind.FEWER_VIDEOS, {"made": len(own & usual), "usual": len(usual)}
-    if usual and (more := len(own - usual)):
+    if keys and len(keys & majority) < len(majority):
+        yield FlagKind.FEWER_VIDEOS, {"made": len(keys & majority), "usual": len(majority)}
+    if majority and (more := len(keys - majority)):
         yield FlagKind.MORE_VIDEOS, {"more": more, "videos": f"video{'s' * (more != 1)}"}
 
 
-def _method_flags(info: MethodInfo | None, changing: bool) -> FlagFields:
-    """Yields whether a system reads only the first text of prompts that change, and its own remark.
+def _method_flags(info: MethodInfo | None, has_prompt_changes: bool) -> FlagFields:
+    """Yield flags for a model that ignores prompt changes, or that has a remark in the profile.
 
-    Floors read no text at all; of what made given videos nothing is known.
+    Trivial baselines use no prompt, and it is unknown how external videos were generated. Neither gets the first flag.
     """
-    if info is not None and changing and not info.follows_prompts and info.group not in ("floor", EXTERNAL):
+    if info is not None and has_prompt_changes and not info.follows_prompts and info.group not in ("floor", EXTERNAL):
         yield FlagKind.FIRST_PROMPT_ONLY, {}
     if info is not None and info.note:
         yield FlagKind.REMARK, {"note": info.note}

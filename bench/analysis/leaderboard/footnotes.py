@@ -1,4 +1,4 @@
-"""The notes under the table: what a reader needs to trust its numbers, and to read its marks."""
+"""The notes under the results table, which explain its marks and qualify its numbers."""
 
 from __future__ import annotations
 
@@ -22,16 +22,21 @@ from bench.store.records import Record
 from metrics.aggregation.drift import DRIFTS
 from metrics.api import MetricInfo
 
-OWN_START, TIED, NOT_COMPARED = "†", "≈", "≠"
-"""Marks of a row that makes its own first frames, of a score without a significant difference to the best of its
-column, and of one that is not compared with those of the other rows."""
+OWN_START = "†"
+"""Marks a model that generates its own first frames."""
+
+TIED = "≈"
+"""Marks a score that does not differ significantly from the best score in its column."""
+
+NOT_COMPARED = "≠"
+"""Marks a score that cannot be compared with the scores of the other models."""
 
 MEDIAN_NOTE = "the median is shown where a few videos dominate the mean"
 """Explains the median beside some means. See `bench.analysis.stats.intervals.Summary.is_skewed`."""
 
 
 class NoteKind(Enum):
-    """What a note is about. Code tests the kind of a note, never its wording."""
+    """The subject of a note. Code tests the kind of a note, never its wording."""
 
     OWN_START = auto()
     INTERVALS = auto()
@@ -54,7 +59,7 @@ class Note:
 
 
 def describe_intervals(rows: Sequence[TableRow], records: Sequence[Record]) -> str:
-    """Returns what the intervals of a table are, and whether too few prompts are behind some; empty without any."""
+    """Describe the table's confidence intervals, with a warning if there are few prompts. Empty if it has none."""
     bracketed = [row.method for row in rows if any(score.low is not None for score in row.scores.values())]
     prompts = [len({r.prompt_key for r in records if r.method == method and r.status == "ok"}) for method in bracketed]
     if not prompts:
@@ -77,9 +82,9 @@ def write_footnotes(
 
 
 def _explain_marks(rows: Sequence[TableRow], records: Sequence[Record]) -> Iterator[Note]:
-    if own := [row.title for row in rows if row.own_start]:
-        verb, auxiliary = ("makes its", "does") if len(own) == 1 else ("make their", "do")
-        text = f"{OWN_START} {join_words(own)} {verb} own first frames and {auxiliary} not continue the shared ones."
+    if titles := [row.title for row in rows if row.own_start]:
+        verb, auxiliary = ("makes its", "does") if len(titles) == 1 else ("make their", "do")
+        text = f"{OWN_START} {join_words(titles)} {verb} own first frames and {auxiliary} not continue the shared ones."
         yield Note(NoteKind.OWN_START, text)
     if meaning := describe_intervals(rows, records):
         yield Note(NoteKind.INTERVALS, f"Brackets: {meaning}.")
@@ -126,8 +131,9 @@ def _explain_flags(rows: Sequence[TableRow]) -> Iterator[Note]:
 
 
 def _explain_tests(comparisons: pd.DataFrame) -> str:
-    prompts, (tests, of) = int(comparisons["prompts"].max()), holm_family_size(comparisons)
-    corrected = f", Holm-corrected over the {tests} {of}" if tests > 1 else ""
+    prompts = int(comparisons["prompts"].max())
+    (tests, family) = holm_family_size(comparisons)
+    corrected = f", Holm-corrected over the {tests} {family}" if tests > 1 else ""
     test = f"paired sign-flip test over prompts{corrected}"
     note = f"{TIED}: no significant difference from the best model in the column ({test})."
     if prompts >= (needed := fewest_prompts(tests)):
@@ -139,9 +145,9 @@ def _explain_tests(comparisons: pd.DataFrame) -> str:
 
 
 def _warn_of_frozen_winners(columns: Sequence[MetricInfo]) -> Iterator[str]:
-    """Yields a warning about columns on which a frozen video scores best."""
+    """Yield a warning about the columns on which a frozen video scores best."""
     drifts = [column for column in columns if column_reading(column.name) in DRIFTS]
-    won = [
+    affected = [
         without_backticks(display_title(c))
         for c in columns
         if column_metric(c.name) in WON_BY_FROZEN_VIDEOS or c in drifts
@@ -151,7 +157,9 @@ def _warn_of_frozen_winners(columns: Sequence[MetricInfo]) -> Iterator[str]:
         for c in columns
         if column_metric(c.name) in MOTION_METRICS and c not in drifts
     ]
-    beside = join_words(motion) or f"`{MOTION_METRICS[0]}` or `{MOTION_METRICS[1]}`, which this table does not show"
-    if won:
-        them = "it" if len(won) == 1 else "them"
-        yield f"A frozen video scores best on {join_words(won)}: read {them} beside {beside}."
+    motion_titles = (
+        join_words(motion) or f"`{MOTION_METRICS[0]}` or `{MOTION_METRICS[1]}`, which this table does not show"
+    )
+    if affected:
+        pronoun = "it" if len(affected) == 1 else "them"
+        yield f"A frozen video scores best on {join_words(affected)}: read {pronoun} beside {motion_titles}."

@@ -31,7 +31,7 @@ VERBS = {
     "noise": "turns noisy",
     "loss_of_structure": "loses structure",
 }
-"""What a model does, by kind of degradation."""
+"""The verb phrase for each kind of degradation."""
 
 
 def write_headline(
@@ -75,7 +75,8 @@ def describe_video(video: VideoStability, subject: str = "The video") -> str:
 
 def describe_only_model(model: ModelStability) -> tuple[str, ...]:
     """Return the headline of a report with one model, which has nothing to be compared with."""
-    title, count = model.row.title, len(model.videos)
+    title = model.row.title
+    count = len(model.videos)
     if count == 1:
         return (describe_video(next(iter(model.videos.values())), title),)
     if model.median_seconds is None:
@@ -149,7 +150,8 @@ def _describe_stagnation(models: Sequence[ModelStability]) -> str:
     stagnating = [model for model in models if model.mostly_stagnates]
     if not stagnating:
         return ""
-    stagnant, total = sum(model.stagnant for model in stagnating), sum(len(model.videos) for model in stagnating)
+    stagnant = sum(model.stagnant for model in stagnating)
+    total = sum(len(model.videos) for model in stagnating)
     amount = "all" if stagnant == total else "half" if 2 * stagnant == total else "most"
     if len(stagnating) == len(models):
         return f", though {amount} of {'its' if len(models) == 1 else 'their'} videos hardly change"
@@ -203,8 +205,8 @@ def _describe_certainty(
     by_name = {column.name: column for column in columns}
     for metric in (STABLE_TIME, DEGRADATION):
         pairs = tested[tested["metric"] == metric]
-        if len(found := significant_pairs(pairs)):
-            return _describe_significant_pairs(found, len(pairs), by_name[metric], titles)
+        if len(significant := significant_pairs(pairs)):
+            return _describe_significant_pairs(significant, len(pairs), by_name[metric], titles)
     if not any(model.onsets for model in models):
         return ""  # The other sentences name no difference.
     prompts = int(tested["prompts"].max())
@@ -217,14 +219,16 @@ def _describe_certainty(
     return f"{opening}, these differences are not statistically significant{advice}."
 
 
-def _describe_significant_pairs(found: pd.DataFrame, pairs: int, column: MetricInfo, titles: dict[str, str]) -> str:
+def _describe_significant_pairs(
+    significant: pd.DataFrame, pairs: int, column: MetricInfo, titles: dict[str, str]
+) -> str:
     quantity = display_title(column).lower()
-    prompts = f"With {int(found['prompts'].max())} prompts"
-    if len(found) == pairs:
+    prompts = f"With {int(significant['prompts'].max())} prompts"
+    if len(significant) == pairs:
         subject = "the difference" if pairs == 1 else "every difference"
         return f"{prompts}, {subject} in {quantity} is statistically significant."
     beaten: dict[str, list[str]] = {}
-    for pair in found.itertuples():
+    for pair in significant.itertuples():
         first_wins = (pair.difference > 0) == (column.better == "higher")
         winner, loser = (pair.first, pair.second) if first_wins else (pair.second, pair.first)
         beaten.setdefault(winner, []).append(titles[loser])

@@ -1,4 +1,4 @@
-"""Sentences in which backticks set code, as notes are written: taken apart, and names of others put into them.
+"""Parse and escape the inline-code spans in report notes, which are delimited by backticks.
 
 Example:
     >>> split_code("see `cuts.csv` for them")
@@ -11,10 +11,10 @@ from __future__ import annotations
 
 
 def split_code(sentence: str) -> list[tuple[str, bool]]:
-    """Returns the pieces of a sentence in order, each with whether it is code."""
+    """Split a sentence into (text, is_code) pieces."""
     return [(piece, number % 2 == 1) for number, piece in enumerate(sentence.split("`"))]
 
 
 def without_backticks(name: str) -> str:
-    """Returns a name of others for a sentence: its own backticks, which set no code, are apostrophes."""
+    """Replace the backticks in a user-supplied name by apostrophes, so that they do not start a code span."""
     return name.replace("`", "'")

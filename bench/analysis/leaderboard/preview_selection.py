@@ -1,7 +1,7 @@
-"""Chooses the videos that a report shows: all of a small run, and of a large one a few of each row by a fixed rule.
+"""Select the videos that a report shows: all videos of a small run, or a fixed sample per model of a large run.
 
 Example:
-    >>> best_middle_worst(["a", "b", "c", "d", "e", "f", "g"], 1)
+    >>> pick_best_middle_worst(["a", "b", "c", "d", "e", "f", "g"], 1)
     ['a', 'd', 'g']
 """
 
@@ -19,25 +19,28 @@ from bench.analysis.stats.intervals import is_defined
 from bench.store.records import Record
 
 MAX_PREVIEWS = 24
-"""Videos of a row that are shown."""
+"""A model with more videos than this is shown by a sample."""
 
-PREVIEWS_PER_RANK, SHARED_PROMPTS = 2, 5
-"""Of them, those at each end and in the middle, and those of prompts that the rows share."""
+PREVIEWS_PER_RANK = 2
+"""Number of best, of median and of worst videos in a sample."""
+
+SHARED_PROMPTS = 5
+"""Number of prompts that are shown for every model."""
 
 T = TypeVar("T")
 
 
 def sample_videos(report: Report, *, every: bool = False) -> tuple[frozenset[str], str]:
-    """Returns the keys of the videos to show, and how they were chosen, in a sentence; none where all are shown.
+    """Return the keys of the videos to show, and a note on how they were selected (empty if all are shown).
 
-    Of a row with more than `MAX_PREVIEWS`, only videos that are there are chosen, unless there is none.
+    A sample contains only videos whose files are available, unless no file is available at all.
     """
     records: Sequence[Record] = report.results.records
     counts = Counter(record.method for record in records)
     if every or max(counts.values(), default=0) <= MAX_PREVIEWS:
         return frozenset(record.key for record in records), ""
-    if seen := report.results.sources.viewable_keys:
-        records = [record for record in records if record.key in seen or counts[record.method] <= MAX_PREVIEWS]
+    if viewable := report.results.sources.viewable_keys:
+        records = [record for record in records if record.key in viewable or counts[record.method] <= MAX_PREVIEWS]
     first_seeds: dict[str, int] = {}
     for record in records:
         first_seeds.setdefault(record.prompt_key, record.seed)
@@ -46,17 +49,17 @@ def sample_videos(report: Report, *, every: bool = False) -> tuple[frozenset[str
     parts = [f"those of the first {len(shared)} prompts"]
     if ranking := next((column for column in report.columns if column.better != "neither"), None):
         for method in counts:
-            own = [record.key for record in records if record.method == method and record.status == "ok"]
-            scored = [(value, key) for key in own if is_defined(value := report.values[key].get(ranking.name))]
+            finished = [record.key for record in records if record.method == method and record.status == "ok"]
+            scored = [(value, key) for key in finished if is_defined(value := report.values[key].get(ranking.name))]
             ordered = [key for _, key in sorted(scored, reverse=ranking.better == "higher")]
             keys.update(pick_best_middle_worst(ordered, PREVIEWS_PER_RANK))
-        parts = [*(f"the {PREVIEWS_PER_RANK} {place}" for place in ("best", "middle", "worst")), *parts]
+        parts = [*(f"the {PREVIEWS_PER_RANK} {rank}" for rank in ("best", "middle", "worst")), *parts]
         parts[2] += f" by {without_backticks(ranking.title)}"
-    rule = f"Of a row with more than {MAX_PREVIEWS} videos the page shows {join_words(parts)}."
-    return frozenset(keys), f"{rule} `python -m bench report --all-videos` shows every one."
+    rule = f"For a model with more than {MAX_PREVIEWS} videos, the page shows {join_words(parts)}."
+    return frozenset(keys), f"{rule} `python -m bench report --all-videos` shows all videos."
 
 
 def pick_best_middle_worst(ordered: Sequence[T], each: int) -> list[T]:
-    """Returns so many items from the beginning, from the middle and from the end; an item may be there twice."""
+    """Return `each` items from the start, the middle and the end of a sequence. The three groups may overlap."""
     middle = max(0, (len(ordered) - each) // 2)
     return [*ordered[:each], *ordered[middle : middle + each], *ordered[-each:]]

@@ -1,8 +1,8 @@
-"""The table of a report with the sentences above and below it: every format prints this, and reckons nothing.
+"""Assemble the content of a report: the results table, its headline and its notes. Output formats only display it.
 
 Example:
-    >>> report = whole_report(gather([Store("results/run")]), ReportOptions(sort="mawe"))   # doctest: +SKIP
-    >>> report.rows[0].scores["mawe"].mean                                                  # doctest: +SKIP
+    >>> report = build_full_report(gather([Store("results/run")]), ReportOptions(sort="mawe"))  # doctest: +SKIP
+    >>> report.rows[0].scores["mawe"].mean  # doctest: +SKIP
     52.3
 """
 
@@ -18,8 +18,7 @@ import pandas as pd
 from bench._system.console import join_words, log_message
 from bench._system.garbage_collection import gc_disabled
 from bench.analysis.dataframes.comparisons import compare_pairs
-from bench.analysis.leaderboard import fidelity
-from bench.analysis.leaderboard import ranking as answer
+from bench.analysis.leaderboard import fidelity, ranking
 from bench.analysis.leaderboard.columns import DEGRADATION, STABILITY_METRICS, STABLE_TIME, table_columns
 from bench.analysis.leaderboard.footnotes import Note, NoteKind, write_footnotes
 from bench.analysis.leaderboard.headline import write_headline
@@ -29,7 +28,7 @@ from bench.analysis.protocols.table_1 import TABLE_1
 from bench.analysis.results import Results
 from bench.analysis.selection import select_metrics
 from bench.analysis.sources import Sources
-from bench.analysis.temporal import breaks_summary as broken_videos
+from bench.analysis.temporal import breaks_summary
 from bench.analysis.temporal.breaks_table import describe_detector_agreement
 from bench.analysis.temporal.derived_scores import describe_context
 from bench.analysis.temporal.stability import ModelStability, describe_detector, summarize_stability
@@ -44,7 +43,7 @@ from metrics.api import MetricInfo
 
 @dataclass(frozen=True, kw_only=True)
 class ReportOptions:
-    """Options of `report`: `bench.report` describes them, under the same names; names are separated by commas."""
+    """The options of `bench.report`, which documents them. Lists of names are comma-separated strings."""
 
     methods: str = ""
     metrics: str = ""
@@ -61,18 +60,18 @@ class ReportOptions:
 
 @dataclass(frozen=True, eq=False)
 class Report:
-    """The table of a run, and what is said of it.
+    """The results table of a run, with its headline and notes.
 
     Attributes:
-        results: the frames behind it.
-        reading: what the table shows: "video" for scores, "vbench", or a definition of drift.
-        columns: from left to right.
-        rows: methods, block by block.
-        comparisons: the frame of that name, of the ranked rows on these columns.
-        caveats: sentences without which the numbers are taken for what they are not.
+        results: The DataFrames behind the table.
+        reading: "video" if the table shows plain scores, "vbench" for VBench's final scale, or a drift definition.
+        columns: The columns, from left to right.
+        rows: One row per model, grouped by block.
+        comparisons: The paired tests of the ranked models. See `bench.analysis.dataframes.comparisons`.
+        caveats: Warnings shown above the table.
         headline: The main findings and their certainty, in a few sentences.
         footnotes: The notes under the table.
-        protocol: the published table with our rows, if the run's profile is of one.
+        protocol: The published table with the measured models added, if the run follows a protocol.
         findings: Further sentences that the headline has no room for.
         stability: How long each model lasts, the longest-lasting first. Empty if that was not scored.
         leads_with_stability: Whether the headline is about how long models last, rather than about a paper's table.
@@ -107,18 +106,18 @@ class Report:
 
     @property
     def info(self) -> RunInfo:
-        """The run."""
+        """The description of the run."""
         return self.results.info
 
     @property
     def by_name(self) -> dict[str, MetricInfo]:
-        """Every metric that tables or curves speak of, by name, the columns first."""
+        """All columns and metrics by name, starting with the columns of the table."""
         columns = {column.name: column for column in self.columns}
         return columns | {metric.name: metric for metric in self.info.metrics if metric.name not in columns}
 
     @property
     def profile(self) -> str:
-        """Name of the profile that the scores are of; where rows differ, each with the titles of its rows."""
+        """The name of the scoring profile. If there are several, each is listed with its models."""
         titles: dict[str, list[str]] = {}
         for row in self.rows:
             if row.profile:
@@ -129,17 +128,17 @@ class Report:
 
     @property
     def steps(self) -> dict[int, TableRow]:
-        """The rows of training steps that have videos, in the order of their steps; nothing for fewer than two."""
+        """The rows of training checkpoints with videos, by ascending step. Empty if there are fewer than two."""
         steps = {step: row for row in self.rows if row.ok and (step := parse_step_name(row.method)) is not None}
         return dict(sorted(steps.items())) if len(steps) > 1 else {}
 
     @cached_property
     def summary(self) -> pd.DataFrame:
-        """The frame `summary` in the order of the table."""
+        """The `summary` DataFrame, sorted like the table."""
         return self.sort_like_table(self.results.summary, ["metric", "method", "reading", "window"])
 
     def sort_like_table(self, frame: pd.DataFrame, names: list[str]) -> pd.DataFrame:
-        """Returns a frame sorted by columns of it, metrics and methods as they stand in the table."""
+        """Sort a DataFrame by the columns `names`, with metrics and models in the order of the table."""
         metrics = dict.fromkeys((*self.by_name, *frame["metric"].cat.categories))
         orders = {"metric": [*metrics], "method": [row.method for row in self.rows]}
         ordered = {name: frame[name].cat.set_categories(order, ordered=True) for name, order in orders.items()}
@@ -147,18 +146,19 @@ class Report:
 
     @cached_property
     def values(self) -> dict[str, dict[str, float | None]]:
-        """The scores of every video by column, by key of its record; of a drift or another scale, these, too."""
-        records, scores = self.results.records, self.results.scores
-        found = {record.key: {name: score.value for name, score in record.scores.items()} for record in records}
+        """The scores of every video, by record key and column. Includes the drift or scaled values that are shown."""
+        records = self.results.records
+        scores = self.results.scores
+        values = {record.key: {name: score.value for name, score in record.scores.items()} for record in records}
         shown = scores[(scores["reading"] == self.reading) & (self.reading != VIDEO)]
         for video, metric, value in shown[["video", "metric", "value"]].itertuples(index=False):
             if metric in records[video].scores:
-                found[records[video].key][column_name(metric, self.reading)] = None if pd.isna(value) else value
-        return found
+                values[records[video].key][column_name(metric, self.reading)] = None if pd.isna(value) else value
+        return values
 
     @cached_property
     def drift_tests(self) -> pd.DataFrame:
-        """The frame `comparisons` of every metric by every definition of drift."""
+        """The paired tests of every metric under every drift definition."""
         metrics = [metric for metric in self.by_name.values() if metric in self.info.metrics]
         drifts = [replace(metric, name=column_name(metric.name, drift)) for metric in metrics for drift in DRIFTS]
         return compare_pairs(ranked_methods(self.rows, drifts), drifts, self.results.scores, over_metrics=False)
@@ -166,37 +166,37 @@ class Report:
 
 @gc_disabled()
 def build_short_report(results: Results, reading: str = VIDEO, sort: str = "") -> Report:
-    """Returns the table with its marks and tests, as `run` prints it.
+    """Build the table with its marks and tests, as `run` prints it.
 
     Args:
-        results: of the run.
-        reading: "video" for scores, "vbench" for its final scale, or a name in `DRIFTS`.
-        sort: metric by whose mean the rows of each block stand; empty for the order of the published table.
+        results: The results of the run.
+        reading: "video" for plain scores, "vbench" for VBench's final scale, or a key of `DRIFTS`.
+        sort: The metric by which to sort the rows within each block. Empty keeps the order of the published table.
 
     Raises:
-        ConfigError: the table has no column of the name `sort`, or the run nothing of this reading.
+        ConfigError: `sort` is not a column of the table, or the run has no values for `reading`.
     """
     columns = table_columns(results, reading)
     rows = table_rows(results, columns)
     if sort:
         named = {column_metric(column.name): column for column in columns}
         if column_metric(sort) not in named:
-            raise ConfigError(f"--sort {sort}: Table 1 has {', '.join(named) or 'no metric'}")
-        rows = answer.sort_rows(rows, named[column_metric(sort)])
+            raise ConfigError(f"--sort {sort}: not a column of the table. Available: {', '.join(named) or 'none'}")
+        rows = ranking.sort_rows(rows, named[column_metric(sort)])
     comparisons = compare_pairs(ranked_methods(rows, columns), columns, results.scores)
-    rows = answer.mark_best(rows, columns, comparisons)
+    rows = ranking.mark_best(rows, columns, comparisons)
     stability = summarize_stability(results, rows) if reading == VIDEO else ()
     has_models = any(model.row.block == "systems" for model in stability)
     leads_with_stability = has_models and not _has_own_main_table(results, rows)
     durations = write_headline(stability, columns, comparisons) if has_models else ()
     if leads_with_stability:
-        headline = (*durations, *answer.describe_unranked(rows))
+        headline = (*durations, *ranking.describe_unranked(rows))
         others = [column for column in columns if column.name not in (STABLE_TIME, DEGRADATION)]
-        findings = tuple(answer.describe_significant(rows, others, comparisons))
+        findings = tuple(ranking.describe_significant(rows, others, comparisons))
     else:
         main = [column for column in columns if column.name not in STABILITY_METRICS] if has_models else columns
         tests = comparisons[comparisons["metric"].isin([column.name for column in main])]
-        headline = tuple(answer.describe_ranking(rows, main, tests))
+        headline = tuple(ranking.describe_ranking(rows, main, tests))
         findings = durations
     remarks = (*filter(None, [describe_detector(results.records) if stability else ""]), *results.notes)
     return Report(
@@ -205,7 +205,7 @@ def build_short_report(results: Results, reading: str = VIDEO, sort: str = "") -
         columns=columns,
         rows=tuple(rows),
         comparisons=comparisons,
-        caveats=tuple(answer.write_caveats(rows, columns, results.records)),
+        caveats=tuple(ranking.write_caveats(rows, columns, results.records)),
         headline=headline,
         footnotes=(*write_footnotes(rows, columns, comparisons, results.records), *_as_notes(remarks)),
         findings=findings,
@@ -231,28 +231,29 @@ def _as_notes(sentences: Sequence[str]) -> tuple[Note, ...]:
 
 
 def build_full_report(sources: Sources, options: ReportOptions) -> Report:
-    """Returns the table that some options ask for, with breaks, fidelity and the published rows of its protocol."""
+    """Build the report for some options, including breaks, fidelity and the published results of the protocol."""
     catalog, missing = _load_catalog(sources.info, options.plugins)
     for note in missing:
         log_message(f"note: {note}")
     classes = {name: plugin.cls for name, plugin in catalog.metrics.items()}
     method_infos = {name: plugin.info for name, plugin in catalog.methods.items()}
-    results = everything = Results(sources, classes, method_infos)
-    protocol, printed = find_protocol(sources), dict[str, str]()
+    results = all_results = Results(sources, classes, method_infos)
+    protocol = find_protocol(sources)
+    column_titles = dict[str, str]()
     if options.metrics:
-        info, printed = select_metrics(sources.info, protocol, options.metrics)
+        info, column_titles = select_metrics(sources.info, protocol, options.metrics)
         results = Results(replace(sources, info=info), classes, method_infos)
     report = _apply_user_order(
         build_short_report(results, options.drift or options.scale or VIDEO, options.sort), options
     )
-    published = protocol_table(protocol, everything, report.rows, printed) if protocol else None
-    breaking = broken_videos.describe_breaks(results, report.rows)
+    published = protocol_table(protocol, all_results, report.rows, column_titles) if protocol else None
+    break_sentences = breaks_summary.describe_breaks(results, report.rows)
     if report.leads_with_stability:
         headline = report.headline
-        findings = (*report.findings, *describe_context(results.records), *breaking)
+        findings = (*report.findings, *describe_context(results.records), *break_sentences)
     else:
-        said = (*fidelity.describe_fidelity(results), *report.headline, *describe_context(results.records))
-        headline = (*said[:2], *breaking[:1], *said[2:], *breaking[1:])
+        sentences = (*fidelity.describe_fidelity(results), *report.headline, *describe_context(results.records))
+        headline = (*sentences[:2], *break_sentences[:1], *sentences[2:], *break_sentences[1:])
         findings = report.findings
     return replace(
         report,
@@ -268,8 +269,9 @@ def build_full_report(sources: Sources, options: ReportOptions) -> Report:
 
 
 def _apply_user_order(report: Report, options: ReportOptions) -> Report:
-    """Returns a report with the rows of every block, and the columns, in the order in which they were named."""
-    rows, columns = list(report.rows), list(report.columns)
+    """Put the rows of each block and the columns in the order given by `--methods` and `--metrics`."""
+    rows = list(report.rows)
+    columns = list(report.columns)
     if options.methods and not options.sort:
         rows.sort(key=lambda row: (BLOCKS.index(row.block), report.info.methods.index(row.method)))
     if options.metrics:
@@ -285,24 +287,24 @@ def _apply_user_order(report: Report, options: ReportOptions) -> Report:
 
 
 def _load_catalog(info: RunInfo, named: Sequence[str]) -> tuple[Catalog, tuple[str, ...]]:
-    """Returns the methods and metrics for a run's report, and a note if metrics of its plugin files are not among them.
+    """Load the methods and metrics for a report, and return them with a note on metrics that stay unavailable.
 
-    Of the files that run.json names, only those are imported that this user has named before: others may be anybody's.
+    A plugin file listed in run.json is untrusted. It is imported only if this user has passed it to a command before.
     """
     given = {PurePath(file).name for file in named}
     others = [file for file in info.plugins if PurePath(file).name not in given]
-    known = [file for file in others if is_trusted_plugin(file)]
+    trusted = [file for file in others if is_trusted_plugin(file)]
     try:
-        catalog = find_plugins([*named, *known])
+        catalog = find_plugins([*named, *trusted])
     except PluginError as error:
         if named:
             raise
         return find_plugins(), (f"No curves for the metrics of a plugin file: {error}.",)
     absent = [metric.title for metric in info.metrics if metric.name not in catalog.metrics]
-    unasked = [PurePath(file).name for file in others if file not in known]
-    if not absent or not unasked:
+    untrusted = [PurePath(file).name for file in others if file not in trusted]
+    if not absent or not untrusted:
         return catalog, ()
     return catalog, (
-        f"No curves for {join_words(absent)}: what run.json names is not imported unasked. "
-        f"If you trust {join_words(unasked, 'or')}, give it with --plugin.",
+        f"No curves for {join_words(absent)}: plugin files listed in run.json are not imported automatically. "
+        f"If you trust {join_words(untrusted, 'or')}, pass it with --plugin.",
     )

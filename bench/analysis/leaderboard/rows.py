@@ -1,4 +1,4 @@
-"""The rows of the table: a method each, with its means, costs and flags."""
+"""The rows of the results table: one per model, with its mean scores, costs and flags."""
 
 from __future__ import annotations
 
@@ -18,44 +18,43 @@ from bench.store.run_info import RunInfo, settings_of_runs
 from metrics.api import MetricInfo
 
 Block = Literal["systems", "floors", "ceiling"]
-"""Part of the table a row stands in; only systems are ranked, marked and tested."""
+"""A section of the table: models, trivial baselines or the upper bound. Only models are ranked and tested."""
 
 BLOCKS: tuple[Block, ...] = ("systems", "floors", "ceiling")
-"""The parts of the table from top to bottom."""
+"""The sections of the table, from top to bottom."""
 
 BLOCK_BY_GROUP: Mapping[str, Block] = {"floor": "floors", "ceiling": "ceiling"}
-"""Part of the table by the group that a method states; every other group is a system."""
+"""The section for a method's declared group. All other groups are regular models."""
 
 TOY_WEIGHTS_PREFIX = "mini:"
-"""Beginning of the names of weights that this project trained."""
+"""The prefix of the names of this project's toy weights."""
 
 
 @dataclass(frozen=True)
 class TableRow:
-    """One method.
+    """One model in the results table.
 
     Attributes:
-        method: name on the command line.
-        title: name in tables.
-        group: group in the published table, empty for a method that is not in it.
-        block: part of the table it stands in.
-        own_start: True if it makes its own first frames, where the others continue the shared ones.
-        scores: summary by column.
-        incomparable: metrics on which the row is not compared: computed with other settings than most rows', or by
-            optical flow in frames of another size, rate or coding.
-        cost: by key of `COSTS`; None where nothing was measured.
-        planned: videos in the grid.
-        ok: videos that exist.
-        failed: videos whose method raised.
-        skipped: videos whose method could not run here.
-        flags: warnings.
-        published: published mean by metric; empty for a method that is not in the published table.
-        profile: name of the profile that its scores are of, or of several; empty without a score.
-        hardware: what made most of its videos (`bench.analysis.dataframes.costs.hardware_name`): its costs are of these.
-        with_loading: whether the times of every one of them hold the loading of weights.
-        is_miniature: whether a small network of ours made its videos in place of the released one.
-        marks: "best" or "second" by column, where the row has earned it.
-        tied: columns on which the corrected paired test cannot tell the row apart from the best one.
+        method: The name used on the command line.
+        title: The name shown in tables.
+        group: The model's group in the published table, or empty if it is not listed there.
+        block: The section of the table.
+        own_start: True if the model generates its own first frames while others continue the shared first chunk.
+        scores: The summary of each column.
+        incomparable: Metrics on which the model is not compared, because its settings or video format differ.
+        cost: Costs by key of `COSTS`. None if not measured.
+        planned: Number of videos in the grid.
+        ok: Number of finished videos.
+        failed: Number of videos whose generation raised an error.
+        skipped: Number of videos whose method could not run on this machine.
+        flags: Warnings about the model's videos.
+        published: Published means by metric. Empty if the model is not in the published table.
+        profile: The profile or profiles that it was scored with. Empty without scores.
+        hardware: The hardware that generated most of its videos. `cost` covers only those videos.
+        with_loading: True if the times of all its videos include loading the weights.
+        is_toy: True if its videos come from our toy weights instead of the pretrained ones.
+        marks: "best" or "second" by column.
+        tied: Columns on which it does not differ significantly from the best model.
     """
 
     method: str
@@ -81,67 +80,70 @@ class TableRow:
 
     @property
     def ranked(self) -> bool:
-        """True for a system that takes part in ranks and tests."""
+        """True if the model takes part in rankings and tests."""
         return self.block == "systems" and not self.unranked
 
     @property
     def unranked(self) -> str:
-        """Why a system with videos is not ranked, as a clause; empty for one that is, and for references."""
+        """A clause that says why the model is not ranked. Empty for ranked models and for baselines."""
         reasons = [flag.unranked for flag in self.flags if flag.unranked]
         return reasons[0] if reasons and self.block == "systems" else ""
 
     @property
     def is_incomparable(self) -> bool:
-        """True if no score of the row can be compared with those of other rows."""
+        """True if none of the model's scores can be compared with those of other models."""
         return not all(flag.compared for flag in self.flags)
 
     def is_comparable(self, column: str) -> bool:
-        """Returns whether a column was scored as that of other rows."""
+        """Return whether a column was scored under the same conditions as for the other models."""
         return column_metric(column) not in self.incomparable
 
     def is_compared_on(self, column: str) -> bool:
-        """Returns whether the row's mean of a column may stand beside those of other rows, ranked or not."""
+        """Return whether the model's mean in a column can be compared with the others, even if it is unranked."""
         return self.is_comparable(column) and not self.is_incomparable
 
     @property
     def pending(self) -> int:
-        """Videos of the grid that have not been made yet."""
+        """The number of planned videos that have not been attempted yet."""
         return self.planned - self.ok - self.failed - self.skipped
 
 
 def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow]:
-    """Returns one row per method: systems in the order of StreamingT2V's Table 1, others, floors, the ceiling."""
-    info, records = results.info, results.records
+    """Return one row per model: those of StreamingT2V's Table 1 in its order, other models, then the baselines."""
+    info = results.info
+    records = results.records
     incomparable = find_incomparable_metrics(records, [column_metric(column.name) for column in columns])
     flags = collect_flags(info.methods, records, results.method_infos)
     means = index_summaries(results.summary, {column_reading(column.name) for column in columns})
-    shared = any(record.start for record in records)
+    has_shared_start = any(record.start for record in records)
     rows = []
     for name in info.methods:
         videos = results.videos[results.videos["method"] == name]
-        done, statuses = videos[videos["status"] == "ok"], videos["status"].tolist()
-        method, paper = results.method_infos.get(name), find_published_row(name)
+        finished = videos[videos["status"] == "ok"]
+        statuses = videos["status"].tolist()
+        method = results.method_infos.get(name)
+        paper = find_published_row(name)
         block = BLOCK_BY_GROUP.get(method.group, "systems") if method else "systems"
-        hardware, cost = summarize_costs(done)
+        hardware, cost = summarize_costs(finished)
         rows.append(
             TableRow(
                 method=name,
                 title=next(iter(videos["title"]), method.title if method else name),
                 group=paper.group,
                 block=block,
-                own_start=shared and method is not None and not method.continues_start,
+                own_start=has_shared_start and method is not None and not method.continues_start,
                 scores={column.name: means.get((column.name, name, 0), NO_SUMMARY) for column in columns},
                 incomparable=frozenset(incomparable.get(name, ())),
                 cost=cost,
                 planned=len(videos) + results.count_pending(name),
-                ok=len(done),
+                ok=len(finished),
                 failed=statuses.count("failed"),
                 skipped=statuses.count("skipped"),
                 flags=flags[name],
                 published=paper.values,
                 profile=_scoring_profiles(results.finished(name)),
                 hardware=hardware,
-                with_loading=len(done) > 0 and bool(done["with_loading"].all()),
+                with_loading=len(finished) > 0 and bool(finished["with_loading"].all()),
                 is_toy=block == "systems" and _uses_toy_weights(info, name),
             )
         )
@@ -149,16 +151,16 @@ def table_rows(results: Results, columns: Sequence[MetricInfo]) -> list[TableRow
 
 
 def ranked_methods(rows: Sequence[TableRow], columns: Sequence[MetricInfo]) -> dict[str, list[str]]:
-    """Returns the methods that are compared with each other, by column."""
+    """Return the methods that are tested against each other, by column."""
     return {c.name: [row.method for row in rows if row.ranked and row.is_comparable(c.name)] for c in columns}
 
 
-def _scoring_profiles(done: Sequence[Record]) -> str:
-    """Returns the names of the profiles that gave the scores of finished videos their settings."""
-    scores = (score for record in done for score in record.scores.values() if score.status == "ok")
+def _scoring_profiles(finished: Sequence[Record]) -> str:
+    """Return the names of the profiles that the videos were scored with, joined by " + "."""
+    scores = (score for record in finished for score in record.scores.values() if score.status == "ok")
     return " + ".join(dict.fromkeys(score.profile for score in scores if score.profile))
 
 
 def _uses_toy_weights(info: RunInfo, method: str) -> bool:
     settings = (run.get("methods", {}).get(method, {}) for run in settings_of_runs(info))
-    return any(str(value).startswith(TOY_WEIGHTS_PREFIX) for own in settings for value in own.values())
+    return any(str(value).startswith(TOY_WEIGHTS_PREFIX) for section in settings for value in section.values())

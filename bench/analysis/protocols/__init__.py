@@ -1,1 +1,1 @@
-"""What others published: their tables, totals and runs, and how measured rows stand beside them."""
+"""Evaluation protocols of published papers: their tables, totals, and the results of other benchmarks."""

@@ -1,4 +1,4 @@
-"""Checks the totals of a printed table: computed again from its own columns, rounding considered.
+"""Check the totals of a published table by recomputing them from its columns, allowing for rounding.
 
 Example:
     >>> from bench.config.protocol import packaged_protocols
@@ -25,11 +25,15 @@ from metrics.aggregation.totals import totals
 MISMATCH = "does not come out"
 
 MIN_HEADER_SIMILARITY = 0.7
-"""Likeness (`difflib`) from which on a head means a column."""
+"""The `difflib` similarity at which a header matches a column of the protocol."""
 
 
 class TotalCheck(NamedTuple):
-    """One total of one system; it "comes out" to the last digit, "within rounding" of its columns, or is `MISMATCH`."""
+    """The check of one total of one model.
+
+    The verdict is "comes out" if the total matches to the last digit, "within rounding" if the rounding of its columns
+    explains the difference, and otherwise `MISMATCH`.
+    """
 
     system: str
     total: str
@@ -40,99 +44,112 @@ class TotalCheck(NamedTuple):
 
 
 def match_columns(cells: pd.DataFrame, protocol: Protocol, named: Mapping[str, str]) -> tuple[pd.DataFrame, list[str]]:
-    """Returns the numbers of a table under the names of a protocol's columns, and sentences on how heads were read.
+    """Return the numbers of a table under the protocol's column names, and notes on how headers were matched.
 
     Args:
-        cells: of the table with its heads; systems may stand in rows or in columns.
-        protocol: names the columns.
-        named: columns by the head that means them, where a head does not say it.
+        cells: The table, including its headers. Models may be in rows or in columns.
+        protocol: The protocol that defines the columns.
+        named: Explicit column names, by header.
 
     Raises:
-        ConfigError: `named` has a head or a column that does not exist.
+        ConfigError: `named` contains an unknown header or column.
     """
     table = max(
-        extract_numbers(cells), extract_numbers(cells.T), key=lambda one: len(_match_headers([*one], protocol, named))
+        extract_numbers(cells),
+        extract_numbers(cells.T),
+        key=lambda candidate: len(_match_headers([*candidate], protocol, named)),
     )
-    heads = [*table]
-    for head, name in named.items():
-        if head not in heads or name not in protocol.columns:
-            there = f"the heads are {', '.join(heads)}; the names {', '.join(protocol.columns)}"
-            raise ConfigError(f"--column HEAD=NAME: there is no {name if head in heads else head!r}; {there}")
-    columns = _match_headers(heads, protocol, named)
-    notes = [f"Read: {'; '.join(f'{heads[place]} as {name}' for place, name in columns.items()) or 'no head'}."]
-    if unread := [head for place, head in enumerate(heads) if place not in columns]:
-        notes.append(f"Not read: {', '.join(unread)}; say what a head means with --column 'HEAD=NAME'.")
+    headers = [*table]
+    for header, name in named.items():
+        if header not in headers or name not in protocol.columns:
+            available = f"the headers are {', '.join(headers)}; the column names are {', '.join(protocol.columns)}"
+            raise ConfigError(f"--column HEAD=NAME: there is no {name if header in headers else header!r}; {available}")
+    columns = _match_headers(headers, protocol, named)
+    notes = [f"Read: {'; '.join(f'{headers[index]} as {name}' for index, name in columns.items()) or 'no header'}."]
+    if unread := [header for index, header in enumerate(headers) if index not in columns]:
+        notes.append(f"Not read: {', '.join(unread)}; map a header to a column with --column 'HEAD=NAME'.")
     for name, total in totals(dict.fromkeys(columns.values(), 0.0), protocol.totals).items():
         if name in columns.values() and total.missing:
             notes.append(f"Not checked: {name}, the table lacks {abbreviate(total.missing, 3)}.")
     return table.iloc[:, [*columns]].set_axis([*columns.values()], axis=1), notes
 
 
-def _match_headers(heads: Sequence[str], protocol: Protocol, named: Mapping[str, str]) -> dict[int, str]:
-    """Returns the column of a protocol by the place of its head: as `named`, else the most alike, else the first."""
-    found = {heads.index(head): name for head, name in named.items() if head in heads}
+def _match_headers(headers: Sequence[str], protocol: Protocol, named: Mapping[str, str]) -> dict[int, str]:
+    """Map header indices to column names. Explicit names come first, then the most similar, then the leftmost."""
+    matches = {headers.index(header): name for header, name in named.items() if header in headers}
     pairs = [
-        (-max(_header_similarity(head, name), _header_similarity(head, column.title)), place, name)
+        (-max(_header_similarity(header, name), _header_similarity(header, column.title)), index, name)
         for name, column in protocol.columns.items()
-        for place, head in enumerate(heads)
+        for index, header in enumerate(headers)
     ]
-    for likeness, place, name in sorted(pairs):
-        if -likeness >= MIN_HEADER_SIMILARITY and place not in found and name not in found.values():
-            found[place] = name
-    return dict(sorted(found.items()))
+    for similarity, index, name in sorted(pairs):
+        if -similarity >= MIN_HEADER_SIMILARITY and index not in matches and name not in matches.values():
+            matches[index] = name
+    return dict(sorted(matches.items()))
 
 
-def _header_similarity(head: str, title: str) -> float:
-    """Returns how alike a head is to a title, or a little less to how one of its words begins: "Dyn." is "Dynamic"."""
-    head, title = (
-        re.sub(r"[\W\d_]+|\bscores?\b", " ", text.lower()).strip() for text in (head.partition("(")[0], title)
+def _header_similarity(header: str, title: str) -> float:
+    """Return the similarity of a header to a title. Abbreviations such as "Dyn." for "Dynamic" score slightly less."""
+    header, title = (
+        re.sub(r"[\W\d_]+|\bscores?\b", " ", text.lower()).strip() for text in (header.partition("(")[0], title)
     )
-    beginnings = [SequenceMatcher(None, head, word[: len(head)]).ratio() for word in title.split() if head]
-    return max(SequenceMatcher(None, head, title).ratio(), 0.9 * max(beginnings, default=0.0))
+    prefix_ratios = [SequenceMatcher(None, header, word[: len(header)]).ratio() for word in title.split() if header]
+    return max(SequenceMatcher(None, header, title).ratio(), 0.9 * max(prefix_ratios, default=0.0))
 
 
 def audit(table: pd.DataFrame, protocol: Protocol) -> Iterator[TotalCheck]:
-    """Yields a check of every printed total that can be computed again.
+    """Yield a check of every printed total that can be recomputed.
 
-    It is computed from the totals below it, and from the columns alone, and the closer one counts: so a wrong total in
-    between is found by itself, and not once more in the total above it.
+    Each total is recomputed both from its subtotals and from the base columns, and either may match. A wrong subtotal
+    is therefore reported once, and not again in the total above it.
 
     Args:
-        table: numbers as printed, missing where there is none; a row per system, columns by the protocol's names.
-        protocol: has the formulas.
+        table: The numbers as printed, with one row per model and the protocol's column names. NaN where missing.
+        protocol: The protocol that defines the totals.
     """
     numbers = table.astype(float)
     decimals = table.map(lambda digits: len(digits.partition(".")[2]), na_action="ignore").max().astype(int)
-    times = numbers.abs().max().map(lambda most: 100.0 if most <= 1 and protocol.full == 100 else 1.0)  # fractions
-    rounding = times * 0.5 * 10.0**-decimals
+    scale = (
+        numbers.abs().max().map(lambda largest: 100.0 if largest <= 1 and protocol.full == 100 else 1.0)
+    )  # fractions
+    rounding = scale * 0.5 * 10.0**-decimals
     names = [formula.name for formula in protocol.totals]
-    for system, row in (numbers * times).iterrows():
+    for model, row in (numbers * scale).iterrows():
         printed = row.dropna()
         for name in (name for name in names if name in printed):
             parts = printed.drop(name), printed.drop(names, errors="ignore")
-            ways = [way for part in parts if (way := _recompute_total(name, dict(part), rounding, protocol))]
-            if not ways:
+            estimates = [
+                estimate for part in parts if (estimate := _recompute_total(name, dict(part), rounding, protocol))
+            ]
+            if not estimates:
                 continue
-            total, half = printed[name], rounding[name] + 1e-9
-            fits = [(value, "comes out") for value, _, _ in ways if abs(value - total) <= half]
-            fits += [(value, "within rounding") for value, low, high in ways if low - half <= total <= high + half]
-            value, verdict = fits[0] if fits else (ways[0][0], MISMATCH)
-            shown, again, digits = total / times[name], value / times[name], decimals[name]
-            texts = f"{shown:.{digits}f}", f"{again:.{digits + 1}f}", f"{shown - again:+.{digits + 1}f}"
-            yield TotalCheck(system, name, *texts, verdict)
+            total = printed[name]
+            tolerance = rounding[name] + 1e-9
+            fits = [(value, "comes out") for value, _, _ in estimates if abs(value - total) <= tolerance]
+            fits += [
+                (value, "within rounding")
+                for value, low, high in estimates
+                if low - tolerance <= total <= high + tolerance
+            ]
+            value, verdict = fits[0] if fits else (estimates[0][0], MISMATCH)
+            shown = total / scale[name]
+            recomputed = value / scale[name]
+            digits = decimals[name]
+            texts = f"{shown:.{digits}f}", f"{recomputed:.{digits + 1}f}", f"{shown - recomputed:+.{digits + 1}f}"
+            yield TotalCheck(model, name, *texts, verdict)
 
 
 def _recompute_total(
     total: str, values: Mapping[str, float], rounding: Mapping[str, float], protocol: Protocol
 ) -> tuple[float, float, float] | None:
-    """Returns a total with its lowest and highest value before its columns were rounded; None if it lacks one."""
+    """Return a total with the bounds that the rounding of its columns allows, or None if a column is missing."""
     value = totals(values, protocol.totals)[total].value
     if value is None:
         return None
-    moves = [
-        (totals({**values, name: number + by}, protocol.totals)[total].value or 0.0) - value
+    shifts = [
+        (totals({**values, name: number + offset}, protocol.totals)[total].value or 0.0) - value
         for name, number in values.items()
         if protocol.columns[name].decimals  # ratings are whole
-        for by in (-rounding[name], rounding[name])
+        for offset in (-rounding[name], rounding[name])
     ]
-    return value, value + sum(min(move, 0) for move in moves), value + sum(max(move, 0) for move in moves)
+    return value, value + sum(min(shift, 0) for shift in shifts), value + sum(max(shift, 0) for shift in shifts)

@@ -1,9 +1,9 @@
-"""In what videos and scores differ from what a protocol asks for: only without any difference are they comparable.
+"""List how a model's videos and scores deviate from a protocol. Any deviation makes them incomparable with the paper.
 
 Example:
     >>> from bench.config.protocol import packaged_protocols
     >>> protocol = packaged_protocols()["reward-forcing-60s"]
-    >>> [sentence for sentence in _videos(protocol.asked, [(960, 16.0, (832, 480)), (960, 24.0, (832, 480))])]
+    >>> [sentence for sentence in _video_deviations(protocol.asked, [(960, 16.0, (832, 480)), (960, 24.0, (832, 480))])]
     ['videos of 40 and 60 s, not 60 s']
 """
 
@@ -29,33 +29,33 @@ from metrics.aggregation.helios import THRESHOLDS
 from metrics.vbench.totals import DIMENSIONS
 
 DURATION_RTOL = 0.02
-"""How far a length in seconds may be off: 957 frames at 16 a second are called a minute."""
+"""Relative tolerance of a video's duration. Papers call 957 frames at 16 fps one minute."""
 
 VideoShape = tuple[int, float, tuple[int, int]]
-"""Frames, frames per second (0 if unknown), and width and height of a video."""
+"""A video's number of frames, frame rate (0 if unknown), and (width, height)."""
 
 LOCATION_SETTINGS = ("device", "flow_weights", "weights", "long_weights", "head")
-"""Settings that say where a network runs or lies."""
+"""Settings that only say where a model runs or where its weights are stored."""
 
 
 def find_deviations(
     protocol: Protocol, info: RunInfo, records: Sequence[Record], values: Mapping[str, float]
 ) -> Iterator[str]:
-    """Yields every deviation of a row of the table, as a clause.
+    """Yield each deviation of one model from a protocol, as a clause.
 
     Args:
-        protocol: what it was measured by.
-        info: the run.
-        records: the finished videos of the row.
-        values: its values by column of the protocol.
+        protocol: The protocol.
+        info: The description of the run.
+        records: The model's finished videos.
+        values: The model's values, by column of the protocol.
     """
     yield from _prompt_deviations(protocol.asked, info, records)
     yield from _all_video_deviations(protocol, [(r.num_frames, stated_rate(r), (r.width, r.height)) for r in records])
     yield from protocol.differs
     if protocol.own_prompts and not any(has_dimension_tags(record.prompt) for record in records):
         yield (
-            "every dimension is the mean over all videos, where VBench takes those of its own prompts: "
-            "VBench_full_info.json says which, as --prompts"
+            "every dimension is the mean over all videos, while VBench uses only that dimension's prompts; "
+            "pass VBench_full_info.json as --prompts"
         )
     yield from _column_deviations(protocol, records, values)
     yield from _speed_deviations(protocol, records, values)
@@ -63,34 +63,35 @@ def find_deviations(
 
 
 def has_dimension_tags(prompt: Prompt) -> bool:
-    """Returns whether a prompt's list says for which dimensions of VBench it is."""
+    """Return whether a prompt is tagged with the VBench dimensions that it is meant for."""
     return any(tag.startswith(DIMENSION_PREFIX) for tag in prompt.tags)
 
 
 def _column_deviations(protocol: Protocol, records: Sequence[Record], values: Mapping[str, float]) -> Iterator[str]:
-    """Yields which columns have no value, and what stands beside those that are measured otherwise."""
+    """Yield the notes of columns that are measured differently, and the columns without a value by reason."""
     totals = {formula.name for formula in protocol.totals}
-    lacking: dict[str, list[str]] = {}
+    empty_columns: dict[str, list[str]] = {}
     for name, column in protocol.columns.items():
         if name in values:
             if column.note:
                 yield f"{column.title}: {column.note}"
         elif name not in totals:
-            lacking.setdefault(_explain_empty_column(protocol, name, records), []).append(column.title)
-    yield from (f"{why}: {', '.join(titles)}" for why, titles in lacking.items())
+            empty_columns.setdefault(_explain_empty_column(protocol, name, records), []).append(column.title)
+    yield from (f"{reason}: {', '.join(titles)}" for reason, titles in empty_columns.items())
 
 
 def _explain_empty_column(protocol: Protocol, name: str, records: Sequence[Record]) -> str:
-    """Returns why a column has no value."""
-    column, tags = protocol.columns[name], {tag for record in records for tag in record.prompt.tags}
+    """Return why a column has no value."""
+    column = protocol.columns[name]
+    tags = {tag for record in records for tag in record.prompt.tags}
     if column.speed:
-        return "nobody noted when the chunks were ready (`score --timing` takes it)"
+        return "no chunk times were recorded (pass them with `score --timing`)"
     if not column.metric:
         suite = "VBench" if name in DIMENSIONS else "Helios" if name in THRESHOLDS else ""
         return f"not offered here, but results of {suite} can be imported" if suite else "not offered here"
-    told = protocol.own_prompts and any(has_dimension_tags(record.prompt) for record in records)
-    if told and f"{DIMENSION_PREFIX}{name}" not in tags:
-        return "without a video of its own prompts"
+    has_tags = protocol.own_prompts and any(has_dimension_tags(record.prompt) for record in records)
+    if has_tags and f"{DIMENSION_PREFIX}{name}" not in tags:
+        return "no video for the dimension's prompts"
     measured = source_metric(column.metric)
     scores = [record.scores[measured] for record in records if measured in record.scores]
     if any(score.status == "skipped" for score in scores):
@@ -102,7 +103,7 @@ def _explain_empty_column(protocol: Protocol, name: str, records: Sequence[Recor
 
 
 def _speed_deviations(protocol: Protocol, records: Sequence[Record], values: Mapping[str, float]) -> Iterator[str]:
-    """Yields in what speeds were not measured as the published ones."""
+    """Yield how the speed measurements differ from the published ones."""
     titles = [column.title for name, column in protocol.columns.items() if column.speed and name in values]
     if not titles:
         return
@@ -110,62 +111,66 @@ def _speed_deviations(protocol: Protocol, records: Sequence[Record], values: Map
     if protocol.asked.gpu and any(protocol.asked.gpu not in name for name in hardware):
         yield f"{join_words(titles)}: measured on {join_words(hardware)}, not on one {protocol.asked.gpu}"
     if all(map(includes_loading, records)):
-        yield f"{join_words(titles)}: with the loading of the weights"
+        yield f"{join_words(titles)}: includes loading the weights"
 
 
-def _prompt_deviations(asked: VideoRequirements, info: RunInfo, records: Sequence[Record]) -> Iterator[str]:
+def _prompt_deviations(required: VideoRequirements, info: RunInfo, records: Sequence[Record]) -> Iterator[str]:
     counts = Counter(record.prompt_key for record in records)
-    own = {record.prompt.text_hash: record.prompt for record in records}
-    order = [prompt for prompt in info.prompts if prompt.text_hash in own]
-    made_from = [text for prompt in order for text in prompt.texts]
-    scored_by = [prompt.score_prompt or prompt.text for prompt in order]
-    known = " or ".join(asked.prompts.values())
-    if asked.prompts.keys() & {fingerprint_prompt_list(made_from), fingerprint_prompt_list(scored_by)}:
-        pass  # the number is right, too; lists repeat prompts
-    elif asked.number and len(counts) != asked.number:
-        yield f"{len(counts)} prompt{'s' * (len(counts) != 1)}, not {asked.number}" + (f": {known}" if known else "")
-    elif asked.prompts:
+    used = {record.prompt.text_hash: record.prompt for record in records}
+    order = [prompt for prompt in info.prompts if prompt.text_hash in used]
+    generation_prompts = [text for prompt in order for text in prompt.texts]
+    scoring_prompts = [prompt.score_prompt or prompt.text for prompt in order]
+    known = " or ".join(required.prompts.values())
+    if required.prompts.keys() & {
+        fingerprint_prompt_list(generation_prompts),
+        fingerprint_prompt_list(scoring_prompts),
+    }:
+        pass  # the list matches; the count may differ because lists repeat prompts
+    elif required.number and len(counts) != required.number:
+        yield f"{len(counts)} prompt{'s' * (len(counts) != 1)}, not {required.number}" + (f": {known}" if known else "")
+    elif required.prompts:
         yield f"the prompts are not {known}"
-    each = sorted(set(counts.values()))
-    if asked.per_prompt and each != [asked.per_prompt]:
-        yield f"{_format_numbers(each)} video{'s' * (each != [1])} of each prompt, not {asked.per_prompt}"
+    videos_per_prompt = sorted(set(counts.values()))
+    if required.per_prompt and videos_per_prompt != [required.per_prompt]:
+        noun = "video" if videos_per_prompt == [1] else "videos"
+        yield f"{_format_numbers(videos_per_prompt)} {noun} of each prompt, not {required.per_prompt}"
 
 
 def _all_video_deviations(protocol: Protocol, videos: Sequence[VideoShape]) -> Iterator[str]:
-    """Yields the deviations of videos from what the protocol asks for, then from those of its published rows."""
-    found = [*_video_deviations(protocol.asked, videos)]
-    yield from found
-    for rows in protocol.published:
-        whose = f" as in {rows.source}" if len(protocol.published) > 1 else ""
-        yield from (f"{clause}{whose}" for clause in _video_deviations(rows.videos, videos) if clause not in found)
+    """Yield how the videos deviate from the protocol's requirements, and from the videos of the published models."""
+    clauses = [*_video_deviations(protocol.asked, videos)]
+    yield from clauses
+    for table in protocol.published:
+        source = f" as in {table.source}" if len(protocol.published) > 1 else ""
+        yield from (f"{clause}{source}" for clause in _video_deviations(table.videos, videos) if clause not in clauses)
 
 
-def _video_deviations(asked: VideoRequirements, videos: Sequence[VideoShape]) -> Iterator[str]:
-    """Yields the deviations of videos from what is asked of them."""
+def _video_deviations(required: VideoRequirements, videos: Sequence[VideoShape]) -> Iterator[str]:
+    """Yield how the length, frame rate and resolution of the videos deviate from the requirements."""
     frames = {frames for frames, _, _ in videos}
-    if asked.frames and frames != set(asked.frames):
-        yield f"videos of {_format_numbers(sorted(frames))} frames, not {_format_numbers(asked.frames)}"
+    if required.frames and frames != set(required.frames):
+        yield f"videos of {_format_numbers(sorted(frames))} frames, not {_format_numbers(required.frames)}"
     seconds = sorted({round(frames / rate, 1) for frames, rate, _ in videos if rate})
-    if asked.seconds and not any(
-        all(_is_close_duration(length, wanted) for length in seconds) for wanted in asked.seconds
+    if required.seconds and not any(
+        all(_is_close_duration(length, wanted) for length in seconds) for wanted in required.seconds
     ):
-        yield f"videos of {_format_numbers(seconds)} s, not {_format_numbers(asked.seconds, 'or')} s"
-    if seconds and seconds[0] < asked.from_seconds:
-        yield f"videos of {_format_numbers(seconds)} s, not {asked.from_seconds:g} s or more"
-    if seconds and asked.under_seconds and seconds[-1] >= asked.under_seconds:
-        yield f"videos of {_format_numbers(seconds)} s, not under {asked.under_seconds:g} s"
+        yield f"videos of {_format_numbers(seconds)} s, not {_format_numbers(required.seconds, 'or')} s"
+    if seconds and seconds[0] < required.from_seconds:
+        yield f"videos of {_format_numbers(seconds)} s, not {required.from_seconds:g} s or more"
+    if seconds and required.under_seconds and seconds[-1] >= required.under_seconds:
+        yield f"videos of {_format_numbers(seconds)} s, not under {required.under_seconds:g} s"
     rates = {rate for _, rate, _ in videos if rate}
-    if asked.fps and rates - {asked.fps}:
-        yield f"{_format_numbers(sorted(rates))} frames a second, not {asked.fps:g}"
+    if required.fps and rates - {required.fps}:
+        yield f"{_format_numbers(sorted(rates))} fps, not {required.fps:g}"
     if any(not rate for _, rate, _ in videos) and (
-        asked.fps or asked.seconds or asked.from_seconds or asked.under_seconds
+        required.fps or required.seconds or required.from_seconds or required.under_seconds
     ):
         yield "videos that state no frame rate"
     sizes = join_words(sorted({f"{width} × {height}" for _, _, (width, height) in videos}))
-    if asked.size and {size for _, _, size in videos} - {tuple(asked.size)}:
-        yield f"videos of {sizes}, not {asked.size[0]} × {asked.size[1]}"
-    if asked.shorter_side and {min(size) for _, _, size in videos} - {asked.shorter_side}:
-        yield f"videos of {sizes}, not {asked.shorter_side}p"
+    if required.size and {size for _, _, size in videos} - {tuple(required.size)}:
+        yield f"videos of {sizes}, not {required.size[0]} × {required.size[1]}"
+    if required.shorter_side and {min(size) for _, _, size in videos} - {required.shorter_side}:
+        yield f"videos of {sizes}, not {required.shorter_side}p"
 
 
 def _is_close_duration(length: float, wanted: float) -> bool:
@@ -173,24 +178,26 @@ def _is_close_duration(length: float, wanted: float) -> bool:
 
 
 def _format_numbers(numbers: Sequence[float], last: str = "and") -> str:
-    """Returns numbers in words; of more than four the lowest and the highest."""
+    """Join numbers for a sentence. More than four are shown as a range."""
     shown = [f"{number:g}" for number in numbers]
     return join_words(shown, last) if len(shown) <= 4 else f"{shown[0]} to {shown[-1]}"
 
 
 def _setting_deviations(protocol: Protocol, records: Sequence[Record]) -> Iterator[str]:
-    """Yields a clause for every column by settings that are not the protocol's, such as a miniature network."""
+    """Yield a clause for each metric whose settings differ from the protocol's, such as toy weights."""
     if protocol.name not in packaged_profiles():
         return
-    catalog, read = find_plugins(), {source_metric(column.metric) for column in protocol.columns.values()}
+    catalog = find_plugins()
+    used_metrics = {source_metric(column.metric) for column in protocol.columns.values()}
     settings_of = metric_settings(catalog, load_profile(protocol.name))
-    for name, settings in [(name, own) for name, own in settings_of.items() if name in read]:
-        asked, found = resolve_key_settings(catalog.metrics[name], settings), dict[str, None]()
+    for name, settings in [(name, actual) for name, actual in settings_of.items() if name in used_metrics]:
+        required = resolve_key_settings(catalog.metrics[name], settings)
+        differences = dict[str, None]()
         for score in [record.scores[name] for record in records if name in record.scores]:
-            for key, value in asked.items() if score.value is not None else ():
-                own = score.settings.get(key, value)
-                if own != value and (key not in LOCATION_SETTINGS or str(own).startswith("mini:")):
-                    shown = str(own).partition("#")[0]  # without the fingerprint of weights
-                    found[f"{key} = {shown}, not {value or 'the released one'}"] = None
-        if found:
-            yield f"{name} was computed with {'; '.join(found)}"
+            for key, value in required.items() if score.value is not None else ():
+                actual = score.settings.get(key, value)
+                if actual != value and (key not in LOCATION_SETTINGS or str(actual).startswith("mini:")):
+                    shown = str(actual).partition("#")[0]  # without the fingerprint of weights
+                    differences[f"{key} = {shown}, not {value or 'the pretrained one'}"] = None
+        if differences:
+            yield f"{name} was computed with {'; '.join(differences)}"

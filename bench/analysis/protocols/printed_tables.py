@@ -1,11 +1,11 @@
-r"""Reads a table as people paste it: Markdown, LaTeX, text with separators, or a workbook.
+r"""Parse a table copied from a paper or README: Markdown, LaTeX, delimited text or an XLSX workbook.
 
-Marks are taken off the cells (bold, underlines, colours, links), and cells that span several columns are repeated.
+Formatting (bold, underline, color, links) is removed, and a cell that spans several columns is repeated in each.
 
 Example:
-    >>> numbers_of(printed_cells("| Method | Total ↑ |\n|---|---|\n| Ours | **84.31** |")).to_dict()
+    >>> extract_numbers(parse_cells("| Method | Total ↑ |\n|---|---|\n| Ours | **84.31** |")).to_dict()
     {'Total ↑': {'Ours': '84.31'}}
-    >>> numbers_of(printed_cells(r"Method & Total \\ \midrule Ours & \textbf{84.31} \\")).to_dict()
+    >>> extract_numbers(parse_cells(r"Method & Total \\ \midrule Ours & \textbf{84.31} \\")).to_dict()
     {'Total': {'Ours': '84.31'}}
 """
 
@@ -24,9 +24,9 @@ from bench.errors import ConfigError
 from bench.inputs.tables.file_formats import decode_text, parse_workbook, read_file_bytes
 
 NUMBER = re.compile(
-    r"""[~≈<>*†‡§\s]*                               # marks before it
+    r"""[~≈<>*†‡§\s]*                               # leading marks
     (?P<number>[+-]?(?:\d{1,3}(?:,\d{3})+(?:\.\d+)?|\d+(?:[.,]\d+)?|[.,]\d+))
-    \s*%?\s*(?:[±(\[↑↓▲▼*†‡§¹²³+].*)?               # a deviation, a difference or marks behind it""",
+    \s*%?\s*(?:[±(\[↑↓▲▼*†‡§¹²³+].*)?               # a trailing deviation, difference or marks""",
     re.VERBOSE,
 )
 
@@ -34,23 +34,23 @@ COMMAND = re.compile(
     r"\\([A-Za-z]++)\*?+\s*+(?:\([lr]+\))?+((?:\[[^\]]*\]|\{[^{}]*\})*+)(?!\{)"
     r"|(?<![\w}\]*])\{([^{}]*)\}"
 )
-"""A LaTeX command whose arguments hold no braces, or such braces without a command."""
+"""Matches a LaTeX command whose arguments contain no braces, or an innermost brace group without a command."""
 
 IGNORED_COMMANDS = re.compile(
     r"(cell|row|column|arrayrule)?color|cite[pt]?|ref|label|(table)?footnote(mark)?|cmidrule|cline|(special)?rule"
     r"|vspace|hspace|fontsize|setlength|begin|end|caption|addlinespace"
 )
-"""LaTeX commands whose arguments are no text of the cell."""
+"""LaTeX commands whose arguments are not part of the cell's text."""
 
 SYMBOLS = {"uparrow": "↑", "downarrow": "↓", "pm": "±", "times": "×", "Delta": "Δ", "dagger": "†", "ddagger": "‡"}
-"""LaTeX commands that print a sign."""
+"""LaTeX commands that print a symbol."""
 
 
 def read_cells(source: str) -> pd.DataFrame:
-    """Returns the cells of the table in a file, of a workbook in its first sheet with one; "-" is the standard input.
+    """Read the table in a file, or in the first sheet of a workbook that has one. "-" reads standard input.
 
     Raises:
-        ConfigError: the file cannot be read, or holds no table.
+        ConfigError: The file is unreadable or contains no table.
     """
     content = sys.stdin.buffer.read() if source == "-" else read_file_bytes(Path(source), f"table {source}")
     if content.startswith(b"PK"):  # a workbook
@@ -59,12 +59,12 @@ def read_cells(source: str) -> pd.DataFrame:
         tables = [parse_cells(decode_text(content, source)[0])]
     cells = next((table for table in tables if len(table) > 1), None)
     if cells is None:
-        raise ConfigError(f"{source} holds no table; give CSV, XLSX, Markdown or LaTeX with heads above the numbers")
+        raise ConfigError(f"{source} contains no table. Pass CSV, XLSX, Markdown or LaTeX with a header row")
     return cells
 
 
 def parse_cells(text: str) -> pd.DataFrame:
-    """Returns the cells of the table in a text, without its rules and empty rows."""
+    """Split a text into table cells, without rules and empty rows."""
     if re.search(r"(?<!\\)&", text) and "\\\\" in text:
         line = " ".join(re.sub(r"(?<!\\)%.*", "", text).split()).replace(r"\&", "and")
         rows = _latex_to_text(re.sub(r"\\\\\*?(\s*\[[^\]]*\])?", "\n", line)).split("\n")
@@ -73,48 +73,55 @@ def parse_cells(text: str) -> pd.DataFrame:
     if sum("|" in line for line in lines) >= 2:
         rows = [line.strip("|") for line in lines if line.count("|") > 1 and not re.fullmatch(r"[|\s:-]+", line)]
         return clean_cells(re.split(r"(?<!\\)\|", row) for row in rows)
-    for mark in "\t;,":
-        if sum(mark in line for line in lines) > len(lines) / 2:
-            return clean_cells(csv.reader(text.splitlines(), delimiter=mark))
+    for delimiter in "\t;,":
+        if sum(delimiter in line for line in lines) > len(lines) / 2:
+            return clean_cells(csv.reader(text.splitlines(), delimiter=delimiter))
     return clean_cells(re.split(r"\s{2,}", line) for line in lines)
 
 
 def clean_cells(rows: Iterable[Sequence[str]]) -> pd.DataFrame:
-    """Returns cells without marks, and no empty rows."""
+    """Return the cells as a DataFrame, without markup and empty rows."""
     cleaned = ([_strip_markup(cell) for cell in row] for row in rows)
     return pd.DataFrame([row for row in cleaned if any(row)]).fillna("")
 
 
 def extract_numbers(cells: pd.DataFrame) -> pd.DataFrame:
-    """Returns the numbers as printed, by system and lowest head; rows with more words than numbers are left out."""
+    """Return the numbers as strings, indexed by model and innermost header. Rows that are mostly text are dropped."""
     numbers = cells.map(_extract_digits)
-    counts, filled = numbers.iloc[:, 1:].count(axis=1), cells.iloc[:, 1:].ne("").sum(axis=1)
-    rows = (counts > 0) & (2 * counts >= filled)
-    above = cells[~rows.cummax() & (cells[cells != ""].nunique(axis=1) > 1)]  # one text alone names a group of systems
-    heads = [next((cell for cell in above[place][::-1] if re.search(r"\w", cell)), "") for place in cells]  # not "↑"
-    systems = cells.where(numbers.isna() & (cells != "")).bfill(axis=1).iloc[:, 0].fillna(cells.iloc[:, 0])
-    table = numbers.set_axis(systems).set_axis(heads, axis=1)[rows.to_numpy()].iloc[:, 1:].dropna(axis=1, how="all")
-    comma = "" if any("." in cell for cell in cells[rows].iloc[:, 1:].to_numpy().flat) else "."
-    return table.map(lambda digits: digits.replace(",", comma), na_action="ignore")
+    number_counts = numbers.iloc[:, 1:].count(axis=1)
+    filled_counts = cells.iloc[:, 1:].ne("").sum(axis=1)
+    is_data_row = (number_counts > 0) & (2 * number_counts >= filled_counts)
+
+    # A row with a single distinct text labels a group of models and is not a header.
+    header_rows = cells[~is_data_row.cummax() & (cells[cells != ""].nunique(axis=1) > 1)]
+    # Take the lowest header that has a letter or digit, which skips arrows such as "↑".
+    headers = [next((cell for cell in header_rows[index][::-1] if re.search(r"\w", cell)), "") for index in cells]
+    models = cells.where(numbers.isna() & (cells != "")).bfill(axis=1).iloc[:, 0].fillna(cells.iloc[:, 0])
+    labeled = numbers.set_axis(models).set_axis(headers, axis=1)
+    table = labeled[is_data_row.to_numpy()].iloc[:, 1:].dropna(axis=1, how="all")
+
+    # Commas separate thousands if the table has decimal points. Otherwise they are decimal commas.
+    has_points = any("." in cell for cell in cells[is_data_row].iloc[:, 1:].to_numpy().flat)
+    return table.map(lambda digits: digits.replace(",", "" if has_points else "."), na_action="ignore")
 
 
 def _extract_digits(cell: str) -> str | None:
-    found = NUMBER.fullmatch(cell.replace("−", "-"))
-    return found["number"] if found else None
+    match = NUMBER.fullmatch(cell.replace("−", "-"))
+    return match["number"] if match else None
 
 
 def _latex_to_text(text: str) -> str:
-    """Returns what LaTeX prints; a cell that spans several columns stands in each of them."""
-    found = 1
-    while found:  # from the innermost braces outwards
-        text, found = COMMAND.subn(_expand_command, text)
+    """Convert LaTeX to plain text. A multi-column cell is repeated in each of its columns."""
+    replacements = 1
+    while replacements:  # from the innermost braces outwards
+        text, replacements = COMMAND.subn(_expand_command, text)
     return re.sub(r"\\(?=[%_#])|[{}$~]|(?<!\\)[_^]", " ", text)
 
 
 def _expand_command(command: re.Match[str]) -> str:
-    name, arguments, alone = command.groups()
+    name, arguments, group = command.groups()
     if name is None:
-        return str(alone)
+        return str(group)
     texts = re.findall(r"\{([^{}]*)\}", arguments)
     if IGNORED_COMMANDS.fullmatch(name):
         return ""
@@ -123,7 +130,7 @@ def _expand_command(command: re.Match[str]) -> str:
 
 
 def _strip_markup(cell: str) -> str:
-    """Returns a cell without marks of Markdown, HTML and LaTeX, white space collapsed."""
+    """Remove Markdown, HTML and LaTeX markup from a cell, and collapse whitespace."""
     cell = _latex_to_text(cell) if re.search(r"\\[A-Za-z]|\$", cell) else cell
     cell = re.sub(r"</?[A-Za-z][^<>]*>", " ", html.unescape(cell))
     cell = re.sub(r"!?\[([^\]]*)\]\([^)]*\)", r"\1", cell)

@@ -1,4 +1,4 @@
-"""StreamingT2V's Table 1, whose order of rows and columns every table has."""
+"""StreamingT2V's Table 1, which sets the default order of models and columns in every results table."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from bench.config.profile import load_profile
 from bench.config.protocol import get_protocol
 
 TABLE_1 = ("mawe", "scuts", "clip")
-"""Its columns, in order."""
+"""The metrics of Table 1, in order."""
 
 
 class PublishedRow(NamedTuple):
-    """A system in StreamingT2V's Table 1: its place from the top, its group, and its values by metric."""
+    """A model in Table 1: its position from the top, its group, and its values by metric."""
 
     place: int = 99
     group: str = ""
@@ -24,7 +24,7 @@ class PublishedRow(NamedTuple):
 
 
 def find_published_row(method: str) -> PublishedRow:
-    """Returns the row of a method, which is called after its title; one of no values for a method without one."""
+    """Return the row whose title matches a method name, or an empty row if the method is not in Table 1."""
     return _load_table_1().get(_normalize_name(method), PublishedRow())
 
 
@@ -33,8 +33,11 @@ def _load_table_1() -> Mapping[str, PublishedRow]:
     protocol = get_protocol(load_profile("table1"))
     assert protocol is not None
     (table,) = protocol.published
-    groups = {system: group for group, systems in table.groups.items() for system in systems}
-    return {_normalize_name(one): PublishedRow(n, groups[one], own) for n, (one, own) in enumerate(table.rows.items())}
+    groups = {model: group for group, models in table.groups.items() for model in models}
+    return {
+        _normalize_name(title): PublishedRow(n, groups[title], values)
+        for n, (title, values) in enumerate(table.rows.items())
+    }
 
 
 def _normalize_name(name: str) -> str:

@@ -1,4 +1,4 @@
-"""`compare --reference`: reads the videos of two versions, and says how far they are apart, frame by frame."""
+"""`compare --reference`: measure frame by frame how far the videos of two versions differ."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pathlib import Path
 import numpy as np
 
 from bench.analysis.leaderboard.fidelity import MIN_MATCHING_PSNR
-from bench.analysis.regression import runs as sides
+from bench.analysis.regression import runs
 from bench.analysis.regression.gate import Change, CompareOptions, Margin, VersionComparison, assemble_comparison
 from bench.analysis.regression.metric_comparison import MarginTest, MetricComparison
 from bench.analysis.regression.runs import OLD
@@ -29,41 +29,51 @@ METRICS: Mapping[str, type[Fidelity]] = {cls.info.name: cls for cls in (Psnr, Ss
 
 
 def compare_videos(old: str, new: str, options: CompareOptions) -> VersionComparison:
-    """Returns how far the videos of a new version are from the old one's; a margin is the value that has to be reached.
+    """Compare the videos of a new version with those of the old version, frame by frame.
 
     Args:
-        old: a run folder, an address, or a row of one.
-        new: likewise.
-        options: its margins name the metrics; without any, PSNR has to reach `MIN_MATCHING_PSNR`.
+        old: The old version, as a results folder or URL, optionally followed by `:MODEL`.
+        new: The new version, in the same form.
+        options: Each margin names a metric and the value that it must reach. By default, PSNR must reach
+            `MIN_MATCHING_PSNR`.
 
     Raises:
-        ConfigError: a margin is not of this kind, or no videos pair.
-        StoreError: a video is missing, or is not the one that was scored.
+        ConfigError: A margin is relative or names another metric, or no videos can be paired.
+        StoreError: A video is missing or has changed since it was scored.
     """
     margins = options.margins or {"psnr": Margin(MIN_MATCHING_PSNR, relative=False)}
     if options.metrics or any(name not in METRICS or margin.relative for name, margin in margins.items()):
         raise ConfigError(
-            f"--reference compares videos by {', '.join(METRICS)}: name each in --margin with the value that it has to "
-            "reach, such as --margin psnr=30,lpips=0.1, and none in --metrics"
+            f"--reference compares videos by {', '.join(METRICS)}. Do not use --metrics. Give each metric's "
+            "required value in --margin, such as --margin psnr=30,lpips=0.1"
         )
-    if bundles := [word for word in (old, new) if sides.split_run_argument(word)[0].endswith(".zip")]:
+    if bundles := [argument for argument in (old, new) if runs.split_run_argument(argument)[0].endswith(".zip")]:
         raise ConfigError(
-            f"--reference reads videos, and the bundle {bundles[0]} holds none: name the folder of its run"
+            f"--reference needs the videos, but the bundle {bundles[0]} has none. Pass the results folder instead"
         )
     metrics = [_load_metric(name) for name in margins]
-    versions = sides.open_versions(old, new)
+    versions = runs.open_versions(old, new)
     results = Results(versions)
-    pairs = [(was, now) for was, now in _pair_videos(versions.records) if was.status == now.status == "ok"]
-    missing = len(sides.version_videos(results, OLD)) + results.count_pending(OLD) - len(pairs)
+    pairs = [
+        (old_video, new_video)
+        for old_video, new_video in _pair_videos(versions.records)
+        if old_video.status == new_video.status == "ok"
+    ]
+    missing = len(runs.version_videos(results, OLD)) + results.count_pending(OLD) - len(pairs)
     gaps = (
-        (f"videos are missing: {missing} of {sides.version_title(results, OLD)} have no finished pair",)
+        (f"videos are missing: {missing} of {runs.version_title(results, OLD)} have no finished pair",)
         if missing
         else ()
     )
-    changes, notes = [], list[str]()
+    changes = []
+    notes = list[str]()
     for metric, margin in zip(metrics, margins.values(), strict=True):
         scores = [
-            (now, compare(metric, (now, versions.frames(now)), (was, versions.frames(was)))) for was, now in pairs
+            (
+                new_video,
+                compare(metric, (new_video, versions.frames(new_video)), (old_video, versions.frames(old_video))),
+            )
+            for old_video, new_video in pairs
         ]
         change = _compute_change(metric, scores, margin.size)
         failures = change.failures if options.allow_missing and pairs else (*gaps, *change.failures)
@@ -111,45 +121,46 @@ def _to_metric_comparison(metric: Fidelity, margin: Margin, change: Change) -> M
 
 
 def _compute_change(metric: Fidelity, scores: Sequence[tuple[Record, Score]], limit: float) -> Change:
-    """Returns a metric's row: the old version is equal to itself, and the new one has the value of all its pairs."""
-    info, equal = metric.info, _pool_series(metric, [[metric.equal]])
+    """Return the table row of a metric. The old value is a perfect match, and the new value pools all pairs."""
+    info = metric.info
+    perfect = _pool_series(metric, [[metric.equal]])
     compared = [(record, score) for record, score in scores if score.value is not None]
     lacks = tuple(dict.fromkeys(f"cannot be compared: {score.reason}" for _, score in scores if score.value is None))
-    row = Change(info.name, "not compared", equal, None, margin=limit, failures=lacks, lacks=lacks)
+    row = Change(info.name, "not compared", perfect, None, margin=limit, failures=lacks, lacks=lacks)
     row = row._replace(title=info.title, unit=info.unit, better=info.better)
     if not compared:
         return row
     value = _pool_series(metric, [score.series[metric.column] for _, score in compared])
-    kept = value >= limit if info.better == "higher" else value <= limit
+    is_within_margin = value >= limit if info.better == "higher" else value <= limit
     return row._replace(
-        verdict="worse" if not kept else "equal" if value == equal else "not worse",
+        verdict="worse" if not is_within_margin else "equal" if value == perfect else "not worse",
         new=value,
         prompts=len({record.prompt_key for record, _ in compared}),
         videos=len(compared),
-        margin_kept=kept,
-        failures=lacks if kept else (*lacks, f"{value:.4g} is beyond the margin of {limit:g}"),
+        margin_kept=is_within_margin,
+        failures=lacks if is_within_margin else (*lacks, f"{value:.4g} is beyond the margin of {limit:g}"),
     )
 
 
 def _pool_series(metric: Fidelity, series: Sequence[Sequence[float | None]]) -> float:
-    """Returns the value of several videos, from the means of their series."""
+    """Pool the per-frame series of several videos into one value on the metric's scale."""
     means = [np.array(values, dtype=np.float64).mean() for values in series]
     return float(metric.scaled(np.array([np.mean(means)]))[0])
 
 
 def _describe_worst_pair(metric: MetricInfo, scores: Sequence[tuple[Record, Score]], limit: float) -> Iterator[str]:
-    """Yields what is asked of a metric, and the pair that is furthest apart: a mean may hide it."""
+    """Yield the required value of a metric, and the worst pair of videos, which the mean could hide."""
     higher = metric.better == "higher"
-    yield f"Frame by frame, {metric.title} over all pairs has to be {limit:g} or {'more' if higher else 'less'}."
+    yield f"Frame by frame, {metric.title} over all pairs must be {limit:g} or {'more' if higher else 'less'}."
     values = [(score.value, record) for record, score in scores if score.value is not None]
     if len({value for value, _ in values}) > 1:
         value, record = (min if higher else max)(values, key=itemgetter(0))
         name = Path(record.source).name or f"{record.prompt.id}, seed {record.seed}"
-        yield f"The pair furthest apart has {value:.4g}: {name}."
+        yield f"The worst pair scores {value:.4g}: {name}."
 
 
 def _load_metric(name: str) -> Fidelity:
-    """Returns a metric with its network: weights that are missing show before any video is read."""
+    """Create a metric and load its weights, so that missing weights are reported before any video is read."""
     settings = {"weights": ""} if name == "lpips" else {}
     metric: Fidelity = construct(METRICS[name], with_local_weights(name, settings, ""), name)
     metric.beside(None, 1.0)

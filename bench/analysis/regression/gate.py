@@ -1,7 +1,7 @@
-"""Compares two versions of a model: is the new one worse, by how much, and could these prompts have shown it?
+"""The regression gate: test whether a new version of a model is worse than the old one, and by how much.
 
 Example:
-    >>> margins_of("mawe=5%,clip=0.5")
+    >>> parse_margins("mawe=5%,clip=0.5")
     {'mawe': Margin(size=5.0, relative=True), 'clip': Margin(size=0.5, relative=False)}
 """
 
@@ -19,7 +19,7 @@ import pandas as pd
 from bench._system.console import split_commas
 from bench.analysis.dataframes.comparisons import compare_pairs, paired_values, prompt_codes
 from bench.analysis.leaderboard.flags import find_static_flag
-from bench.analysis.regression import runs as sides
+from bench.analysis.regression import runs
 from bench.analysis.regression.added_metrics import ADDED_METRICS, describe_too_few_prompts, drop_unscored, is_added
 from bench.analysis.regression.metric_comparison import Margin, MarginTest, MetricComparison, Verdict
 from bench.analysis.regression.runs import NEW, OLD
@@ -61,20 +61,20 @@ __all__ = [
 ]
 
 MIN_VISIBLE_LOSS = {EXPOSURE: 0.4, NOISE.name: 0.25, BLUR.name: 0.1}
-"""Smallest loss that counts, in the metric's unit: nobody sees less, and coding a video again may cost as much."""
+"""The smallest loss that counts, in the metric's unit. Less is invisible, and re-encoding can cause as much."""
 
 MIN_RESOLVABLE_LOSS = {"degradation": 0.2, "stagnation": 5.0, "stable_time": 0.5}
-"""Like `MIN_VISIBLE_LOSS`, but not for plugins of these names. These metrics cannot resolve smaller losses."""
+"""The smallest loss that these built-in metrics can resolve. Does not apply to plugins of the same names."""
 
 NO_GAIN_METRICS = frozenset({NOISE.name, BLUR.name})
-"""Faults of which less is no gain by itself: compression takes noise out, too."""
+"""Metrics whose improvement does not count as "better". Compression, for example, also removes noise."""
 
 
 def parse_margins(text: str, option: str = "--margin") -> dict[str, Margin]:
-    """Returns the margins in a text such as "mawe=5%,clip=0.5" by metric.
+    """Parse margins such as "mawe=5%,clip=0.5" into a mapping by metric.
 
     Raises:
-        ConfigError: one is no number above 0.
+        ConfigError: A margin is not a positive number.
     """
     margins = {}
     for word in split_commas(text):
@@ -85,14 +85,14 @@ def parse_margins(text: str, option: str = "--margin") -> dict[str, Margin]:
         except ValueError:
             size = math.nan
         if not name or not 0 < size < math.inf:
-            raise ConfigError(f"{option} {word!r}: write METRIC=NUMBER or METRIC=PERCENT%, above 0, such as mawe=5%")
+            raise ConfigError(f"{option} {word!r}: expected METRIC=NUMBER or METRIC=PERCENT% above 0, such as mawe=5%")
         margins[name] = Margin(size, relative)
     return margins
 
 
 @dataclass(frozen=True, kw_only=True)
 class CompareOptions:
-    """What `compare` is asked for: `bench.compare` describes it."""
+    """The options of `bench.compare`, which documents them."""
 
     metrics: Sequence[str] = ()
     margins: Mapping[str, Margin] = field(default_factory=dict)
@@ -101,11 +101,11 @@ class CompareOptions:
 
     @property
     def named(self) -> tuple[str, ...]:
-        """The metrics that were asked for, with a margin or without."""
+        """The metrics that the user requested, with or without a margin."""
         return tuple(dict.fromkeys((*self.metrics, *self.margins)))
 
     def decides(self, metric: str) -> bool:
-        """Returns whether the gate looks at a metric."""
+        """Return whether a metric can fail the gate."""
         return metric in self.margins or (not self.margins if self.fail_if_worse is None else self.fail_if_worse)
 
 
@@ -113,14 +113,14 @@ class Change(NamedTuple):
     """A row of `VersionComparison.table`: one metric, over the videos for which both versions have a value.
 
     Attributes:
-        old, new: means.
-        difference, low, high, p, p_holm: the paired test of new minus old.
-        smallest: difference that these prompts would probably have shown.
-        margin: in the metric's unit.
-        failures: why the gate fails on this metric.
-        lacks: why scores cannot be compared or are missing.
+        old, new: The means of the two versions.
+        difference, low, high, p, p_holm: The paired test of new minus old.
+        smallest: The minimum detectable difference at 80 % power.
+        margin: The largest accepted loss, in the metric's unit.
+        failures: Why the gate fails on this metric.
+        lacks: Why scores are missing or cannot be compared.
         interval: How `low` and `high` were computed. "sign-flip" is the interval that agrees with `p_holm`. Where that
-            interval is unbounded or a single point, "bootstrap" is the uncorrected 95 % percentile interval, which is
+            interval is unbounded or a single point, "bootstrap" is the uncorrected 95 % bootstrap interval, which is
             too narrow below ten prompts and decides nothing. Empty if there is no interval.
     """
 
@@ -148,17 +148,17 @@ class Change(NamedTuple):
 
 @dataclass(frozen=True)
 class VersionComparison:
-    """Two versions of a model on the same prompts and seeds.
+    """The comparison of two versions of a model on the same prompts and seeds.
 
     Attributes:
-        old: name of the old version.
-        new: name of the new one.
-        table: a `Change` per metric.
-        pairs: videos that both have.
-        prompts: of these videos.
-        only_old: videos that only the old version has.
-        only_new: videos that only the new one has.
-        notes: sentences about what is damaged or left out.
+        old: The name of the old version.
+        new: The name of the new version.
+        table: One `Change` per metric.
+        pairs: Number of videos that both versions have.
+        prompts: Number of distinct prompts among these videos.
+        only_old: Number of videos that only the old version has.
+        only_new: Number of videos that only the new version has.
+        notes: Notes on corrupt records and omitted metrics.
         metrics: The rows of `table` as objects, with the full tests.
     """
 
@@ -179,39 +179,39 @@ class VersionComparison:
 
     @property
     def failures(self) -> dict[str, tuple[str, ...]]:
-        """Why the gate fails, by metric; empty if it passes."""
+        """The reasons why the gate fails, by metric. Empty if it passes."""
         return {row.metric: row.failures for row in self.rows if row.failures}
 
     @property
     def passed(self) -> bool:
-        """Whether the gate passes: nothing is visibly worse, every margin is kept, and no score is missing."""
+        """True if no metric is visibly worse, every margin is met, and no score is missing."""
         return not self.failures
 
 
 def compare_versions(versions: Sources, options: CompareOptions) -> VersionComparison:
-    """Returns what changed from one version to the next, metric by metric; `sides.open_sides` gives both.
+    """Compare two versions, as returned by `runs.open_versions`, on each metric.
 
     Raises:
-        ConfigError: no video pairs, or a metric is unknown or ranks nothing.
+        ConfigError: No videos can be paired, or a requested metric is unknown or diagnostic.
     """
-    results = Results(sides.add_derived_metrics(versions))
-    sides.pair_videos(results)  # raises if the versions have no video in common
+    results = Results(runs.add_derived_metrics(versions))
+    runs.pair_videos(results)  # raises if the versions have no video in common
     selected, notes = drop_unscored(results, choose_metrics(results, options), options.named)
     if not selected:
         raise ConfigError(" ".join(("The two versions have no ranking metric in common.", *notes)))
-    standstill = _describe_static_videos(results)
-    comparisons = _compare_metrics(results, selected, options, still=bool(standstill))
+    static_note = _describe_static_videos(results)
+    comparisons = _compare_metrics(results, selected, options, still=bool(static_note))
     if _is_undecidable(comparisons):
-        fewer = _compare_decidable_subset(results, selected, options, still=bool(standstill))
-        if fewer:
-            kept = [comparison.metric for comparison in fewer]
+        subset = _compare_decidable_subset(results, selected, options, still=bool(static_note))
+        if subset:
+            kept = [comparison.metric for comparison in subset]
             dropped = [metric for metric in selected if metric not in kept]
             prompts = max(comparison.test.n for comparison in comparisons)
             notes.append(describe_too_few_prompts(dropped, prompts, fewest_prompts(_count_tests(comparisons))))
-            comparisons = fewer
-    if standstill:
-        notes.append(standstill)
-    return assemble_comparison(results, [_table_row(one) for one in comparisons], notes, comparisons)
+            comparisons = subset
+    if static_note:
+        notes.append(static_note)
+    return assemble_comparison(results, [_table_row(comparison) for comparison in comparisons], notes, comparisons)
 
 
 def _compare_decidable_subset(
@@ -257,8 +257,8 @@ def _compare_metrics(
     results: Results, metrics: Sequence[MetricInfo], options: CompareOptions, *, still: bool
 ) -> list[MetricComparison]:
     """Test metrics as one Holm family, and decide on which of them the gate fails."""
-    paired = [*chain(*zip(*sides.pair_videos(results), strict=True))]
-    obstacles = {metric.name: sides.why_incomparable(paired, metric.name) for metric in metrics}
+    paired = [*chain(*zip(*runs.pair_videos(results), strict=True))]
+    obstacles = {metric.name: runs.why_incomparable(paired, metric.name) for metric in metrics}
     tested = compare_pairs(
         {name: () if why else (NEW, OLD) for name, why in obstacles.items()}, metrics, results.scores
     )
@@ -283,7 +283,7 @@ def _compare_metric(
     results: Results, metric: MetricInfo, test: PairedTest, num_tests: int, margin: Margin | None, *, still: bool
 ) -> MetricComparison:
     """Complete the paired test of one metric with means, verdict and margin test."""
-    values = paired_values(results.scores, metric.name, sides.SIDES)
+    values = paired_values(results.scores, metric.name, runs.SIDES)
     prompts = prompt_codes(results.scores)
     old, new = np.where(np.isfinite(values).all(axis=0) & (test.n > 0), values, np.nan)
     comparison = MetricComparison(
@@ -294,7 +294,7 @@ def _compare_metric(
         test=test if metric.unit == DECIBELS else _with_fallback_interval(test, new - old, prompts),
         p=test.p_holm,
         smallest=_detectable_difference(metric, test, num_tests),
-        missing=sides.describe_missing_scores(results, metric.name),
+        missing=runs.describe_missing_scores(results, metric.name),
         verdict=_decide_verdict(metric, test, still),
     )
     if margin and (limit := margin.of(comparison.old or 0.0)):  # a percentage of a mean of 0 is no margin
@@ -303,7 +303,7 @@ def _compare_metric(
     if comparison.verdict == "worse":
         return replace(comparison, failures=(comparison.worse_by,))
     if _has_too_few_prompts(comparison, num_tests):
-        failure = f"{test.n} prompts cannot show a loss, however large: it takes {fewest_prompts(num_tests)}"
+        failure = f"{test.n} prompts are too few to detect any loss: at least {fewest_prompts(num_tests)} are needed"
         return replace(comparison, failures=(failure,))
     return comparison
 
@@ -349,46 +349,47 @@ def assemble_comparison(
     results: Results, changes: Sequence[Change], notes: Sequence[str], metrics: Sequence[MetricComparison] = ()
 ) -> VersionComparison:
     """Assemble the comparison of two versions from its table rows, and count the videos behind it."""
-    pairs = sides.pair_videos(results)
+    pairs = runs.pair_videos(results)
     table = pd.DataFrame(changes)
     table["failures"] = [list(change.failures) for change in changes]
     return VersionComparison(
-        sides.version_title(results, OLD),
-        sides.version_title(results, NEW),
+        runs.version_title(results, OLD),
+        runs.version_title(results, NEW),
         table,
         pairs=len(pairs),
         prompts=len({old.prompt_key for old, _ in pairs}),
-        only_old=len(sides.version_videos(results, OLD)) - len(pairs),
-        only_new=len(sides.version_videos(results, NEW)) - len(pairs),
+        only_old=len(runs.version_videos(results, OLD)) - len(pairs),
+        only_new=len(runs.version_videos(results, NEW)) - len(pairs),
         notes=tuple(dict.fromkeys((*results.sources.notes, *results.notes, *notes))),
         metrics=tuple(metrics),
     )
 
 
 def choose_metrics(results: Results, options: CompareOptions) -> list[MetricInfo]:
-    """Returns the metrics to compare.
+    """Return the metrics to compare.
 
-    By default these are all that rank in the old run, so that none gets lost on the way, but those that are undefined
-    for every video of both: seams where nobody declared any. The reference row has no distance from itself to lose.
+    The default is every ranking metric of the old run, so that a metric missing from the new run fails the gate. Two
+    kinds are left out: metrics that are undefined for all videos, such as `seams` without declared seams, and reference
+    metrics if the old version is the reference itself.
     """
     known = {metric.name: metric for metric in results.info.metrics}
     scored = {name for record in results.finished(OLD) for name in record.scores}
     ranking = [
         name
         for name, metric in known.items()
-        if metric.better != "neither" and not sides.is_always_undefined(results, name)
+        if metric.better != "neither" and not runs.is_always_undefined(results, name)
         if not metric.needs_reference or name in scored
     ]
     chosen = list(dict.fromkeys((*(options.metrics or ranking), *options.margins)))
     for name in chosen:
         if name not in known:
-            raise ConfigError(f"no metric {name!r} in either run: there are {', '.join(known) or 'none'}")
+            raise ConfigError(f"no metric {name!r} in either run. Available: {', '.join(known) or 'none'}")
         if known[name].better == "neither":
-            raise ConfigError(f"{name} is a diagnosis that ranks nothing: neither direction is worse")
+            raise ConfigError(f"{name} is a diagnostic metric without a better direction, so it cannot be compared")
     if not chosen:
-        old = sides.version_title(results, OLD)
+        old = runs.version_title(results, OLD)
         raise ConfigError(
-            f"{old} has no metric that ranks and has a value, so nothing can be worse; score it with some"
+            f"{old} has no scores on a ranking metric, so there is nothing to compare. Score it with --metrics first"
         )
     return [known[name] for name in chosen]
 
@@ -398,16 +399,16 @@ def _to_named_tuples(table: pd.DataFrame) -> list[Any]:
 
 
 def _describe_static_videos(results: Results) -> str:
-    """Returns a note if the new version is better in nothing, since so many of its videos stand still."""
+    """Return a note if so many new videos are static that no improvement counts. Empty otherwise."""
     flag = find_static_flag(results.finished(NEW))
     if flag is None or not flag.unranked:
         return ""
-    new = sides.version_title(results, NEW)
-    return f"{new}: {flag.unranked}. It counts as better in nothing: a picture that stands still has few faults."
+    new = runs.version_title(results, NEW)
+    return f"{new}: {flag.unranked}. No improvement counts, because static videos score well on most metrics."
 
 
 def _decide_verdict(metric: MetricInfo, test: PairedTest, still: bool) -> Verdict:
-    """Returns the new version in words; `still` says that its videos stand still."""
+    """Return the verdict on the new version. If its videos are static (`still`), it is never "better"."""
     if test.difference is None:
         return "not compared"
     if not test.difference and not test.std:
@@ -422,16 +423,16 @@ def _decide_verdict(metric: MetricInfo, test: PairedTest, still: bool) -> Verdic
 
 
 def _mean_over_prompts(metric: MetricInfo, values: Array, prompts: Sequence[int]) -> float | None:
-    """Returns the mean over prompts of one value per video; in decibels, that of the errors behind them."""
-    is_level = metric.unit == DECIBELS
-    (means,) = mean_per_prompt((db_to_mse(values) if is_level else values)[None], cluster_codes(prompts))
+    """Average one value per video over seeds and then over prompts. Decibels are averaged as mean squared errors."""
+    is_decibels = metric.unit == DECIBELS
+    (means,) = mean_per_prompt((db_to_mse(values) if is_decibels else values)[None], cluster_codes(prompts))
     mean = mean_defined(means.tolist())
-    return mse_to_db(mean) if is_level else mean
+    return mse_to_db(mean) if is_decibels else mean
 
 
-def _detectable_difference(metric: MetricInfo, test: PairedTest, number: int) -> float | None:
-    """Returns the smallest difference that a test would probably show; in decibels, that of so much more error."""
-    smallest = detectable_difference(test.std, test.n, number)
+def _detectable_difference(metric: MetricInfo, test: PairedTest, num_tests: int) -> float | None:
+    """Return the minimum detectable difference of a test. For decibels, convert the relative increase in error."""
+    smallest = detectable_difference(test.std, test.n, num_tests)
     if smallest is None or metric.unit != DECIBELS:
         return smallest
     return 10 * math.log10(1 + smallest / DECIBELS_PER_RELATIVE_ERROR)

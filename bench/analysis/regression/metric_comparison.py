@@ -82,14 +82,14 @@ class MetricComparison:
 
     @property
     def loss(self) -> float | None:
-        """How much worse the new version is. Negative if it is better."""
+        """The amount by which the new version is worse. Negative if it is better."""
         if self.test.difference is None:
             return None
         return self.test.difference if self.metric.better == "lower" else -self.test.difference
 
     @property
     def lacks(self) -> tuple[str, ...]:
-        """Why scores are missing or not comparable."""
+        """The reasons why scores are missing or not comparable."""
         if self.obstacle:
             return (f"cannot be compared: {self.obstacle}",)
         missing = self.missing or (() if self.videos else ("none is defined on both sides",))

@@ -1,4 +1,4 @@
-"""Keeps `compare` from mixing scores of frames that different revisions of the video reader produced."""
+"""Keep `compare` from mixing scores of frames that different revisions of the video reader produced."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from metrics.decoding.revisions import READER_REVISION
 from metrics.decoding.sources import IRREGULAR_STEPS
 
 OUTDATED_FRAMES = "outdated frames"
-"""Flag of a record whose scores are, or may be, of other frames than the reader yields now. It is never stored."""
+"""Flag of a record that may have been scored on other frames than the current reader yields. Never stored."""
 
 OUTDATED_OBSTACLE = (
     "an earlier release read some of the videos differently (it did not expand held frames of GIF, WebP and APNG, or "

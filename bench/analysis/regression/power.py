@@ -1,4 +1,4 @@
-"""Before there is a new version: how many prompts it takes to show a loss."""
+"""Power analysis: estimate from the old version alone how many prompts are needed to detect a loss."""
 
 from __future__ import annotations
 
@@ -19,18 +19,18 @@ from bench.analysis.temporal.windows import VIDEO
 from metrics.api import MetricInfo
 
 DEFAULT_LOSSES = (Margin(5.0, relative=True), Margin(10.0, relative=True), Margin(20.0, relative=True))
-"""Sizes of a loss that are asked about where nobody names one."""
+"""The losses that are analyzed if the user specifies none."""
 
 
 @dataclass(frozen=True)
 class PowerAnalysis:
-    """Numbers of prompts that losses on one metric take.
+    """The number of prompts needed to detect losses on one metric.
 
     Attributes:
-        metric: the metric.
-        mean: of the version that is there.
-        prompts: by size of the loss; None where the mean is 0, so that a share of it is nothing.
-        several_seeds: whether the spread is that of seeds; else it is that of prompts, which is larger.
+        metric: The metric.
+        mean: The mean of the existing version.
+        prompts: The number of prompts by size of the loss. None for a relative loss if the mean is 0.
+        several_seeds: True if the variance was estimated between seeds, and False if between prompts, which is larger.
     """
 
     metric: MetricInfo
@@ -40,34 +40,44 @@ class PowerAnalysis:
 
 
 def analyze_power(old: Sources, options: CompareOptions) -> list[PowerAnalysis]:
-    """Returns how many prompts a loss takes to be shown four times out of five, metric by metric.
+    """Estimate for each metric how many prompts are needed to detect a loss with 80 % power.
 
-    Equal versions differ as two seeds of one do. Where the old version has one video of each prompt, the spread between
-    prompts stands for that, and the numbers are the most it can take.
+    Two equally good versions differ as much as two seeds of one version. With one video per prompt, the variance
+    between prompts is used instead, so the results are upper bounds.
 
     Args:
-        old: the version that is there, as `sides.open_sides` gives it.
-        options: its margins are sizes of a loss, by the metrics that are asked about; empty for all and `DEFAULT_LOSSES`.
+        old: The existing version, as returned by `runs.open_versions`.
+        options: Its margins give the loss to detect, by metric. Without margins, all metrics use `DEFAULT_LOSSES`.
 
     Raises:
-        ConfigError: a metric is unknown or ranks nothing.
+        ConfigError: A requested metric is unknown or diagnostic.
     """
-    results, margins, found = Results(add_derived_metrics(old)), options.margins, []
-    metrics, videos = choose_metrics(results, options), results.scores[results.scores["reading"] == VIDEO].dropna()
-    for metric in (one for one in metrics if not margins or one.name in margins):
-        own = videos[videos["metric"] == metric.name]
-        values = own["value"].to_numpy()
-        by_prompt = pd.Series(db_to_mse(values) if metric.unit == DECIBELS else values).groupby(
-            own["prompt"].to_numpy()
-        )
-        means, several = by_prompt.mean(), by_prompt.var().dropna()
-        if means.empty:
+    results = Results(add_derived_metrics(old))
+    metrics = choose_metrics(results, options)
+    video_scores = results.scores[results.scores["reading"] == VIDEO].dropna()
+    analyses = []
+    for metric in metrics:
+        scores = video_scores[video_scores["metric"] == metric.name]
+        if scores.empty or (options.margins and metric.name not in options.margins):
             continue
-        variance = several.mean() if len(several) else means.var() if len(means) > 1 else 0.0
-        mean, spread = float(means.mean()), math.sqrt(2 * variance)
+        values = scores["value"].to_numpy()
         if metric.unit == DECIBELS:
-            mean, spread = float(-10 * np.log10(mean)), DECIBELS_PER_RELATIVE_ERROR * spread / mean
-        sizes = [margins[metric.name]] if margins else DEFAULT_LOSSES
-        prompts = {size: prompts_needed(size.of(mean), spread, len(metrics)) for size in sizes}
-        found.append(PowerAnalysis(metric, mean, prompts, len(several) > 0))
-    return found
+            values = db_to_mse(values)
+        by_prompt = pd.Series(values).groupby(scores["prompt"].to_numpy())
+        means = by_prompt.mean()
+        seed_variances = by_prompt.var().dropna()
+        if len(seed_variances):
+            variance = seed_variances.mean()
+        elif len(means) > 1:
+            variance = means.var()
+        else:
+            variance = 0.0
+        mean = float(means.mean())
+        std = math.sqrt(2 * variance)
+        if metric.unit == DECIBELS:
+            std = DECIBELS_PER_RELATIVE_ERROR * std / mean
+            mean = float(-10 * np.log10(mean))
+        losses = [options.margins[metric.name]] if options.margins else DEFAULT_LOSSES
+        prompts = {loss: prompts_needed(loss.of(mean), std, len(metrics)) for loss in losses}
+        analyses.append(PowerAnalysis(metric, mean, prompts, len(seed_variances) > 0))
+    return analyses

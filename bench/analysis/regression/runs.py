@@ -1,7 +1,7 @@
-"""Two versions of a model as the rows `OLD` and `NEW` of one table, and what keeps their scores from being compared.
+"""Load two versions of a model as the methods `OLD` and `NEW` of one table, and check that they are comparable.
 
 Example:
-    >>> row_of("results/ours:svd"), row_of("s3://bucket/run"), row_of("s3://bucket/run:svd")
+    >>> split_run_argument("results/ours:svd"), split_run_argument("s3://bucket/run"), split_run_argument("s3://bucket/run:svd")
     (('results/ours', 'svd'), ('s3://bucket/run', ''), ('s3://bucket/run', 'svd'))
 """
 
@@ -27,68 +27,79 @@ from bench.store.records import Record
 from bench.store.run_info import external_method_info
 
 SIDES = OLD, NEW = "old", "new"
-"""Names of the rows."""
+"""The method names of the two versions."""
 
 NO_NOISE_AND_BLUR_NOTE = (
-    "Noise and blur are not compared: they are read from the scores of `exposure`, which some videos lack or have from "
-    "an earlier release. Score both versions into new folders, with `exposure` among the metrics."
+    "Noise and blur are not compared: they need `exposure` scores, which are missing or outdated for some videos. "
+    "Score both versions into new folders, with `exposure` among the metrics."
 )
-"""Note of a comparison that noise or blur would pass unseen."""
+"""The warning for a comparison that cannot detect added noise or blur."""
 
 NO_BREAKS_NOTE = (
-    "Freezes, loops and cuts are not counted: that takes the scores of scuts, stillness, exposure and collapse. Score "
+    "Freezes, loops and cuts are not counted: they need the metrics scuts, stillness, exposure and collapse. Score "
     "both versions with `--profile gate`, which needs neither weights nor optical flow."
 )
-"""Note of a comparison that frozen videos would pass unseen."""
+"""The warning for a comparison that cannot detect frozen videos."""
 
 ABSENT, UNDEFINED = "no video", "undefined"
-"""What may stand in place of a score: nobody made the video, or the metric has no value for it."""
+"""States of a missing score: the video was not generated, or the metric has no value for it."""
 
 
-def split_run_argument(named: str) -> tuple[str, str]:
-    """Returns folder, address or bundle, and the row behind the last colon; an empty row where none is named."""
-    where, _, row = named.rpartition(":")
-    if not where or Path(named).exists() or "/" in row or "\\" in row:
-        return named, ""
-    return where, row
+def split_run_argument(argument: str) -> tuple[str, str]:
+    """Split `RUN:MODEL` into the run (a folder, URL or bundle) and the model, which is empty if not given."""
+    location, _, model = argument.rpartition(":")
+    if not location or Path(argument).exists() or "/" in model or "\\" in model:
+        return argument, ""
+    return location, model
 
 
-def open_versions(*words: str, named: Collection[str] = ()) -> Sources:
-    """Returns the rows that one word or two name, `RUN` or `RUN:ROW`, as the old version and the new one.
+def open_versions(*arguments: str, named: Collection[str] = ()) -> Sources:
+    """Open one or two arguments of the form `RUN` or `RUN:MODEL` as the old and the new version.
 
-    A run with several rows needs one; where only one word names it, the other run's row of the same name is taken.
-    `named` is as for `combine_versions`.
+    A run with several models needs `:MODEL`. If only one argument has it, the other run's model of the same name is
+    used. See `combine_versions` for `named`.
 
     Raises:
-        ConfigError: a run has several rows, or none of that name.
-        StoreError: there is no run, or it cannot be read.
+        ConfigError: The model is ambiguous or unknown.
+        StoreError: A run does not exist or cannot be read.
     """
-    places = [split_run_argument(word) for word in words]
-    runs = [gather([open_records(where)], keep_variants=True) for where, _ in places]
-    rows = [_resolve_method(run, row, where) for run, (where, row) in zip(runs, places, strict=True)]
-    if places[0][0] != places[-1][0]:
-        rows = [rows[0] or rows[1], rows[1] or rows[0]]
-    for run, row, word, (where, _) in zip(runs, rows, words, places, strict=True):
+    parsed = [split_run_argument(argument) for argument in arguments]
+    runs = [gather([open_records(location)], keep_variants=True) for location, _ in parsed]
+    methods = [_resolve_method(run, method, location) for run, (location, method) in zip(runs, parsed, strict=True)]
+    if parsed[0][0] != parsed[-1][0]:
+        methods = [methods[0] or methods[1], methods[1] or methods[0]]
+    for run, method, argument, (location, _) in zip(runs, methods, arguments, parsed, strict=True):
         if not run.info.methods:
-            raise ConfigError(" ".join((f"{word}: there is no row to compare.", *run.notes)))
-        if row not in run.info.methods:
-            rows_there = ", ".join(run.info.methods)
-            raise ConfigError(f"{word}: it has the rows {rows_there}; name one, such as {where}:{run.info.methods[0]}")
-    return combine_versions(*zip(runs, rows, words, strict=True), named=named)
+            raise ConfigError(" ".join((f"{argument}: the run has no model to compare.", *run.notes)))
+        if method not in run.info.methods:
+            available = ", ".join(run.info.methods)
+            raise ConfigError(
+                f"{argument}: choose one of the models {available}, such as {location}:{run.info.methods[0]}"
+            )
+    return combine_versions(*zip(runs, methods, arguments, strict=True), named=named)
 
 
 def combine_versions(*versions: tuple[Sources, str, str], named: Collection[str] = ()) -> Sources:
-    """Returns rows of some runs as `OLD` and `NEW`; each is given as its run, its name there, and its title.
+    """Combine models of one or two runs into one table, under the method names `OLD` and `NEW`.
 
-    Videos without a text go by their names. The metrics are those of the old run, and of the new run those that
-    are `named` or were added by a release (see `bench.analysis.regression.added_metrics`).
+    Videos without a prompt are paired by name.
+
+    Args:
+        *versions: For each version, its run, its method name in that run, and its title.
+        named: Metrics to include even if only the new run has them. Metrics added by a later release are always
+            included. See `bench.analysis.regression.added_metrics`.
     """
-    records, places, cells, titles = [], {}, [], {}
-    for side, (run, row, called) in zip(SIDES, versions, strict=False):
-        titles[side] = without_backticks(called)
-        cells += [f"{side}/{key}" for method, key in (cell.split("/", 1) for cell in run.info.cells) if method == row]
-        for record in (record for record in run.records if record.method == row):
-            key = f"{side}-{record.key}"  # two versions of a program make other videos under the same key
+    records = []
+    places = {}
+    cells = []
+    titles = {}
+    for side, (run, selected, title) in zip(SIDES, versions, strict=False):
+        titles[side] = without_backticks(title)
+        cells += [
+            f"{side}/{key}" for method, key in (cell.split("/", 1) for cell in run.info.cells) if method == selected
+        ]
+        for record in (record for record in run.records if record.method == selected):
+            key = f"{side}-{record.key}"  # different videos of two versions can have the same key
             records.append(replace(use_name_as_prompt(record), key=key, method=side, title=titles[side]))
             places[key] = run.places[record.key]
     runs = [run for run, _, _ in versions]
@@ -100,111 +111,119 @@ def combine_versions(*versions: tuple[Sources, str, str], named: Collection[str]
         methods=tuple(titles),
         metrics=(*old.metrics, *(metric for metric in only_new if metric.name in named or is_added(metric))),
         cells=tuple(cells),
-        method_infos={side: external_method_info(side, called) for side, called in titles.items()},
+        method_infos={side: external_method_info(side, title) for side, title in titles.items()},
     )
     notes = tuple(note for run in runs for note in run.notes)
     return Sources(info, flag_outdated(records), places, notes).with_common_variant()
 
 
 def version_title(results: Results, side: str) -> str:
-    """Returns how tables and sentences call a side."""
+    """Return the display name of the version `OLD` or `NEW`."""
     return results.method_infos[side].title
 
 
 def version_videos(results: Results, side: str) -> dict[flags.PairingKey, Record]:
-    """Returns the videos of a side by the prompt and seed by which they are paired."""
+    """Return the videos of one version by prompt and seed."""
     return {(record.prompt_key, record.seed): record for record in results.records if record.method == side}
 
 
 def pair_videos(results: Results) -> list[tuple[Record, Record]]:
-    """Returns the old and the new video of every prompt and seed that both sides have.
+    """Return the old and the new video for every prompt and seed that both versions have.
 
     Raises:
-        ConfigError: there is none.
+        ConfigError: There is no such pair.
     """
-    old, new = version_videos(results, OLD), version_videos(results, NEW)
+    old = version_videos(results, OLD)
+    new = version_videos(results, NEW)
     if shared := sorted(old.keys() & new.keys()):
-        return [(old[place], new[place]) for place in shared]
-    have = "; ".join(
-        f"{version_title(results, side)} has {len({text for text, _ in own})} prompts with the seeds "
-        f"{', '.join(map(str, sorted({seed for _, seed in own}))) or '(none)'}"
-        for side, own in ((OLD, old), (NEW, new))
+        return [(old[key], new[key]) for key in shared]
+    contents = "; ".join(
+        f"{version_title(results, side)} has {len({text for text, _ in videos})} prompts with the seeds "
+        f"{', '.join(map(str, sorted({seed for _, seed in videos}))) or '(none)'}"
+        for side, videos in ((OLD, old), (NEW, new))
     )
-    raise ConfigError(f"no video of one prompt and seed is on both sides: {have}. Make or score both for the same ones")
+    raise ConfigError(
+        f"the two versions share no prompt and seed: {contents}. Generate or score both with the same prompts and seeds"
+    )
 
 
-def _resolve_method(run: Sources, row: str, where: str) -> str:
-    """Returns the name of a row that is named by name or title, of the only row of a run, or nothing."""
-    if not row:
+def _resolve_method(run: Sources, model: str, location: str) -> str:
+    """Resolve a model's name or title to its method name. Without one, return the run's only method, or ""."""
+    if not model:
         return run.info.methods[0] if len(run.info.methods) == 1 else ""
     titles = {record.title: record.method for record in run.records}
-    found = titles.get(row, row)
-    if found not in run.info.methods:
-        raise ConfigError(f"{where}:{row}: there is no such row, only {', '.join(run.info.methods) or 'none at all'}")
-    return found
+    method = titles.get(model, model)
+    if method not in run.info.methods:
+        raise ConfigError(f"{location}:{model}: unknown model. Available: {', '.join(run.info.methods) or 'none'}")
+    return method
 
 
-def add_derived_metrics(sides: Sources) -> Sources:
-    """Returns the sides with noise, blur and breaks among their metrics, where every scored video of both tells them.
+def add_derived_metrics(versions: Sources) -> Sources:
+    """Add the metrics noise, blur and breaks if they can be derived for every finished video of both versions.
 
-    Where only some do, a note says so: without them, a noisy or frozen version can pass. Where `exposure` was never
-    scored, nobody expects them.
+    Otherwise add a note, because a noisy or frozen version could pass unnoticed. Runs that never scored `exposure` are
+    returned unchanged.
     """
-    if not any(derived.EXPOSURE in record.scores for record in sides.records):
-        return sides
+    if not any(derived.EXPOSURE in record.scores for record in versions.records):
+        return versions
     count_breaks = partial(
         derived.with_breaks,
-        metrics=derived.shared_break_metrics(sides.records),
-        flashes=derived.can_detect_flashes(sides.records),
+        metrics=derived.shared_break_metrics(versions.records),
+        flashes=derived.can_detect_flashes(versions.records),
     )
     for derive, metrics, note in (
         (derived.with_noise_and_blur, (derived.NOISE, derived.BLUR), NO_NOISE_AND_BLUR_NOTE),
         (count_breaks, (derived.BREAKS,), NO_BREAKS_NOTE),
     ):
-        if any(own.name == metric.name for own in sides.info.metrics for metric in metrics):
+        if any(existing.name == metric.name for existing in versions.info.metrics for metric in metrics):
             continue  # a plugin metric has this name
-        records = tuple(map(derive, sides.records))
+        records = tuple(map(derive, versions.records))
         if all(metrics[0].name in record.scores for record in records if record.status == "ok"):
-            sides = replace(sides, info=replace(sides.info, metrics=(*sides.info.metrics, *metrics)), records=records)
+            versions = replace(
+                versions, info=replace(versions.info, metrics=(*versions.info.metrics, *metrics)), records=records
+            )
         else:
-            sides = replace(sides, notes=(*sides.notes, note))
-    return sides
+            versions = replace(versions, notes=(*versions.notes, note))
+    return versions
 
 
-# -- what keeps two scores from being compared -------------------------------------------------------------------------
+# -- Missing and incomparable scores --------- -------------------------------------------------------------------------
 
 
 def describe_missing_scores(results: Results, metric: str) -> tuple[str, ...]:
-    """Returns a clause for every reason why scores of `metric` are missing, with how many on which side.
+    """Return one clause per reason why scores of a metric are missing, with the count for each version.
 
-    A video that only the new side has is no gap, nor is a score that is undefined on both sides. A score that is
-    undefined on the new side alone is one: a frozen video must not drop out of the mean.
+    A video that only the new version has is not missing, nor is a score that is undefined for both. A score that is
+    undefined only for the new version is missing, so that a frozen video cannot drop out of the mean.
     """
-    old, new = version_videos(results, OLD), version_videos(results, NEW)
-    found: dict[tuple[str, str], list[str]] = {}
-    for place in old.keys() | new.keys():
-        (before, why_before), (now, why_now) = (_score_state(own.get(place), metric) for own in (old, new))
-        if before not in ("", UNDEFINED, ABSENT):
-            found.setdefault((OLD, before), []).append(why_before)
-        if now not in ("", UNDEFINED) or (now == UNDEFINED and not before):
-            found.setdefault((NEW, now), []).append(why_now)
+    old = version_videos(results, OLD)
+    new = version_videos(results, NEW)
+    missing: dict[tuple[str, str], list[str]] = {}
+    for key in old.keys() | new.keys():
+        (old_state, old_reason), (new_state, new_reason) = (
+            _score_state(videos.get(key), metric) for videos in (old, new)
+        )
+        if old_state not in ("", UNDEFINED, ABSENT):
+            missing.setdefault((OLD, old_state), []).append(old_reason)
+        if new_state not in ("", UNDEFINED) or (new_state == UNDEFINED and not old_state):
+            missing.setdefault((NEW, new_state), []).append(new_reason)
     for side in SIDES:
-        if (unmade := results.count_pending(side)) > len(found.get((side, ABSENT), ())):
-            found[side, ABSENT] = [""] * unmade
-    counts: dict[str, list[str]] = {}  # both sides often lack the same weights: that is said once
-    for (side, state), reasons in sorted(found.items(), key=lambda gap: (SIDES.index(gap[0][0]), gap[0][1])):
-        why = f"{state} ({reason})" if (reason := max(reasons)) else state
-        counts.setdefault(why, []).append(f"{version_title(results, side)}: {len(reasons)} ×")
-    return tuple(f"{', '.join(sides)} {why}" for why, sides in counts.items())
+        if (pending := results.count_pending(side)) > len(missing.get((side, ABSENT), ())):
+            missing[side, ABSENT] = [""] * pending
+    counts: dict[str, list[str]] = {}  # report a reason once if it applies to both versions
+    for (side, state), reasons in sorted(missing.items(), key=lambda gap: (SIDES.index(gap[0][0]), gap[0][1])):
+        description = f"{state} ({reason})" if (reason := max(reasons)) else state
+        counts.setdefault(description, []).append(f"{version_title(results, side)}: {len(reasons)} ×")
+    return tuple(f"{', '.join(sides)} {description}" for description, sides in counts.items())
 
 
 def is_always_undefined(results: Results, metric: str) -> bool:
-    """Returns whether a metric looked at every video of both sides and has no value for any."""
+    """Return whether a metric was run on every video of both versions and has no value for any."""
     return all(_score_state(record, metric)[0] == UNDEFINED for record in results.records)
 
 
 def _score_state(record: Record | None, metric: str) -> tuple[str, str]:
-    """Returns what became of a score, empty for a number, and the reason that the record gives."""
+    """Return the state of a score (empty if it has a value) and the reason stored in the record."""
     if record is None:
         return ABSENT, ""
     if record.status != "ok":
@@ -217,21 +236,21 @@ def _score_state(record: Record | None, metric: str) -> tuple[str, str]:
     return ("", "") if is_defined(score.value) else (UNDEFINED, score.reason)
 
 
-def why_incomparable(both: Sequence[Record], metric: str) -> str:
-    """Returns why the scores of paired videos mean different things, with what to do; empty if they can be compared."""
-    if any(OUTDATED_FRAMES in record.flags for record in both):
+def why_incomparable(records: Sequence[Record], metric: str) -> str:
+    """Return why a metric's scores of paired videos cannot be compared, and what to do. Empty if they can."""
+    if any(OUTDATED_FRAMES in record.flags for record in records):
         return OUTDATED_OBSTACLE
-    differ = {what for what in flags.VIDEO_PROPERTIES if flags.find_mismatched_models(both, what)}
-    if "start" in differ:
+    differences = {name for name in flags.VIDEO_PROPERTIES if flags.find_mismatched_models(records, name)}
+    if "start" in differences:
         return "the videos continue different first chunks"
-    if "length" in differ:
-        return "the videos have different lengths; `score --frames` reads the first frames only"
-    if flags.find_other_settings(both, metric):
-        ways = " / ".join(flags.settings_labels(both, metric))
-        return f"computed in different ways ({ways}); the command that made the older scores scores them anew"
-    by_flow = flags.uses_optical_flow(both, metric)
-    for what, words in (("size", "sizes"), ("rate", "frame rates"), ("coding", "codings, one of them with loss")):
-        if what in differ and (by_flow or (what == "rate" and flags.depends_on_rate(both, metric))):
-            reads = "optical flow" if by_flow else "neighbouring frames"
-            return f"it reads {reads}, and the videos have different {words}: bring all to one"
+    if "length" in differences:
+        return "the videos have different lengths; use `score --frames` to score the same number of frames"
+    if flags.find_other_settings(records, metric):
+        labels = " / ".join(flags.settings_labels(records, metric))
+        return f"computed with different settings ({labels}); rerun the command that produced the older scores"
+    by_flow = flags.uses_optical_flow(records, metric)
+    for name, description in (("size", "resolutions"), ("rate", "frame rates"), ("coding", "compression")):
+        if name in differences and (by_flow or (name == "rate" and flags.depends_on_rate(records, metric))):
+            input_kind = "optical flow" if by_flow else "adjacent frames"
+            return f"it uses {input_kind}, and the videos have different {description}; convert them to one format"
     return ""

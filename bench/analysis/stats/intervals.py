@@ -1,11 +1,10 @@
-"""Means over videos with their intervals: the only place where numbers are reduced, so that all tables agree.
+"""Means over videos with bootstrap confidence intervals. All tables use these functions, so that they agree.
 
-A method's score is the plain mean over its videos. An undefined value (None, NaN or infinite) is left out of the mean
-and counted beside it. Videos of one prompt with different seeds are not independent, so intervals and tests treat the
-prompt as the unit.
+A model's score is the plain mean over its videos. Undefined values (None, NaN or infinite) are left out and counted.
+Videos of one prompt with different seeds are correlated, so intervals and tests treat the prompt as the unit.
 
 Example:
-    >>> s = summarise([1.0, 3.0, None], clusters=["a", "b", "c"])
+    >>> s = summarize([1.0, 3.0, None], clusters=["a", "b", "c"])
     >>> s.mean, s.n, s.undefined
     (2.0, 2, 1)
 """
@@ -25,43 +24,42 @@ from numpy.typing import NDArray
 Array = NDArray[np.float64]
 
 Interval = tuple[float | None, float | None]
-"""Lower and upper end; None where there are too few prompts, or all say the same: that is no knowledge of others."""
+"""(low, high). Both are None with fewer than `MIN_CLUSTERS` prompts or zero variance."""
 
 RESAMPLES = 4000
-"""Bootstrap resamples behind every interval: the ends of a 95 % interval then move by about 1 % of its width."""
+"""Number of bootstrap resamples. The bounds of a 95 % interval are then accurate to about 1 % of its width."""
 
 MIN_CLUSTERS = 3
-"""Fewest prompts for which an interval is given: two prompts have three distinct resamples."""
+"""Minimum number of prompts for an interval. Two prompts have only three distinct resamples."""
 
 ENOUGH_CLUSTERS = 10
-"""Prompts below which intervals are too narrow: of four, they hold the mean three times in four."""
+"""With fewer prompts, intervals are too narrow. With four prompts, their coverage is about 75 %."""
 
 DECIBELS = "dB"
-"""Unit of metrics on a logarithmic scale: 10 dB more are a tenth of the error."""
+"""The unit of logarithmic metrics. An increase of 10 dB means a tenth of the mean squared error."""
 
 DECIBELS_PER_RELATIVE_ERROR = 10 / math.log(10)
-"""Decibels that an error changes by if it changes by a small share of itself, per that share."""
+"""The first-order change in decibels per relative change of the error."""
 
 MEDIAN_GAP = 0.5
-"""Share of a mean from which on the median lies far from it."""
+"""A summary is skewed if its median differs from its mean by more than this fraction of the mean."""
 
 MATMUL_BLOCK = 500
-"""Resamples or sign patterns that are multiplied at once: all of them as floats would fill the memory."""
+"""Number of resamples or sign patterns that are multiplied at once, to limit memory use."""
 
 
 @dataclass(frozen=True)
 class Summary:
-    """The mean of a score over videos, and what it is made of.
+    """The summary statistics of a score over videos. Statistics that cannot be computed are None.
 
     Attributes:
-        mean: arithmetic mean over the videos with a defined value, or None if there is none.
-        median: their median, or None.
-        std: their sample standard deviation (n - 1), or None for fewer than two.
-        low: lower end of the 95 % bootstrap interval of the mean, or None for fewer than `MIN_CLUSTERS` prompts, and
-            where all have the same value.
-        high: upper end, likewise.
-        n: videos with a defined value.
-        undefined: finished videos whose value is undefined.
+        mean: The mean of the defined values.
+        median: Their median.
+        std: Their sample standard deviation (ddof=1).
+        low: Lower bound of the 95 % bootstrap confidence interval of the mean. See `Interval`.
+        high: Upper bound of the interval.
+        n: Number of videos with a defined value.
+        undefined: Number of finished videos whose value is undefined.
     """
 
     mean: float | None
@@ -74,9 +72,9 @@ class Summary:
 
     @property
     def is_skewed(self) -> bool:
-        """Whether a few videos decide the mean: the median lies more than `MEDIAN_GAP` of it away.
+        """True if a few videos dominate the mean, so that the median is far from it (see `MEDIAN_GAP`).
 
-        A median of 0 says nothing here: most videos have none of what is counted, such as cuts.
+        A median of 0 is ignored, because it is normal for counts of rare events such as cuts.
         """
         if not self.mean or not self.median:
             return False
@@ -84,24 +82,24 @@ class Summary:
 
 
 NO_SUMMARY = Summary(None, None, None, None, None, 0, 0)
-"""Summary of no video at all."""
+"""The summary of zero videos."""
 
 
 def is_defined(value: float | None) -> TypeGuard[float]:
-    """Returns whether a value counts: None, NaN and infinities do not."""
+    """Return whether a value is a finite number."""
     return value is not None and math.isfinite(value)
 
 
 def summarize(values: Sequence[float | None], clusters: Sequence[Hashable], *, seed: int = 0) -> Summary:
-    """Returns the summary of one value per video.
+    """Summarize one value per video.
 
     Args:
-        values: one per video; None, NaN and infinities are undefined.
-        clusters: the prompt of each video; seeds of one prompt share a cluster.
-        seed: fixes the bootstrap, so that the same scores give the same table.
+        values: One value per video. None, NaN and infinities are undefined.
+        clusters: The prompt of each video.
+        seed: The random seed of the bootstrap. It is fixed so that the same scores give the same table.
 
     Raises:
-        ValueError: as many values as clusters are needed.
+        ValueError: `values` and `clusters` differ in length.
     """
     return summarize_rows(np.array([values], dtype=np.float64), clusters, seed=seed)[0]
 
@@ -109,55 +107,56 @@ def summarize(values: Sequence[float | None], clusters: Sequence[Hashable], *, s
 def summarize_rows(
     values: Array, clusters: Sequence[Hashable], *, seed: int = 0, intervals: bool = True
 ) -> list[Summary]:
-    """Returns one summary per row of a table whose columns are videos.
+    """Summarize each row of a matrix whose columns are videos.
 
     Args:
-        values: [quantities, videos]; NaN and infinities are undefined.
-        clusters: [videos] the prompt of each.
-        seed: fixes the bootstrap; every row draws the same prompts, so a band over time is smooth.
-        intervals: False to leave them out, which takes a hundredth of the time.
+        values: [quantities, videos] NaN and infinities are undefined.
+        clusters: [videos] The prompt of each video.
+        seed: The random seed of the bootstrap. All rows use the same resamples, so that bands over time are smooth.
+        intervals: False skips the confidence intervals, which is about 100 times faster.
 
     Raises:
-        ValueError: `values` has more or fewer columns than there are clusters.
+        ValueError: The number of columns differs from the length of `clusters`.
     """
     if values.shape[1] != len(clusters):
         raise ValueError(f"{values.shape[1]} values of {len(clusters)} videos")
     codes = cluster_codes(clusters)
-    found: dict[int, Summary] = {}
+    summaries: dict[int, Summary] = {}
     for rows, defined in group_rows_by_mask(np.isfinite(values)):
-        x, n = np.ascontiguousarray(values[rows][:, defined]), int(defined.sum())
+        x = np.ascontiguousarray(values[rows][:, defined])
+        n = int(defined.sum())
         if not n:
-            found |= dict.fromkeys(rows.tolist(), Summary(None, None, None, None, None, 0, len(codes)))
+            summaries |= dict.fromkeys(rows.tolist(), Summary(None, None, None, None, None, 0, len(codes)))
             continue
-        ends: Sequence[Interval] = [(None, None)] * len(rows)
+        bounds: Sequence[Interval] = [(None, None)] * len(rows)
         if intervals:
-            ends = bootstrap_intervals(x, cluster_codes(codes[defined].tolist()), seed=seed)
+            bounds = bootstrap_intervals(x, cluster_codes(codes[defined].tolist()), seed=seed)
         stds = x.std(axis=1, ddof=1).tolist() if n > 1 else [None] * len(rows)
         for row, mean, median, std, (low, high) in zip(
-            rows.tolist(), x.mean(axis=1).tolist(), np.median(x, axis=1).tolist(), stds, ends, strict=True
+            rows.tolist(), x.mean(axis=1).tolist(), np.median(x, axis=1).tolist(), stds, bounds, strict=True
         ):
-            found[row] = Summary(mean, median, std, low, high, n, len(codes) - n)
-    return [found[row] for row in range(len(values))]
+            summaries[row] = Summary(mean, median, std, low, high, n, len(codes) - n)
+    return [summaries[row] for row in range(len(values))]
 
 
 def db_to_mse(levels: Array) -> Array:
-    """Returns what decibels stand for: errors as a share of the largest one."""
+    """Convert decibels to mean squared errors, relative to the largest possible error."""
     errors: Array = 10 ** (-levels / 10)
     return errors
 
 
 def mse_to_db(error: float | None) -> float | None:
-    """Returns an error in decibels."""
+    """Convert a relative mean squared error to decibels."""
     return None if error is None else float(-10 * np.log10(error))
 
 
 def summarize_decibels(levels: Array, clusters: Sequence[Hashable], *, intervals: bool = True) -> list[Summary]:
-    """Returns one summary per row of a table in dB: that of the errors behind the decibels, its spread to first order.
+    """Summarize rows of decibel values through their mean squared errors. See `summarize_rows` for the arguments.
 
-    So one video without any error does not hide those that have some. Arguments as for `summarize_rows`.
+    This keeps one error-free video from hiding the others. The standard deviation is a first-order approximation.
 
     Example: errors of 0.1 and 0.001 of the range.
-        >>> round(summarise_levels(np.array([[10.0, 30.0]]), "ab")[0].mean, 2)
+        >>> round(summarize_decibels(np.array([[10.0, 30.0]]), "ab")[0].mean, 2)
         12.97
     """
     return [
@@ -176,7 +175,7 @@ def summarize_decibels(levels: Array, clusters: Sequence[Hashable], *, intervals
 
 
 def group_rows_by_mask(defined: NDArray[np.bool_]) -> Iterator[tuple[NDArray[np.int64], NDArray[np.bool_]]]:
-    """Yields the rows of a table that are defined in the same columns, with these columns."""
+    """Group the rows of a boolean matrix by their pattern, and yield (row indices, pattern) for each group."""
     groups: dict[bytes, list[int]] = {}
     for row, columns in enumerate(defined):
         groups.setdefault(columns.tobytes(), []).append(row)
@@ -185,7 +184,7 @@ def group_rows_by_mask(defined: NDArray[np.bool_]) -> Iterator[tuple[NDArray[np.
 
 
 def cluster_codes(clusters: Sequence[Hashable]) -> NDArray[np.int64]:
-    """Returns the number of each value's cluster, in order of first appearance."""
+    """Number the clusters in order of first appearance, and return the number of each element."""
     numbers: dict[Hashable, int] = {}
     return np.array([numbers.setdefault(cluster, len(numbers)) for cluster in clusters], dtype=np.int64)
 
@@ -193,16 +192,16 @@ def cluster_codes(clusters: Sequence[Hashable]) -> NDArray[np.int64]:
 def bootstrap_intervals(
     values: Array, codes: NDArray[np.int64], *, level: float = 0.95, seed: int = 0
 ) -> list[Interval]:
-    """Returns the bias-corrected and accelerated (BCa) bootstrap interval of the mean of each row.
+    """Return the bias-corrected and accelerated (BCa) bootstrap interval of the mean of each row.
 
-    Whole clusters are resampled. With fewer than `ENOUGH_CLUSTERS` any bootstrap interval is too narrow; the report
-    says so.
+    Whole clusters are resampled. With fewer than `ENOUGH_CLUSTERS`, any bootstrap interval is too narrow, and the
+    report warns about it.
 
     Args:
-        values: [rows, n] finite values, n >= 1.
-        codes: [n] cluster of each column, numbered from 0.
-        level: coverage of the interval.
-        seed: fixes the resampling.
+        values: [rows, n] Finite values, with n >= 1.
+        codes: [n] The cluster of each column, numbered from 0.
+        level: The confidence level.
+        seed: The random seed of the resampling.
 
     Source: Efron (1987), Better bootstrap confidence intervals, JASA 82(397): the BCa interval, with the jackknife
     estimate of its acceleration.
@@ -211,39 +210,39 @@ def bootstrap_intervals(
     if len(counts) < MIN_CLUSTERS:
         return [(None, None)] * len(values)
     sums = np.array([np.bincount(codes, weights=row) for row in values])
-    drawn = blocked_matmul(_resample_counts(len(counts), seed), np.vstack([sums, counts]).T)
-    replicates = np.sort(np.ascontiguousarray((drawn[:, :-1] / drawn[:, -1:]).T), axis=1)
+    totals = blocked_matmul(_resample_counts(len(counts), seed), np.vstack([sums, counts]).T)
+    replicates = np.sort(np.ascontiguousarray((totals[:, :-1] / totals[:, -1:]).T), axis=1)
     jackknife = (sums.sum(axis=1, keepdims=True) - sums) / (counts.sum() - counts)
     return [_bca_interval(*row, level) for row in zip(replicates, values, jackknife, strict=True)]
 
 
 def _bca_interval(replicates: Array, values: Array, jackknife: Array, level: float) -> Interval:
-    """Returns the interval from the sorted means of the resamples; none where they are all the same."""
+    """Return the BCa interval from the sorted bootstrap means, or (None, None) if they are all equal."""
     mean = values.mean()
-    # The same resample summed in another order differs in the last bits; that is a tie, and half a tie counts.
-    slack = 1e-12 * (abs(mean) + np.abs(values).max())
-    if replicates[-1] - replicates[0] <= slack:
+    # Sums in a different order differ in their last bits. Treat them as ties, which count half.
+    tolerance = 1e-12 * (abs(mean) + np.abs(values).max())
+    if replicates[-1] - replicates[0] <= tolerance:
         return None, None
-    below, upto = np.searchsorted(replicates, (mean - slack, mean + slack), side="left")
+    below, upto = np.searchsorted(replicates, (mean - tolerance, mean + tolerance), side="left")
     bias = _probit(0.5 * (below + upto) / RESAMPLES)
     acceleration = _acceleration(jackknife)
-    ends = []
+    quantiles = []
     for tail in ((1 - level) / 2, (1 + level) / 2):
         z = bias + _probit(tail)
-        ends.append(NormalDist().cdf(bias + z / (1 - acceleration * z)))
-    low, high = np.quantile(replicates, ends)
+        quantiles.append(NormalDist().cdf(bias + z / (1 - acceleration * z)))
+    low, high = np.quantile(replicates, quantiles)
     return float(low), float(high)
 
 
 def blocked_matmul(weights: NDArray[Any], columns: Array) -> Array:
-    """Returns `weights @ columns` of small whole numbers [r, k] and floats [k, n]."""
+    """Compute `weights @ columns` for small integers [r, k] and floats [k, n], in blocks of `MATMUL_BLOCK` rows."""
     blocks = range(0, len(weights), MATMUL_BLOCK)
     return np.concatenate([weights[first : first + MATMUL_BLOCK].astype(np.float64) @ columns for first in blocks])
 
 
 @lru_cache(maxsize=4)
 def _resample_counts(k: int, seed: int) -> NDArray[np.uint16]:
-    """Returns how often each resample draws each of k clusters, [RESAMPLES, k]."""
+    """Return how often each resample contains each of k clusters, with shape [RESAMPLES, k]."""
     rng = np.random.default_rng(seed)
     offsets = k * np.arange(MATMUL_BLOCK)[:, None]
     counts = np.empty((RESAMPLES, k), dtype=np.uint16)
@@ -256,19 +255,19 @@ def _resample_counts(k: int, seed: int) -> NDArray[np.uint16]:
 
 
 def mean_defined(values: Sequence[float | None]) -> float | None:
-    """Returns the mean of the defined values, or None if there is none."""
+    """Return the mean of the defined values, or None if there are none."""
     defined = [v for v in values if is_defined(v)]
     return float(np.mean(defined)) if defined else None
 
 
 def _acceleration(jackknife: Array) -> float:
-    """Returns BCa's acceleration from the leave-one-cluster-out means."""
+    """Estimate the BCa acceleration from the leave-one-cluster-out means."""
     deviations = jackknife.mean() - jackknife
-    spread = float(np.sum(deviations**2)) ** 1.5  # 0 for values too near for their cube to be a float, too
+    spread = float(np.sum(deviations**2)) ** 1.5  # also 0 if tiny deviations underflow
     return float(np.sum(deviations**3)) / (6.0 * spread) if spread > 0 else 0.0
 
 
 def _probit(p: float) -> float:
-    """Returns the standard normal quantile, for p kept half a resample away from 0 and 1."""
+    """Return the standard normal quantile, with p clipped to half a resample away from 0 and 1."""
     edge = 0.5 / RESAMPLES
     return NormalDist().inv_cdf(min(max(float(p), edge), 1.0 - edge))

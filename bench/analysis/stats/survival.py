@@ -63,7 +63,8 @@ def estimate_survival(seconds: Sequence[float], degraded: Sequence[bool], prompt
     fraction = 1.0
     steps = []
     for moment in sorted({0.0, *seconds}):
-        failures, endings = counts[moment, True], counts[moment, False]
+        failures = counts[moment, True]
+        endings = counts[moment, False]
         sample_size = at_risk / fraction
         fraction *= (at_risk - failures) / at_risk
         remaining = at_risk - failures - endings

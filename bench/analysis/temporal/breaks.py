@@ -4,7 +4,7 @@ Jumps (cuts, flashes, seams, loops) stand out from the differences between neigh
 (color, exposure, sharpness, noise, structure) start at the onset that the `degradation` metric reports. Drift away from
 the prompt and a change of the subject are read from the series of `clip` and `subject_consistency`.
 
-Example: a video that stands still from its twentieth frame on.
+Example: a video that freezes after its twentieth frame.
     >>> series = {"difference": [5.0] * 20 + [0.0] * 20, "frozen": [0.0] * 20 + [1.0] * 20}
     >>> [found.kind for found in breaks_of({"stillness": series}, fps=10.0)]
     ['freeze']
@@ -36,40 +36,40 @@ from metrics.stability.variants import ScoreLike
 __all__ = ["CUT_DETECTORS", "DRIFTS", "GAUGES", "JUMP_UNIT", "KINDS", "Break", "Kind", "breaks_of", "find_breaks"]
 
 CUT_DETECTORS = ("scuts", "tcuts")
-"""Names of the metrics that find cuts."""
+"""The metrics that detect cuts."""
 
 KINDS: Mapping[Kind, str] = MappingProxyType(
     {
-        "cut": "another picture from one frame to the next",
+        "cut": "an abrupt change of scene",
         "seam": "a jump where two chunks were joined",
         "loop": "a jump back to the beginning",
-        "freeze": "the picture stands still",
-        "colour": "the colours drift",
+        "freeze": "the video freezes",
+        "colour": "the colors drift",
         "exposure": "the brightness drifts",
-        "sharpness": "the picture loses contrast and detail",
-        "noise": "the picture becomes noisy",
-        "text": "the picture leaves its text",
-        "identity": "the subject becomes another one",
+        "sharpness": "the image loses contrast and detail",
+        "noise": "the image becomes noisy",
+        "text": "the video drifts away from the prompt",
+        "identity": "the subject changes",
         "flash": "contrast or brightness jumps within the same scene",
         "structure": "objects lose their shape",
         "stagnation": "the video stops making progress",
     }
 )
-"""Kinds of breaks in words."""
+"""A description of each kind of break."""
 
 
 @dataclass(frozen=True)
 class Break:
-    """One moment at which a video gets worse.
+    """A moment at which a video gets worse.
 
     Attributes:
-        frame: first frame of it.
-        seconds: its time; None where the video states no rate.
-        kind: a key of `KINDS`.
-        certainty: 0.5 at the threshold, towards 1 far beyond it.
-        metric: name of the metric whose series shows it.
-        size: by how much, in `unit`.
-        unit: of the size.
+        frame: The first affected frame.
+        seconds: Its time, or None if the frame rate is unknown.
+        kind: A key of `KINDS`.
+        certainty: 0.5 at the detection threshold, approaching 1 far above it.
+        metric: The metric whose series shows the break.
+        size: The size of the effect, in `unit`.
+        unit: The unit of `size`.
     """
 
     frame: int
@@ -82,32 +82,34 @@ class Break:
 
 
 DRIFTS: frozenset[Kind] = frozenset({"colour", "exposure", "sharpness", "noise", "structure", "text", "identity"})
-"""Kinds of breaks that go on once they have begun."""
+"""The kinds of breaks that persist once they have started."""
 
 JUMP_UNIT = "× the usual difference"
-"""Unit of a cut: how much more the picture changes than around it."""
+"""The unit of a jump's size: a multiple of the median frame difference around it."""
 
 MIN_JUMP_RATIO = 2.0
-"""Least difference of two frames that is a jump, as a multiple of the usual difference around it: the hue of a detector
-of cuts may wrap while hardly any pixel moves."""
+"""A jump is at least this many times the median frame difference around it.
+
+This filters out false cuts, which a detector reports when the hue wraps around while the pixels hardly change.
+"""
 
 ISOLATED_JUMP_RATIO = 1.5
-"""The same as a multiple of the largest difference around it, where no detector sees a cut: a quick movement lasts for
-several frames, a jump for one."""
+"""Without a detected cut, a jump is at least this many times the largest difference around it.
+
+Fast motion lasts several frames, and a jump only one.
+"""
 
 KEYFRAME_MARGIN = 5.0
-"""Grey levels by which such a jump exceeds all differences around it, too: a key frame of a coded video may renew the
-picture by less."""
+"""Gray levels by which such a jump must also exceed its neighbors. Keyframes can cause smaller differences."""
 
 MIN_LOOP_JUMP_RATIO = 1.5
-"""Least multiple of the usual difference where the video is back at its beginning: a quick swing passes it, too, but
-smoothly."""
+"""The jump ratio required for a return to the first frame. Fast swinging motion also returns, but smoothly."""
 
 SEAM_CONTRAST = 1.5
-"""Contrast of a declared seam that shows; see `metrics.seams`."""
+"""The contrast at which a declared seam is visible. See the `seams` metric."""
 
 NOISE_FLOOR = 1.0
-"""Grey levels added to both sides of such a ratio: below it nothing is visible."""
+"""Gray levels added to the numerator and denominator of a jump ratio. Smaller differences are invisible."""
 
 FLASH_CORRELATION = 0.9
 """The correlation between two thumbnails from which they show the same scene in the same pose."""
@@ -119,16 +121,16 @@ FLASH_LUMA = 0.04
 """The smallest change of mean brightness that makes a flash, as a fraction of the range."""
 
 FROZEN_SECONDS = 0.4
-"""Shortest standstill that counts."""
+"""The shortest freeze that counts as a break."""
 
 MIN_RETURN_FRACTION = 0.5
-"""Share of the largest distance from the first frame that a jump back to the beginning takes back at once."""
+"""A loop undoes at least this fraction of the largest distance from the first frame in a single step."""
 
 MAX_REMAINING_FRACTION = 0.25
-"""Share of that distance up to which it is back."""
+"""After a loop, at most this fraction of that distance remains."""
 
 MIN_DEPARTURE = 5.0
-"""Grey levels of root mean square difference below which a video has not left its beginning."""
+"""The RMS difference, in gray levels, below which a video has not moved away from its first frame."""
 
 
 def find_breaks(scores: Mapping[str, ScoreLike], fps: float, seams: Sequence[int] = ()) -> list[Break]:
@@ -143,15 +145,15 @@ def find_breaks(scores: Mapping[str, ScoreLike], fps: float, seams: Sequence[int
     if not has_degradation(scores):
         return breaks_of(series, fps, seams)
     jumps = list(_find_jumps(series, seams))
-    found = [*jumps, *_find_freezes(series, fps), *find_degradation(scores[DEGRADATION])]
+    findings = [*jumps, *_find_freezes(series, fps), *find_degradation(scores[DEGRADATION])]
     if text := find_trend(PROMPT_DRIFT_RULE, series, fps, sorted(jump.frame for jump in jumps)):
-        found.append(text)
-    found += find_subject_change(series)
-    last_frozen = max((one.frame + one.size for one in found if one.kind == "freeze"), default=0)
+        findings.append(text)
+    findings += find_subject_change(series)
+    last_frozen = max((finding.frame + finding.size for finding in findings if finding.kind == "freeze"), default=0)
     is_frozen_at_end = last_frozen > len(series.get("stillness", {}).get("frozen", ()))
     if not is_frozen_at_end:  # a final freeze is the same event as the stagnation
-        found += find_stagnation(scores.get(STAGNATION))
-    return _to_breaks(found, fps)
+        findings += find_stagnation(scores.get(STAGNATION))
+    return _to_breaks(findings, fps)
 
 
 def breaks_of(series: SeriesByMetric, fps: float, seams: Sequence[int] = ()) -> list[Break]:
@@ -174,39 +176,40 @@ def _to_breaks(findings: Sequence[Finding], fps: float) -> list[Break]:
         Break(frame, frame / fps if fps else None, kind, 1 - 0.5 / max(1.0, evidence), metric, size, unit)
         for frame, kind, evidence, metric, size, unit in findings
     ]
-    return sorted(breaks, key=lambda one: (-one.certainty, one.frame))
+    return sorted(breaks, key=lambda item: (-item.certainty, item.frame))
 
 
 def _find_jumps(series: SeriesByMetric, seams: Sequence[int]) -> Iterator[Finding]:
-    """Yields every jump between two frames: back to the beginning, at a seam, or to another picture.
+    """Yield every jump between adjacent frames, classified as a loop, seam, flash or cut.
 
-    Where nobody measured how much the picture changes, the detectors' cuts are taken as they are.
+    Without a series of frame differences, the cuts of the detectors are used unfiltered.
     """
-    found = {
-        int(cut): name for name in CUT_DETECTORS for cut in series.get(name, {}).get("cuts", ()) if cut is not None
-    }
+    cuts = {int(cut): name for name in CUT_DETECTORS for cut in series.get(name, {}).get("cuts", ()) if cut is not None}
     difference = read_series(series, "stillness", "difference")
     if difference is None:
         difference = read_series(series, "flickering", "difference")
     if difference is None:
-        yield from (Finding(cut, "cut", 1.0, name, 1.0, "cut") for cut, name in found.items() if cut - 1 not in found)
+        yield from (Finding(cut, "cut", 1.0, name, 1.0, "cut") for cut, name in cuts.items() if cut - 1 not in cuts)
         return
     around = _neighborhoods(difference)
-    ratios, largest = (
-        (difference + NOISE_FLOOR) / (_row_nanmedians(around) + NOISE_FLOOR),
-        np.fmax.reduce(around, axis=1),
-    )
-    alone = difference >= np.maximum(ISOLATED_JUMP_RATIO * largest, largest + KEYFRAME_MARGIN)
+    ratios = (difference + NOISE_FLOOR) / (_row_nanmedians(around) + NOISE_FLOOR)
+    largest = np.fmax.reduce(around, axis=1)
+    is_isolated = difference >= np.maximum(ISOLATED_JUMP_RATIO * largest, largest + KEYFRAME_MARGIN)
     is_tonal = _find_tonal_changes(series, len(difference))
     flashes = _find_flashes(difference, around, is_tonal)
-    back = _find_returns(read_series(series, "collapse", "distance"))
+    returns = _find_returns(read_series(series, "collapse", "distance"))
     declared = series.get("seams", {})
     contrasts = dict(zip(declared.get("seam", ()), declared.get("contrast", ()), strict=True))
     for frame, ratio in enumerate(ratios.tolist(), start=1):
         contrast = contrasts.get(frame) or 0.0
-        if frame in back and ratio >= MIN_LOOP_JUMP_RATIO:
+        if frame in returns and ratio >= MIN_LOOP_JUMP_RATIO:
             yield Finding(
-                frame, "loop", back[frame] / MIN_RETURN_FRACTION, "collapse", 100 * back[frame], "% of the way back"
+                frame,
+                "loop",
+                returns[frame] / MIN_RETURN_FRACTION,
+                "collapse",
+                100 * returns[frame],
+                "% of the way back",
             )
         elif contrast >= SEAM_CONTRAST:
             yield Finding(frame, "seam", contrast / SEAM_CONTRAST, "seams", contrast, "× inside of chunks")
@@ -214,7 +217,7 @@ def _find_jumps(series: SeriesByMetric, seams: Sequence[int]) -> Iterator[Findin
             continue  # the flash fades
         elif ratio >= MIN_JUMP_RATIO and frame in flashes and frame not in seams:
             yield Finding(frame, "flash", ratio / MIN_JUMP_RATIO, "stillness", ratio, JUMP_UNIT)
-        elif ratio >= MIN_JUMP_RATIO and (alone[frame - 1] or _is_detected_cut(frame, found, ratios)):
+        elif ratio >= MIN_JUMP_RATIO and (is_isolated[frame - 1] or _is_detected_cut(frame, cuts, ratios)):
             kind: Kind = "seam" if frame in seams else "flash" if is_tonal[frame - 1] else "cut"
             yield Finding(frame, kind, ratio / MIN_JUMP_RATIO, "stillness", ratio, JUMP_UNIT)
 
@@ -246,7 +249,7 @@ def _find_flashes(difference: Array, around: Array, is_tonal: NDArray[np.bool_])
 
 
 def _is_detected_cut(frame: int, cuts: Collection[int], ratios: Array) -> bool:
-    """Returns whether detectors see a cut at a frame, or next to it where the picture changes less."""
+    """Return whether a detector reports a cut within one frame, and this frame has the largest jump nearby."""
     near = any(abs(cut - frame) <= 1 for cut in cuts)
     return near and ratios[frame - 1] == ratios[max(0, frame - 3) : frame + 2].max()
 
@@ -260,30 +263,33 @@ def _neighborhoods(difference: Array) -> Array:
 
 
 def _row_nanmedians(rows: Array) -> Array:
-    """Returns the median of the defined values of each row, as `np.nanmedian` does in ten times the time."""
-    ordered, known = np.sort(rows, axis=1), np.count_nonzero(~np.isnan(rows), axis=1)
-    places = np.stack([(known - 1) // 2, known // 2], axis=1)  # undefined values stand last
-    medians: Array = np.take_along_axis(ordered, places, axis=1).mean(axis=1)
+    """Compute `np.nanmedian` along each row, about ten times faster."""
+    ordered = np.sort(rows, axis=1)
+    counts = np.count_nonzero(~np.isnan(rows), axis=1)
+    middle = np.stack([(counts - 1) // 2, counts // 2], axis=1)  # NaN sorts last
+    medians: Array = np.take_along_axis(ordered, middle, axis=1).mean(axis=1)
     return medians
 
 
 def _find_returns(distance: Array | None) -> dict[int, float]:
-    """Returns the frames at which a video jumps back to its first frame, each with the share of the way it goes."""
+    """Return the frames at which a video jumps back to its first frame, with the fraction of the distance undone."""
     if distance is None or len(distance) < 2:
         return {}
     farthest = np.maximum(np.maximum.accumulate(np.nan_to_num(distance))[:-1], MIN_DEPARTURE)
-    falls = (distance[:-1] - distance[1:]) / farthest
-    home = distance[1:] <= MAX_REMAINING_FRACTION * farthest
-    return {int(pair) + 1: float(falls[pair]) for pair in np.flatnonzero((falls >= MIN_RETURN_FRACTION) & home)}
+    drops = (distance[:-1] - distance[1:]) / farthest
+    is_near_start = distance[1:] <= MAX_REMAINING_FRACTION * farthest
+    return {
+        int(pair) + 1: float(drops[pair]) for pair in np.flatnonzero((drops >= MIN_RETURN_FRACTION) & is_near_start)
+    }
 
 
 def _find_freezes(series: SeriesByMetric, fps: float) -> Iterator[Finding]:
-    """Yields the beginning of every standstill of a video that moved before."""
+    """Yield the start of every freeze that follows motion."""
     frozen = read_series(series, "stillness", "frozen")
     if frozen is None:
         return
-    least = max(3, round(FROZEN_SECONDS * (fps or ASSUMED_FPS)))
+    min_frames = max(3, round(FROZEN_SECONDS * (fps or ASSUMED_FPS)))
     edges = np.flatnonzero(np.diff(np.concatenate([[0.0], frozen, [0.0]])))
     for start, stop in zip(edges[::2].tolist(), edges[1::2].tolist(), strict=True):
-        if start and stop - start >= least and not frozen[max(0, start - NEIGHBORHOOD) : start].mean() > 0.5:
-            yield Finding(start + 1, "freeze", (stop - start) / least, "stillness", float(stop - start), "frames")
+        if start and stop - start >= min_frames and not frozen[max(0, start - NEIGHBORHOOD) : start].mean() > 0.5:
+            yield Finding(start + 1, "freeze", (stop - start) / min_frames, "stillness", float(stop - start), "frames")

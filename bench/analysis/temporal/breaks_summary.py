@@ -1,8 +1,8 @@
-"""Sentences on where the videos of a run break, for the answer at the top of a report.
+"""Summarize the breaks of a run in a few sentences for the top of the report.
 
 Example:
-    >>> _what("colour", [2.9, 3.2]), _what("cut", [1.0])
-    ('change colour after 3 s', 'has cuts')
+    >>> _format_predicate("colour", [2.9, 3.2]), _format_predicate("cut", [1.0])
+    ('change color after 3 s', 'has cuts')
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from bench.analysis.temporal.breaks import CUT_DETECTORS, DRIFTS
 from bench.analysis.temporal.breaks_table import first_breaks
 
 MISSED_CUT = "missed cut"
-"""Stands for a cut of a video in which the detector that counts them for the table sees none."""
+"""The pseudo-kind of a cut in a video for which the table's cut detector reports none."""
 
 VERBS: Mapping[str, tuple[str, str]] = MappingProxyType(
     {
@@ -31,73 +31,89 @@ VERBS: Mapping[str, tuple[str, str]] = MappingProxyType(
         "seam": ("jumps at seams", "jump at seams"),
         "loop": ("loops", "loop"),
         "freeze": ("freezes", "freeze"),
-        "colour": ("changes colour", "change colour"),
+        "colour": ("changes color", "change color"),
         "exposure": ("changes brightness", "change brightness"),
         "sharpness": ("loses sharpness", "lose sharpness"),
         "noise": ("becomes noisy", "become noisy"),
-        "text": ("leaves its text", "leave their text"),
+        "text": ("drifts away from its prompt", "drift away from their prompt"),
         "identity": ("changes its subject", "change their subject"),
         "flash": ("has flashes", "have flashes"),
         "structure": ("loses structure", "lose structure"),
         "stagnation": ("stagnates", "stagnate"),
     }
 )
-"""What one video does, and what several do, by kind of break."""
+"""The singular and plural verb phrase for each kind of break."""
 
 MIN_REPORTED_FRACTION = 0.25
-"""Share of a row's videos in which a kind of break occurs that the answer names."""
+"""A kind of break is mentioned if it affects at least this fraction of a model's videos."""
 
 
 def describe_breaks(results: Results, rows: Sequence[TableRow]) -> tuple[str, ...]:
-    """Returns what most systems do, then a sentence for each of those that break most often in other ways.
+    """Return sentences on the breaks that most models share, then on the models with the most other breaks.
 
-    Such as "9 of 11 models jump at seams in most videos.", and "B: 12 of 24 videos have cuts.". Systems of which
-    the same is true share their sentence: the top of the page has room for one, and would blame the first alone.
+    Examples are "9 of 11 models jump at seams in most of their videos." and "B: 12 of 24 videos have cuts." Models with
+    the same finding share a sentence. The headline may show only one sentence, which must not single out one of them.
     """
     titles = {metric.name: metric.title for metric in results.info.metrics}
-    detector, title = next(((name, titles[name]) for name in CUT_DETECTORS if name in titles), ("", ""))
-    systems = {row.method: row for row in rows if row.block == "systems" and row.ok}
-    first: dict[str, dict[str, dict[int, float]]] = {method: {} for method in systems}
-    for one in first_breaks(results.breaks[results.breaks["method"].isin(systems)]).itertuples():
-        counted = results.records[one.video].scores.get(detector)
-        kind = MISSED_CUT if one.kind == "cut" and counted and counted.value == 0 else one.kind
-        first[one.method].setdefault(kind, {})[one.video] = one.seconds
-    usual = Counter(kind for method, own in first.items() for kind in own if 2 * len(own[kind]) > systems[method].ok)
-    shared = [kind for kind, count in usual.items() if count > max(2, len(systems) / 2)]
-    said: dict[tuple[float, str], list[str]] = {}
-    for method, own in first.items():
-        videos = systems[method].ok
-        common = [kind for kind in own if kind not in shared and len(own[kind]) >= MIN_REPORTED_FRACTION * videos]
-        if common := sorted(common, key=lambda kind: -len(own[kind])):
-            text = join_words(_count_clauses({kind: own[kind] for kind in common}, videos)).format(title)
-            said.setdefault((len(own[common[0]]) / videos, text), []).append(systems[method].title)
-    together = (f"{usual[kind]} of {len(systems)} models {VERBS[kind][1].format(title)}" for kind in shared)
-    worst = sorted(said.items(), key=lambda item: -item[0][0])[:MAX_NAMED_MODELS]
-    single = (f"{join_words(who)}{', each' if len(who) > 1 else ''}: {text}." for (_, text), who in worst)
-    return (*(f"{clause} in most of their videos." for clause in together), *single)
+    detector = next((name for name in CUT_DETECTORS if name in titles), "")
+    detector_title = titles.get(detector, "")
+    models = {row.method: row for row in rows if row.block == "systems" and row.ok}
+
+    # The time of the first break, by method, kind and video.
+    onsets: dict[str, dict[str, dict[int, float]]] = {method: {} for method in models}
+    for event in first_breaks(results.breaks[results.breaks["method"].isin(models)]).itertuples():
+        cut_count = results.records[event.video].scores.get(detector)
+        kind = MISSED_CUT if event.kind == "cut" and cut_count and cut_count.value == 0 else event.kind
+        onsets[event.method].setdefault(kind, {})[event.video] = event.seconds
+
+    affected_models: Counter[str] = Counter()
+    for method, by_kind in onsets.items():
+        affected_models.update(kind for kind, videos in by_kind.items() if 2 * len(videos) > models[method].ok)
+    widespread = [kind for kind, count in affected_models.items() if count > max(2, len(models) / 2)]
+    sentences = [
+        f"{affected_models[kind]} of {len(models)} models {VERBS[kind][1].format(detector_title)} "
+        "in most of their videos."
+        for kind in widespread
+    ]
+
+    findings: dict[tuple[float, str], list[str]] = {}  # model titles by (fraction of videos affected, text)
+    for method, by_kind in onsets.items():
+        total = models[method].ok
+        frequent = {
+            kind: videos
+            for kind, videos in sorted(by_kind.items(), key=lambda item: -len(item[1]))
+            if kind not in widespread and len(videos) >= MIN_REPORTED_FRACTION * total
+        }
+        if frequent:
+            text = join_words(_count_clauses(frequent, total)).format(detector_title)
+            fraction = max(map(len, frequent.values())) / total
+            findings.setdefault((fraction, text), []).append(models[method].title)
+    for (_, text), names in sorted(findings.items(), key=lambda item: -item[0][0])[:MAX_NAMED_MODELS]:
+        sentences.append(f"{join_words(names)}{', each' if len(names) > 1 else ''}: {text}.")
+    return tuple(sentences)
 
 
-def _count_clauses(first: Mapping[str, Mapping[int, float]], videos: int) -> list[str]:
-    """Returns how many videos of a row do what, from the first second of each kind of break by video."""
+def _count_clauses(onsets: Mapping[str, Mapping[int, float]], videos: int) -> list[str]:
+    """Return a clause such as "3 of 8 videos freeze" for each kind, given the onset times by kind and video."""
     clauses: list[str] = []
     named: set[int] = set()
-    for kind, seconds in first.items():
-        who = f"{len(seconds)} of {videos} videos"
+    for kind, seconds in onsets.items():
+        subject = f"{len(seconds)} of {videos} videos"
         if len(seconds) == videos:
-            who = "its video" if videos == 1 else f"all {videos} videos"
+            subject = "its video" if videos == 1 else f"all {videos} videos"
         elif len(seconds) == 1:
-            who = "one video"
+            subject = "one video"
         if clauses:
-            who = "another" if len(seconds) == 1 and named.isdisjoint(seconds) else who.split(" video")[0]
-        clauses.append(f"{who} {_format_predicate(kind, [*seconds.values()])}")
+            subject = "another" if len(seconds) == 1 and named.isdisjoint(seconds) else subject.split(" video")[0]
+        clauses.append(f"{subject} {_format_predicate(kind, [*seconds.values()])}")
         named.update(seconds)
     return clauses
 
 
-def _format_predicate(kind: str, first: Sequence[float]) -> str:
-    """Returns what videos do; drifts with the time after which they do in most of them."""
-    verb = VERBS[kind][len(first) > 1]
-    begin = float(np.median(first))
-    if kind not in (*DRIFTS, "stagnation") or not math.isfinite(begin):
+def _format_predicate(kind: str, onsets: Sequence[float]) -> str:
+    """Return the verb phrase for a kind of break. Drifts also get their median onset time."""
+    verb = VERBS[kind][len(onsets) > 1]
+    onset = float(np.median(onsets))
+    if kind not in (*DRIFTS, "stagnation") or not math.isfinite(onset):
         return verb
-    return f"{verb} after {begin:.0f} s" if round(begin) else f"{verb} from the start"
+    return f"{verb} after {onset:.0f} s" if round(onset) else f"{verb} from the start"

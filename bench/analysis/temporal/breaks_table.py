@@ -1,7 +1,7 @@
-"""The frame `breaks`, a row per break of a run's videos; and the cuts that the two detectors see in them.
+"""Build the `breaks` DataFrame, and compare the cuts that the two cut detectors find.
 
-Columns: video (position of its record), method, and the fields of `bench.analysis.temporal.breaks.Break`.
-The surest break of a video stands first.
+`breaks` has one row per break, with the most certain break of each video first. Its columns are video (the index of the
+record), method, and the fields of `bench.analysis.temporal.breaks.Break`.
 """
 
 from __future__ import annotations
@@ -18,71 +18,75 @@ from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 
 FIELDS = [field.name for field in fields(Break)]
-"""Columns of the break itself."""
+"""The columns that describe a break."""
 
 CUT_TOLERANCE_FRAMES = 2
-"""Frames by which two detectors may differ on one cut: a dissolve has no exact frame."""
+"""Two detected cuts this close together are the same cut. A dissolve has no exact frame."""
 
 
 def build_breaks_table(records: Sequence[Record], shared: Callable[[Record], int]) -> pd.DataFrame:
-    """Returns the breaks of all finished videos; `shared` says how many frames of one are the shared first chunk."""
+    """Return the breaks of all finished videos. `shared` gives the length of a video's shared first chunk."""
     rows = [
-        (video, record.method, *astuple(one))
+        (video, record.method, *astuple(event))
         for video, record in enumerate(records)
         if record.status == "ok"
-        for one in _breaks_after_first_chunk(record, shared(record))
+        for event in _breaks_after_first_chunk(record, shared(record))
     ]
     return pd.DataFrame(rows, columns=["video", "method", *FIELDS]).astype({"video": int, "seconds": float})
 
 
 def _breaks_after_first_chunk(record: Record, shared: int) -> list[Break]:
-    """Returns what a method is to blame for: no jump in the first chunk counts, and drifts begin where that ends."""
+    """Return the breaks that the model caused.
+
+    Jumps within the shared first chunk are dropped. Drifts that start there are moved to its end.
+    """
     fps = stated_rate(record)
-    own = [
-        one if one.frame >= shared else replace(one, frame=shared, seconds=shared / fps if fps else None)
-        for one in find_breaks(record.scores, fps, record.seams)
-        if one.frame >= shared or one.kind in DRIFTS or one.kind == "stagnation"
+    breaks = [
+        event if event.frame >= shared else replace(event, frame=shared, seconds=shared / fps if fps else None)
+        for event in find_breaks(record.scores, fps, record.seams)
+        if event.frame >= shared or event.kind in DRIFTS or event.kind == "stagnation"
     ]
-    return [*own, *_find_repetition(record, own)]
+    return [*breaks, *_find_repetition(record, breaks)]
 
 
-def _find_repetition(record: Record, found: Sequence[Break]) -> Iterator[Break]:
-    """Yields where a video begins to repeat itself, if the stillness measure calls it a loop and nothing else does."""
+def _find_repetition(record: Record, breaks: Sequence[Break]) -> Iterator[Break]:
+    """Yield the start of repetition if `stillness` reports a loop that is not yet among the breaks."""
     score = record.scores.get(STILLNESS)
-    if score is None or score.parts.get("flag") != "loop" or any(one.kind == "loop" for one in found):
+    if score is None or score.parts.get("flag") != "loop" or any(event.kind == "loop" for event in breaks):
         return
-    period, share = (float(score.parts.get(name) or 0) for name in ("period", "repeated_share"))
-    fps, certainty = stated_rate(record), max(0.5, min(1.0, share))
+    period, fraction = (float(score.parts.get(name) or 0) for name in ("period", "repeated_share"))
+    fps = stated_rate(record)
+    certainty = max(0.5, min(1.0, fraction))
     seconds = period / fps if fps else None
-    yield Break(int(period), seconds, "loop", certainty, STILLNESS, 100 * share, "% of its frames repeat")
+    yield Break(int(period), seconds, "loop", certainty, STILLNESS, 100 * fraction, "% of its frames repeat")
 
 
 def first_breaks(breaks: pd.DataFrame) -> pd.DataFrame:
-    """Returns the first break of each kind in every video."""
+    """Return the first break of each kind in every video."""
     return breaks.sort_values(["video", "frame"], kind="stable").drop_duplicates(["video", "kind"])
 
 
 def summarize_break_kinds(breaks: pd.DataFrame) -> pd.DataFrame:
-    """Returns the surest break of each method and kind, the most frequent kinds first.
+    """Return the most certain break of each method and kind, with the most frequent kinds first.
 
-    Further columns: videos (how many have one), and first (the second at which it comes first, median over these).
+    Two columns are added: videos (the number of affected videos) and first (their median onset in seconds).
     """
     names = ["method", "kind"]
-    surest = breaks.loc[breaks.groupby(names, sort=False)["certainty"].idxmax()] if len(breaks) else breaks
+    most_certain = breaks.loc[breaks.groupby(names, sort=False)["certainty"].idxmax()] if len(breaks) else breaks
     counts = first_breaks(breaks).groupby(names)["seconds"].agg(videos="size", first="median")
-    return surest.join(counts, on=names).sort_values("videos", ascending=False, kind="stable")
+    return most_certain.join(counts, on=names).sort_values("videos", ascending=False, kind="stable")
 
 
 def merge_cuts(record: Record) -> list[tuple[int, str]]:
-    """Returns the first frame after every cut of a video, with who sees it: "scuts", "tcuts" or "both"."""
+    """Return each cut of a video as (first frame after the cut, detector): "scuts", "tcuts" or "both"."""
     first, second = (_read_cuts(record, name) for name in CUT_DETECTORS)
-    found = []
+    cuts = []
     for cut in first:
         near = [other for other in second if abs(other - cut) <= CUT_TOLERANCE_FRAMES]
         if near:
             second.remove(min(near, key=lambda other: abs(other - cut)))
-        found.append((cut, "both" if near else CUT_DETECTORS[0]))
-    return sorted([*found, *((cut, CUT_DETECTORS[1]) for cut in second)])
+        cuts.append((cut, "both" if near else CUT_DETECTORS[0]))
+    return sorted([*cuts, *((cut, CUT_DETECTORS[1]) for cut in second)])
 
 
 def _read_cuts(record: Record, detector: str) -> list[int]:
@@ -92,12 +96,14 @@ def _read_cuts(record: Record, detector: str) -> list[int]:
 
 
 def describe_detector_agreement(records: Sequence[Record]) -> tuple[str, ...]:
-    """Returns a sentence about how far the detectors agree, nothing where no video has both opinions."""
-    twice = [r for r in records if all(name in r.scores and r.scores[name].value is not None for name in CUT_DETECTORS)]
-    if not twice:
+    """Return a note on how well the two cut detectors agree. Empty if no video was scored by both."""
+    scored_by_both = [
+        r for r in records if all(name in r.scores and r.scores[name].value is not None for name in CUT_DETECTORS)
+    ]
+    if not scored_by_both:
         return ()
-    seen = Counter(by for record in twice for _, by in merge_cuts(record))
+    counts = Counter(detector for record in scored_by_both for _, detector in merge_cuts(record))
     return (
-        f"Of the cuts in {len(twice)} videos that SCuts and TCuts both scored, both see {seen['both']}, SCuts alone "
-        f"{seen['scuts']}, TCuts alone {seen['tcuts']}: `cuts.csv` names them.",
+        f"Of the cuts in {len(scored_by_both)} videos that SCuts and TCuts both scored, both see {counts['both']}, "
+        f"SCuts alone {counts['scuts']}, TCuts alone {counts['tcuts']}: `cuts.csv` names them.",
     )

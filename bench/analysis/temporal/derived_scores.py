@@ -1,7 +1,7 @@
-"""Columns that are read from the stored series of others, without looking at a video again.
+"""Derive additional metrics from stored series, without decoding the videos again.
 
 Example:
-    >>> with_long_dynamics(info, records)[1][0].scores["dynamic_degree_long"].value   # doctest: +SKIP
+    >>> with_long_dynamics(info, records)[1][0].scores["dynamic_degree_long"].value  # doctest: +SKIP
     0.5333333333333333
 """
 
@@ -21,7 +21,7 @@ from metrics.api import MetricInfo, mean_or_none
 from metrics.vbench.long import moving_clips
 
 DYNAMIC_DEGREE = "dynamic_degree"
-"""The metric whose series tells which clips move."""
+"""The metric whose series shows which clips move."""
 
 DYNAMIC_DEGREE_LONG = MetricInfo(
     "dynamic_degree_long",
@@ -29,21 +29,21 @@ DYNAMIC_DEGREE_LONG = MetricInfo(
     "share of clips",
     "higher",
     "1",
-    "Share of two-second clips that VBench calls dynamic, as VBench-Long counts.",
+    "Fraction of two-second clips that VBench classifies as dynamic, as in VBench-Long.",
 )
-"""The column that VBench-Long's dynamic degree is."""
+"""VBench-Long's dynamic degree."""
 
 
 EXPOSURE = "exposure"
-"""The metric whose series tell how noisy and how sharp the frames are."""
+"""The metric whose series measure noise and sharpness."""
 
 NOISE = MetricInfo(
-    "noise", "Noise", "grey levels", "lower", "1", "Standard deviation of the noise where the picture is calm."
+    "noise", "Noise", "grey levels", "lower", "1", "Standard deviation of the noise in smooth image regions."
 )
-BLUR = MetricInfo("blur", "Blur", "pixels", "lower", "1", "How wide the edges are.")
+BLUR = MetricInfo("blur", "Blur", "pixels", "lower", "1", "The width of edges.")
 
 EXPOSURE_SERIES = {NOISE: "noise", BLUR: "edge_width"}
-"""Columns that are means of a series of `EXPOSURE`."""
+"""Derived metrics that are the mean of one series of `EXPOSURE`."""
 
 
 BREAKS = MetricInfo(
@@ -52,60 +52,61 @@ BREAKS = MetricInfo(
     "a video",
     "lower",
     "1",
-    "How many cuts, loops, standstills and drifts a video has.",
+    "The number of cuts, loops, freezes and drifts in a video.",
 )
 BREAK_METRICS = ("scuts", "stillness", "exposure", "collapse")
-"""Metrics whose series show breaks, and need neither weights nor optical flow."""
+"""Metrics whose series show breaks and that need neither weights nor optical flow."""
 
 
 CONTEXT_FIGURES = {
-    "color_drift": ("neighbours", 1.0, "Colours kept from one frame to the next, which is the noise of that column"),
-    "motion_drift": ("first_moves", 100.0, "Videos that move at first, as only these can lose their motion"),
+    "color_drift": ("neighbours", 1.0, "Colors kept between adjacent frames (the noise floor of that column)"),
+    "motion_drift": ("first_moves", 100.0, "Videos that move at the start (only these can lose motion)"),
 }
-"""By metric: the part of its scores without which it misleads, its factor to percent, and what it is."""
+"""For metrics that mislead on their own: the detail that gives context, its factor to percent, and a label."""
 
 
 def describe_context(records: Sequence[Record]) -> Iterator[str]:
-    """Yields a sentence with the mean of every row for each metric of `CONTEXT_FIGURES` that has values."""
-    for metric, (part, factor, words) in CONTEXT_FIGURES.items():
-        by_row = defaultdict[str, list[float]](list)
+    """Yield a sentence with each model's mean for every entry of `CONTEXT_FIGURES` that has values."""
+    for metric, (part, factor, label) in CONTEXT_FIGURES.items():
+        by_model = defaultdict[str, list[float]](list)
         for record in records:
             if metric in record.scores and isinstance(value := record.scores[metric].parts.get(part), int | float):
-                by_row[record.title].append(factor * value)
-        if by_row:
-            yield f"{words}: {', '.join(f'{title} {fmean(own):.0f} %' for title, own in by_row.items())}."
+                by_model[record.title].append(factor * value)
+        if by_model:
+            yield f"{label}: {', '.join(f'{title} {fmean(values):.0f} %' for title, values in by_model.items())}."
 
 
 def source_metric(metric: str) -> str:
-    """Returns the metric whose scores a column is read from: itself, unless the column is derived."""
+    """Return the stored metric from which a column is derived, or the column's own name if it is not derived."""
     return DYNAMIC_DEGREE if metric == DYNAMIC_DEGREE_LONG.name else metric
 
 
 def with_long_dynamics(info: RunInfo, records: Sequence[Record]) -> tuple[RunInfo, tuple[Record, ...]]:
-    """Returns a run with VBench-Long's dynamic degree behind VBench's; as it is where no video has several clips."""
+    """Add VBench-Long's dynamic degree after VBench's, if any video is long enough to have several clips."""
     names = [metric.name for metric in info.metrics]
-    found = tuple(_add_moving_fraction(record) for record in records)
+    extended = tuple(_add_moving_fraction(record) for record in records)
     if (
         DYNAMIC_DEGREE not in names
         or DYNAMIC_DEGREE_LONG.name in names
-        or all(DYNAMIC_DEGREE_LONG.name not in record.scores for record in found)
+        or all(DYNAMIC_DEGREE_LONG.name not in record.scores for record in extended)
     ):
         return info, tuple(records)
-    place = names.index(DYNAMIC_DEGREE) + 1
-    return replace(info, metrics=(*info.metrics[:place], DYNAMIC_DEGREE_LONG, *info.metrics[place:])), found
+    index = names.index(DYNAMIC_DEGREE) + 1
+    return replace(info, metrics=(*info.metrics[:index], DYNAMIC_DEGREE_LONG, *info.metrics[index:])), extended
 
 
 def _add_moving_fraction(record: Record) -> Record:
-    score, rate = record.scores.get(DYNAMIC_DEGREE), stated_rate(record)
+    score = record.scores.get(DYNAMIC_DEGREE)
+    rate = stated_rate(record)
     if record.status != "ok" or score is None or not score.series or not rate:
         return record
     moving, clips = moving_clips(score.series, record.num_frames, rate)
     if clips < 2:
         return record
-    share = StoredScore(
+    fraction = StoredScore(
         moving / clips, {"moving": moving, "clips": clips}, {}, DYNAMIC_DEGREE_LONG.version, settings=score.settings
     )
-    return replace(record, scores={**record.scores, DYNAMIC_DEGREE_LONG.name: share})
+    return replace(record, scores={**record.scores, DYNAMIC_DEGREE_LONG.name: fraction})
 
 
 def can_detect_flashes(records: Sequence[Record]) -> bool:
@@ -135,10 +136,10 @@ def with_breaks(record: Record, metrics: Sequence[str] = BREAK_METRICS, *, flash
     if not flashes:
         series = {name: values for name, values in scores["stillness"].series.items() if name != "correlation"}
         scores["stillness"] = replace(scores["stillness"], series=series)
-    found = find_breaks(scores, stated_rate(record), record.seams)
+    breaks = find_breaks(scores, stated_rate(record), record.seams)
     count = StoredScore(
-        float(len(found)),
-        dict(Counter[str](one.kind for one in found)),
+        float(len(breaks)),
+        dict(Counter[str](event.kind for event in breaks)),
         {},
         BREAKS.version,
         profile=record.scores[EXPOSURE].profile,
@@ -147,7 +148,7 @@ def with_breaks(record: Record, metrics: Sequence[str] = BREAK_METRICS, *, flash
 
 
 def with_noise_and_blur(record: Record) -> Record:
-    """Returns a video with scores for noise and blur; as it is where `EXPOSURE` keeps no series for them."""
+    """Add the scores noise and blur. Return the record unchanged if `EXPOSURE` lacks their series."""
     score = record.scores.get(EXPOSURE)
     if score is None or any(not score.series.get(name) for name in EXPOSURE_SERIES.values()):
         return record

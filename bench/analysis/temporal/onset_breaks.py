@@ -27,7 +27,7 @@ BREAK_KINDS: Mapping[str, Kind] = MappingProxyType(
 """The kind of break for each kind of degradation."""
 
 MIN_STAGNANT_PERCENT = 100 / 3
-"""The part of a video that a final stagnant stretch covers at least."""
+"""The minimum percentage of a video that its final stagnant segment covers."""
 
 
 def has_degradation(scores: Mapping[str, ScoreLike]) -> bool:

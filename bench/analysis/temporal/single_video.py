@@ -1,7 +1,7 @@
-"""Scores a single video just enough to say where it breaks.
+"""Score a single video with the metrics needed to find its breaks.
 
 Example:
-    >>> scored, found = scored_breaks(Path("clip.mp4"))   # doctest: +SKIP
+    >>> scored, found = score_and_find_breaks(Path("clip.mp4"))  # doctest: +SKIP
 """
 
 from __future__ import annotations
@@ -22,13 +22,13 @@ from metrics.motion.stillness import Stillness
 from metrics.registry import resolve_metrics
 
 WEIGHT_FREE_METRICS = ("scuts", "exposure", "collapse")
-"""Metrics without weights whose series show breaks, beside `stillness` without its flow."""
+"""Metrics that show breaks and need no weights. `stillness` is added separately, without optical flow."""
 
 STABILITY = ("degradation", "stagnation", "stable_time")
 """The metrics whose onsets are listed as drifts."""
 
 SUBJECT_WEIGHTS = "hub:facebook/dinov2-small"
-"""A small network for it: VBench's takes four times as long."""
+"""The feature extractor for subject changes. It is four times faster than VBench's."""
 
 
 def score_and_find_breaks(
@@ -40,19 +40,19 @@ def score_and_find_breaks(
     *,
     networks: bool = True,
 ) -> tuple[ScoredFile, list[Break]]:
-    """Returns the scores of a video file and its breaks, the surest first.
+    """Score a video file, and return the scores and its breaks, most certain first.
 
     Args:
-        video: a video file or a folder of pictures.
-        prompt: its text; empty leaves CLIP out.
-        seams: first frame of every chunk but the first.
-        profile: gives the settings of the metrics; empty for their defaults.
-        num_frames: read no more than this many frames; None for all.
-        networks: whether networks look for cuts and for another subject, too; they take most of the time.
+        video: A video file or a folder of images.
+        prompt: The video's prompt. Without one, CLIP is skipped.
+        seams: The first frame of every chunk after the first.
+        profile: The profile with the metrics' settings. Empty for the defaults.
+        num_frames: The maximum number of frames to read, or None for all.
+        networks: Whether to also run the neural detectors of cuts and subject changes, which take most of the time.
 
     Raises:
-        VideoError: it is not a readable video.
-        SettingError: there is no such profile.
+        VideoError: The video cannot be read.
+        SettingError: The profile does not exist.
     """
     names = [
         *WEIGHT_FREE_METRICS,
@@ -69,13 +69,13 @@ def score_and_find_breaks(
 
 
 def _load_subject_metric(profile: str) -> Metric | WeightsError:
-    """Returns subject consistency at a glance, with the network of a profile or a small one."""
+    """Return subsampled subject consistency, with the profile's model or `SUBJECT_WEIGHTS`."""
     if profile:
         metric = resolve_metrics([SUBJECT], profile)[SUBJECT]
         return metric if isinstance(metric, WeightsError) else SubsampledSubjectConsistency(metric)
     try:
         with explain_missing_packages(SUBJECT):
-            if find_spec("torch") is None:  # weights that are fetched for the light installation are in vain
+            if find_spec("torch") is None:  # do not download weights that cannot be used
                 raise ModuleNotFoundError(name="torch")
         return SubsampledSubjectConsistency(CroppedSubjectConsistency(str(resolve_weights(SUBJECT_WEIGHTS))))
     except (MissingWeightsError, WeightsError) as missing:

@@ -1,4 +1,4 @@
-"""How long each video and each model lasts, read from the scores `degradation`, `stable_time` and `stagnation`."""
+"""Measure how long each video and each model lasts, from the scores `degradation`, `stable_time` and `stagnation`."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ DETECTORS = {PIXELS: "image statistics (pixels)", SIGLIP: "SigLIP"}
 
 @dataclass(frozen=True)
 class VideoStability:
-    """How long one video lasts.
+    """The stability of one video.
 
     Attributes:
         length: Duration in seconds.
@@ -76,7 +76,7 @@ def _read_onset(score: Score | StoredScore | None, fps: float) -> float | None:
 
 
 class Outcome(Enum):
-    """What happens to a model's videos."""
+    """The overall result for a model's videos."""
 
     HOLDS = auto()
     """No video degrades."""
@@ -88,7 +88,7 @@ class Outcome(Enum):
 
 @dataclass(frozen=True)
 class ModelStability:
-    """How long one model's videos last.
+    """The stability of one model's videos.
 
     Attributes:
         row: The model's row in the table.
@@ -134,7 +134,7 @@ class ModelStability:
 
     @property
     def stagnant(self) -> int:
-        """The number of videos that end in a stagnant stretch."""
+        """The number of videos that end in a stagnant segment."""
         return sum(video.stagnation_onset is not None for video in self.videos.values())
 
     @property
@@ -154,17 +154,17 @@ class ModelStability:
 
     def pick_typical_video(self, candidates: Collection[str]) -> str | None:
         """Return the key of the candidate whose stable time is closest to the model's median, or None without one."""
-        own = {key: video for key, video in self.videos.items() if key in candidates}
+        videos = {key: video for key, video in self.videos.items() if key in candidates}
         should_degrade = self.outcome is Outcome.DEGRADES
         target = self.median_seconds or median(self.lengths)
 
         def distance(key: str) -> tuple[bool, float, float]:
-            video = own[key]
+            video = videos[key]
             is_atypical = (video.onset is not None) != should_degrade
             return is_atypical, abs(video.stable_seconds - target), abs((video.severity or 0.0) - severity)
 
         severity = self.mean_severity
-        return min(own, key=distance, default=None)
+        return min(videos, key=distance, default=None)
 
 
 def summarize_stability(results: Results, rows: Sequence[TableRow]) -> tuple[ModelStability, ...]:

@@ -17,7 +17,7 @@ MIN_FRAMES = 24
 """Shorter videos have no trends, because a single movement can fill them."""
 
 MIN_EXPLAINED = 0.75
-"""The fraction of a series' variance that the fitted bent line must explain."""
+"""The fraction of a series' variance that the fitted ramp must explain."""
 
 MIN_CONFIRMED = 0.6
 """The fraction of a trend that must also appear in a second view of the video, such as the series with its jumps."""
@@ -26,7 +26,7 @@ MANY_JUMPS = 5
 """With this many jumps, their steps stay in the series: removing so many would create or hide a trend."""
 
 STEADY_SECONDS = 5.0
-"""In shorter videos, the threshold of a gauge grows in proportion, because one movement looks like a slow trend."""
+"""In shorter videos, the threshold of a rule grows in proportion, because one movement looks like a slow trend."""
 
 
 @dataclass(frozen=True)
@@ -68,27 +68,27 @@ PROMPT_DRIFT_RULE = DriftRule("text", "clip", "cosine", 10.0, 100, "CLIP points"
 """The similarity of each frame to the prompt."""
 
 
-def find_trend(gauge: DriftRule, series: SeriesByMetric, fps: float, jumps: Sequence[int]) -> Finding | None:
-    """Return where the series of a gauge starts to drift, or None if it does not."""
-    stored = read_series(series, gauge.metric, gauge.series)
+def find_trend(rule: DriftRule, series: SeriesByMetric, fps: float, jumps: Sequence[int]) -> Finding | None:
+    """Return where the series of a rule starts to drift, or None if it does not."""
+    stored = read_series(series, rule.metric, rule.series)
     if stored is None or len(stored) < MIN_FRAMES or not np.isfinite(stored).all():
         return None
-    values = np.log2(stored) if gauge.relative else gauge.scale * stored
+    values = np.log2(stored) if rule.relative else rule.scale * stored
     level = _suppress_jumps(values, jumps)
     onset, change, explained = fit_ramp(
-        level, SATURATING_RAMPS if gauge.saturates or len(jumps) >= MANY_JUMPS else SUSTAINED_RAMPS
+        level, SATURATING_RAMPS if rule.saturates or len(jumps) >= MANY_JUMPS else SUSTAINED_RAMPS
     )
-    threshold = gauge.least * max(1.0, STEADY_SECONDS * (fps or ASSUMED_FPS) / len(values))
-    if abs(change) < threshold or explained < MIN_EXPLAINED or change * gauge.worse < 0:
+    threshold = rule.least * max(1.0, STEADY_SECONDS * (fps or ASSUMED_FPS) / len(values))
+    if abs(change) < threshold or explained < MIN_EXPLAINED or change * rule.worse < 0:
         return None
-    if is_reset_by_jumps(onset, change, values, jumps) or (gauge.within_scene and is_near_jump(onset, jumps)):
+    if is_reset_by_jumps(onset, change, values, jumps) or (rule.within_scene and is_near_jump(onset, jumps)):
         return None
-    if gauge.gradual and explained < step_r_squared(level):
+    if rule.gradual and explained < step_r_squared(level):
         return None
-    mean = read_series(series, gauge.metric, gauge.mean)
-    if mean is not None and fit_change(onset, _suppress_jumps(gauge.scale * mean, jumps)) / change < MIN_CONFIRMED:
+    mean = read_series(series, rule.metric, rule.mean)
+    if mean is not None and fit_change(onset, _suppress_jumps(rule.scale * mean, jumps)) / change < MIN_CONFIRMED:
         return None
-    return Finding(onset, gauge.kind, abs(change) / threshold, gauge.metric, change, gauge.unit)
+    return Finding(onset, rule.kind, abs(change) / threshold, rule.metric, change, rule.unit)
 
 
 def is_near_jump(frame: int, jumps: Sequence[int]) -> bool:

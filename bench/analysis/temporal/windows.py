@@ -1,7 +1,7 @@
-"""Reads scores of windows of frames out of stored series: prefixes, sliding windows, both ends, segments and drifts.
+"""Compute scores on windows of frames from stored series: prefixes, sliding windows, both ends, segments and drifts.
 
-Nothing is scored again. Videos of one method and length are read together, so that a metric that offers `windows`
-answers for all of them at once; any other metric is asked video by video.
+No video is scored again. Videos with the same layout are read as one batch if the metric implements `windows`, and one
+by one otherwise. A kind of window is called a reading.
 
 Example:
     >>> prefix_lengths(240, 240)
@@ -38,44 +38,44 @@ from metrics.api import Metric, Series, SupportsBatchedWindows
 from metrics.per_frame import WindowedMetric
 
 SLIDING_FRAMES = 16
-"""Length of the sliding window in frames: one chunk of most methods."""
+"""The length of the sliding window in frames, which is one chunk of most models."""
 
 SLIDING_STEP = 4
-"""Step of the sliding window in frames."""
+"""The stride of the sliding window in frames."""
 
 VIDEO, VBENCH = "video", "vbench"
-"""Readings of whole videos: the score, and the score on VBench's final scale."""
+"""The whole-video readings: the plain score, and the score on VBench's final scale."""
 
 READINGS = (
     *(VIDEO, VBENCH, "prefix", "sliding", "own", "first", "last", "change", "slope", "segment", "seam"),
     *("span", "second", *DRIFTS),
 )
-"""All readings, in the order of the table."""
+"""All readings, in table order."""
 
 SPANS = ((0.0, 2.0), (2.0, 5.0), (5.0, 10.0))
-"""Windows in seconds in which videos are compared with those of a reference run."""
+"""The time windows, in seconds, in which videos are compared with their reference videos."""
 
 DIFFERENCES = ("change", "slope", *DRIFTS)
-"""Readings that are no level of a metric, but how far it moves."""
+"""Readings that measure the change of a metric instead of its value."""
 
 
 def column_name(metric: str, reading: str) -> str:
-    """Returns the name of a column of the table: `mawe`, or `mawe@std_2s` where it shows another reading."""
+    """Return the name of a table column, such as `mawe`, or `mawe@std_2s` for another reading."""
     return metric if reading == VIDEO else f"{metric}@{reading}"
 
 
 def column_metric(column: str) -> str:
-    """Returns the metric that a column of the table shows."""
+    """Return the metric of a table column."""
     return column.partition("@")[0]
 
 
 def column_reading(column: str) -> str:
-    """Returns the reading that a column of the table shows."""
+    """Return the reading of a table column."""
     return column.partition("@")[2] or VIDEO
 
 
 class Window(NamedTuple):
-    """A window of frames: its number within its reading, its first frame, and the frame after its last one."""
+    """A range of frames, start <= i < stop, with its index within its reading."""
 
     number: int
     start: int
@@ -83,13 +83,13 @@ class Window(NamedTuple):
 
 
 class Layout(NamedTuple):
-    """Everything that decides which windows of a video are read.
+    """The properties of a video that determine its windows.
 
     Attributes:
-        num_frames: length of the video.
-        fps: stated frames per second; 0 where unknown.
-        shared: frames of the shared first chunk.
-        segments: first frame of every segment.
+        num_frames: The length of the video.
+        fps: The stated frame rate, or 0 if it is unknown.
+        shared: The length of the shared first chunk in frames.
+        segments: The first frame of every segment.
     """
 
     num_frames: int
@@ -99,13 +99,14 @@ class Layout(NamedTuple):
 
 
 Reading = tuple[str, Sequence[Window], Array]
-"""Name, windows, and the values [windows, videos]; NaN where undefined."""
+"""A reading's name, its windows, and its values of shape [windows, videos] with NaN where undefined."""
 
 
 def video_layout(record: Record, shared: int) -> Layout:
-    """Returns the layout of a video.
+    """Return the layout of a video.
 
-    Its segments begin where its text changes; with one text, every ten seconds, as papers with changing prompts do.
+    Segments start at prompt changes. With a single prompt they start every ten seconds, as in papers on prompt
+    switching.
     """
     rate = stated_rate(record)
     changes = [change.at for change in record.prompt.changes if change.at < record.num_frames]
@@ -114,9 +115,9 @@ def video_layout(record: Record, shared: int) -> Layout:
 
 
 def prefix_lengths(shortest: int, longest: int) -> tuple[int, ...]:
-    """Returns the lengths at which curves have points, from an eighth of the shortest video to the end of the longest.
+    """Return the prefix lengths at which curves have points.
 
-    Eighths of the shortest one lead to the lengths of the published curves.
+    These are multiples of an eighth of the shortest video, followed by the lengths of the published curves.
     """
     published = _published_lengths(longest)
     eighths = {max(2, round(shortest * part / 8)) for part in range(1, 9)}
@@ -124,12 +125,13 @@ def prefix_lengths(shortest: int, longest: int) -> tuple[int, ...]:
 
 
 def _published_lengths(num_frames: int) -> tuple[int, ...]:
-    """Returns the paper's prefix lengths that fit into a video, in proportion if it is short, and beyond if it is long.
+    """Adapt the prefix lengths of the StreamingT2V paper to a video.
 
-    Fewer than two of the paper's windows make no curve; the same fractions of the video's length (1/2 to 1) then do.
-    Behind the paper's longest window as many even steps as the paper's lead to the end of the video.
+    If fewer than two of them fit, the same fractions (1/2 to 1) of the video's length are used. For a video that is
+    longer than the paper's, the same number of evenly spaced points is added up to its end.
     """
-    longest, steps = PREFIX_LENGTHS[-1], len(PREFIX_LENGTHS) - 1
+    longest = PREFIX_LENGTHS[-1]
+    steps = len(PREFIX_LENGTHS) - 1
     if num_frames > longest:
         beyond = {round(longest + (num_frames - longest) * step / steps) for step in range(1, steps + 1)}
         return (*PREFIX_LENGTHS, *sorted(beyond - {longest}))
@@ -140,9 +142,9 @@ def _published_lengths(num_frames: int) -> tuple[int, ...]:
 
 
 def restore_metric(score: StoredScore, cls: type[Any]) -> Metric:
-    """Returns a metric with the settings that a score was computed with; nothing is loaded.
+    """Create a metric with the settings of a stored score, without loading weights.
 
-    Stored settings may say more than the class has fields for (fingerprints); the rest keeps its default.
+    Stored settings that are not fields of the class, such as fingerprints, are ignored.
     """
     names = {field.name for field in dataclasses.fields(cls) if field.init}
     metric: Metric = cls(**{name: value for name, value in score.settings.items() if name in names})
@@ -150,96 +152,110 @@ def restore_metric(score: StoredScore, cls: type[Any]) -> Metric:
 
 
 def is_complete(series: Series) -> bool:
-    """Returns whether every value of a video's series is defined."""
+    """Return whether all values in a video's series are defined."""
     return not any(None in values for values in series.values())
 
 
 class WindowReader:
-    """Scores of one metric on windows of several videos; each window is read once.
+    """A cache of one metric's scores on windows of several videos.
 
     Args:
-        metric: with the settings of the scores.
-        series: of each video.
-        together: True if all series are complete; they are of the same lengths.
-        below: scores from this one on count as undefined.
+        metric: The metric, with the settings of the stored scores.
+        series: The stored series of each video. They must have the same lengths.
+        together: True if no series has undefined values, so that any metric can read them as a batch.
+        below: Scores at or above this value count as undefined.
     """
 
     def __init__(self, metric: Metric, series: Sequence[Series], *, together: bool, below: float = math.inf) -> None:
-        self._metric, self._series, self._below = metric, series, below
+        self._metric = metric
+        self._series = series
+        self._below = below
         self._columns = {}
-        if (together or isinstance(metric, WindowedMetric)) and _offers_windows(
-            metric
-        ):  # ours read undefined values, too
+        if (together or isinstance(metric, WindowedMetric)) and _offers_windows(metric):  # `Windowed` handles NaN
             self._columns = {name: np.array([s[name] for s in series], dtype=np.float64) for name in series[0]}
-        self._known: dict[tuple[int, int], Array] = {}
-        self._listed: dict[tuple[int, int], list[float | None]] = {}
+        self._array_cache: dict[tuple[int, int], Array] = {}
+        self._list_cache: dict[tuple[int, int], list[float | None]] = {}
 
     def values(self, start: int, stop: int) -> Array:
-        """Returns the score of frames start <= i < stop of each video; NaN where it is undefined."""
-        found = self._known.get((start, stop))
-        if found is None:
+        """Return each video's score on the frames start <= i < stop, with NaN where it is undefined."""
+        scores = self._array_cache.get((start, stop))
+        if scores is None:
             if self._columns and isinstance(self._metric, SupportsBatchedWindows):
-                found = self._metric.windows(self._columns, start, stop)
+                scores = self._metric.windows(self._columns, start, stop)
             else:
                 one_by_one = [window_value(self._metric, series, start, stop) for series in self._series]
-                found = np.array(one_by_one, dtype=np.float64)
-            found = self._known[start, stop] = np.where(np.isfinite(found) & (found < self._below), found, np.nan)
-        return found
+                scores = np.array(one_by_one, dtype=np.float64)
+            scores = self._array_cache[start, stop] = np.where(
+                np.isfinite(scores) & (scores < self._below), scores, np.nan
+            )
+        return scores
 
-    def of_video(self, index: int) -> WindowValue:
-        """Returns the score of one video on any window, as the definitions of drift read it."""
+    def for_video(self, index: int) -> WindowValue:
+        """Return a function that gives one video's score on any window, as drift definitions expect."""
 
         def value(start: int, stop: int) -> float | None:
-            found = self._listed.get((start, stop))
-            if found is None:
-                found = [None if math.isnan(score) else score for score in self.values(start, stop).tolist()]
-                self._listed[start, stop] = found
-            return found[index]
+            scores = self._list_cache.get((start, stop))
+            if scores is None:
+                scores = [None if math.isnan(score) else score for score in self.values(start, stop).tolist()]
+                self._list_cache[start, stop] = scores
+            return scores[index]
 
         return value
 
 
 def _offers_windows(metric: Metric) -> bool:
-    """Returns whether `windows` belongs to the metric's own `window`: a subclass may have changed only one of them."""
+    """Return whether the class that defines `window` also defines `windows`. A subclass may override only one."""
     owner = next(cls for cls in type(metric).__mro__ if "window" in vars(cls))
     return "windows" in vars(owner)
 
 
 def read_windows(reader: WindowReader, videos: int, layout: Layout, prefixes: Sequence[int]) -> Iterator[Reading]:
-    """Yields every reading of the videos of one layout.
+    """Yield every reading of a group of videos with the same layout.
 
-    "prefix": the first n frames; "sliding": windows of `SLIDING_FRAMES`; "own": all but the shared first chunk; "first",
-    "last" and "change": both ends and their difference; "slope": per 100 frames, through the sliding windows;
-    "segment"; and each definition of `metrics.aggregation.drift.DRIFTS` by its name.
+    - "prefix": the first n frames.
+    - "sliding": windows of `SLIDING_FRAMES` frames.
+    - "own": all frames after the shared first chunk.
+    - "first", "last", "change": the first and last 5 s, and their difference.
+    - "slope": the trend of the sliding windows, per 100 frames.
+    - "segment": each segment of the layout.
+    - Each drift definition in `metrics.aggregation.drift.DRIFTS`, under its name.
 
     Args:
-        reader: of the metric.
-        videos: their number.
-        layout: which they share.
-        prefixes: lengths in frames; longer ones than the videos are undefined.
+        reader: The reader of the metric.
+        videos: The number of videos.
+        layout: Their layout.
+        prefixes: The prefix lengths in frames. Prefixes longer than the videos are undefined.
     """
     frames = layout.num_frames
     whole = [Window(0, 0, frames)]
-    heads = [Window(number, 0, stop) for number, stop in enumerate(prefixes)]
+    prefix_windows = [Window(number, 0, stop) for number, stop in enumerate(prefixes)]
     missing = np.full(videos, np.nan)
-    yield "prefix", heads, np.array([reader.values(0, w.stop) if w.stop <= frames else missing for w in heads])
+    yield (
+        "prefix",
+        prefix_windows,
+        np.array([reader.values(0, w.stop) if w.stop <= frames else missing for w in prefix_windows]),
+    )
     starts = range(0, frames - SLIDING_FRAMES + 1, SLIDING_STEP)
     sliding = [Window(number, start, start + SLIDING_FRAMES) for number, start in enumerate(starts)]
-    local = np.array([reader.values(w.start, w.stop) for w in sliding]).reshape(len(sliding), videos)
-    yield "sliding", sliding, local
+    sliding_values = np.array([reader.values(w.start, w.stop) for w in sliding]).reshape(len(sliding), videos)
+    yield "sliding", sliding, sliding_values
     yield "own", [Window(0, layout.shared, frames)], reader.values(layout.shared, frames)[None]
     yield from _read_ends(reader, layout, missing)
-    yield "slope", whole, _fit_slopes(np.array(starts) + SLIDING_FRAMES / 2, local)[None]
+    yield "slope", whole, _fit_slopes(np.array(starts) + SLIDING_FRAMES / 2, sliding_values)[None]
     edges = [*layout.segments, frames]
-    parts = [Window(number, *edges[number : number + 2]) for number in range(len(layout.segments))]
-    yield "segment", parts, np.array([reader.values(w.start, w.stop) for w in parts]).reshape(len(parts), videos)
+    segments = [Window(number, *edges[number : number + 2]) for number in range(len(layout.segments))]
+    yield (
+        "segment",
+        segments,
+        np.array([reader.values(w.start, w.stop) for w in segments]).reshape(len(segments), videos),
+    )
     for name, definition in DRIFTS.items():
-        drifts = [definition.read(reader.of_video(index), frames, layout.fps) for index in range(videos)]
+        drifts = [definition.read(reader.for_video(index), frames, layout.fps) for index in range(videos)]
         yield name, whole, np.array([drifts], dtype=np.float64)
 
 
 def first_seconds(reader: WindowReader, frames: int, fps: float) -> Iterator[Reading]:
-    """Yields the readings of a metric that compares with a reference: "span", each of `SPANS`, and every "second"."""
+    """Yield the extra readings of a reference metric: "span" for each of `SPANS`, and "second" for every second."""
     for name, spans in (("span", SPANS), ("second", pairwise(range(math.ceil(frames / fps) + 1)))):
         edges = ((round(start * fps), min(frames, round(stop * fps))) for start, stop in spans)
         if windows := [Window(number, start, stop) for number, (start, stop) in enumerate(edges) if start < stop]:
@@ -247,9 +263,9 @@ def first_seconds(reader: WindowReader, frames: int, fps: float) -> Iterator[Rea
 
 
 def _read_ends(reader: WindowReader, layout: Layout, missing: Array) -> Iterator[Reading]:
-    """Yields the first and the last 5 s and their change, undefined where the video is shorter.
+    """Yield the first and the last 5 s and their difference. They are undefined for a video that is too short.
 
-    A video with a value at one end only has none at either: it would move one mean and look like a change.
+    If a video has a value at only one end, both are dropped. It would otherwise shift one mean and look like a change.
     """
     width = frames_of_5s(layout.num_frames, layout.fps)
     windows = (Window(0, 0, width or 0), Window(0, layout.num_frames - (width or 0), layout.num_frames))
@@ -261,11 +277,11 @@ def _read_ends(reader: WindowReader, layout: Layout, missing: Array) -> Iterator
     yield "change", [Window(0, 0, layout.num_frames)], change[None]
 
 
-def _fit_slopes(middles: Array, local: Array) -> Array:
-    """Returns the Theil-Sen slope of each video per 100 frames; NaN with fewer than two values."""
+def _fit_slopes(middles: Array, sliding_values: Array) -> Array:
+    """Return each video's Theil-Sen slope per 100 frames, or NaN if it has fewer than two values."""
     slopes = []
-    for values in local.T:
-        known = np.isfinite(values)
-        slope = theil_sen(middles[known].tolist(), values[known].tolist())
+    for values in sliding_values.T:
+        is_finite = np.isfinite(values)
+        slope = theil_sen(middles[is_finite].tolist(), values[is_finite].tolist())
         slopes.append(math.nan if slope is None else 100.0 * slope)
     return np.array(slopes)

@@ -182,7 +182,7 @@ def test_a_video_of_less_than_a_second_can_part(tmp_path: Path, blank_figures: N
     scored(tmp_path, "far", reference=tmp_path / "bf16", fps=16)
     answer = (report(tmp_path / "out").parent / "table1.txt").read_text()
     assert answer.split()[:4] == ["model", "PSNR", "0–0.8", "s"]
-    assert "far parts from bf16 in the first second" in answer
+    assert "far diverges from bf16 in the first second" in answer
 
 
 def test_videos_that_cannot_be_compared_are_not_read_to_the_end() -> None:
@@ -202,11 +202,11 @@ def test_videos_that_cannot_be_compared_are_not_read_to_the_end() -> None:
 
 def test_drifts_of_colour_and_motion_are_told_with_their_yardsticks(rows: Path, blank_figures: None) -> None:
     score([rows / "bf16"], metrics="color_drift", out=rows / "out")
-    assert "which is the noise of that column: bf16 100 %." in (report(rows / "out").parent / "table1.txt").read_text()
+    assert "(the noise floor of that column): bf16 100 %." in (report(rows / "out").parent / "table1.txt").read_text()
     video = Record("key", "row", "Row", Prompt("p", "a fox"), 0, "ok")
     moved = [StoredScore(100.0, {"first_moves": moves}) for moves in (True, False, False, False)]
     (sentence,) = describe_context([replace(video, scores={"motion_drift": one}) for one in moved])
-    assert sentence.endswith("lose their motion: Row 25 %.")
+    assert sentence.endswith("lose motion): Row 25 %.")
 
 
 def test_scores_against_a_replaced_reference_are_left_out(rows: Path, blank_figures: None) -> None:
@@ -247,5 +247,5 @@ def test_the_reference_row_is_an_old_version_like_any_other(rows: Path, blank_fi
     found = bench.compare(f"{rows}/out:bf16", f"{rows}/out:same")
     assert (found.passed, found.table["metric"].tolist()) == (True, ["scuts"])
     report(rows / "out", bundle=rows / "b.zip")
-    with pytest.raises(ConfigError, match="holds none: name the folder of its run"):
+    with pytest.raises(ConfigError, match=r"has none\. Pass the results folder instead"):
         bench.compare(f"{rows}/b.zip:bf16", f"{rows}/b.zip:same", reference=True)

@@ -136,7 +136,7 @@ def test_a_head_can_be_named():
     cells = [["", "Ours", "Q", "Sem"], ["A", "84.31", "85.07", "81.28"]]
     found = checked(cells, Ours="total", Q="quality")
     assert len(found) == 1
-    with pytest.raises(ConfigError, match="no 'Theirs'; the heads are Ours, Q, Sem"):
+    with pytest.raises(ConfigError, match="no 'Theirs'; the headers are Ours, Q, Sem"):
         checked(cells, Theirs="total")
     with pytest.raises(ConfigError, match="no 'totals'"):
         checked(cells, Ours="totals")

@@ -223,7 +223,7 @@ def test_the_command_prints_the_breaks_of_a_file(
     assert call("breaks", str(tmp_path / "clip.mkv")) == 0
     told = capsys.readouterr()
     assert ["4.0", "s", "40", "cut"] in [line.split()[:4] for line in told.out.splitlines()]
-    assert "Not checked: whether the subject becomes another one" in told.err
+    assert "Not checked: whether the subject changes" in told.err
     assert "fetch breaks" in told.err
     assert "--prompt" in told.err
     assert call("breaks", str(tmp_path / "none.mkv")) == 2

@@ -87,7 +87,7 @@ def test_rows_of_one_folder_are_named_behind_a_colon(tmp_path: Path) -> None:
     assert compare(f"{run}:A", f"{run}:a").rows[0].verdict == "equal"  # by title, too
     alone = rows(tmp_path / "alone", {"b": (10 + SPREAD).tolist()})
     assert compare(alone, run).rows[0].verdict == "worse"  # the row of the same name
-    for words, said in (((run, run), "has the rows a, b"), ((f"{run}:c", alone), "only a, b")):
+    for words, said in (((run, run), "choose one of the models a, b"), ((f"{run}:c", alone), "only a, b")):
         with pytest.raises(ConfigError, match=said):
             compare(*words)
 
@@ -107,7 +107,7 @@ def test_a_frozen_video_does_not_drop_out_unseen(old: Path, tmp_path: Path) -> N
     assert "1 × undefined (nothing moves)" in compare(old, frozen).failures["wobble"][0]
     assert compare(frozen, frozen).passed  # undefined on both sides is no gap
     blank = rows(tmp_path / "blank", {"ours": [None] * 12})
-    with pytest.raises(ConfigError, match="no metric that ranks"):
+    with pytest.raises(ConfigError, match="no scores on a ranking metric"):
         compare(blank, blank)
 
 
@@ -193,7 +193,8 @@ def test_what_only_the_new_version_has_is_counted_and_no_gap(old: Path, tmp_path
 def test_too_few_prompts_do_not_pass_silently(tmp_path: Path) -> None:
     few = rows(tmp_path / "few", {"a": [1.0, 2.0, 3.0], "b": [9.0, 9.0, 9.5]})
     assert (
-        "3 prompts cannot show a loss, however large: it takes 6" in compare(f"{few}:a", f"{few}:b").failures["wobble"]
+        "3 prompts are too few to detect any loss: at least 6 are needed"
+        in compare(f"{few}:a", f"{few}:b").failures["wobble"]
     )
     answer = summarize_comparison(compare(f"{few}:a", f"{few}:b"))
     assert answer == f"3 prompts cannot tell whether {few}:b is worse or better on Wobble."
@@ -286,7 +287,7 @@ def test_scores_of_another_kind_are_not_compared(old: Path, tmp_path: Path) -> N
     assert "scale = 2.0" in found.failures["wobble"][0]
     longer = compare(old, rows(tmp_path / "longer", values, frames=20))
     assert "different lengths" in longer.failures["wobble"][0]
-    assert list_comparison_notes(longer)[0].endswith("videos of 12 prompts.")  # and nothing about a p that there is not
+    assert list_comparison_notes(longer)[0].endswith("videos from 12 prompts.")  # no p-value is mentioned
 
 
 def test_nothing_in_common_is_an_error_with_both_sides(old: Path, tmp_path: Path) -> None:

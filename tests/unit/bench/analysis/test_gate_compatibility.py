@@ -69,7 +69,7 @@ def test_an_undecidable_gate_stays_undecidable_and_shows_every_metric(tmp_path):
 
 def test_requested_and_plugin_metrics_are_never_left_out(tmp_path):
     old, new = (write_run(tmp_path / name, (*SIX, "degradation")) for name in ("old", "new"))
-    assert "it takes 9" in compare(old, new, [*SIX, "degradation"]).failures["degradation"][0]
+    assert "at least 9 are needed" in compare(old, new, [*SIX, "degradation"]).failures["degradation"][0]
     old, new = (write_run(tmp_path / name, (*SIX, "degradation"), version="1+0a1b2c3d") for name in ("a", "b"))
     assert "degradation" in compared_names(compare(old, new))
 

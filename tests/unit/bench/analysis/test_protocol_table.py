@@ -113,12 +113,12 @@ def test_scores_by_the_settings_of_the_protocol_are_no_deviation(tmp_path: Path)
     assert not [*_setting_deviations(protocol, [replace(record("ours", PROMPTS[0], 0.0), scores=own)])]
     own["clip"] = replace(own["clip"], settings={"weights": "mini:clip_score#12"})
     (differs,) = _setting_deviations(protocol, [replace(record("ours", PROMPTS[0], 0.0), scores=own)])
-    assert differs == "clip was computed with weights = mini:clip_score, not the released one"
+    assert differs == "clip was computed with weights = mini:clip_score, not the pretrained one"
 
 
 def test_dimensions_of_vbench_are_means_over_their_own_prompts(tmp_path: Path) -> None:
     store = scored(tmp_path / "a", "vbench")
-    assert "of its own prompts" in "".join(table(store).deviations)
+    assert "only that dimension's prompts" in "".join(table(store).deviations)
     first, *others = PROMPTS
     told = [replace(first, tags=("dimension:subject_consistency",)), *others]
     store.open(replace(store.info(), prompts=tuple(told)))
@@ -129,7 +129,7 @@ def test_dimensions_of_vbench_are_means_over_their_own_prompts(tmp_path: Path) -
     assert found.rows[0].values["subject_consistency"] == pytest.approx(50)
     assert "temporal_flickering" not in found.rows[0].values
     assert "every dimension is the mean over all videos" not in "".join(found.deviations)
-    (lacking,) = (line for line in found.deviations if line.startswith("without a video of its own prompts: "))
+    (lacking,) = (line for line in found.deviations if line.startswith("no video for the dimension's prompts: "))
     assert "Temporal Flickering" in lacking
     assert "Subject Consistency" not in lacking
 
@@ -160,7 +160,7 @@ def test_of_several_published_tables_the_one_with_other_videos_is_named() -> Non
     rows = [{"source": "A", "videos": {"fps": 8.0}}, {"source": "B", "videos": {"fps": 16.0, "size": [480, 832]}}]
     protocol = read_protocol("mine", {"title": "Mine"}, rows)
     assert protocol is not None
-    assert [*_all_video_deviations(protocol, [(24, 8.0, (480, 832))])] == ["8 frames a second, not 16 as in B"]
+    assert [*_all_video_deviations(protocol, [(24, 8.0, (480, 832))])] == ["8 fps, not 16 as in B"]
     with pytest.raises(ConfigError, match="unknown key 'numbers'"):
         read_protocol("mine", {"title": "Mine"}, [{"videos": {"numbers": 3}}])
 
@@ -232,9 +232,9 @@ def test_rows_and_columns_stand_as_they_were_chosen(tmp_path: Path) -> None:
     assert [list(rows.rows) for rows in found.protocol.published] == [["LongLive"]]
     assert [column.title for column in found.columns.values()] == ["Drift", "Beauty"]
     assert "No Total for Base and Ours (1.3B). Missing scores: " in format_protocol_text(found)
-    with pytest.raises(ConfigError, match="--metrics beauty: there are total, subject_consistency"):
+    with pytest.raises(ConfigError, match=r"--metrics beauty: unknown name\. Available: total, subject_consistency"):
         build_full_report(sources, ReportOptions(metrics="beauty"))
-    with pytest.raises(ConfigError, match="--methods LongLive: names no row of the run; there are ours, base"):
+    with pytest.raises(ConfigError, match=r"--methods LongLive: selects no model of this run\. Available: ours, base"):
         gather([store], methods="LongLive")
 
 
@@ -290,7 +290,7 @@ def test_imported_dimensions_are_columns_of_the_videos(tmp_path: Path) -> None:
 def test_results_off_their_scale_are_refused_by_name(tmp_path: Path) -> None:
     store = scored(tmp_path / "a")
     off = vbench_results(tmp_path / "x.json", {"color": 0.5, "overall_consistency": 320.0})
-    with pytest.raises(ConfigError, match="overall_consistency of ours is 320, and lies between 0 and 1"):
+    with pytest.raises(ConfigError, match="overall_consistency of ours is 320, but must be between 0 and 1"):
         gather([store], imports=[f"ours={off}"])
     save_results(str(off), store.path)  # as earlier releases did
     assert any("is 320" in note for note in gather([store]).notes)
@@ -307,7 +307,7 @@ def test_kept_results_are_shown_by_later_reports(tmp_path: Path) -> None:
 def test_results_that_fit_two_rows_need_a_name(tmp_path: Path) -> None:
     store = scored(tmp_path / "a", rows=("ours", "theirs"))
     file = vbench_results(tmp_path / "x.json", {"color": 0.5})
-    with pytest.raises(ConfigError, match="write --import ROW=FILE"):
+    with pytest.raises(ConfigError, match="Use --import MODEL=FILE"):
         gather([store], imports=[str(file)])
     found = gather([store], imports=[f"theirs={file}"])
     assert {record.method for record in found.records if "color" in record.scores} == {"theirs"}
@@ -342,7 +342,7 @@ def test_ratings_of_helios_stand_in_its_own_table(tmp_path: Path) -> None:
 @pytest.mark.parametrize(("gpu", "differs"), [("NVIDIA H100 80GB HBM3", False), ("NVIDIA L4", True)])
 def test_speeds_come_from_the_times_of_the_chunks(tmp_path: Path, gpu: str, differs: bool) -> None:
     untimed = table(scored(tmp_path / "a", "helios"))
-    assert "score --timing` takes it): Throughput (FPS)" in "".join(untimed.deviations)
+    assert "with `score --timing`): Throughput (FPS)" in "".join(untimed.deviations)
     for profile, expected in (
         ("helios", {"throughput_fps": 21.2, "throughput_score": 7}),
         ("self-forcing", {"throughput_fps": 21.2, "latency_s": 0.5}),

@@ -140,7 +140,7 @@ def test_judgements_for_a_run_that_cannot_be_written_are_one_sentence(tmp_path: 
     """A file is in the way here, since whoever runs the tests may be allowed to write everywhere."""
     (tmp_path / "judge.json").write_text('{"format": "longvideo-bench judgements 1", "answers": []}')
     (tmp_path / "judgements").touch()
-    with pytest.raises(StoreError, match=r"judgements cannot be kept there \(.*\); copy the run"):
+    with pytest.raises(StoreError, match=r"judgements cannot be saved there \(.*\)\. Copy the run"):
         save_judgements(tmp_path / "judge.json", tmp_path)
 
 
