@@ -14,6 +14,7 @@ from functools import cached_property
 from types import MappingProxyType
 from typing import Any
 
+import numpy as np
 import pandas as pd
 
 from bench.analysis.dataframes.seeds import use_name_as_prompt, with_paired_seeds
@@ -21,6 +22,7 @@ from bench.analysis.dataframes.summary import summarize_scores
 from bench.analysis.dataframes.videos import build_videos_table
 from bench.analysis.scores import build_scores_table
 from bench.analysis.sources import Sources
+from bench.analysis.stats.intervals import Array
 from bench.analysis.temporal.breaks_table import build_breaks_table
 from bench.store.records import Record
 from generators.api import MethodInfo
@@ -87,6 +89,11 @@ class Results:
         """The seeds by which videos are paired, including those of videos that are not generated yet."""
         pending = {*self.info.seeds} - {record.seed for record in self.sources.records}
         return tuple(sorted(pending | {record.seed for record in self.records}))
+
+    @cached_property
+    def durations(self) -> Array:
+        """The duration of each record's video in seconds, or NaN if it has no frame rate."""
+        return np.array([record.num_frames / record.fps if record.fps else np.nan for record in self.records])
 
     def finished(self, method: str) -> list[Record]:
         """Return the records of a model's finished videos."""

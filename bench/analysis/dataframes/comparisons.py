@@ -18,9 +18,10 @@ from itertools import combinations
 import numpy as np
 import pandas as pd
 
+from bench.analysis.leaderboard.columns import STABLE_TIME, is_stable_time
 from bench.analysis.stats.intervals import DECIBELS, Array
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL, PairedTest, paired_tests
-from bench.analysis.temporal.windows import DIFFERENCES, column_metric, column_reading
+from bench.analysis.temporal.windows import DIFFERENCES, VIDEO, column_metric, column_reading
 from metrics.api import MetricInfo
 
 COLUMNS = {
@@ -38,6 +39,7 @@ def compare_pairs(
     scores: pd.DataFrame,
     *,
     over_metrics: bool = True,
+    durations: Array | None = None,
 ) -> pd.DataFrame:
     """Test all pairs of models on each column, with Holm's correction over the pairs of that column.
 
@@ -47,6 +49,7 @@ def compare_pairs(
         scores: The `scores` DataFrame.
         over_metrics: If only one pair of models shares prompts, correct over the columns instead. If no pair does,
             return no rows.
+        durations: The duration of each record's video in seconds. See `censor_stable_times`.
     """
     prompts = prompt_codes(scores)
     scored = scores.groupby(["metric", "reading"], observed=True)["method"].unique().to_dict()
@@ -63,7 +66,10 @@ def compare_pairs(
         pairs = list(combinations(range(len(names)), 2))
         if not pairs:
             continue
-        pair_values = paired_values(scores, column.name, names)[np.array(pairs).T]  # [2, pairs, videos]
+        pair_indices = np.array(pairs).T
+        pair_values = paired_values(scores, column.name, names)[pair_indices]  # [2, pairs, videos]
+        if durations is not None and is_stable_time(column):
+            pair_values = censor_stable_times(pair_values, paired_durations(scores, names, durations)[pair_indices])
         in_decibels = [column.unit == DECIBELS and reading not in DIFFERENCES] * len(pairs)
         labels += [(column.name, names[first], names[second]) for first, second in pairs]
         values.append(pair_values)
@@ -87,6 +93,29 @@ def paired_values(scores: pd.DataFrame, column: str, methods: Sequence[str]) -> 
     is_requested = rows >= 0
     table[rows[is_requested], selected["place"].to_numpy()[is_requested]] = selected["value"].to_numpy()[is_requested]
     return table
+
+
+def paired_durations(scores: pd.DataFrame, methods: Sequence[str], durations: Array) -> Array:
+    """Arrange the duration of each record's video like the `paired_values` of `stable_time`."""
+    whole_videos = scores[scores["reading"] == VIDEO]
+    return paired_values(whole_videos.assign(value=durations[whole_videos["video"].to_numpy()]), STABLE_TIME, methods)
+
+
+def censor_stable_times(stable_times: Array, durations: Array) -> Array:
+    """Cap the stable times of each pair of videos at the duration of the shorter video.
+
+    A video that never degrades scores its own duration. Without the cap, it would lose to a longer video that does
+    degrade, although nothing is known about the time after its end.
+
+    Args:
+        stable_times: [2, ...] The stable times of the first and the second videos, in seconds.
+        durations: [2, ...] Their durations in seconds.
+
+    Example:
+        >>> censor_stable_times(np.array([[5.0, 5.0], [10.0, 3.0]]), np.array([[5.0, 5.0], [30.0, 30.0]])).tolist()
+        [[5.0, 5.0], [5.0, 3.0]]
+    """
+    return np.where(durations[0] == durations[1], stable_times, np.minimum(stable_times, durations.min(axis=0)))
 
 
 def prompt_codes(scores: pd.DataFrame) -> list[int]:

@@ -44,6 +44,11 @@ DISPLAY_TITLES = {
 """Titles that say what is measured, by metric name and stored title. A title chosen by the user is not in here."""
 
 
+def is_stable_time(column: MetricInfo) -> bool:
+    """Return whether a column is the built-in stable time. The version of a plugin file's metric contains a "+"."""
+    return column.name == STABLE_TIME and "+" not in column.version
+
+
 def display_title(column: MetricInfo) -> str:
     """Return a column's title for the page and the terminal. Data files keep the stored title.
 

@@ -167,7 +167,7 @@ def _describe_longest(failing: Sequence[ModelStability], total: int) -> str:
         return ""
     opening = "No model holds up" if len(failing) == total else "No ranked model holds up"
     ranked = [model for model in failing if model.row.ranked and is_comparable(model.row)]
-    if len(ranked) < 2 or ranked[0].mean_stable_seconds == ranked[1].mean_stable_seconds:
+    if len(ranked) < 2 or not all(ranked[0].outlasts(other) for other in ranked[1:]):
         return f"{opening}."
     best = ranked[0]
     mean = format_time_range([best.mean_stable_seconds])

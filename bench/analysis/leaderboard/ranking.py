@@ -15,7 +15,14 @@ import pandas as pd
 
 from bench._system.console import join_words
 from bench.analysis.dataframes.comparisons import holm_family_size, significant_pairs
-from bench.analysis.leaderboard.columns import DEGRADATION, GUARD_METRICS, STABLE_TIME, STAGNATION, display_title
+from bench.analysis.leaderboard.columns import (
+    DEGRADATION,
+    GUARD_METRICS,
+    STABLE_TIME,
+    STAGNATION,
+    display_title,
+    is_stable_time,
+)
 from bench.analysis.leaderboard.flags import FLOW, FlagKind, depends_on_rate, detect_static, uses_optical_flow
 from bench.analysis.leaderboard.rows import BLOCKS, TOY_WEIGHTS_PREFIX, TableRow
 from bench.analysis.stats.significance import SIGNIFICANCE_LEVEL, fewest_prompts
@@ -111,7 +118,9 @@ def rank_models(rows: Sequence[TableRow], column: MetricInfo, comparisons: pd.Da
             beats.setdefault(winner, []).append(loser)
     best = [method for method, mean in order if is_same_mean(mean, order[0][1])]
     others = [method for method, _ in order[len(best) :]]
-    is_sure = all(leads.get((winner, other), math.nan) >= 0 for winner in best for other in others)
+    margins = [leads.get((winner, other), math.nan) for winner in best for other in others]
+    # A higher mean stable time without a paired lead only means that the videos are longer.
+    is_sure = all(margin > 0 if is_stable_time(column) else margin >= 0 for margin in margins)
     return Ranking(order, best if len(order) > 1 and is_sure else [], beats)
 
 

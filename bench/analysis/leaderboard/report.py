@@ -183,9 +183,12 @@ def build_short_report(results: Results, reading: str = VIDEO, sort: str = "") -
         if column_metric(sort) not in named:
             raise ConfigError(f"--sort {sort}: not a column of the table. Available: {', '.join(named) or 'none'}")
         rows = ranking.sort_rows(rows, named[column_metric(sort)])
-    comparisons = compare_pairs(ranked_methods(rows, columns), columns, results.scores)
+    comparisons = compare_pairs(ranked_methods(rows, columns), columns, results.scores, durations=results.durations)
     rows = ranking.mark_best(rows, columns, comparisons)
     stability = summarize_stability(results, rows) if reading == VIDEO else ()
+    if sort == STABLE_TIME:  # A model that never degrades comes first, even if its videos are shorter.
+        flawless = {model.row.method for model in stability if not model.onsets}
+        rows.sort(key=lambda row: (BLOCKS.index(row.block), row.method not in flawless))
     has_models = any(model.row.block == "systems" for model in stability)
     leads_with_stability = has_models and not _has_own_main_table(results, rows)
     durations = write_headline(stability, columns, comparisons) if has_models else ()

@@ -17,7 +17,14 @@ import numpy as np
 import pandas as pd
 
 from bench._system.console import split_commas
-from bench.analysis.dataframes.comparisons import compare_pairs, paired_values, prompt_codes
+from bench.analysis.dataframes.comparisons import (
+    censor_stable_times,
+    compare_pairs,
+    paired_durations,
+    paired_values,
+    prompt_codes,
+)
+from bench.analysis.leaderboard.columns import is_stable_time
 from bench.analysis.leaderboard.flags import find_static_flag
 from bench.analysis.regression import runs
 from bench.analysis.regression.added_metrics import ADDED_METRICS, describe_too_few_prompts, drop_unscored, is_added
@@ -260,7 +267,10 @@ def _compare_metrics(
     paired = [*chain(*zip(*runs.pair_videos(results), strict=True))]
     obstacles = {metric.name: runs.why_incomparable(paired, metric.name) for metric in metrics}
     tested = compare_pairs(
-        {name: () if why else (NEW, OLD) for name, why in obstacles.items()}, metrics, results.scores
+        {name: () if why else (NEW, OLD) for name, why in obstacles.items()},
+        metrics,
+        results.scores,
+        durations=results.durations,
     )
     tests = {
         row.metric: PairedTest(row.difference, row.low, row.high, row.p, row.prompts, row.exact, row.std, row.p_holm)
@@ -284,6 +294,8 @@ def _compare_metric(
 ) -> MetricComparison:
     """Complete the paired test of one metric with means, verdict and margin test."""
     values = paired_values(results.scores, metric.name, runs.SIDES)
+    if is_stable_time(metric):
+        values = censor_stable_times(values, paired_durations(results.scores, runs.SIDES, results.durations))
     prompts = prompt_codes(results.scores)
     old, new = np.where(np.isfinite(values).all(axis=0) & (test.n > 0), values, np.nan)
     comparison = MetricComparison(

@@ -9,6 +9,7 @@ from functools import cached_property
 from statistics import fmean, median
 
 from bench.analysis.leaderboard.columns import DEGRADATION, STABLE_TIME, STAGNATION
+from bench.analysis.leaderboard.flags import FlagKind
 from bench.analysis.leaderboard.rows import BLOCKS, TableRow
 from bench.analysis.results import Results
 from bench.analysis.stats.survival import SurvivalStep, estimate_survival, median_survival
@@ -152,6 +153,14 @@ class ModelStability:
         ordered = sorted(weights, key=lambda kind: -weights[kind])
         return [kind for kind in ordered[:MAX_KINDS] if 2 * weights[kind] >= weights[ordered[0]]]
 
+    def outlasts(self, other: ModelStability) -> bool:
+        """Return whether this model has the higher mean stable time within the duration that both models cover."""
+        horizon = min(max(self.lengths), max(other.lengths))
+        first, second = (
+            fmean(min(video.stable_seconds, horizon) for video in model.videos.values()) for model in (self, other)
+        )
+        return first > second
+
     def pick_typical_video(self, candidates: Collection[str]) -> str | None:
         """Return the key of the candidate whose stable time is closest to the model's median, or None without one."""
         videos = {key: video for key, video in self.videos.items() if key in candidates}
@@ -170,8 +179,8 @@ class ModelStability:
 def summarize_stability(results: Results, rows: Sequence[TableRow]) -> tuple[ModelStability, ...]:
     """Return the stability of every model that has such scores, the longest-lasting first within each block.
 
-    Models that cannot be compared with the others follow those that can. There are none if the user's selection of
-    metrics leaves out both `degradation` and `stable_time`.
+    See `_rank_key` for the order. The result is empty if the user's selection of metrics leaves out both `degradation`
+    and `stable_time`.
     """
     if {DEGRADATION, STABLE_TIME}.isdisjoint(metric.name for metric in results.info.metrics):
         return ()
@@ -201,8 +210,14 @@ def is_comparable(row: TableRow) -> bool:
     return row.is_compared_on(STABLE_TIME) and row.is_compared_on(DEGRADATION)
 
 
-def _rank_key(model: ModelStability) -> tuple[int, bool, float, float]:
-    """Sort by stable time. Models that all reach the end of their videos are told apart by their degradation."""
+def _rank_key(model: ModelStability) -> tuple[int, bool, bool, bool, float, float]:
+    """Sort by stable time, and break ties by degradation.
+
+    Models that never degrade come first however short their videos are, because their stable time is only a lower
+    bound. Within each of the two groups, comparable models precede the others. Frozen and looping models come last.
+    """
     row = model.row
+    is_static = any(flag.kind is FlagKind.STATIC and flag.unranked for flag in row.flags)
     is_ranked = row.ranked and is_comparable(row)
-    return BLOCKS.index(row.block), not is_ranked, -round(model.mean_stable_seconds, 6), model.mean_severity
+    stable_seconds = round(model.mean_stable_seconds, 6)
+    return BLOCKS.index(row.block), is_static, bool(model.onsets), not is_ranked, -stable_seconds, model.mean_severity

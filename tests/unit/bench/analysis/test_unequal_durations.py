@@ -1,0 +1,60 @@
+"""A model whose short videos never degrade is not worse than a model whose longer videos do."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from bench.analysis.regression.gate import CompareOptions, compare_versions
+from bench.analysis.regression.runs import combine_versions
+from bench.reporting.tables.display import arrange_for_display
+from tests.report.stable_runs import stability_run, stability_scores
+from tests.support.reports import report_of, sources_of
+
+PROMPTS = 8
+LONG = (240, 8.0)  # frames and frame rate of a 30 s video
+FASTER = (240, 48.0)  # 5 s; the number of frames is the same, so the models are compared
+SHORTER = (40, 8.0)  # 5 s; flagged as another length
+
+
+def make_run(**models):
+    """Return a run in which each model is ((frames, frame rate), the onset of each video)."""
+    info, records = stability_run(
+        {
+            name: [stability_scores(onset, num_frames=frames, fps=fps) for onset in onsets]
+            for name, ((frames, fps), onsets) in models.items()
+        }
+    )
+    shapes = {name: shape for name, (shape, _) in models.items()}
+    return info, [replace(r, num_frames=shapes[r.method][0], fps=shapes[r.method][1]) for r in records]
+
+
+@pytest.mark.parametrize("sort", ["", "stable_time"])
+@pytest.mark.parametrize("shape", [FASTER, SHORTER])
+def test_a_model_that_never_degrades_is_listed_first_and_never_loses(shape, sort):
+    report = report_of(*make_run(long=(LONG, [10.0] * PROMPTS), short=(shape, [None] * PROMPTS)), sort=sort)
+    rows = arrange_for_display(report).rows
+    assert [row.method for row in rows] == ["short", "long"]
+    assert report.headline[:2] == ("Short holds up for all 5 s.", "Long blurs after 10 s.")
+    assert "stable time" not in " ".join(report.headline)
+    assert not any("stable_time" in row.marks for row in rows)
+
+
+def test_a_failure_within_the_shared_duration_still_counts():
+    report = report_of(*make_run(long=(LONG, [10.0] * PROMPTS), short=(FASTER, [2.0] * PROMPTS)))
+    assert report.headline[0] == "No model holds up; Long lasts longest, 10 s on average."
+    assert report.headline[-1] == "With 8 prompts, the difference in stable time is statistically significant."
+    assert report.comparisons.set_index("metric").loc["stable_time", "difference"] == 3.0
+
+
+def test_longer_videos_alone_do_not_make_a_model_last_longest():
+    report = report_of(*make_run(long=(LONG, [2.0, 10.0] * 4), short=(FASTER, [2.0, None] * 4)))
+    assert report.headline[0] == "No model holds up."
+
+
+def test_the_gate_compares_stable_time_within_the_shared_duration():
+    sources = sources_of(*make_run(long=(LONG, [10.0] * PROMPTS), short=(FASTER, [None] * PROMPTS)))
+    versions = combine_versions((sources, "long", "Long"), (sources, "short", "Short"))
+    (row,) = compare_versions(versions, CompareOptions(metrics=["stable_time"])).rows
+    assert (row.verdict, row.old, row.new) == ("equal", 5.0, 5.0)
