@@ -51,7 +51,7 @@ from bench.analysis.temporal.windows import (
     video_layout,
 )
 from bench.config.training_steps import parse_step_name
-from bench.errors import PluginError, wrap_errors
+from bench.errors import ConfigError, PluginError, wrap_errors
 from bench.planning.grid import content_key
 from bench.store.bundles import open_records
 from bench.store.records import Record, StoredScore, read_record
@@ -245,6 +245,13 @@ COLUMNS = (
 """The columns of `Scores`, in order. Any `extra.NAME` columns follow."""
 
 
+class UnknownMetricError(ConfigError, KeyError):
+    """A table has no scores of the requested metric. Also a `KeyError`, which earlier releases raised."""
+
+    def __str__(self) -> str:
+        return str(self.args[0])  # `KeyError` would put the message in quotes
+
+
 class Scores(pd.DataFrame):  # type: ignore[misc]
     """A tidy DataFrame with one row per video and metric.
 
@@ -286,7 +293,8 @@ class Scores(pd.DataFrame):  # type: ignore[misc]
         """
         selected = self[self["metric"] == metric]
         if selected.empty:
-            raise KeyError(f"no rows of metric {metric!r}: there are {', '.join(sorted(set(self['metric'])))}")
+            available = ", ".join(sorted(set(self["metric"]))) or "none"
+            raise UnknownMetricError(f"this table has no scores of the metric {metric!r}. Available: {available}")
         rows = [
             (*names, series, index, value)
             for path, *names in selected[["record", "method", "title", "prompt_id", "seed"]].itertuples(index=False)

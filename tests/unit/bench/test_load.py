@@ -12,7 +12,7 @@ import pytest
 from bench import load
 from bench.analysis.scores import COLUMNS, Scores
 from bench.analysis.sources import gather
-from bench.errors import ConfigError, StoreError
+from bench.errors import BenchError, ConfigError, StoreError
 from bench.store.records import StoredScore
 from bench.store.store import Store
 from tests.support.reports import report_of
@@ -75,8 +75,9 @@ def test_series_of_a_selection(store: Store) -> None:
     assert series[["prompt_id", "series", "index"]].values.tolist() == [["otter", "values", 0], ["otter", "values", 1]]
     assert series["value"].isna().tolist() == [True, False]
     assert len(scores.series("wobble")) == 3 * 24 + 2
-    with pytest.raises(KeyError, match="no rows of metric 'wobbel': there are old, wobble"):
+    with pytest.raises(KeyError, match=r"^this table has no scores .* 'wobbel'\. Available: old, wobble$") as raised:
         scores.series("wobbel")
+    assert isinstance(raised.value, BenchError)
 
 
 def test_several_folders_and_chosen_rows(store: Store, tmp_path: Path) -> None:
