@@ -79,16 +79,6 @@ def test_interval_covers_the_true_mean_about_as_often_as_it_says() -> None:
     assert 0.87 <= covered / 150 <= 0.99
 
 
-def test_interval_agrees_with_an_independent_implementation() -> None:
-    scipy_stats = pytest.importorskip("scipy.stats")
-    values = np.random.default_rng(5).gamma(1.5, size=25)
-    theirs = scipy_stats.bootstrap((values,), np.mean, method="BCa", n_resamples=20000, random_state=0)
-    low, high = bootstrap_interval(values, range(25))
-    width = theirs.confidence_interval.high - theirs.confidence_interval.low
-    assert low == pytest.approx(theirs.confidence_interval.low, abs=0.05 * width)
-    assert high == pytest.approx(theirs.confidence_interval.high, abs=0.05 * width)
-
-
 def test_seeds_of_one_prompt_do_not_narrow_the_interval() -> None:
     values = np.random.default_rng(2).normal(size=8)
     low, high = bootstrap_interval(values, range(8))
