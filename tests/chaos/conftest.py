@@ -1,4 +1,4 @@
-"""How far the chaos suite goes: short within the whole suite, long by `CHAOS=long` (`tox -e chaos`)."""
+"""The size of the chaos suite: short by default, long with `CHAOS=long` (`tox -e chaos`)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""An S3 server on loopback that fails as real ones do: errors of its own, answers that break off or never come."""
+"""A loopback S3 server that fails like real ones: server errors, truncated responses and timeouts."""
 
 from __future__ import annotations
 

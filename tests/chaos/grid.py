@@ -1,4 +1,4 @@
-"""The tiny grid as commands of their own, which may be killed, starved or run at the same time."""
+"""Run the tiny grid in subprocesses, which tests can kill, starve or run concurrently."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A method slow enough to be killed in the middle, and what a run must look like whatever happened to it."""
+"""A method slow enough to be killed midway, and a snapshot of a results folder for comparing runs."""
 
 from __future__ import annotations
 

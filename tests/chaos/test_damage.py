@@ -1,7 +1,4 @@
-"""A storm of damage over every kind of file in a run's folder: `verify` sees it, `run` repairs it, nothing hangs.
-
-Commands run in this process: what they raise beside their own exit codes fails the test, and an alarm ends what hangs.
-"""
+"""Corrupt every kind of file in a results folder: `verify` detects it, `run` repairs it, and nothing hangs."""
 
 from __future__ import annotations
 
@@ -108,7 +105,9 @@ def shows_nothing(kind: str, flipped: Path) -> bool:
     return kind in ("run.json", "start")
 
 
-def test_damage_storm(tmp_path: Path, extent: Extent, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_random_corruption_is_detected_and_repaired(
+    tmp_path: Path, extent: Extent, monkeypatch: pytest.MonkeyPatch
+) -> None:
     lay_out(tmp_path, plugin(0.0))
     lay_starts(tmp_path, "clean")
     monkeypatch.chdir(tmp_path)

@@ -41,7 +41,7 @@ def finished(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path / "out"
 
 
-def test_calls_that_fail_in_a_folder_cost_nothing(finished: Path, extent: Extent) -> None:
+def test_failing_system_calls_lose_no_results(finished: Path, extent: Extent) -> None:
     if shutil.which("cc") is None:
         pytest.skip("there is no C compiler")
     library = Path("faults.so").absolute()
@@ -92,7 +92,7 @@ with hurried():
 """
 
 
-def test_a_run_without_descriptors_ends_and_the_same_command_goes_on(finished: Path) -> None:
+def test_a_run_resumes_after_running_out_of_file_descriptors(finished: Path) -> None:
     """It waited for its own locks."""
     Path("plugin.py").write_text(WALK + HOARDS + BRIGHTNESS)
     words = arguments("--seeds", "0,1", methods="still,hoards,walk")
@@ -110,7 +110,7 @@ def test_a_run_without_descriptors_ends_and_the_same_command_goes_on(finished: P
     assert call(*arguments("--seeds", "0,1", methods="still,walk")) == 0
 
 
-def test_requests_that_fail_in_a_bucket_cost_nothing(
+def test_failing_bucket_requests_lose_no_results(
     finished: Path, extent: Extent, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     pytest.importorskip("moto.server", reason="the extra `dev` brings moto")

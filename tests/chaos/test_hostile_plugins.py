@@ -1,4 +1,4 @@
-"""Hostile methods and metrics, serial and in processes: each loses its own cell or score, nobody else anything."""
+"""A misbehaving method or metric loses only its own video or score, in serial and parallel runs."""
 
 from __future__ import annotations
 

@@ -31,7 +31,7 @@ Blow = tuple[str, signal.Signals]
 BLOWS: list[Blow] = list(itertools.product(("parent", "child", "group"), SIGNALS))
 
 
-def test_kill_storm(tmp_path: Path, extent: Extent, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_run_resumes_after_random_kills(tmp_path: Path, extent: Extent, monkeypatch: pytest.MonkeyPatch) -> None:
     lay_out(tmp_path, plugin(0.02))
     for out in ("clean", "out"):
         lay_starts(tmp_path, out)

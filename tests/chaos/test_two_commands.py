@@ -24,7 +24,9 @@ def start(folder: Path, command: list[str]) -> subprocess.Popen[str]:
     )
 
 
-def test_one_grid_twice_is_made_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_concurrent_identical_commands_generate_each_video_once(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.chdir(tmp_path)
     lay_out(tmp_path, plugin(0.3))
     for out in ("clean", "out"):
@@ -56,7 +58,7 @@ def test_two_grids_in_one_folder_have_their_own_summaries(tmp_path: Path) -> Non
 
 
 @pytest.mark.parametrize("limit", [400, 4000, 20000])
-def test_a_full_disk_is_one_sentence(tmp_path: Path, limit: int, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_full_disk_gives_a_one_line_error(tmp_path: Path, limit: int, monkeypatch: pytest.MonkeyPatch) -> None:
     """Files may not grow beyond a limit: writing fails as on a full disk, at run.json, at a video or in the report."""
     monkeypatch.chdir(tmp_path)
     lay_out(tmp_path, plugin(0.0))

@@ -164,7 +164,7 @@ def at_work() -> list[Path]:
     return list(Path().glob("at-*"))
 
 
-def test_the_same_bytes_whatever_carries_it_out_and_when_nodes_come_and_go(here: Path, cluster: Any) -> None:
+def test_videos_are_identical_across_executors_and_node_changes(here: Path, cluster: Any) -> None:
     address = f"run.address={cluster.address}"
     lay_starts("two", seeds=3)
     assert ran("serial", "run.executor=serial", seeds=3).exit_code == 0
@@ -238,7 +238,7 @@ def test_an_autoscaling_cluster_is_asked_for_a_node(here, cluster, monkeypatch, 
             cluster.remove_node(node)
 
 
-def test_a_worker_that_is_asked_to_end_puts_nothing_down_as_the_methods_fault(here: Path, cluster: Any) -> None:
+def test_terminating_a_worker_is_not_recorded_as_a_method_failure(here: Path, cluster: Any) -> None:
     lay_starts("out", seeds=2)
     with driver("out", cluster.address, "--workers", "1", "--seeds", "0,1") as run:
         until(at_work)
@@ -251,7 +251,7 @@ def test_a_worker_that_is_asked_to_end_puts_nothing_down_as_the_methods_fault(he
 
 
 @pytest.mark.parametrize(("number", "code"), [(signal.SIGINT, 130), (signal.SIGKILL, -9)])
-def test_a_driver_that_ends_leaves_no_worker_and_run_goes_on(
+def test_workers_end_with_the_driver_and_the_run_resumes(
     here: Path, cluster: Any, number: signal.Signals, code: int
 ) -> None:
     lay_starts("out", seeds=2)
@@ -278,7 +278,7 @@ def test_a_driver_that_ends_leaves_no_worker_and_run_goes_on(
         (["run.address=nowhere"], "--address 'nowhere': expected local, auto, or HOST:PORT"),
     ],
 )
-def test_what_a_cluster_cannot_do_is_said_before_work_starts(
+def test_impossible_cluster_settings_fail_before_work_starts(
     here: Path, cluster: Any, overrides: list[str], words: str
 ) -> None:
     with pytest.raises(ConfigError) as caught:
@@ -294,7 +294,7 @@ def test_what_a_cluster_cannot_do_is_said_before_work_starts(
         (ConnectionError("no\nand a paragraph"), r"--address local: cannot connect to a Ray cluster \(no\)"),
     ],
 )
-def test_a_cluster_that_does_not_start_is_one_sentence(
+def test_a_cluster_that_does_not_start_gives_a_one_line_error(
     monkeypatch: pytest.MonkeyPatch, raised: Exception, words: str
 ) -> None:
     def init(**settings: object) -> None:

@@ -82,7 +82,9 @@ def objects(location: str) -> dict[str, int]:
 
 
 @pytest.mark.parametrize("executor", ["serial", "processes"])
-def test_a_run_in_a_bucket_is_that_of_a_folder(bucket: str, executor: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_run_in_a_bucket_equals_a_run_in_a_folder(
+    bucket: str, executor: str, capsys: pytest.CaptureFixture[str]
+) -> None:
     there = f"{bucket}/runs/one"
     lay_start(there)
     lay_start("here")
@@ -138,7 +140,7 @@ def test_given_videos_are_scored_into_a_bucket(bucket: str, capsys: pytest.Captu
     assert "report/index.html" in objects(there)
 
 
-def test_what_failed_is_explained_in_the_bucket(bucket: str) -> None:
+def test_failures_are_logged_in_the_bucket(bucket: str) -> None:
     import fsspec
 
     there = f"{bucket}/run"
@@ -151,7 +153,7 @@ def test_what_failed_is_explained_in_the_bucket(bucket: str) -> None:
     assert log.count("ZeroDivisionError: division by zero\n") == 2
 
 
-def test_a_lost_or_damaged_video_in_a_bucket_is_made_anew(bucket: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_missing_or_corrupt_video_in_a_bucket_is_regenerated(bucket: str, capsys: pytest.CaptureFixture[str]) -> None:
     import fsspec
 
     there = f"{bucket}/run"
@@ -178,7 +180,7 @@ def test_a_lost_or_damaged_video_in_a_bucket_is_made_anew(bucket: str, capsys: p
         ("nonsense://a/b", 2, "--out nonsense://a/b: Protocol not known: nonsense"),
     ],
 )
-def test_a_bucket_that_cannot_be_written_is_one_sentence(
+def test_an_unwritable_bucket_gives_a_one_line_error(
     bucket: str, capsys: pytest.CaptureFixture[str], address: str, code: int, words: str
 ) -> None:
     assert call("run", *GRID, "--executor", "serial", "--out", address) == code
@@ -187,7 +189,7 @@ def test_a_bucket_that_cannot_be_written_is_one_sentence(
     assert "Traceback" not in error
 
 
-def test_any_kind_of_address_that_fsspec_knows_will_do(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_any_fsspec_url_is_accepted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     there = f"file://{tmp_path}/run"
     lay_start(there)

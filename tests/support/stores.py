@@ -1,4 +1,4 @@
-"""Run folders as commands leave them, for tests of what reads them."""
+"""Build results folders for tests of the code that reads them."""
 
 from __future__ import annotations
 

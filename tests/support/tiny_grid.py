@@ -1,4 +1,4 @@
-"""A grid that takes a moment: profile, drop-in method and metric, first chunks laid into the store, and the command."""
+"""A grid that runs in a moment: a profile, a plugin method and metric, and stored first chunks."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Damaged and torn files are noticed, named and made anew; `verify` finds them and changes nothing."""
+"""Corrupt and truncated files are reported and regenerated. `verify` finds them without changing anything."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tests.support.tiny_grid import arguments, call, lay_starts, videos
 pytestmark = pytest.mark.usefixtures("blank_figures")
 
 
-def test_torn_files_are_made_anew_and_named(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_truncated_files_are_reported_and_regenerated(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert command() == 0
     before = videos("out")
     first, second = sorted(Path("out").glob("cells/walk/*.json"))
@@ -32,7 +32,7 @@ def test_torn_files_are_made_anew_and_named(here: Path, capsys: pytest.CaptureFi
     assert videos("out") == before
 
 
-def test_a_torn_run_json_is_written_anew(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_truncated_run_json_is_rewritten(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert command() == 0
     before = json.loads(Path("out/run.json").read_text())
     Path("out/run.json").write_text("")
@@ -57,7 +57,7 @@ def zero_the_end(path: Path) -> None:
 
 
 @pytest.mark.parametrize("damage", [flip_a_bit, zero_the_end])
-def test_a_damaged_video_is_made_anew_when_it_is_read_again(
+def test_a_corrupt_video_is_regenerated_when_it_is_read(
     here: Path, capsys: pytest.CaptureFixture[str], damage: Callable[[Path], None]
 ) -> None:
     again = ("--set", "metrics.brightness.gain=2.0")
@@ -90,7 +90,7 @@ def test_sheets_show_no_damaged_video(here: Path) -> None:
     assert f"{video.name}: corrupt" in Path("out/report/index.html").read_text()
 
 
-def test_verify_says_where_no_run_is(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_verify_reports_a_missing_run(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     Path("g.zip").write_bytes(b"PK")
     for name, words in ((".", "no run found"), ("g.zip", "no run found"), ("x", "no run found")):
         assert call("verify", name) == 4

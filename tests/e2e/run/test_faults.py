@@ -1,4 +1,4 @@
-"""Methods and metrics that break lose their own cell or score, and what lacked weights is made once they are there."""
+"""A failing plugin loses only its own video or score. Work skipped for missing weights is done later."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from tests.support.tiny_grid import arguments, call, videos
         ("list", "faulty yielded list; yield NumPy arrays"),
     ],
 )
-def test_a_faulty_method_loses_its_own_cell_only(
+def test_a_failing_method_loses_only_its_own_video(
     here: Path, capsys: pytest.CaptureFixture[str], fault: str, words: str
 ) -> None:
     options = ["--set", f"methods.faulty.fault={fault}", "--set", "methods.faulty.word=blue"]
@@ -41,7 +41,7 @@ def test_a_faulty_method_loses_its_own_cell_only(
 
 
 @pytest.mark.parametrize("executor", ["serial", "processes"])
-def test_once_weights_are_fetched_the_same_command_makes_what_lacked_them(
+def test_skipped_videos_are_generated_once_weights_are_fetched(
     here: Path, capsys: pytest.CaptureFixture[str], executor: str
 ) -> None:
     options = ["--set", "methods.faulty.fault=weights", "--seeds", "0,1", "--executor", executor]
@@ -60,7 +60,7 @@ def test_once_weights_are_fetched_the_same_command_makes_what_lacked_them(
     assert "videos]" not in capsys.readouterr().err
 
 
-def test_once_weights_are_fetched_the_same_command_computes_the_scores_that_lacked_them(
+def test_skipped_scores_are_computed_once_weights_are_fetched(
     here: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     options = ["--metrics", "darkness,brightness", "--set", "metrics.darkness.breaks=weights", "--seeds", "0,1"]
@@ -80,9 +80,7 @@ def test_once_weights_are_fetched_the_same_command_computes_the_scores_that_lack
     assert "videos]" not in capsys.readouterr().err
 
 
-def test_a_metric_of_the_profile_that_lacks_weights_is_a_sentence(
-    here: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_missing_weights_of_a_profile_metric_give_a_note(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     options = ["--metrics", "", "--set", "metrics.darkness.breaks=weights"]
     assert command(*options) == 0
     assert "Not computed, because their weights are missing: darkness." in capsys.readouterr().err
@@ -129,7 +127,7 @@ def test_a_method_without_its_weights_is_skipped_before_the_run_and_keeps_its_vi
 
 
 @pytest.mark.parametrize(("fault", "counted"), [("refuses", "skipped"), ("raises", "failed")])
-def test_what_no_fetch_can_mend_waits_for_redo(
+def test_unsupported_requests_are_retried_only_with_redo(
     here: Path, capsys: pytest.CaptureFixture[str], fault: str, counted: str
 ) -> None:
     options = ["--set", f"methods.faulty.fault={fault}", "--set", "methods.faulty.word=blue"]
@@ -171,7 +169,9 @@ def test_a_faulty_metric_loses_its_own_score_only(here: Path, capsys: pytest.Cap
     assert command(*options, "--redo", "failed", "--set", "metrics.darkness.breaks=never") == 0
 
 
-def test_without_weights_for_the_first_chunk_every_cell_says_so(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_missing_first_chunk_weights_are_recorded_for_every_video(
+    here: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     options = ["--set", "first_chunk.weights=mini:none_such"]
     assert call(*arguments(*options)) == 1
     assert "out: 0 videos ok, 2 skipped" in capsys.readouterr().out

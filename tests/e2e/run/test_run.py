@@ -1,4 +1,4 @@
-"""`run` from the command line: what it makes, keeps and says; the bytes depend on neither workers nor kills."""
+"""The `run` command: its files, its output, and identical videos regardless of workers and interruptions."""
 
 from __future__ import annotations
 
@@ -73,9 +73,7 @@ def test_a_run_leaves_videos_scores_and_costs(here: Path, capsys: pytest.Capture
     assert info.settings["methods"]["walk"] == {"chunk": 5, "pause": 0.0}
 
 
-def test_a_run_of_the_profiles_own_prompts_ends_with_where_the_whole_table_is(
-    here: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_a_run_with_default_prompts_points_to_the_full_table(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     table = 'whole_table = "all 50.zip"\n'
     Path("tiny.toml").write_text(table + Path("tiny.toml").read_text().replace('"long50"', '"p.txt"'))
     lay_starts(here)
@@ -131,7 +129,7 @@ class Product(Brightness):
 
 
 @pytest.mark.parametrize("executor", ["serial", "processes"])
-def test_operations_are_counted_once_per_method_and_tf32_switches_break_nobody(here: Path, executor: str) -> None:
+def test_flops_are_counted_once_per_method_and_tf32_settings_are_safe(here: Path, executor: str) -> None:
     Path("plugin.py").write_text(PLUGIN + NETWORK)
     torch.backends.cuda.matmul.fp32_precision = "tf32"  # of the program that calls
     try:
@@ -181,7 +179,7 @@ def test_the_default_folder_is_found_again(here: Path, capsys: pytest.CaptureFix
     assert list(Path("results").iterdir()) == [folder]
 
 
-def test_processes_give_the_bytes_of_serial(here: Path) -> None:
+def test_parallel_and_serial_runs_give_identical_videos(here: Path) -> None:
     assert command("--seeds", "0,1", methods="walk,still", out="a") == 0
     assert command("--seeds", "0,1", "--executor", "processes", "--workers", "2", methods="walk,still", out="b") == 0
     assert len(videos("a")) == 8
@@ -212,7 +210,7 @@ def hold(seed):
 )
 
 
-def test_a_run_that_goes_on_completes_the_first_prompt_first(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_resumed_run_completes_the_first_prompt_first(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     Path("first.txt").write_text("a red circle\n")
     assert command("--prompts", "first.txt", methods="pan") == 0
     assert command(methods="pan,still") == 0
@@ -220,7 +218,7 @@ def test_a_run_that_goes_on_completes_the_first_prompt_first(here: Path, capsys:
     assert lines == ["still · p001", "pan · p002", "still · p002"]
 
 
-def test_killed_half_way_it_ends_with_the_same_bytes(here: Path) -> None:
+def test_a_killed_run_resumes_with_identical_videos(here: Path) -> None:
     Path("plugin.py").write_text(HELD)
     assert command("--seeds", "0,1", out="whole") == 0
     lay_starts(Path(), "killed")
@@ -258,7 +256,7 @@ def test_changed_settings_of_a_metric_are_scored_again(here: Path) -> None:
         assert after["brightness"] == pytest.approx(2 * before["brightness"])
 
 
-def test_a_drop_in_file_that_changes_while_the_command_runs_is_not_made_under_its_old_name(here: Path) -> None:
+def test_a_plugin_edited_during_a_run_is_not_stored_under_its_old_key(here: Path) -> None:
     plugin = Path("plugin.py")
     catalog = find_plugins([str(plugin)])
     spec = plan(catalog, load_profile("tiny.toml"), methods="walk", prompts="", seeds=None, plugins=[str(plugin)])
@@ -289,13 +287,13 @@ class Watcher:
 """
 
 
-def test_frames_flow_once_and_are_forgotten(here: Path) -> None:
+def test_frames_are_streamed_and_released(here: Path) -> None:
     Path("watcher.py").write_text(KEPT)
     assert command("--plugin", "watcher.py", methods="watcher") == 0
     assert {record.reason for record in Store("out").records()} == {""}
 
 
-def test_a_video_is_on_disk_before_its_record_and_each_before_its_name(
+def test_files_are_synced_before_renaming_and_videos_before_records(
     here: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     done: list[tuple[str, str]] = []
@@ -346,7 +344,7 @@ def test_another_list_of_prompts_in_the_same_folder_keeps_the_means(here: Path) 
     assert float(row["brightness_mean"]) == pytest.approx(fmean(f["scores"]["brightness"]["value"] for f in files))
 
 
-def test_a_prompt_twice_is_made_once(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_duplicate_prompt_is_generated_once(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     Path("p.txt").write_text("A\nB\nA\n")
     assert call(*arguments("--dry-run")) == 0
     said = capsys.readouterr()
@@ -354,7 +352,7 @@ def test_a_prompt_twice_is_made_once(here: Path, capsys: pytest.CaptureFixture[s
     assert "walk    2 " in said.out
 
 
-def test_no_first_chunk_is_drawn_for_who_reads_none(tmp_path: Path) -> None:
+def test_no_first_chunk_is_generated_if_no_method_needs_it(tmp_path: Path) -> None:
     """Truth renders its videos; only weights could draw a first chunk here, and these are missing."""
     settings = ["--set", "first_chunk.weights=missing", "--metrics", "scuts", "--set", "run.executor=serial"]
     out = str(tmp_path / "out")
@@ -364,7 +362,7 @@ def test_no_first_chunk_is_drawn_for_who_reads_none(tmp_path: Path) -> None:
     assert not list(Path(out, "starts").glob("*.mkv"))
 
 
-def test_a_start_longer_than_the_video_is_cut(here: Path) -> None:
+def test_a_first_chunk_longer_than_the_video_is_truncated(here: Path) -> None:
     lay_starts(Path(), overrides=["video.num_frames=5"])
     assert call(*arguments("--frames", "5")) == 0
     assert [(record.num_frames, record.seams) for record in Store("out").records()] == [(5, ())] * 2
@@ -393,7 +391,7 @@ def test_a_start_longer_than_the_video_is_cut(here: Path) -> None:
         (["--out", "p.txt/out"], 4, "p.txt/out: cannot write results there (Not a directory)"),
     ],
 )
-def test_bad_input_is_one_sentence_and_the_right_exit_code(
+def test_bad_input_gives_a_one_line_error_and_the_right_exit_code(
     here: Path, capsys: pytest.CaptureFixture[str], options: list[str], code: int, words: str
 ) -> None:
     Path("empty.txt").write_text("\n \n")

@@ -79,7 +79,7 @@ def test_counting_does_not_change_a_bit(mode: type[torch.no_grad | torch.inferen
     assert counter.total > 0
 
 
-def test_counting_takes_no_time_of_other_operations() -> None:
+def test_counting_does_not_intercept_other_operations() -> None:
     tokens, seen = torch.ones(4, 4), []
     with torch.no_grad(), count_flops() as counter:
         sys.setprofile(lambda frame, event, _: seen.append(frame.f_code.co_name) if event == "call" else None)
@@ -108,7 +108,7 @@ def test_time_per_frame_leaves_out_the_first_chunk(monkeypatch: pytest.MonkeyPat
 
 
 @pytest.mark.parametrize("tried", [False, True])
-def test_weights_that_a_method_loads_count_once_and_for_the_video_they_were_loaded_for(
+def test_loading_time_is_attributed_once_to_the_video_that_caused_it(
     tried: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     now = [100.0]
@@ -167,7 +167,7 @@ def test_only_the_first_chunk_is_counted_though_an_inference_mode_outlives_it() 
     assert torch.ones(2, 2).sum() == 4
 
 
-def test_memory_is_what_the_method_takes_in_its_own_steps() -> None:
+def test_peak_memory_covers_only_the_steps_of_the_method() -> None:
     """In a process of its own: from one that holds a gigabyte of earlier tests, the system takes idle pages away."""
     program = """
 import numpy as np
@@ -207,7 +207,7 @@ print(resource.getrusage(resource.RUSAGE_SELF).ru_minflt - before)
     assert int(faults.stdout) < 1000, "pages of 5 x 128 MB were mapped anew"
 
 
-def test_what_torch_compiles_is_not_counted() -> None:
+def test_compiled_methods_are_not_counted() -> None:
     for compiled in (False, True):
         method = LoadedMethod("mine", object, {"device": "cpu", "compile": compiled})
         assert method.meter(counts=True).counting is not compiled
@@ -248,7 +248,7 @@ def test_the_gpu_that_a_method_runs_on_is_the_one_watched(monkeypatch: pytest.Mo
     assert watched == ["cuda:1", ""]
 
 
-def test_what_another_program_takes_is_unknown() -> None:
+def test_memory_of_an_external_program_is_unknown() -> None:
     busy = [sys.executable, "-c", "sum(range(10**7))"]
     meter = CostMeter()
     meter.begin(counts=True)

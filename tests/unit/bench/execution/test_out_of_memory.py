@@ -131,7 +131,7 @@ def test_a_video_that_does_not_fit_is_tried_with_the_next_option(file: str, tmp_
     assert stored.memory == first.memory
 
 
-def test_offload_names_the_same_video(file: str, tmp_path: Path) -> None:
+def test_offload_does_not_change_the_cache_key(file: str, tmp_path: Path) -> None:
     keys = []
     for option in ("none", "sequential"):
         _, spec = worker(file, tmp_path, "hungry", f"methods.hungry.offload={option}")
@@ -163,7 +163,7 @@ def test_methods_that_cannot_save_memory_say_so(file: str, tmp_path: Path, metho
     assert tries(run, method) == ["none"] * 3
 
 
-def test_memory_that_only_counting_takes_is_not_the_methods(file: str, tmp_path: Path) -> None:
+def test_out_of_memory_while_counting_flops_does_not_enable_offload(file: str, tmp_path: Path) -> None:
     run, spec = worker(file, tmp_path, "counted")
     assert [(record.status, record.memory) for record in records(run, spec)] == [("ok", "")] * 3
 
@@ -206,7 +206,7 @@ def test_the_first_chunk_is_tried_again_too(file: str, tmp_path: Path, monkeypat
     assert stored["memory"] == because
 
 
-def test_errors_of_memory() -> None:
+def test_out_of_memory_errors_are_recognized() -> None:
     assert is_out_of_memory(torch.cuda.OutOfMemoryError())
     assert is_out_of_memory(MemoryError())
     assert not is_out_of_memory(RuntimeError("CUDA out of luck"))

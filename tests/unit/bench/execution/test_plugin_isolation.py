@@ -1,4 +1,4 @@
-"""What foreign code may raise, return and change: the boundary in small."""
+"""Isolation of plugins: their exceptions, return values and changes to global state."""
 
 from __future__ import annotations
 
@@ -49,20 +49,20 @@ class Mute(Exception):
         (ConfigError("c"), "x raised ConfigError: c"),
     ],
 )
-def test_whatever_is_raised_comes_out_as_one_error(raised: BaseException, words: str) -> None:
+def test_any_plugin_exception_is_wrapped_in_one_error_type(raised: BaseException, words: str) -> None:
     with pytest.raises(MethodFailure) as caught, wrap_errors(MethodFailure, "x"):
         raise raised
     assert re.fullmatch(rf"{re.escape(words)} \(test_plugin_isolation\.py, line \d+\)", str(caught.value))
     str(caught.value).encode()
 
 
-def test_errors_of_ours_pass_as_they_are() -> None:
+def test_benchmark_errors_are_not_wrapped() -> None:
     with pytest.raises(MethodFailure) as caught, wrap_errors(MethodFailure, "x"):
         raise MethodFailure("m")
     assert str(caught.value) == "m"
 
 
-def test_text_is_bounded() -> None:
+def test_error_text_has_a_maximum_length() -> None:
     assert (
         sanitize("a" * (MAX_MESSAGE_LENGTH + 1))
         == f"{'a' * MAX_MESSAGE_LENGTH} … ({MAX_MESSAGE_LENGTH + 1} characters)"
@@ -77,7 +77,7 @@ def test_only_a_signal_is_an_interrupt() -> None:
 
 
 @pytest.mark.parametrize("answer", [None, SystemExit, RuntimeError])
-def test_an_interrupt_ends_the_run_whatever_a_plugin_makes_of_it(answer: type[BaseException] | None) -> None:
+def test_an_interrupt_ends_the_run_even_if_a_plugin_catches_it(answer: type[BaseException] | None) -> None:
     def plugin() -> None:
         try:
             signal.raise_signal(signal.SIGINT)
@@ -110,7 +110,7 @@ def test_an_interrupt_ends_the_run_whatever_a_plugin_makes_of_it(answer: type[Ba
         (Score(None, {}, {}, "why \udcff"), Score(None, {}, {}, "why \\udcff")),
     ],
 )
-def test_scores_become_plain(score: Score, expected: Score) -> None:
+def test_scores_are_converted_to_plain_values(score: Score, expected: Score) -> None:
     found = validate_score(score, "m")
     assert found == expected
     assert type(found.value) in (float, type(None))
@@ -135,7 +135,7 @@ def test_scores_become_plain(score: Score, expected: Score) -> None:
         (Score(1.0, {}, {"v": "abc"}), "m returned series['v'] as str 'abc'"),  # type: ignore[dict-item]
     ],
 )
-def test_scores_that_are_none_name_the_metric(score: Any, words: str) -> None:
+def test_invalid_scores_name_the_metric(score: Any, words: str) -> None:
     with pytest.raises(MetricFailure) as refused:
         validate_score(score, "m")
     assert words in str(refused.value)
@@ -159,7 +159,7 @@ def test_scores_that_are_none_name_the_metric(score: Any, words: str) -> None:
         (lambda: setattr(torch.backends.cuda.matmul, "fp32_precision", "tf32"), "torch's float32 precision"),
     ],
 )
-def test_what_is_changed_is_named_and_put_back(change: Callable[[], object], name: str) -> None:
+def test_changed_global_settings_are_reported_and_restored(change: Callable[[], object], name: str) -> None:
     with isolated_state(0, 1, []):
         for _ in range(2):  # the second time it is a change again
             with plugin_step() as changed:
@@ -167,7 +167,7 @@ def test_what_is_changed_is_named_and_put_back(change: Callable[[], object], nam
             assert list(changed) == [name]
 
 
-def test_folder_and_environment_are_put_back_and_what_libraries_add_stays(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_working_directory_and_environment_are_restored_but_new_variables_stay(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HOME", "/mine")
     folder = Path.cwd()
     with isolated_state(0, 1, []):
@@ -176,7 +176,7 @@ def test_folder_and_environment_are_put_back_and_what_libraries_add_stays(monkey
     assert (os.environ["HOME"], os.environ.pop("LONGVIDEO_ADDED"), Path.cwd()) == ("/mine", "1", folder)
 
 
-def test_what_is_printed_goes_to_standard_error(capfd: pytest.CaptureFixture[str]) -> None:
+def test_plugin_output_goes_to_stderr(capfd: pytest.CaptureFixture[str]) -> None:
     with isolated_state(0, 1, []):
         print("one")
         os.write(1, b"two\n")
@@ -184,7 +184,7 @@ def test_what_is_printed_goes_to_standard_error(capfd: pytest.CaptureFixture[str
     assert capfd.readouterr() == ("three\n", "one\ntwo\n")
 
 
-def test_a_generator_finds_its_settings_again_and_others_do_not() -> None:
+def test_a_generator_keeps_its_own_settings_between_steps() -> None:
     theirs: dict[str, Any] = {}
     with plugin_step(theirs):
         torch.set_grad_enabled(False)
@@ -205,7 +205,7 @@ def test_precision_set_by_the_older_functions_of_torch_can_be_read_by_them_at_th
         assert torch.get_float32_matmul_precision() == level
 
 
-def test_precision_set_by_the_newer_interface_of_torch_breaks_nobody() -> None:
+def test_precision_set_with_the_new_torch_api_is_isolated() -> None:
     theirs: dict[str, Any] = {}
     with plugin_step(theirs):
         torch.backends.cuda.matmul.fp32_precision = "tf32"
@@ -230,7 +230,7 @@ def test_threads_left_behind_are_named() -> None:
         thread.join()
 
 
-def test_global_generators_give_the_same_whatever_ran_before() -> None:
+def test_global_generators_do_not_depend_on_earlier_tasks() -> None:
     def drawn() -> tuple[float, float]:
         with isolated_state(3, 1, []):
             return float(np.random.rand()), float(torch.rand(()))  # noqa: NPY002

@@ -74,9 +74,7 @@ def grid() -> Grid:
 
 
 @pytest.mark.parametrize("order", ["a1 a2 b1 b2 c1 c2", "a1 b1 b2 b3 a2 a3"])
-def test_workers_leave_each_other_the_methods_they_have_loaded_until_nothing_else_is_left(
-    order: str, tmp_path: Path, grid: Grid
-) -> None:
+def test_workers_prefer_methods_that_no_other_worker_has_loaded(order: str, tmp_path: Path, grid: Grid) -> None:
     with Fake(grid, Store(tmp_path), 2, {}) as pool:
         list(pool.run([task(key[0], key) for key in order.split()], print))
     methods = [{key[0] for key in keys} - {"c"} for keys in pool.given.values()]
@@ -84,7 +82,7 @@ def test_workers_leave_each_other_the_methods_they_have_loaded_until_nothing_els
     assert [len(keys) for keys in pool.given.values()] == [3, 3]
 
 
-def test_a_cell_that_another_command_has_locked_is_waited_for_in_the_end(tmp_path: Path, grid: Grid) -> None:
+def test_a_locked_video_is_retried_last(tmp_path: Path, grid: Grid) -> None:
     with Fake(grid, Store(tmp_path), 1, {}) as pool:
         outcomes = list(pool.run([task("a", "locked"), task("a", "a1")], print))
     assert [(outcome.task.cell.key, outcome.status) for outcome in outcomes] == [("a1", "ok"), ("locked", "ok")]
@@ -109,14 +107,14 @@ def test_a_lost_task_is_done_by_another_worker_and_given_up_after_three(size: in
     assert len(pool.ended) == pool.started
 
 
-def test_where_the_folder_cannot_be_written_the_cells_under_way_are_finished(tmp_path: Path, grid: Grid) -> None:
+def test_running_tasks_finish_after_a_permanent_storage_error(tmp_path: Path, grid: Grid) -> None:
     tasks, done = [task("a", key) for key in ("unwritable", "a1", "a2", "a3")], list[str]()
     with Fake(grid, Store(tmp_path), 2, {}) as pool, pytest.raises(StoreError, match="disk full"):
         done.extend(outcome.task.cell.key for outcome in pool.run(tasks, print))
     assert done == ["a1"]
 
 
-def test_what_the_storage_fails_for_a_moment_is_left_and_the_others_are_done(tmp_path: Path, grid: Grid) -> None:
+def test_a_transient_storage_error_postpones_only_its_own_task(tmp_path: Path, grid: Grid) -> None:
     keys, done, notes = ["hindered 1", "a1", "hindered 2", "a2"], list[str](), list[str]()
     with Fake(grid, Store(tmp_path), 1, {}) as pool, pytest.raises(StoreError, match="hindered 1"):
         done.extend(outcome.task.cell.key for outcome in pool.run([task("a", key) for key in keys], notes.append))
@@ -154,7 +152,7 @@ def finished(spec: Grid, cell: Cell) -> Record:
     return replace(empty_record(spec, cell, "ok", ""), num_frames=240, height=64, width=64, fps=10.0, video_bytes=3)
 
 
-def test_a_worker_does_what_another_command_has_left_of_its_task(tmp_path: Path) -> None:
+def test_a_worker_skips_work_that_another_command_finished(tmp_path: Path) -> None:
     catalog, store = find_plugins(), Store(tmp_path)
     spec = plan(catalog, load_profile("mini", ["run.metrics=['scuts']", "video.num_frames=4"]), methods="truth")
     cell, video = spec.cells[0], Task("video", spec.cells[0])
@@ -181,7 +179,7 @@ def test_every_worker_sees_its_own_gpus(gpus: str, per_worker: float, workers: i
     assert assign_gpus(tuple(gpus), per_worker, workers) == expected
 
 
-def test_every_slice_of_a_divided_gpu_has_its_worker(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_every_mig_instance_gets_a_worker(monkeypatch: pytest.MonkeyPatch) -> None:
     """CUDA itself counts one slice, however many there are."""
     monkeypatch.setattr(torch.cuda, "device_count", lambda: 1)
     monkeypatch.setenv(VISIBLE_DEVICES_VARIABLE, "MIG-4f1c,MIG-GPU-8a2b/1/0, MIG-9d3e")
@@ -234,13 +232,13 @@ def test_gpus_are_asked_for_only_where_the_run_uses_them() -> None:
     [("01234567", "1", list("01234567")), ("01234567", "2", ["0,1", "2,3", "4,5", "6,7"]), ("0", "0.25", ["0"] * 4)],
 )
 @pytest.mark.parametrize("profile", ["paper", "modern"])
-def test_gpus_fill_as_the_document_on_scaling_says(profile: str, gpus: str, per_worker: str, seen: list[str]) -> None:
+def test_gpu_assignment_matches_the_scaling_guide(profile: str, gpus: str, per_worker: str, seen: list[str]) -> None:
     run = load_profile(profile, ["run.executor=processes", f"run.gpus_per_worker={per_worker}"]).run
     assert worker_slots(run, lambda: tuple(gpus)) == seen
 
 
 @pytest.mark.parametrize("value", ["-1", "1.5", "nan", "inf"])
-def test_a_senseless_share_of_gpus_is_refused(value: str) -> None:
+def test_an_invalid_gpu_fraction_is_rejected(value: str) -> None:
     with pytest.raises(ConfigError, match="gpus_per_worker"):
         run_of(f"gpus_per_worker={value}")
 

@@ -1,4 +1,4 @@
-"""A program that changed since it made videos is named: no key sees its files."""
+"""An external program that changed after generating videos gets a note, because cache keys ignore its files."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def test_a_program_that_changed_since_its_videos_is_named(
     assert "changed after" not in prepared(redo="all")[1]
 
 
-def test_an_interpreter_is_no_file_of_the_program(tmp_path: Path) -> None:
+def test_the_interpreter_is_not_a_program_file(tmp_path: Path) -> None:
     for name in ("python", "run.sh"):
         (tmp_path / name).touch()
     assert program_files([str(tmp_path / "python"), "run.sh", "--fast"], str(tmp_path)) == [tmp_path / "run.sh"]

@@ -1,4 +1,4 @@
-"""`score --size --rate --frames`: videos of different make come in one size, rate and length."""
+"""`score --size --rate --frames` converts videos to one resolution, frame rate and length."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def film(path: Path, width: int, height: int, fps: int, seconds: int = 2) -> Pat
     return path
 
 
-def test_videos_of_different_make_give_frames_alike(tmp_path: Path) -> None:
+def test_videos_of_different_formats_are_converted_to_one(tmp_path: Path) -> None:
     wanted = FrameFormat(width=32, height=32, rate=8)
     wide = np.concatenate([*read_frames(film(tmp_path / "a.mkv", 96, 48, fps=24), wanted=wanted)])
     tall = np.concatenate([*read_frames(film(tmp_path / "b.mkv", 32, 40, fps=8), wanted=wanted)])
@@ -41,14 +41,14 @@ def test_videos_of_different_make_give_frames_alike(tmp_path: Path) -> None:
     assert tall[0, 16, 0, 0] == 0
 
 
-def test_frames_are_left_out_and_never_made_up(tmp_path: Path) -> None:
+def test_resampling_drops_frames_and_never_adds_any(tmp_path: Path) -> None:
     slow = film(tmp_path / "a.mkv", 32, 32, fps=8)
     with pytest.raises(VideoError, match=r"has 8 fps and cannot be upsampled to 16 fps\. Set --rate"):
         list(read_frames(slow, wanted=FrameFormat(rate=16)))
     assert sum(map(len, read_frames(slow, wanted=FrameFormat(rate=16, stated_fps=32)))) == 8
 
 
-def test_scores_know_how_frames_were_read(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_records_store_the_converted_format(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     for name, shape in {"ours": (96, 48, 24), "theirs": (32, 40, 10)}.items():
         (tmp_path / name).mkdir()
         film(tmp_path / name / "a.mkv", *shape)
@@ -76,7 +76,7 @@ def test_scores_know_how_frames_were_read(tmp_path: Path, capsys: pytest.Capture
         (["--rate", "8", "--seams", "16"], "--seams and --chunk cannot be combined with --rate"),
     ],
 )
-def test_what_cannot_be_meant_is_refused(
+def test_invalid_format_options_are_rejected(
     tmp_path: Path, options: list[str], sentence: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     film(tmp_path / "a.mkv", 32, 32, fps=8)
@@ -115,7 +115,7 @@ def test_plan_and_report_name_the_same_options(
     assert "no difference is significant" not in page
 
 
-def test_the_plan_names_what_is_left_to_make_rows_alike(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_plan_suggests_the_remaining_format_options(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     for name, (side, fps, frames) in {"ours": (48, 16, 48), "theirs": (32, 8, 20)}.items():
         (tmp_path / name).mkdir()
         with VideoWriter(tmp_path / name / "a.mkv", fps) as video:

@@ -100,7 +100,7 @@ takes = "nothing"
 """
 
 
-def test_what_never_looks_at_the_first_chunk_does_not_need_it(tmp_path: Path) -> None:
+def test_methods_that_ignore_the_first_chunk_do_not_require_it(tmp_path: Path) -> None:
     """The settings decide, not the class: neither is it drawn, nor are weights asked for that would draw it."""
     file, methods = tmp_path / "mine.toml", "shown,alone,text,freenoise,freenoise_animatediff"
     file.write_text(SECTIONS)
@@ -118,14 +118,14 @@ def test_what_never_looks_at_the_first_chunk_does_not_need_it(tmp_path: Path) ->
     "override",
     ["methods.grey.level=3", "video.height=32", "video.num_frames=16", "first_chunk.num_frames=8", "run.threads=2"],
 )
-def test_what_decides_bytes_changes_the_key(grey: str, prompts: str, override: str) -> None:
+def test_settings_that_affect_frames_change_the_key(grey: str, prompts: str, override: str) -> None:
     assert not set(keys(grid(grey, prompts))) & set(keys(grid(grey, prompts, override)))
 
 
 @pytest.mark.parametrize(
     "override", ["run.workers=7", "run.executor=serial", "run.weights_dir=/w", "run.prompts=long50"]
 )
-def test_what_does_not_decide_bytes_keeps_the_key(grey: str, prompts: str, override: str) -> None:
+def test_settings_that_do_not_affect_frames_keep_the_key(grey: str, prompts: str, override: str) -> None:
     assert keys(grid(grey, prompts)) == keys(grid(grey, prompts, override))
 
 
@@ -134,7 +134,7 @@ def test_length_of_the_video_keeps_the_first_chunk(grey: str, prompts: str) -> N
     assert [cell.start_key for cell in long.cells] == [cell.start_key for cell in short.cells]
 
 
-def test_an_edited_plugin_makes_its_videos_anew(grey: str, prompts: str) -> None:
+def test_editing_a_plugin_changes_its_keys(grey: str, prompts: str) -> None:
     before = grid(grey, prompts)
     Path(grey).write_text(METHOD.format(group="table") + "# edited\n")
     assert not set(keys(before)) & set(keys(grid(grey, prompts)))
@@ -248,7 +248,7 @@ def test_prompts_are_chosen_by_number_all_or_file(prompts: str) -> None:
     assert labels == ["first 3 of long50", "first 2 of long50", "long50", "long50", "prompts.txt"]
 
 
-def test_identity_forgets_what_does_not_decide_numbers() -> None:
+def test_cache_keys_omit_settings_that_do_not_affect_results() -> None:
     assert cache_key_settings({"device": "cuda:3", "weights_dir": "/w", "steps": 4}) == {"device": "cuda", "steps": 4}
     assert cache_key_settings({"weights": "mini:none_such"}) == {"weights": "mini:none_such#missing"}
 

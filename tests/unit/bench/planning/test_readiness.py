@@ -24,7 +24,7 @@ def test_a_method_with_all_it_needs_can_run() -> None:
     assert reasons("pan", "mini", Machine((), 1.0)) == ()
 
 
-def test_what_a_method_lacks_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_requirements_are_reported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HF_HUB_CACHE", str(tmp_path))
     found = " ".join(reasons("streaming_t2v", "paper", Machine((), 1e-6), f"run.weights_dir={tmp_path}"))
     assert 'no CUDA GPU, but the profile paper sets device = "cuda"' in found
@@ -32,9 +32,7 @@ def test_what_a_method_lacks_is_named(tmp_path: Path, monkeypatch: pytest.Monkey
     assert "GB, but only 0.0 GB are free. Choose another disk with --out" in found
 
 
-def test_what_a_safety_checker_reads_by_itself_is_asked_for_too(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_weights_of_a_safety_checker_are_required_too(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(constants, "HF_HUB_CACHE", str(tmp_path))
     assert any("pip install cosmos_guardrail" in reason for reason in reasons("cosmos2_2b", "modern", LARGE))
     (tmp_path / "cosmos_guardrail.py").touch()
@@ -56,7 +54,7 @@ def test_a_gpu_that_is_too_small_is_named() -> None:
     assert not [r for r in reasons("svd", "paper", LARGE) if "GPU" in r]
 
 
-def test_without_a_gpu_the_memory_that_one_needs_is_said() -> None:
+def test_required_gpu_memory_is_reported_without_a_gpu() -> None:
     for name, profile, memory in (("helios_base", "modern", "weights need 28.6 GB"), ("svd", "paper", "about 20 GB")):
         assert any("no CUDA GPU" in reason and memory in reason for reason in reasons(name, profile, Machine((), 1e6)))
 
@@ -83,6 +81,6 @@ def test_an_unknown_method_is_refused() -> None:
 
 
 @pytest.mark.parametrize("name", find_plugins().choose_methods("ablations"))
-def test_a_miniature_network_does_not_go_with_a_released_base_model(name: str) -> None:
+def test_toy_weights_are_rejected_with_a_pretrained_base_model(name: str) -> None:
     found = reasons(name, "paper", LARGE)
     assert any("no such weights have been released. Run it with --profile mini" in reason for reason in found)

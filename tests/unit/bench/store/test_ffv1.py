@@ -15,14 +15,14 @@ def noise(*shape: int) -> np.ndarray:
 
 
 @pytest.mark.parametrize("shape", [(7, 64, 64, 3), (1, 2, 2, 3), (3, 5, 7, 3), (2, 144, 176, 3)])
-def test_nothing_is_lost(tmp_path: Path, shape: tuple[int, ...]) -> None:
+def test_encoding_is_lossless(tmp_path: Path, shape: tuple[int, ...]) -> None:
     frames, path = noise(*shape), tmp_path / "a.mkv"
     with VideoWriter(path, 10.0) as video:
         video.write(frames)
     assert np.array_equal(np.concatenate(list(read_video(path, chunk=3))), frames)
 
 
-def test_same_frames_same_bytes_however_they_come(tmp_path: Path) -> None:
+def test_bytes_do_not_depend_on_chunking(tmp_path: Path) -> None:
     frames = noise(9, 32, 48, 3)
     for name, cuts in (("a.mkv", [9]), ("b.mkv", [1, 4, 9])):
         with VideoWriter(tmp_path / name, 29.97) as video:
@@ -31,7 +31,7 @@ def test_same_frames_same_bytes_however_they_come(tmp_path: Path) -> None:
     assert file_digest(tmp_path / "a.mkv") == file_digest(tmp_path / "b.mkv")
 
 
-def test_views_are_written_as_they_look(tmp_path: Path) -> None:
+def test_non_contiguous_arrays_are_written_correctly(tmp_path: Path) -> None:
     frames = noise(4, 16, 16, 3)[::2, :, ::-1]
     with VideoWriter(tmp_path / "a.mkv", 10.0) as video:
         video.write(frames)
@@ -49,7 +49,7 @@ def test_a_video_that_fails_leaves_nothing(tmp_path: Path) -> None:
     assert not list(tmp_path.iterdir())
 
 
-def test_a_torn_file_is_named(tmp_path: Path) -> None:
+def test_a_truncated_file_is_reported(tmp_path: Path) -> None:
     path = tmp_path / "a.mkv"
     with pytest.raises(StoreError, match=r"a\.mkv: not found"):
         list(read_video(path))
@@ -71,7 +71,7 @@ def test_picked_frames_are_those_of_the_whole_video(tmp_path: Path) -> None:
         pick_frames(path, {0})
 
 
-def test_digest_sees_shape_and_values() -> None:
+def test_digest_depends_on_shape_and_values() -> None:
     frames = noise(2, 4, 4, 3)
     assert frames_digest(frames) == frames_digest(frames.copy())
     assert frames_digest(frames) != frames_digest(frames.reshape(2, 2, 8, 3))

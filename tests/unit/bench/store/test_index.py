@@ -49,7 +49,7 @@ def folder(tmp_path: Path, read: list[str]) -> Path:
     return store.path
 
 
-def test_only_what_has_changed_is_read(folder: Path, read: list[str]) -> None:
+def test_only_changed_files_are_read(folder: Path, read: list[str]) -> None:
     assert [outline.scores["wobble"].value for outline in Store(folder).records_without_series()] == [4.0, 5.0, 6.0]
     assert read == []
     Store(folder).save(record("svd", PROMPTS[1], 7.0, source="/clips/b.mp4"))
@@ -68,14 +68,14 @@ def test_a_record_that_is_damaged_under_its_old_size_and_time_is_noticed(folder:
 
 
 @pytest.mark.parametrize("damage", [b"", b"\x00" * 40, None])
-def test_without_a_sound_index_all_is_read(folder: Path, read: list[str], damage: bytes | None) -> None:
+def test_all_files_are_read_if_the_index_is_invalid(folder: Path, read: list[str], damage: bytes | None) -> None:
     path = folder / ".index"
     path.write_bytes(path.read_bytes()[:-1] + b"\x00" if damage is None else damage)
     assert len(list(Store(folder).records_without_series())) == len(read) == 3
 
 
 @pytest.mark.parametrize("setting", [2**70, "/clips/\udc80.mp4"])
-def test_what_the_index_cannot_hold_costs_nothing(tmp_path: Path, read: list[str], setting: object) -> None:
+def test_values_that_the_index_cannot_encode_are_harmless(tmp_path: Path, read: list[str], setting: object) -> None:
     score = StoredScore(1.0, version="1", settings={"seed": setting})
     store = run(tmp_path / "run", info("a", ["svd"], prompts=PROMPTS[:1]), {"svd": 4.0}, scores={"wobble": score})
     for _ in range(2):

@@ -1,4 +1,4 @@
-"""Locks between processes: one holds a cell at a time, and what a killed process leaves is free and swept at once."""
+"""Locks between processes are exclusive, and a killed process's locks and files are cleaned up."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ def killed_while_writing(folder: Path) -> Path:
     return temporary
 
 
-def test_one_of_two_gets_a_lock_and_its_file_goes(path: Path) -> None:
+def test_a_lock_is_exclusive_and_its_file_is_removed(path: Path) -> None:
     with hold_lock(path) as mine, hold_lock(path) as other:
         assert (mine, other) == (True, False)
     assert list(path.parent.iterdir()) == []
@@ -99,7 +99,7 @@ def test_of_many_that_try_at_once_one_succeeds(path: Path, stale: bool) -> None:
 
 
 @pytest.mark.parametrize("code", [errno.ENOSYS, errno.ENOLCK, errno.EOPNOTSUPP])
-def test_without_locks_everybody_works_and_nothing_is_swept(
+def test_without_lock_support_all_processes_run_and_nothing_is_removed(
     path: Path, monkeypatch: pytest.MonkeyPatch, code: int
 ) -> None:
     def refuse(*_: object) -> None:
@@ -114,9 +114,7 @@ def test_without_locks_everybody_works_and_nothing_is_swept(
     assert [file.name for file in path.parent.iterdir()] == ["a.json"]
 
 
-def test_a_lock_that_cannot_be_asked_for_is_an_error_and_not_another_process(
-    path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_failing_lock_call_is_an_error_and_not_contention(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     def refuse(*_: object, **__: object) -> int:
         raise OSError(errno.EMFILE, os.strerror(errno.EMFILE))
 

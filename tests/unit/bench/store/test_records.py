@@ -48,7 +48,7 @@ def test_records_of_an_earlier_version_are_read(path: Path) -> None:
     assert record.lost == ()
 
 
-def test_what_is_read_is_written_back_without_a_change(path: Path) -> None:
+def test_a_record_round_trips_unchanged(path: Path) -> None:
     record = read_record(path)
     write_record(path, record)
     before, after = json.loads(OLD.read_text()), json.loads(path.read_text())
@@ -129,7 +129,7 @@ WRONG = [
 
 
 @pytest.mark.parametrize(("field", "value"), WRONG)
-def test_a_wrong_field_is_named_and_the_cell_made_anew(path: Path, field: str, value: Any) -> None:
+def test_an_invalid_field_is_reported_as_corruption(path: Path, field: str, value: Any) -> None:
     change(path, field, value)
     with pytest.raises(StoreError) as refused:
         read_record(path)
@@ -155,7 +155,7 @@ def test_a_wrong_field_is_named_and_the_cell_made_anew(path: Path, field: str, v
         ("reason", None),
     ],
 )
-def test_a_wrong_score_is_damage(path: Path, field: str, value: Any) -> None:
+def test_an_invalid_score_is_reported_as_corruption(path: Path, field: str, value: Any) -> None:
     change(path, f"scores.mawe.{field}", value)
     with pytest.raises(StoreError, match=rf"{path.name}: .*at `scores\[...\]\.{field}"):
         read_record(path)
@@ -173,7 +173,7 @@ def test_a_wrong_score_is_damage(path: Path, field: str, value: Any) -> None:
         {"reason": None},
     ],
 )
-def test_nothing_wrong_is_written(path: Path, change: dict[str, Any]) -> None:
+def test_invalid_records_are_not_written(path: Path, change: dict[str, Any]) -> None:
     record = read_record(path)
     before = path.read_bytes()
     with pytest.raises(StoreError, match=r"dec4b32ad1af297e\.json"):
@@ -182,7 +182,7 @@ def test_nothing_wrong_is_written(path: Path, change: dict[str, Any]) -> None:
 
 
 @pytest.mark.parametrize("cell", ["../../evil/k", "still/../../evil", "still", "still/", "/etc/passwd", "a/b/c"])
-def test_a_grid_names_no_paths(tmp_path: Path, cell: str) -> None:
+def test_cell_names_cannot_be_paths(tmp_path: Path, cell: str) -> None:
     with pytest.raises(StoreError, match="cells"):
         Store(tmp_path).open(info([Prompt("p001", "a")], (cell,)))
 
@@ -259,7 +259,7 @@ def close(a: float | None, b: float | None) -> bool:
 
 @settings(max_examples=25)
 @given(commands(), st.randoms(use_true_random=False))
-def test_every_mean_is_that_of_the_files(
+def test_every_mean_matches_the_stored_records(
     tmp_path_factory: pytest.TempPathFactory, commands: list[tuple[list[str], list[int]]], random: Any
 ) -> None:
     store = Store(tmp_path_factory.mktemp("run"))

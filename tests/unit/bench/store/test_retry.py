@@ -1,4 +1,4 @@
-"""Which errors are over soon, whoever raises them, and how often a request is made again."""
+"""Detection of transient storage errors, and the retry schedule."""
 
 from __future__ import annotations
 
@@ -21,15 +21,13 @@ def library(code: int) -> None:
 
 
 @pytest.mark.parametrize(("code", "passing"), [(errno.ESTALE, True), (errno.EMFILE, True), (errno.ENOENT, False)])
-def test_an_error_of_the_system_is_found_behind_that_of_a_library(code: int, passing: bool) -> None:
+def test_an_os_error_is_found_behind_a_library_error(code: int, passing: bool) -> None:
     wanted = TransientStorageError if passing else MetricFailure
     with pytest.raises(wanted, match="clip raised ValueError"), wrap_errors(MetricFailure, "clip"):
         library(code)
 
 
-def test_only_what_may_be_over_soon_is_tried_again(
-    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_only_transient_errors_are_retried(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
     pauses: list[float] = []
     monkeypatch.setattr(time, "sleep", pauses.append)
     asked: list[int] = []

@@ -73,7 +73,7 @@ def store(tmp_path: Path) -> Store:
     return store
 
 
-def test_what_is_saved_is_read_back(store: Store) -> None:
+def test_saved_records_are_read_back(store: Store) -> None:
     assert store.records() == [RECORD]
     assert store.find(CELL) == RECORD
     assert store.info() == info("still/k1", "still/k2")
@@ -85,7 +85,7 @@ def test_records_outside_the_grid_are_left_alone(store: Store) -> None:
     assert store.find(CELL) == RECORD
 
 
-def test_the_first_command_gives_the_time(store: Store) -> None:
+def test_the_creation_time_is_kept(store: Store) -> None:
     store.open(RunInfo(**{**vars(info()), "created": "2031-01-01T00:00:00+00:00"}))
     assert store.info().created == "2030-01-01T00:00:00+00:00"
 
@@ -98,7 +98,7 @@ def test_numbers_that_are_not_finite_become_null(store: Store) -> None:
 
 
 @pytest.mark.parametrize("text", ['{"key": "k1", "met', "[1]", '{"key": "k1"}', "", "\udcff"])
-def test_a_torn_record_is_named(store: Store, text: str) -> None:
+def test_a_truncated_record_is_reported(store: Store, text: str) -> None:
     path = store.prepare_video_path(CELL).with_suffix(".json")
     path.write_text(text, encoding="utf-8", errors="surrogateescape")
     with pytest.raises(StoreError, match=r"k1\.json.*regenerates"):
@@ -106,7 +106,7 @@ def test_a_torn_record_is_named(store: Store, text: str) -> None:
 
 
 @pytest.mark.parametrize("content", [b"ab", None])
-def test_a_torn_video_is_named(store: Store, content: bytes | None) -> None:
+def test_a_truncated_video_is_reported(store: Store, content: bytes | None) -> None:
     video = store.prepare_video_path(CELL)
     video.unlink()
     if content is not None:
@@ -116,7 +116,7 @@ def test_a_torn_video_is_named(store: Store, content: bytes | None) -> None:
 
 
 @pytest.mark.parametrize("content", ["", '{"schema": 1, "na', "[]", '{"schema": 1}'])
-def test_a_torn_run_json_is_written_anew_and_named(store: Store, content: str) -> None:
+def test_a_truncated_run_json_is_rewritten(store: Store, content: str) -> None:
     path = store.path / "run.json"
     path.write_text(content)
     (said,) = store.open(info("still/k1"))
@@ -126,7 +126,7 @@ def test_a_torn_run_json_is_written_anew_and_named(store: Store, content: str) -
 
 
 @pytest.mark.parametrize("suffix", [".json", ".mkv"])
-def test_a_pipe_in_the_place_of_a_file_is_named_and_nobody_waits_for_it(store: Store, suffix: str) -> None:
+def test_a_pipe_instead_of_a_file_is_reported_without_blocking(store: Store, suffix: str) -> None:
     path = store.prepare_video_path(CELL).with_suffix(suffix)
     path.unlink()
     os.mkfifo(path)
@@ -138,7 +138,7 @@ def test_a_pipe_in_the_place_of_a_file_is_named_and_nobody_waits_for_it(store: S
     assert store.find(CELL) == RECORD
 
 
-def test_damaged_records_are_surveyed_and_the_others_read(store: Store) -> None:
+def test_corrupt_records_are_listed_and_the_others_are_read(store: Store) -> None:
     other = dataclasses.replace(RECORD, key="k2")
     store.save(other)
     store.prepare_video_path(CELL).with_suffix(".json").write_text("{")
@@ -245,13 +245,13 @@ def repair(spec: Grid, cell: Cell, store: Store) -> None:
     update_records(spec, Catalog({}, {}, {}), [cell], store)
 
 
-def test_a_failure_takes_the_place_of_a_record_whose_video_is_gone(store: Store) -> None:
+def test_a_failure_replaces_a_record_whose_video_is_missing(store: Store) -> None:
     store.prepare_video_path(CELL).unlink()
     failure = dataclasses.replace(RECORD, status="failed", reason="why", scores={})
     assert store.save(failure) == store.find(CELL) == failure
 
 
-def test_a_given_video_that_moved_keeps_the_scores_that_were_written_since(store: Store) -> None:
+def test_a_moved_external_video_keeps_newer_scores(store: Store) -> None:
     cell, spec = given(store, "/new/a.mp4")
     (store.path / "cells/mine").mkdir()
     old = dataclasses.replace(RECORD, key="g1", method="mine", title="Mine", source="/old/a.mp4", scores={})
@@ -273,7 +273,7 @@ def test_local_copies_of_a_bucket_are_swept_once_their_process_is_gone(
     assert list(tmp_path.iterdir()) == []
 
 
-def test_in_a_bucket_what_another_command_finished_meanwhile_is_seen_and_stays(tmp_path: Path) -> None:
+def test_a_bucket_keeps_results_of_a_concurrent_command(tmp_path: Path) -> None:
     locking, failing, other = (open_store(f"file://{tmp_path}/run") for _ in range(3))
     other.prepare_video_path(CELL).write_bytes(b"abc")
     other.save(RECORD)
@@ -354,7 +354,7 @@ READS: dict[str, tuple[Callable[[Store], object], str]] = {
 
 @pytest.mark.parametrize("code", [errno.ESTALE, errno.EIO, errno.EMFILE, errno.EACCES])
 @pytest.mark.parametrize("read", READS)
-def test_a_file_that_cannot_be_read_is_not_called_damaged(
+def test_an_unreadable_file_is_not_reported_as_corrupt(
     sound: Store, monkeypatch: pytest.MonkeyPatch, read: str, code: int
 ) -> None:
     method, name = READS[read]
@@ -372,7 +372,7 @@ def test_a_file_that_cannot_be_read_is_not_called_damaged(
 
 
 @pytest.mark.parametrize("read", READS)
-def test_a_short_read_is_not_called_damage(sound: Store, monkeypatch: pytest.MonkeyPatch, read: str) -> None:
+def test_a_short_read_is_not_reported_as_corruption(sound: Store, monkeypatch: pytest.MonkeyPatch, read: str) -> None:
     method, name = READS[read]
     short, real = (sound.path / name).stat(), os.fstat
 
@@ -387,7 +387,7 @@ def test_a_short_read_is_not_called_damage(sound: Store, monkeypatch: pytest.Mon
 
 
 @pytest.mark.parametrize("read", sorted(READS.keys() - {"run", "survey", "failure"}))
-def test_what_is_damaged_for_certain_is_called_so(sound: Store, read: str) -> None:
+def test_certain_corruption_is_reported_as_corruption(sound: Store, read: str) -> None:
     method, name = READS[read]
     content = (sound.path / name).read_bytes()
     (sound.path / name).write_bytes(content[: len(content) // 2])
@@ -406,7 +406,7 @@ def test_a_failure_does_not_replace_a_finished_cell(store: Store, status: Any) -
     assert store.save(RECORD) == RECORD
 
 
-def test_objects_that_do_not_arrive_are_not_called_damaged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_incomplete_downloads_are_not_reported_as_corrupt(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     there = f"file://{tmp_path}/run"
     store = open_store(there)
     store.open(info("still/k1"))
@@ -435,15 +435,13 @@ def test_objects_that_do_not_arrive_are_not_called_damaged(tmp_path: Path, monke
 
 
 @pytest.mark.parametrize("key", ["ETag", "etag", "LastModified", "last_modified"])
-def test_every_kind_of_storage_has_a_mark_of_change(key: str) -> None:
+def test_every_storage_backend_detects_changes(key: str) -> None:
     assert _object_state({"size": 3, key: "a"}) != _object_state({"size": 3, key: "b"})
 
 
 @pytest.mark.usefixtures("impatient")
 @pytest.mark.parametrize(("name", "tries"), [("NoCredentialsError", 1), ("EndpointConnectionError", 4)])
-def test_a_bucket_is_not_waited_for_where_nobody_gave_credentials(
-    monkeypatch: pytest.MonkeyPatch, name: str, tries: int
-) -> None:
+def test_missing_credentials_are_not_retried(monkeypatch: pytest.MonkeyPatch, name: str, tries: int) -> None:
     find = Mock(side_effect=type(name, (Exception,), {})("no answer"))
     monkeypatch.setattr("fsspec.implementations.memory.MemoryFileSystem.find", find)
     with pytest.raises(StoreError, match="no answer"):
