@@ -293,7 +293,7 @@ class SupportsResolvedSettings(Protocol):
         ...
 
 
-MetricT = TypeVar("M")
+MetricT = TypeVar("MetricT")
 
 
 def metric(

@@ -21,7 +21,7 @@ from metrics.per_frame import SeriesMean
 
 __all__ = ["ZERO_NORM_REASON", "ClipScore", "FloatT", "l2_normalize"]
 
-FloatT = TypeVar("Float", bound=np.floating[Any])
+FloatT = TypeVar("FloatT", bound=np.floating[Any])
 
 ZERO_NORM_REASON = "cosine similarity is undefined because some feature vectors have zero length"
 """The reason reported when a cosine similarity is undefined."""
