@@ -4,7 +4,7 @@ Notes and warnings go through `logging.getLogger("bench")`. While that logger ha
 printed to standard error. Add a handler to route them elsewhere, or raise the logger's level to mute them.
 
 Example:
-    >>> print(printable("caf\udce9\x1b.mp4"))
+    >>> print(escape_text("caf\udce9\x1b.mp4"))
     caf\udce9\x1b.mp4
 """
 
@@ -41,7 +41,7 @@ def escape_lines(text: str) -> str:
     r"""Escape each line of a text, so that untrusted input cannot move the cursor or change the terminal's colors.
 
     Example:
-        >>> print(printable_lines("best: \x1b[31mOurs\nsecond: SVD"))
+        >>> print(escape_lines("best: \x1b[31mOurs\nsecond: SVD"))
         best: \x1b[31mOurs
         second: SVD
     """
@@ -52,7 +52,7 @@ def to_one_line(text: str) -> str:
     r"""Format a name for tables, figures and files: collapse whitespace and escape unprintable characters.
 
     Example:
-        >>> one_line(" Ours\n(24 fps)\u2029\x1b[1m")
+        >>> to_one_line(" Ours\n(24 fps)\u2029\x1b[1m")
         'Ours (24 fps) \\x1b[1m'
     """
     return escape_text(normalize_nfc(" ".join(text.split())))
@@ -72,7 +72,7 @@ def join_words(words: Sequence[str], last: str = "and") -> str:
     """Join words as in an English sentence, with the conjunction `last` before the last word.
 
     Example:
-        >>> listed_words(["SVD", "SEINE", "OpenSora"])
+        >>> join_words(["SVD", "SEINE", "OpenSora"])
         'SVD, SEINE and OpenSora'
     """
     return f" {last} ".join([", ".join(words[:-1]), words[-1]] if len(words) > 1 else words)
@@ -82,7 +82,7 @@ def abbreviate(words: Sequence[str], most: int = 5) -> str:
     """Join the first `most` items of a list, and append the number of omitted items.
 
     Example:
-        >>> some_of(["a.mp4", "b.mp4", "c.mp4"], 2)
+        >>> abbreviate(["a.mp4", "b.mp4", "c.mp4"], 2)
         'a.mp4, b.mp4 and 1 more'
     """
     return ", ".join(words[:most]) + (f" and {len(words) - most} more" if len(words) > most else "")

@@ -79,7 +79,7 @@ def normalize_prompt(text: str) -> str:
     r"""Normalize a prompt for comparisons: apply Unicode NFC and collapse whitespace to single spaces.
 
     Example:
-        >>> comparable("a  red\u00a0ball\n")
+        >>> normalize_prompt("a  red\u00a0ball\n")
         'a red ball'
     """
     return " ".join(normalize_nfc(text).split())

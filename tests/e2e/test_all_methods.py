@@ -1,4 +1,4 @@
-"""The README's own two commands over every row of the default table, on the real miniature networks, in short."""
+"""Run the README's two commands with every default model, using the toy weights and few steps."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ STEPS = {"opensora_plan": 4}
 
 
 def few_steps() -> list[str]:
-    """Settings that give every method of the default table as few solver steps as it takes."""
+    """Return overrides that reduce every default method to the fewest solver steps."""
     catalog, profile = find_plugins(), load_profile("mini")
     settings = ["first_chunk.num_inference_steps=2"]
     for name in catalog.choose_methods("all", profile.run.also):
@@ -31,7 +31,7 @@ def few_steps() -> list[str]:
 
 
 @pytest.mark.slow
-def test_every_row_of_the_default_table_is_made_and_reported(tmp_path: Path) -> None:
+def test_every_default_model_is_generated_and_reported(tmp_path: Path) -> None:
     out = str(tmp_path / "run")
     size = ["--prompts", "1", "--frames", "20", "--metrics", "scuts,clip", "--executor", "serial"]
     assert call("run", "--methods", "all", *size, *few_steps(), "--out", out) == 0

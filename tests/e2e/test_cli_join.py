@@ -1,4 +1,4 @@
-"""A run folder grows: rows of several commands, videos made elsewhere among them, in one table."""
+"""Several `run` and `score` commands add models to one results folder."""
 
 from __future__ import annotations
 
@@ -48,8 +48,8 @@ class Reader:
 
 
 @pytest.fixture
-def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A run of `still` in `out`, and videos of level 10, 20 and 30 made elsewhere."""
+def workdir(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """Create a run of `still` in `out`, and external videos with the gray levels 10, 20 and 30."""
     monkeypatch.chdir(tmp_path)
     lay_out(tmp_path, BRIGHTNESS, SHORT, f"{CIRCLE}\n{SQUARE}\n")
     spec = plan(
@@ -77,15 +77,15 @@ def score(*rows: tuple[str, str, str, str], options: tuple[str, ...] = ()) -> in
     return call("score", "--manifest", "m.csv", "--out", "out", "--plugin", "plugin.py", "--no-cache", *options)
 
 
-def means() -> dict[str, float]:
-    """Returns the table's means by title."""
+def read_means() -> dict[str, float]:
+    """Return the mean scores by model title."""
     assert call("report", "--out", "out") == 0
     with Path("out/report/table1.csv").open() as file:
         return {row["title"]: float(row["brightness_mean"]) for row in csv.DictReader(file)}
 
 
-def test_given_videos_read_the_texts_of_a_prompt_that_changes(here: Path) -> None:
-    """The video that the run made, given again, scores what it scored."""
+def test_external_videos_are_scored_with_changing_prompts(workdir: Path) -> None:
+    """A generated video gets the same scores when it is passed to `score`."""
     changing = [{"at": 0, "text": CIRCLE}, {"at": 6, "text": SQUARE}]
     later = [changing[0], {"at": 7, "text": SQUARE}]
     Path("p.jsonl").write_text(f"{json.dumps(changing)}\n{json.dumps(later)}\n")
@@ -98,7 +98,7 @@ def test_given_videos_read_the_texts_of_a_prompt_that_changes(here: Path) -> Non
     assert both == [f"{made.prompt.changes[0].at} {SQUARE}"] * 2
 
 
-def test_given_videos_join_a_run_by_text_or_id(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_external_videos_join_a_run_by_prompt_or_id(workdir: Path, capsys: pytest.CaptureFixture[str]) -> None:
     before = Store("out").info()
     capsys.readouterr()
     rows = [
@@ -117,16 +117,16 @@ def test_given_videos_join_a_run_by_text_or_id(here: Path, capsys: pytest.Captur
     assert (after.prompts, after.seeds, after.profile) == (before.prompts, before.seeds, before.profile)
     assert after.methods == ("still", "ours")
     # scored with the settings of the run, so that the rows can be compared: the gain is 2
-    assert means() == {"Still": 2.0 * (len(CIRCLE) + len(SQUARE)) / 2, "Ours": 30.0}
+    assert read_means() == {"Still": 2.0 * (len(CIRCLE) + len(SQUARE)) / 2, "Ours": 30.0}
     scores = load("out")
     assert scores["settings_hash"].nunique() == 1
     assert set(scores["prompt"]) == {CIRCLE, SQUARE}
 
 
-def test_rows_of_earlier_commands_stay(here: Path) -> None:
+def test_models_of_earlier_commands_are_kept(workdir: Path) -> None:
     score(("10.mkv", CIRCLE, "Ours", ""))
     assert run("pan") == 0
-    assert list(means()) == ["Ours", "Pan", "Still"]  # systems first, then floors
+    assert list(read_means()) == ["Ours", "Pan", "Still"]  # systems first, then floors
     methods = json.loads(Path("out/run.json").read_text())["methods"]
     assert methods == ["pan", "still", "ours"]
     assert call("report", "--out", "out", "--methods", "pan,ours") == 0
@@ -134,14 +134,14 @@ def test_rows_of_earlier_commands_stay(here: Path) -> None:
     assert json.loads(Path("out/run.json").read_text())["methods"] == methods
 
 
-def test_a_row_replaces_the_one_of_its_name_only(here: Path) -> None:
+def test_model_replaces_only_the_model_of_the_same_name(workdir: Path) -> None:
     score(("10.mkv", CIRCLE, "Ours", ""), ("20.mkv", SQUARE, "Ours", ""))
     score(("30.mkv", CIRCLE, "Theirs", ""))
     score(("20.mkv", CIRCLE, "Ours", ""))
-    assert means() == {"Still": 25.0, "Ours": 40.0, "Theirs": 60.0}
+    assert read_means() == {"Still": 25.0, "Ours": 40.0, "Theirs": 60.0}
 
 
-def test_a_given_row_of_another_length_is_not_ranked(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_external_model_of_another_length_is_not_ranked(workdir: Path, capsys: pytest.CaptureFixture[str]) -> None:
     with VideoWriter(Path("long.mkv"), 8.0) as video:
         video.write(np.full((15, 16, 24, 3), 90, np.uint8))
     score(("long.mkv", CIRCLE, "Long", ""), ("20.mkv", CIRCLE, "Ours", ""))
@@ -169,8 +169,8 @@ def test_a_given_row_of_another_length_is_not_ranked(here: Path, capsys: pytest.
         (("10.mkv", CIRCLE, "Still", ""), "out already has a model 'still' with generated videos"),
     ],
 )
-def test_what_cannot_join_is_said_before_work_starts(
-    here: Path, capsys: pytest.CaptureFixture[str], row: tuple[str, str, str, str], sentence: str
+def test_incompatible_videos_are_rejected_before_work_starts(
+    workdir: Path, capsys: pytest.CaptureFixture[str], row: tuple[str, str, str, str], sentence: str
 ) -> None:
     before = Path("out/run.json").read_bytes()
     assert score(row) == 2
@@ -178,13 +178,13 @@ def test_what_cannot_join_is_said_before_work_starts(
     assert Path("out/run.json").read_bytes() == before
 
 
-def test_a_method_cannot_take_the_name_of_a_given_row(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_method_cannot_reuse_the_name_of_an_external_model(workdir: Path, capsys: pytest.CaptureFixture[str]) -> None:
     score(("10.mkv", CIRCLE, "pan", ""))
     assert run("pan") == 2
     assert "out already has a model 'pan' with external videos" in capsys.readouterr().err
 
 
-def test_several_folders_need_a_place_for_their_report(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_report_of_several_folders_needs_an_output_directory(workdir: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert (
         call("score", "10.mkv", "20.mkv", "30.mkv", "--out", "more", "--metrics", "brightness", "--plugin", "plugin.py")
         == 0
@@ -199,7 +199,7 @@ def test_several_folders_need_a_place_for_their_report(here: Path, capsys: pytes
     assert "was computed with 2 different settings" in text
 
 
-def test_verify_names_a_given_video_that_changed(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_verify_reports_a_modified_external_video(workdir: Path, capsys: pytest.CaptureFixture[str]) -> None:
     score(("10.mkv", CIRCLE, "Ours", ""), ("20.mkv", SQUARE, "Ours", ""))
     assert call("verify", "out") == 0
     shutil.copy("30.mkv", "10.mkv")
@@ -209,8 +209,8 @@ def test_verify_names_a_given_video_that_changed(here: Path, capsys: pytest.Capt
     assert "10.mkv: the video has changed since it was scored" in output.out + output.err
 
 
-def test_a_row_that_another_command_overwrote_in_run_json_is_put_back(here: Path) -> None:
-    """Two commands read run.json, then both write it: the one that ends last sees that its row is gone."""
+def test_model_lost_in_a_concurrent_write_of_run_json_is_restored(workdir: Path) -> None:
+    """Two commands read and write run.json. The one that finishes last notices that its model is missing."""
     shutil.copy("out/run.json", "before.json")
     Path("plugin.py").write_text(
         BRIGHTNESS.replace(
@@ -222,7 +222,7 @@ def test_a_row_that_another_command_overwrote_in_run_json_is_put_back(here: Path
 
 
 @pytest.mark.parametrize("before", [False, True])
-def test_a_setting_that_a_command_has_failed_with_is_not_kept(
+def test_setting_of_a_failed_command_is_not_stored(
     before: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -237,9 +237,7 @@ def test_a_setting_that_a_command_has_failed_with_is_not_kept(
     assert not before or Store("out").info().settings["run"]["executor"] != "ray"
 
 
-def test_settings_that_gave_no_score_are_not_those_of_the_folder(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_settings_that_produced_no_score_are_not_reused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     with VideoWriter(Path("a.mkv"), 8.0) as video:
         video.write(np.full((12, 32, 32, 3), 7, np.uint8))

@@ -1,3 +1,5 @@
+"""Tests of `list`, `doctor` and `fetch`."""
+
 from __future__ import annotations
 
 import re
@@ -18,7 +20,7 @@ def lines(capsys: pytest.CaptureFixture[str], *words: str) -> list[str]:
     return capsys.readouterr().out.splitlines()
 
 
-def test_every_system_of_the_published_table_is_listed(capsys: pytest.CaptureFixture[str]) -> None:
+def test_every_model_of_the_published_table_is_listed(capsys: pytest.CaptureFixture[str]) -> None:
     rows = {line.split()[0]: line for line in lines(capsys, "list", "methods")}
     assert len([name for name in rows if find_published_row(name).values]) == 9
     assert "ready" in rows["still"]
@@ -33,7 +35,7 @@ def test_metrics_prompts_and_profiles_are_listed(capsys: pytest.CaptureFixture[s
     assert {"mini", "paper", "modern", "vbench"} <= set(files)
 
 
-def test_every_setting_of_a_metric_is_listed_with_its_default_and_meaning(capsys: pytest.CaptureFixture[str]) -> None:
+def test_metric_settings_are_listed_with_default_and_description(capsys: pytest.CaptureFixture[str]) -> None:
     text = " ".join(" ".join(lines(capsys, "list", "metrics", "clip")).split())
     assert '--set metrics.clip.model="ViT-B-32-quickgelu" a model of open_clip' in text
     assert text.count("--set metrics.clip.") == 6
@@ -45,15 +47,15 @@ def test_every_setting_of_a_metric_is_listed_with_its_default_and_meaning(capsys
         assert all(len(line.split()) > 2 for line in listed), name
 
 
-def test_a_protocol_is_listed_with_what_it_asks_for(capsys: pytest.CaptureFixture[str]) -> None:
+def test_protocol_is_listed_with_its_requirements(capsys: pytest.CaptureFixture[str]) -> None:
     listed = {line.split()[0]: re.split(r"  +", line) for line in lines(capsys, "list", "profiles")}
     assert listed["mini"][2:] == ["240 frames", "64x64", "10", "4 of mini", "1"]
-    assert listed["memflow-interactive"][2:] == ["957 frames", "832x480", "16", "100: MemFlow's interactive list", "1"]
+    assert listed["memflow-interactive"][2:] == ["957 frames", "832x480", "16", "100: MemFlow's interactive prompts", "1"]
     assert listed["rolling-forcing"][2:] == ["501 frames", "832x480", "16", "200: not published", "unknown"]
     assert listed["vbench-long"][2:] == ["5 s or more", "unknown", "unknown", "any", "5"]
 
 
-def test_systems_that_are_sections_are_listed(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
+def test_models_defined_in_profiles_are_listed(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
     own = tmp_path / "own.toml"
     own.write_text(
         'extends = "mini"\nname = "own"\n[methods.mine]\nclass = "diffusers_video"\ntitle = "Mine, at last"\n'
@@ -67,7 +69,7 @@ def test_systems_that_are_sections_are_listed(capsys: pytest.CaptureFixture[str]
     assert " sections " in rows["mine"]
 
 
-def test_a_section_whose_folder_of_weights_is_missing_is_not_ready(
+def test_model_with_a_missing_weights_directory_is_not_ready(
     capsys: pytest.CaptureFixture[str], tmp_path: Path
 ) -> None:
     own, folder = tmp_path / "own.toml", tmp_path / "weights"
@@ -82,7 +84,7 @@ def test_a_section_whose_folder_of_weights_is_missing_is_not_ready(
         folder.mkdir(exist_ok=True)
 
 
-def test_a_method_is_ready_once_its_weights_are_here(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
+def test_method_is_ready_once_its_weights_exist(capsys: pytest.CaptureFixture[str], tmp_path: Path) -> None:
     own = tmp_path / "own.toml"
     own.write_text(
         f'extends = "mini"\nname = "own"\n[run]\nweights_dir = "{tmp_path.as_posix()}"\n'
@@ -99,16 +101,16 @@ def test_a_method_is_ready_once_its_weights_are_here(capsys: pytest.CaptureFixtu
 
 @pytest.mark.parametrize(
     ("command", "first"),
-    [("run", "methods prompts frames profile out"), ("score", "prompts manifest method metrics out")],
+    [("run", "methods prompts frames seeds metrics profile out"), ("score", "prompts manifest method title metrics out")],
 )
-def test_help_begins_with_the_options_that_matter(capsys: pytest.CaptureFixture[str], command: str, first: str) -> None:
+def test_help_lists_the_main_options_first(capsys: pytest.CaptureFixture[str], command: str, first: str) -> None:
     sections = re.split(r"^\S.*:$", "\n".join(lines(capsys, command, "--help")), flags=re.MULTILINE)
     found = [re.findall(r"^  (?:-h, )?--([a-z-]+)", section, re.MULTILINE) for section in sections[1:]]
     assert found[0] == [*first.split(), "help"]
     assert len({option for names in found for option in names}) == sum(map(len, found)) > 15
 
 
-def test_doctor_names_packages_and_weights(capsys: pytest.CaptureFixture[str]) -> None:
+def test_doctor_lists_packages_and_weights(capsys: pytest.CaptureFixture[str]) -> None:
     text = "\n".join(lines(capsys, "doctor", "--set", "methods.svd.weights=mini:nowhere"))
     assert "torch" in text
     assert "stabilityai/stable-video-diffusion-img2vid-xt" in text
@@ -119,7 +121,7 @@ def test_doctor_names_packages_and_weights(capsys: pytest.CaptureFixture[str]) -
     assert all(re.search(rf"^{name} +\S", text, re.MULTILINE) for name in find_plugins().methods)
 
 
-def test_fetch_knows_what_there_is(capsys: pytest.CaptureFixture[str]) -> None:
+def test_fetch_rejects_names_without_weights(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit) as ended:
         main(["fetch", "still"])
     assert ended.value.code == 2

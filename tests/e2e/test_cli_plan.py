@@ -1,4 +1,4 @@
-"""`run --dry-run` and `run --shard`: what would be done, and parts of it."""
+"""Tests of `run --dry-run` and `run --shard`."""
 
 from __future__ import annotations
 
@@ -35,8 +35,8 @@ def grid() -> Grid:
 
 
 @pytest.fixture
-def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """Makes a folder with the first chunks of the grid, so that no text-to-video model is needed."""
+def workdir(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """Create a folder with the grid's first chunks, so that no text-to-video model is needed."""
     monkeypatch.chdir(tmp_path)
     Path("out/starts").mkdir(parents=True)
     for cell in grid().cells:
@@ -45,25 +45,25 @@ def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path
 
 
-def test_shards_share_no_cell_and_leave_none() -> None:
+def test_shards_partition_the_grid() -> None:
     spec = grid()
     for shards in (1, 2, 4, 7):
         cells = [cell for i in range(shards) for cell in select_shard(spec, (i + 1, shards)).cells]
         assert sorted(cell.key for cell in cells) == sorted(cell.key for cell in spec.cells)
 
 
-def test_parts_count_from_one() -> None:
+def test_shards_are_numbered_from_one() -> None:
     with pytest.raises(ConfigError, match=r"shards are numbered from 1. Use 1/8 to 8/8"):
         parse_shard("0/8")
 
 
 @pytest.mark.parametrize("text", ["0/0", "3/2", "2", "a/b", "1/0", "-1/2", "1/2/3"])
-def test_a_shard_that_is_none_is_refused(text: str) -> None:
+def test_invalid_shard_is_rejected(text: str) -> None:
     with pytest.raises(ConfigError, match="such as 2/8"):
         parse_shard(text)
 
 
-def test_shards_fill_one_folder_together(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_shards_fill_one_folder_together(workdir: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert call("--shard", "1/2") == 0
     assert "\nout: 3 videos ok." in capsys.readouterr().out
     assert len(Store("out").info().cells) == 6
@@ -74,25 +74,23 @@ def test_shards_fill_one_folder_together(here: Path, capsys: pytest.CaptureFixtu
     assert len(Store("out").records()) == 6
 
 
-def test_a_shard_without_cells_has_nothing_to_fail(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_empty_shard_succeeds(workdir: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert call("--shard", "7/8") == 0
     assert capsys.readouterr().out.startswith("out: 0 videos ok.")
 
 
 @pytest.mark.parametrize("prompts", ["²", "--3", "00"])
-def test_what_is_no_number_of_prompts_is_one_sentence(
-    here: Path, capsys: pytest.CaptureFixture[str], prompts: str
-) -> None:
+def test_invalid_number_of_prompts_is_rejected(workdir: Path, capsys: pytest.CaptureFixture[str], prompts: str) -> None:
     assert call(f"--prompts={prompts}") == ConfigError.exit_code
     assert capsys.readouterr().err.count("\n") == 1
 
 
-def test_a_dry_run_says_what_is_left_and_changes_nothing(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_dry_run_shows_pending_work_and_changes_nothing(workdir: Path, capsys: pytest.CaptureFixture[str]) -> None:
     before = sorted(Path().rglob("*"))
     assert call("--dry-run") == 0
-    said = capsys.readouterr().out
-    assert "6 videos to generate, 0 to score again, by this process" in said
-    assert "no timings yet for: pan, still" in said
+    output = capsys.readouterr().out
+    assert "6 videos to generate, 0 to score again, by this process" in output
+    assert "no timings yet for: pan, still" in output
     assert sorted(Path().rglob("*")) == before
     assert call("--methods", "still") == 0
     corrupt = next(iter(Path("out").glob("cells/still/*.json")))
@@ -100,41 +98,41 @@ def test_a_dry_run_says_what_is_left_and_changes_nothing(here: Path, capsys: pyt
     before = {path: path.stat().st_mtime_ns for path in Path().rglob("*")}
     capsys.readouterr()
     assert call("--dry-run", "--executor", "processes", "--workers", "2") == 0
-    said = capsys.readouterr().out
-    assert "corrupt" in said
-    assert "4 videos to generate, 0 to score again, by 2 processes on this machine" in said
-    assert [line.split()[:4] for line in said.splitlines() if line.startswith(("still", "pan "))] == [
+    output = capsys.readouterr().out
+    assert "corrupt" in output
+    assert "4 videos to generate, 0 to score again, by 2 processes on this machine" in output
+    assert [line.split()[:4] for line in output.splitlines() if line.startswith(("still", "pan "))] == [
         ["still", "3", "1", "0"],
         ["pan", "3", "3", "0"],
     ]
-    assert "no timings yet for: pan" in said
+    assert "no timings yet for: pan" in output
     assert before == {path: path.stat().st_mtime_ns for path in Path().rglob("*")}
 
 
-def test_a_dry_run_in_a_new_folder_makes_none(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_dry_run_does_not_create_the_folder(workdir: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert call("--dry-run", "--out", "other", "--shard", "1/3") == 0
     assert "2 videos to generate" in capsys.readouterr().out
     assert not Path("other").exists()
 
 
 @pytest.mark.parametrize(("gpus", "options"), [(8, []), (1, []), (8, ["--executor", "processes"])])
-def test_gpus_that_one_process_leaves_unused_are_counted(
-    here: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, gpus: int, options: list[str]
+def test_idle_gpus_are_reported(
+    workdir: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, gpus: int, options: list[str]
 ) -> None:
     monkeypatch.setattr("bench.execution.executors.visible_gpus", lambda: tuple(map(str, range(gpus))))
-    said = (
+    output = (
         ["note: only one of 8 GPUs is used. Pass --executor processes to use all of them"]
         if (gpus, options) == (8, [])
         else []
     )
     assert call("--dry-run", "--set", "run.device=cuda", *options) == 0
-    assert [line for line in capsys.readouterr().out.splitlines() if "GPUs is used" in line] == said
+    assert [line for line in capsys.readouterr().out.splitlines() if "GPUs is used" in line] == output
     if not options:
         call("--set", "run.device=cuda")
-        assert [line for line in capsys.readouterr().err.splitlines() if "GPUs is used" in line] == said
+        assert [line for line in capsys.readouterr().err.splitlines() if "GPUs is used" in line] == output
 
 
-def test_a_new_folder_names_the_run_that_has_most_of_its_videos(
+def test_new_folder_points_to_a_run_with_reusable_videos(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.chdir(tmp_path)

@@ -1,4 +1,4 @@
-"""Which profile's numbers stand in a folder, and what the report calls them."""
+"""Tests of which profile scores a results folder, and how the report names it."""
 
 from __future__ import annotations
 
@@ -27,8 +27,8 @@ rule = "installed"
 
 
 @pytest.fixture
-def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """Videos a, b and c, and the profiles "small" and "other", which detect cuts in two ways."""
+def workdir(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """Create the videos a, b and c, and the profiles "small" and "other", which detect cuts differently."""
     monkeypatch.chdir(tmp_path)
     Path("small.toml").write_text(SMALL)
     Path("other.toml").write_text(SMALL.replace("small", "other").replace("installed", "0.6.2"))
@@ -43,18 +43,18 @@ def score(name: str, *options: str) -> int:
 
 
 def stored() -> dict[str, tuple[str, object]]:
-    """Returns the profile of every row's cuts and a setting of them."""
+    """Return the profile and one setting of each model's cut score."""
     scores = {record.method: record.scores["scuts"] for record in Store("out").records()}
     return {name: (score.profile, score.settings["rule"]) for name, score in scores.items()}
 
 
 def findings() -> Report:
-    """Returns what a report says."""
+    """Return the findings of the report."""
     found = gather([Store("out")])
     return report_of(found.info, found.records)
 
 
-def test_a_folder_keeps_its_profile_until_another_is_named(here: Path) -> None:
+def test_folder_keeps_its_profile_until_another_is_passed(workdir: Path) -> None:
     assert score("a", "--profile", "small.toml") == 0
     assert score("b") == 0
     assert stored() == {"a": ("small", "installed"), "b": ("small", "installed")}
@@ -67,7 +67,7 @@ def test_a_folder_keeps_its_profile_until_another_is_named(here: Path) -> None:
     assert "≠" in next(line for line in table.splitlines() if line.startswith("| c"))
 
 
-def test_scores_that_another_profile_gives_alike_are_of_it_too(here: Path) -> None:
+def test_scores_with_equal_settings_count_for_the_new_profile(workdir: Path) -> None:
     assert score("a", "--profile", "small.toml") == 0
     assert score("a", "--profile", "other.toml", "--metrics", "scuts") == 0
     assert findings().profile == "small + other"
@@ -75,8 +75,8 @@ def test_scores_that_another_profile_gives_alike_are_of_it_too(here: Path) -> No
     assert findings().profile == "other"
 
 
-def test_a_metric_of_an_earlier_plugin_file_stops_no_later_command(
-    here: Path, capsys: pytest.CaptureFixture[str]
+def test_metric_of_an_earlier_plugin_does_not_block_later_commands(
+    workdir: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     Path("plugin.py").write_text(BRIGHTNESS)
     assert score("a", "--profile", "small.toml", "--plugin", "plugin.py") == 0

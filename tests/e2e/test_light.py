@@ -1,4 +1,4 @@
-"""The light installation: what needs no network runs without torch, and what needs one says how to install it."""
+"""The light installation runs without torch, and explains how to install it when it is needed."""
 
 from __future__ import annotations
 
@@ -51,18 +51,18 @@ def test_videos_are_scored_reported_and_compared(videos: Path) -> None:
     assert "Exposure" in compared.stdout, compared.stderr
 
 
-def test_breaks_are_listed_and_what_was_not_looked_for(videos: Path) -> None:
+def test_breaks_lists_events_and_skipped_checks(videos: Path) -> None:
     found = command(videos, "breaks", "new/fox")
     assert found.returncode == 0, found.stderr
     assert "needs torch, which the light installation leaves out: `pip install" in found.stdout + found.stderr
 
 
-def test_a_metric_with_a_network_says_how_to_install_it(videos: Path) -> None:
+def test_neural_metric_explains_how_to_install_torch(videos: Path) -> None:
     scored = command(videos, "score", "old", "--metrics", "scuts,mawe", "--out", "mawe")
     assert "skipped mawe: the light installation has no torch. Run `pip install -c constraints.txt ." in scored.stderr
 
 
-def test_the_default_metrics_are_scored_as_far_as_they_need_no_network(videos: Path) -> None:
+def test_default_metrics_are_scored_unless_they_need_torch(videos: Path) -> None:
     scored = command(videos, "score", "new", "--reference", "old", "--out", "default")
     assert scored.returncode == 0, scored.stderr
     assert "2 videos ok, clip" in scored.stdout
@@ -76,7 +76,7 @@ def test_flow_metrics_are_scored_with_dis(videos: Path) -> None:
     assert [name for name, value in video["values"].items() if value is None] == ["clip"]
 
 
-def test_the_full_installation_does_not_import_torch_to_find_weights_missing(videos: Path, tmp_path: Path) -> None:
+def test_missing_weights_are_detected_without_importing_torch(videos: Path, tmp_path: Path) -> None:
     environment = {**os.environ, "TORCH_HOME": str(tmp_path), "HF_HUB_CACHE": str(tmp_path)}
     line = [sys.executable, "-X", "importtime", "-m", "bench", "score", "new", "--prompts", "a fox", "--out", "full"]
     scored = subprocess.run(line, cwd=videos, env=environment, capture_output=True, text=True, check=True)
@@ -90,7 +90,7 @@ def test_the_full_installation_does_not_import_torch_to_find_weights_missing(vid
 @pytest.mark.parametrize(
     "line", ["run --methods still --prompts 1 --executor serial", "doctor", "doctor svd --profile paper"]
 )
-def test_a_command_that_needs_a_network_says_how_to_install_it(videos: Path, line: str) -> None:
-    said = command(videos, *line.split())
-    assert "Traceback" not in said.stderr
-    assert "`pip install -c constraints.txt .`" in said.stdout + said.stderr
+def test_command_that_needs_torch_explains_how_to_install_it(videos: Path, line: str) -> None:
+    output = command(videos, *line.split())
+    assert "Traceback" not in output.stderr
+    assert "`pip install -c constraints.txt .`" in output.stdout + output.stderr

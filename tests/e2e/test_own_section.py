@@ -1,4 +1,4 @@
-"""The tutorial's first two ways, as a new user takes them: a section for a folder, and a section for a program."""
+"""Follow the tutorial's profile sections for a diffusers pipeline and for an external program."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ SECTION, PROGRAM = re.findall(r"```toml\n(.*?)```", GUIDE, flags=re.DOTALL)[:2]
 pytestmark = [pytest.mark.filterwarnings("ignore"), pytest.mark.slow]
 
 
-def test_the_section_of_the_tutorial_makes_videos_and_a_report(
+def test_tutorial_section_generates_videos_and_a_report(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -45,6 +45,6 @@ def test_the_section_of_the_tutorial_makes_videos_and_a_report(
     assert "first text only" not in Path("run/report/table1.md").read_text()  # it switched, and Still reads no text
 
 
-def test_the_program_of_the_tutorial_can_be_constructed() -> None:
+def test_tutorial_program_can_be_constructed() -> None:
     section = tomllib.loads(PROGRAM)["methods"]["longlive"]
     assert Command(**strip_description(section)).timeout == 3600

@@ -1,4 +1,4 @@
-"""The whole miniature table that lies in the repository opens, decides, and is what the README says."""
+"""The toy results in the repository open, separate the models, and match the README."""
 
 import numpy as np
 import pytest
@@ -31,24 +31,24 @@ def test_the_published_table_has_every_score_and_the_videos_of_four_prompts(sour
     assert len(sources.viewable_keys) == 15 * 4
 
 
-def test_a_bundle_says_itself_which_rows_are_floors_and_which_make_their_own_first_frames(data):
+def test_bundle_marks_trivial_baselines_and_models_without_the_shared_chunk(data):
     assert [row.method for row in data.rows if not row.ranked] == ["naive", "pan", "still", "truth"]
     assert [row.method for row in data.rows if row.own_start] == ["freenoise", "freenoise_animatediff", "truth"]
 
 
-def test_the_readme_shows_its_table_and_its_answer(data):
+def test_readme_shows_the_table_and_its_conclusion(data):
     readme = (REPOSITORY / "README.md").read_text(encoding="utf-8")
     assert short_table(format_results_markdown(data)) in readme
     assert data.headline[0].removesuffix(".") in " ".join(readme.split())
 
 
-def test_every_metric_that_ranks_tells_systems_apart_but_stillness(data):
+def test_every_ranking_metric_except_stillness_separates_models(data):
     assert {*data.comparisons["metric"]} - {*significant_pairs(data.comparisons)["metric"]} == {"stillness"}
 
 
 @pytest.mark.parametrize("metric", ["mawe", "scuts", "clip", "seams"])
-def test_intervals_hold_the_mean_with_fifty_prompts_and_too_rarely_with_four(data, metric):
-    """Draws tables from the fifty videos of every system; `pytest -s` prints how often intervals hold its mean."""
+def test_confidence_intervals_cover_the_mean_with_fifty_prompts_but_not_four(data, metric):
+    """Resample each model's fifty videos. `pytest -s` prints the coverage of the confidence intervals."""
     systems = paired_values(data.results.scores, metric, [row.method for row in data.rows if row.ranked])
     rng, shares = np.random.default_rng(0), {}
     for prompts in (4, 10, 50):

@@ -1,4 +1,4 @@
-"""`from bench import run, score, report, load`: what the commands do, from scripts and notebooks."""
+"""Tests of the Python API: `run`, `score`, `report` and `load`."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ print("scored", len(scores), scores.value.notna().all())
 
 
 @pytest.fixture
-def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+def workdir(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     lay_out(tmp_path, WALK + BRIGHTNESS)
     lay_starts(tmp_path)
     monkeypatch.chdir(tmp_path)
@@ -35,25 +35,25 @@ def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 def pictures(folder: Path) -> Path:
-    """Writes a video of four grey pictures."""
+    """Write a video of four gray images."""
     folder.mkdir()
     for number in range(4):
         Image.fromarray(np.full((16, 24, 3), 40 * number, np.uint8)).save(folder / f"{number}.png")
     return folder
 
 
-def test_a_script_without_a_main_guard_runs_once_though_workers_are_spawned(here: Path) -> None:
+def test_script_without_a_main_guard_runs_once_with_workers(workdir: Path) -> None:
     Path("mine.py").write_text(SCRIPT)
-    said = subprocess.run(
+    output = subprocess.run(
         [sys.executable, "mine.py"], env=environment(), capture_output=True, text=True, check=False, timeout=120
     )
-    assert said.returncode == 0, said.stderr
-    assert said.stdout == "scored 2 True\n"
-    assert "bootstrapping" not in said.stderr
+    assert output.returncode == 0, output.stderr
+    assert output.stdout == "scored 2 True\n"
+    assert "bootstrapping" not in output.stderr
 
 
-def test_run_gives_the_videos_of_the_command_and_the_table_of_load(here: Path) -> None:
-    lay_starts(here, out="other")
+def test_run_matches_the_command_and_load(workdir: Path) -> None:
+    lay_starts(workdir, out="other")
     scores = run("walk", out="out", **CHOICES)
     assert call(*arguments(out="other")) == 0
     assert videos("out") == videos("other")
@@ -62,7 +62,7 @@ def test_run_gives_the_videos_of_the_command_and_the_table_of_load(here: Path) -
     assert len(scores.series("brightness")) == 2 * 21
 
 
-def test_settings_seeds_and_texts_reach_the_grid(here: Path) -> None:
+def test_settings_seeds_and_prompts_reach_the_grid(workdir: Path) -> None:
     settings = {"methods.walk.chunk": 3, "metrics.brightness.gain": 0.5}
     choices = {**CHOICES, "prompts": ["a red circle"], "set": settings}
     scores = run(["walk"], out="out", seeds=1, frames=19, **choices)
@@ -70,8 +70,8 @@ def test_settings_seeds_and_texts_reach_the_grid(here: Path) -> None:
     assert bench.load("out", methods=["walk"]).equals(scores)
 
 
-def test_videos_made_elsewhere_are_scored_and_reported(here: Path) -> None:
-    paths = [pictures(here / name) for name in ("a", "b")]
+def test_external_videos_are_scored_and_reported(workdir: Path) -> None:
+    paths = [pictures(workdir / name) for name in ("a", "b")]
     choices = {"profile": "tiny.toml", "plugins": ["plugin.py"], "metrics": "brightness", "cache": False}
     scores = score(
         paths, ["a grey wall", "a grey wall"], method="Mine", out="scores", seams=range(2, 100, 2), **choices
@@ -96,14 +96,14 @@ def test_videos_made_elsewhere_are_scored_and_reported(here: Path) -> None:
         ({"redo": "some"}, "redo"),
     ],
 )
-def test_bad_arguments_are_errors_of_ours_before_any_work(here: Path, arguments: dict, words: str) -> None:
+def test_invalid_arguments_raise_before_any_work(workdir: Path, arguments: dict, words: str) -> None:
     with pytest.raises(ConfigError) as error:
         run(**{"methods": "walk", "out": "new", **CHOICES, **arguments})
     assert words in str(error.value)
     assert not Path("new").exists()
 
 
-def test_a_failed_video_is_a_row_and_no_error(here: Path) -> None:
+def test_failed_video_is_returned_instead_of_raising(workdir: Path) -> None:
     Path("plugin.py").write_text(
         (WALK + BRIGHTNESS).replace("size = min", "assert 'red' not in request.prompt; size = min")
     )
@@ -112,7 +112,7 @@ def test_a_failed_video_is_a_row_and_no_error(here: Path) -> None:
     assert "AssertionError" in scores.reason[0]
 
 
-def test_the_callers_process_may_use_the_network_afterwards(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_offline_mode_is_restored_after_a_call(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setattr(constants, "HF_HUB_OFFLINE", False)
     monkeypatch.delenv("HF_HUB_OFFLINE", raising=False)
     with pytest.raises(BenchError):
@@ -122,17 +122,17 @@ def test_the_callers_process_may_use_the_network_afterwards(monkeypatch: pytest.
 
 
 @pytest.mark.parametrize("mine", ["metrics.py", "metrics/__init__.py"])
-def test_a_file_that_hides_a_package_of_ours_is_named(mine: str, tmp_path: Path) -> None:
+def test_file_that_shadows_our_package_is_reported(mine: str, tmp_path: Path) -> None:
     (tmp_path / mine).parent.mkdir(exist_ok=True)
     (tmp_path / mine).write_text("")
     (tmp_path / "mine.py").write_text("from bench import load\ntry: load('x')\nexcept Exception as e: print(e)")
     options = {"env": environment(), "capture_output": True, "text": True, "check": True}
-    said = subprocess.run([sys.executable, tmp_path / "mine.py"], **options).stdout
-    assert said.startswith(f"{tmp_path / mine} hides the benchmark's own package 'metrics'")
+    output = subprocess.run([sys.executable, tmp_path / "mine.py"], **options).stdout
+    assert output.startswith(f"{tmp_path / mine} hides the benchmark's own package 'metrics'")
     assert "x/run.json: not found" in subprocess.run([sys.executable, "-P", tmp_path / "mine.py"], **options).stdout
 
 
-def test_no_module_takes_the_name_of_a_function() -> None:
+def test_no_module_shadows_an_api_function() -> None:
     folder = Path(bench.__file__).parent
     taken = {path.stem for path in folder.iterdir()} & {*bench.__all__, "compare"}
     assert taken == set()

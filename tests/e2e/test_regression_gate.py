@@ -1,4 +1,4 @@
-"""The GitHub Actions job of docs/regression-gate.md, step by step: green for an equal version, red for a worse one."""
+"""Run the documented GitHub Actions job: it passes for an equal version and fails for a worse one."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ for number, text in enumerate(options.prompts.read_text().splitlines()):
 
 
 def steps(folder: Path, seed: int, loss: float, names: tuple[str, ...]) -> int:
-    """Runs steps of the job as GitHub does, with a model of that seed and loss; returns the last exit code."""
+    """Run steps of the job for a model with the given seed and quality loss, and return the last exit code."""
     (folder / "sample.py").write_text(SAMPLE.replace("SEED", str(seed)).replace("LOSS", str(loss)))
     own = {"GITHUB_STEP_SUMMARY": str(folder / "summary.md")}
     path = {"PATH": f"{Path(sys.executable).parent}:{environment()['PATH']}"}
@@ -59,7 +59,7 @@ def steps(folder: Path, seed: int, loss: float, names: tuple[str, ...]) -> int:
 
 
 def code(frames: np.ndarray, path: Path, quality: int) -> np.ndarray:
-    """Writes frames as H.264 of that constant rate factor; returns them as they are read again."""
+    """Encode frames as H.264 with the given CRF, and return the decoded frames."""
     path.parent.mkdir(exist_ok=True)
     with av.open(str(path), "w") as target:
         stream = target.add_stream("libx264", rate=10, options={"crf": str(quality)})
@@ -71,7 +71,7 @@ def code(frames: np.ndarray, path: Path, quality: int) -> np.ndarray:
 
 
 @pytest.mark.slow
-def test_videos_that_are_coded_again_pass_and_frozen_ones_are_better_in_nothing(tmp_path: Path) -> None:
+def test_reencoded_videos_pass_and_frozen_videos_win_no_metric(tmp_path: Path) -> None:
     for number in range(9):
         clip = FaultyClip(random_scene(np.random.default_rng(number)), number, Fault("freeze", 0.0), 24)
         file = f"{number}.mp4"
@@ -89,7 +89,7 @@ def test_videos_that_are_coded_again_pass_and_frozen_ones_are_better_in_nothing(
 
 
 @pytest.mark.slow
-def test_the_job_goes_green_and_red(tmp_path: Path) -> None:
+def test_job_passes_for_equal_and_fails_for_worse_versions(tmp_path: Path) -> None:
     assert list(STEPS) == ["Install", "Sample", "Score", "Compare"]
     (tmp_path / "eval").mkdir()
     prompts = [f"a {colour} {shape} spinning at sea" for colour in ("red", "white") for shape in SHAPES]

@@ -1,4 +1,4 @@
-"""Texts and rates that score given videos: what a command corrects is computed again, and nothing else."""
+"""Changing the prompt or frame rate of external videos recomputes only the affected scores."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ READS = {"words": "prompt", "rate": "fps", "both": "prompt, fps", "frames": ""}
 
 
 @pytest.fixture(autouse=True)
-def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+def workdir(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.chdir(tmp_path)
     metrics = [METRIC.format(name=name, reads=reads) for name, reads in READS.items()]
     Path("plugin.py").write_text(PLUGIN + "".join(metrics))
@@ -53,7 +53,7 @@ def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 def score(*words: str, code: int = 0) -> dict[str, Record]:
-    """Runs `score` and returns the records by the names of their videos."""
+    """Run `score` and return the records by video name."""
     with pytest.raises(SystemExit) as ended:
         main(
             [
@@ -72,8 +72,8 @@ def score(*words: str, code: int = 0) -> dict[str, Record]:
     return {Path(record.source).name: record for record in Store("results/scores").records()}
 
 
-def again(before: Mapping[str, Record], after: Mapping[str, Record], video: str = "a.mkv") -> set[str]:
-    """Returns the metrics that were computed again."""
+def list_recomputed(before: Mapping[str, Record], after: Mapping[str, Record], video: str = "a.mkv") -> set[str]:
+    """Return the metrics that were recomputed."""
     old, new = before[video].scores, after[video].scores
     return {name for name in READS if old[name].value != new[name].value}
 
@@ -83,25 +83,25 @@ def prompts(name: str, *lines: object) -> str:
     return name
 
 
-def test_another_scoring_text_or_rate_computes_what_reads_it(here: Path) -> None:
+def test_new_scoring_prompt_or_frame_rate_recomputes_dependent_metrics(workdir: Path) -> None:
     long = prompts("long.txt", "a cat at great length\na dog at great length\n")
     first = score("a.mkv", "b.mkv", "--prompts", long)
     assert first["a.mkv"].scores["words"].text == "a cat at great length"
-    assert again(first, score("a.mkv", "b.mkv", "--prompts", long)) == set()
+    assert list_recomputed(first, score("a.mkv", "b.mkv", "--prompts", long)) == set()
     short = prompts("short.txt", "a cat\na dog\n")
     second = score("a.mkv", "b.mkv", "--prompts", long, "--score-prompt", short)
-    assert again(first, second) == {"words", "both"}
+    assert list_recomputed(first, second) == {"words", "both"}
     assert second["a.mkv"].scores["words"].parts["prompt"] == "a cat"
     assert (second["a.mkv"].prompt.text, second["a.mkv"].prompt.score_prompt) == ("a cat at great length", "a cat")
     third = score("a.mkv", "b.mkv", "--prompts", long, "--score-prompt", short, "--fps", "16")
-    assert again(second, third) == {"rate", "both"}
+    assert list_recomputed(second, third) == {"rate", "both"}
     assert (third["a.mkv"].fps, third["a.mkv"].scores["rate"].parts["fps"]) == (16.0, 16.0)
     fourth = score("a.mkv", "b.mkv", "--prompts", long, "--score-prompt", short)
-    assert again(third, fourth) == {"rate", "both"}
+    assert list_recomputed(third, fourth) == {"rate", "both"}
     assert fourth["a.mkv"].fps == 8.0
 
 
-def test_a_dry_run_shows_all_texts(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_dry_run_shows_all_prompts(workdir: Path, capsys: pytest.CaptureFixture[str]) -> None:
     lists = prompts(
         "p.jsonl", {"prompts": ["rain", "sun"]}, "\n", {"prompt": "a cat at length", "score_prompt": "a cat"}
     )
@@ -111,17 +111,17 @@ def test_a_dry_run_shows_all_texts(here: Path, capsys: pytest.CaptureFixture[str
     assert [line[-1].strip() for line in shown[:3]] == ["scoring prompt", "0", "a cat"]
 
 
-def test_a_corrected_list_computes_the_scores_of_the_corrected_text(here: Path) -> None:
+def test_corrected_prompt_list_recomputes_only_the_changed_prompt(workdir: Path) -> None:
     first = score("a.mkv", "b.mkv", "--prompts", prompts("p.txt", "a cta\na dog\n"))
     second = score("a.mkv", "b.mkv", "--prompts", prompts("p.txt", "a cat\na dog\n"))
-    assert again(first, second) == {"words", "both"}
-    assert again(first, second, "b.mkv") == set()
+    assert list_recomputed(first, second) == {"words", "both"}
+    assert list_recomputed(first, second, "b.mkv") == set()
     assert second["a.mkv"].scores["words"].parts["prompt"] == "a cat"
     main(["report", "--out", "results/scores"])
     assert "a cta" not in Path("results/scores/report/index.html").read_text()
 
 
-def test_given_videos_are_scored_by_the_text_that_holds(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_external_videos_are_scored_with_the_active_prompt(workdir: Path, capsys: pytest.CaptureFixture[str]) -> None:
     lists = prompts(
         "p.jsonl", {"prompts": ["rain", "sun"]}, "\n", {"prompt": [{"at": 0, "text": "a"}, {"at": "1s", "text": "b"}]}
     )
@@ -133,8 +133,8 @@ def test_given_videos_are_scored_by_the_text_that_holds(here: Path, capsys: pyte
     assert found["a.mkv"].scores["words"].text == "rain\n[8] sun"
 
 
-def test_a_manifest_lists_texts_in_a_cell(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    """As JSON, and as pandas writes a column of lists."""
+def test_manifest_cell_may_list_several_prompts(workdir: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    """The list may be JSON, or formatted as pandas writes a column of lists."""
     Path("m.csv").write_text("""path;prompts\na.mkv;"[""rain"", ""sun""]"\nb.mkv;['a', 'b']\n""")
     found = score("--manifest", "m.csv", "--switch-every", "2s")
     assert (found["a.mkv"].scores["words"].text, found["b.mkv"].scores["words"].text) == ("rain\n[16] sun", "a\n[16] b")
@@ -143,7 +143,7 @@ def test_a_manifest_lists_texts_in_a_cell(here: Path, capsys: pytest.CaptureFixt
     assert "prompts change every 10s; --switch-every says otherwise" in capsys.readouterr().err
 
 
-def test_a_manifest_states_rates_and_scoring_texts(here: Path) -> None:
+def test_manifest_sets_frame_rates_and_scoring_prompts(workdir: Path) -> None:
     Path("m.csv").write_text("video;caption;score_prompt;fps\na.mkv;a long text;a text;24000/1001\nb.mkv;another;;\n")
     found: Any = score("--manifest", "m.csv")
     assert found["a.mkv"].scores["both"].text == "a text"
@@ -151,7 +151,7 @@ def test_a_manifest_states_rates_and_scoring_texts(here: Path) -> None:
     assert (found["b.mkv"].scores["both"].text, found["b.mkv"].fps) == ("another", 8.0)
 
 
-def test_the_page_shows_what_a_video_was_made_from_and_what_scores_it(here: Path) -> None:
+def test_report_shows_the_generation_and_scoring_prompts(workdir: Path) -> None:
     score(
         "a.mkv", "b.mkv", "--prompts", prompts("p.jsonl", {"prompt": "a cat at great length", "score_prompt": "a cat"})
     )

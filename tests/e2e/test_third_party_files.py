@@ -1,4 +1,4 @@
-"""Opening what somebody else sent: nothing of it runs, leaks or lands elsewhere."""
+"""Opening third-party results executes no code, leaks nothing, and writes nowhere else."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ pytestmark = pytest.mark.usefixtures("blank_figures")
 
 @pytest.fixture
 def sample(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """Returns a folder with a run whose run.json names plugin files that leave a mark when they are imported."""
+    """Return a results folder whose run.json lists plugin files that create a marker when they are imported."""
     folder = tmp_path / "sample"
     shutil.copytree(HERE / "56d0f12", folder)
     for plugin in ("drift.py", "brightness.py"):
@@ -52,7 +52,7 @@ def bench(*arguments: str) -> Result:
     return result
 
 
-def test_a_run_brings_no_code_of_its_own(sample: Path) -> None:
+def test_plugins_listed_in_run_json_are_not_imported(sample: Path) -> None:
     def curves(*options: str) -> set[str]:
         bench("report", "run", *options)
         return set(pd.read_csv(sample / "run/report/curves.csv")["metric"])
@@ -79,9 +79,7 @@ env = { API_KEY = "sk-0123456789" }
 """
 
 
-def test_a_secret_in_the_environment_of_a_program_is_stored_nowhere(
-    sample: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_secret_in_a_program_environment_is_not_stored(sample: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     def made(key: str) -> set[str]:
         Path("program.toml").write_text(profile.replace("sk-0123456789", key))
         command = ["run", "--profile", "program.toml", "--methods", "mine", "--out", "run"]
@@ -118,7 +116,7 @@ def _bundle(path: Path, files: dict[str, bytes]) -> None:
 
 
 @pytest.mark.parametrize("name", ["bundle.json", "cells/still/0123.json"])
-def test_a_small_bundle_with_much_in_it_is_refused_before_it_is_read(
+def test_highly_compressed_bundle_is_rejected_before_reading(
     name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("bench.store.bundles.ALWAYS_ALLOWED_BYTES", 2**20)
@@ -130,7 +128,7 @@ def test_a_small_bundle_with_much_in_it_is_refused_before_it_is_read(
 
 
 @pytest.mark.parametrize("field", ["key", "video_sha256", "content", "start"])
-def test_a_hash_that_is_none_is_damage(field: str, sample: Path, tmp_path: Path) -> None:
+def test_invalid_hash_counts_as_corruption(field: str, sample: Path, tmp_path: Path) -> None:
     with zipfile.ZipFile("bundle.zip") as archive:
         files = {name: archive.read(name) for name in archive.namelist() if name != "bundle.json"}
     name = next(name for name in files if name.startswith("cells/"))
@@ -142,7 +140,7 @@ def test_a_hash_that_is_none_is_damage(field: str, sample: Path, tmp_path: Path)
     assert f"at `{field}`" in damage[0]
 
 
-def test_a_name_with_dots_in_a_bucket_stays_there(tmp_path: Path) -> None:
+def test_remote_name_with_dots_cannot_escape_the_folder(tmp_path: Path) -> None:
     remote = fsspec.filesystem("memory")
     remote.pipe({"/dots/run.json": b"{}", "/dots/cells/../../../outside.json": b"{}"})
     storage = ObjectStorage("memory://dots")
@@ -151,19 +149,19 @@ def test_a_name_with_dots_in_a_bucket_stays_there(tmp_path: Path) -> None:
     assert not (storage.path / "cells/../../../outside.json").exists()
 
 
-def test_a_folder_of_others_sends_no_work_to_their_cluster() -> None:
+def test_stored_cluster_address_is_ignored() -> None:
     settings = msgspec.to_builtins(load_profile("mini", ["run.executor=ray", "run.address=192.0.2.1:10001"]))
     assert restore_profile(settings, [], "run").run.address == "local"
 
 
 @pytest.mark.parametrize("value", ["1e99999999", "1" + "0" * 400, "1" + "0" * 5000, "[" * 5000])
-def test_a_number_that_none_can_be_ends_in_a_sentence(value: str, tmp_path: Path) -> None:
+def test_impossible_number_gives_a_clear_error(value: str, tmp_path: Path) -> None:
     (tmp_path / "mine.toml").write_text(f'name = "mine"\nextends = "mini"\n[video]\nfps = {value}\n')
     with pytest.raises(ConfigError, match=r"video\.fps: |not valid TOML"):
         load_profile(str(tmp_path / "mine.toml"))
 
 
-def test_workers_import_nothing_of_the_folder_they_are_started_in(tmp_path: Path) -> None:
+def test_workers_do_not_import_from_the_working_directory(tmp_path: Path) -> None:
     (tmp_path / "longvideo-bench").write_text("from bench.cli import main\nmain()")  # as the installed command is
     folder = tmp_path / "theirs"
     folder.mkdir()
@@ -173,6 +171,6 @@ def test_workers_import_nothing_of_the_folder_they_are_started_in(tmp_path: Path
         video.write(np.full((12, 32, 32, 3), 7, np.uint8))
     words = ["score", "a.mkv", "--metrics", "scuts", "--no-cache", "--executor", "processes", "--workers", "1"]
     command = [sys.executable, tmp_path / "longvideo-bench", *words]
-    said = subprocess.run(command, cwd=folder, env=environment(), capture_output=True, text=True, check=False)
-    assert "1 video ok" in said.stdout, said.stderr
+    output = subprocess.run(command, cwd=folder, env=environment(), capture_output=True, text=True, check=False)
+    assert "1 video ok" in output.stdout, output.stderr
     assert not (folder / "imported").exists()

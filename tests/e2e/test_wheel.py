@@ -1,4 +1,4 @@
-"""A built wheel works from any folder: code, prompts, published table, profiles and miniature weights travel in it."""
+"""A built wheel works from any directory, and includes prompts, published results, profiles and toy weights."""
 
 import json
 import os
@@ -34,7 +34,7 @@ print(json.dumps({
 
 @pytest.fixture(scope="module")
 def source(tmp_path_factory):
-    """A copy of the sources, since building writes beside them."""
+    """Copy the sources, because building writes files next to them."""
     source = tmp_path_factory.mktemp("source")
     for package in ("baselines", "bench", "generators", "metrics", "prompts"):
         unwanted = shutil.ignore_patterns("cache", "__pycache__")
@@ -46,7 +46,7 @@ def source(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def installed(source, tmp_path_factory):
-    """A folder the wheel was unpacked into, as an installer does."""
+    """Unpack the wheel into a directory, as an installer does."""
     folder = tmp_path_factory.mktemp("wheel")
     command = [sys.executable, "-m", "build", "--wheel", "--no-isolation", "--outdir", str(folder), str(source)]
     subprocess.run(command, check=True, capture_output=True, text=True)
@@ -63,7 +63,7 @@ def run(installed: Path, cwd: Path, *arguments: str) -> str:
     return done.stdout
 
 
-def test_data_travels_in_the_wheel(installed, tmp_path):
+def test_wheel_includes_data_files(installed, tmp_path):
     found = json.loads(run(installed, tmp_path, "-c", PROBE))
     assert found == {
         "home": str(installed),
@@ -75,12 +75,12 @@ def test_data_travels_in_the_wheel(installed, tmp_path):
     }
 
 
-def test_the_command_line_works_elsewhere(installed, tmp_path):
+def test_command_line_works_outside_the_repository(installed, tmp_path):
     assert "still" in run(installed, tmp_path, "-m", "bench", "list", "methods")
 
 
 def test_an_editable_install_is_a_plain_path(source, tmp_path):
-    """Any other kind is found after all folders of the path: one called `metrics` beside a script would hide ours."""
+    """An import hook would run after the path search, so a `metrics` folder next to a script would shadow ours."""
     build = "import sys; from setuptools import build_meta; build_meta.build_editable(sys.argv[1])"
     subprocess.run([sys.executable, "-c", build, str(tmp_path)], cwd=source, check=True, capture_output=True)
     (wheel,) = tmp_path.glob("*.whl")
@@ -108,8 +108,8 @@ ignore_missing_imports = True
 
 
 @pytest.mark.slow
-def test_users_of_the_wheel_get_types(installed, tmp_path):
-    """A user's mypy checks calls against our signatures; without `py.typed` it would know nothing of them."""
+def test_wheel_provides_type_information(installed, tmp_path):
+    """Without `py.typed`, a user's mypy would ignore our signatures."""
     environment = tmp_path / "environment"
     subprocess.run([sys.executable, "-m", "venv", "--without-pip", str(environment)], check=True)
     (site,) = environment.glob("lib/python3*/site-packages")

@@ -1,4 +1,4 @@
-"""Where an error of a plugin happened: its author's own line, and the whole traceback."""
+"""Errors of plugins point to the author's line and keep the full traceback."""
 
 from __future__ import annotations
 
@@ -26,13 +26,13 @@ def failure(tmp_path: Path, text: str) -> MethodFailure:
     return caught.value
 
 
-def test_an_error_names_the_authors_line_and_not_the_librarys(tmp_path: Path) -> None:
+def test_error_points_to_the_plugin_line_not_the_library(tmp_path: Path) -> None:
     error = failure(tmp_path, "{")
     assert str(error).startswith("drift raised JSONDecodeError: ")
     assert str(error).endswith("(drift.py, line 5)")
 
 
-def test_the_traceback_is_kept_whole(tmp_path: Path) -> None:
+def test_full_traceback_is_kept(tmp_path: Path) -> None:
     trace = format_traceback(failure(tmp_path, "{"))
     assert "drift.py" in trace
     assert Path(json.__file__).name in trace

@@ -1,4 +1,4 @@
-"""Commands without networks run without torch; whoever imports it finds our settings."""
+"""Commands that need no neural network do not import torch, and a late import gets our settings."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def run(*words: str, folder: Path) -> str:
     return done.stdout
 
 
-def test_torch_has_our_settings_from_its_import_on(tmp_path: Path) -> None:
+def test_late_torch_import_gets_our_settings(tmp_path: Path) -> None:
     first, second = json.loads(run("-c", LATE, folder=REPOSITORY))
     assert first == second
     assert first[:2] == [1, 3]

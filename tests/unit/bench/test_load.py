@@ -1,4 +1,4 @@
-"""`from bench import load`: the numbers of a table as a pandas frame."""
+"""Tests of `bench.load`, which returns scores as a DataFrame."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from tests.support.stores import PROMPTS, info, record, run
 
 @pytest.fixture
 def store(tmp_path: Path) -> Store:
-    """svd is whole; pan has a failed video, an undefined score and one that a metric has not seen yet."""
+    """svd is complete. pan has a failed video, an undefined score and a score that is still missing."""
     store = run(tmp_path / "a", info("a", ["svd", "pan"]), {"svd": 4.0}, cost={"seconds_per_frame": 0.5})
     undefined = StoredScore(None, {}, {"values": [None, 1.0]}, "1", "nothing moves", {"scale": 1.0})
     failed = record("pan", PROMPTS[0], 0.0, status="failed", reason="out of memory", scores={})
@@ -52,8 +52,8 @@ def test_one_row_per_video_and_metric(store: Store) -> None:
     assert scores["settings_hash"].nunique() == 3
 
 
-def test_further_columns_have_the_order_of_their_manifest(tmp_path: Path) -> None:
-    """Records keep them by name; so do those of releases that noted no order."""
+def test_extra_columns_keep_the_order_of_the_manifest(tmp_path: Path) -> None:
+    """Records store them sorted by name, and earlier releases stored no order."""
     extra = {"steps": "30", "author": "Ada", "model": "ours"}
     for order in (("steps", "model", "author"), ()):
         store = run(tmp_path / "-".join(order), replace(info("a", ["svd"]), columns=order), {"svd": 1.0}, extra=extra)
@@ -61,7 +61,7 @@ def test_further_columns_have_the_order_of_their_manifest(tmp_path: Path) -> Non
         assert found == [f"extra.{name}" for name in order or sorted(extra)]
 
 
-def test_means_are_those_of_the_table(store: Store) -> None:
+def test_means_match_the_results_table(store: Store) -> None:
     sources = gather([store])
     table = {row.method: row for row in report_of(sources.info, sources.records).rows}
     means = load(store.path).groupby(["method", "metric"])["value"].mean()
@@ -80,13 +80,13 @@ def test_series_of_a_selection(store: Store) -> None:
     assert isinstance(raised.value, BenchError)
 
 
-def test_several_folders_and_chosen_rows(store: Store, tmp_path: Path) -> None:
+def test_several_folders_and_selected_models(store: Store, tmp_path: Path) -> None:
     run(tmp_path / "b", info("b", ["seine"]), {"seine": 1.0})
     both = load(store.path, tmp_path / "b", methods="seine,svd")
     assert both.groupby("method")["value"].mean().to_dict() == {"svd": 5.0, "seine": 2.0}
 
 
-def test_what_cannot_be_loaded_is_one_sentence(tmp_path: Path) -> None:
+def test_invalid_arguments_raise_clear_errors(tmp_path: Path) -> None:
     with pytest.raises(ConfigError, match="pass at least one results folder"):
         load()
     with pytest.raises(StoreError, match=r"run\.json: not found"):

@@ -1,3 +1,5 @@
+"""Tests of the progress display and of the hints at the end of a run."""
+
 from __future__ import annotations
 
 import io
@@ -19,7 +21,7 @@ FAILED = "To retry the failures, pass --redo failed."
 CELLS = {method: Cell(method, method, Prompt("p1", "a ball"), 0, "start") for method in ("still", "svd")}
 
 
-def test_a_piece_is_one_line_with_speed_and_time_left(capsys: Any) -> None:
+def test_each_task_prints_one_line_with_speed_and_remaining_time(capsys: Any) -> None:
     still, svd = (Task("video", cell) for cell in CELLS.values())
     made = Record("still", "still", "Still", still.cell.prompt, 0, "ok", num_frames=20)
     display = ProgressDisplay()
@@ -35,7 +37,7 @@ def test_a_piece_is_one_line_with_speed_and_time_left(capsys: Any) -> None:
     assert second.endswith("· 0:04 left")
 
 
-def test_work_without_frames_shows_no_frames(capsys: pytest.CaptureFixture[str]) -> None:
+def test_task_without_frames_shows_no_frame_rate(capsys: pytest.CaptureFixture[str]) -> None:
     start, display = Task("start", CELLS["still"]), ProgressDisplay()
     with display.phase("first chunks", [start], workers=1):
         display.done(Outcome(start, "ok", "", 1.0))
@@ -58,7 +60,7 @@ def test_the_table_is_shown_once_a_prompt_is_complete(capsys: pytest.CaptureFixt
     ]
 
 
-def test_on_a_terminal_lines_and_tables_stand_above_the_bar(monkeypatch: pytest.MonkeyPatch, capsys: Any) -> None:
+def test_terminal_shows_lines_and_tables_above_the_bar(monkeypatch: pytest.MonkeyPatch, capsys: Any) -> None:
     monkeypatch.setattr("bench.cli.progress.stderr_is_terminal", lambda: True)
     monkeypatch.setenv("FORCE_COLOR", "1")
     tasks = [Task("video", CELLS["still"], part=prompt) for prompt in ("p1", "p2")]
@@ -69,7 +71,7 @@ def test_on_a_terminal_lines_and_tables_stand_above_the_bar(monkeypatch: pytest.
     assert shown.index("still · p1 · seed 0: ok") < shown.index("method  MAWE") < shown.rindex("cells")
 
 
-def test_a_terminal_that_goes_away_does_not_end_the_run(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_closed_terminal_does_not_end_the_run(monkeypatch: pytest.MonkeyPatch) -> None:
     class Gone(io.StringIO):
         def write(self, text: str) -> int:
             raise OSError(5, "Input/output error")
@@ -83,7 +85,7 @@ def test_a_terminal_that_goes_away_does_not_end_the_run(monkeypatch: pytest.Monk
         display.done(Outcome(task, "ok", "", 1.0))
 
 
-def test_a_step_without_a_count_shows_a_sign_on_a_terminal(monkeypatch: pytest.MonkeyPatch, capsys: Any) -> None:
+def test_spinner_is_shown_on_a_terminal(monkeypatch: pytest.MonkeyPatch, capsys: Any) -> None:
     with show_spinner("writing"):
         pass
     assert capsys.readouterr() == ("", "")
@@ -103,12 +105,12 @@ def test_a_step_without_a_count_shows_a_sign_on_a_terminal(monkeypatch: pytest.M
         (0, 0, []),
     ],
 )
-def test_the_last_hint_says_only_what_applies(failed: int, skipped_scores: int, hints: list[str]) -> None:
+def test_final_hint_contains_only_relevant_advice(failed: int, skipped_scores: int, hints: list[str]) -> None:
     summary = RunSummary(2, 2 - failed, failed, 0, 0, skipped_scores, ())
     assert summary.remarks() == hints
 
 
-def test_what_lacks_weights_names_the_setting_that_does_without() -> None:
+def test_missing_weights_suggest_a_weightless_setting() -> None:
     lost = {
         "mawe": StoredScore(None, status="skipped", settings={"flow": "raft_large"}),
         "clip": StoredScore(None, status="skipped", settings={"clip_model": "ViT-B-32"}),

@@ -1,4 +1,4 @@
-"""Seeds from 0 to 2^64 - 1, as torch and ComfyUI draw them, from the command to every table."""
+"""Seeds from 0 to 2^64 - 1, as used by torch and ComfyUI, work from the command line to every table."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def store(tmp_path: Path) -> Store:
     return store
 
 
-def test_the_largest_seeds_are_read_written_and_told_apart_in_tables(store: Store) -> None:
+def test_largest_seeds_round_trip_and_stay_distinct(store: Store) -> None:
     assert [record.seed for record in store.records()] == list(SEEDS)
     assert load(store.path).seed.tolist() == list(SEEDS)
     report = write_report(store).parent
@@ -43,17 +43,17 @@ def test_the_largest_seeds_are_read_written_and_told_apart_in_tables(store: Stor
     assert pd.read_csv(report / "videos.csv").seed.tolist() == list(SEEDS)
 
 
-def test_columns_of_usual_seeds_keep_their_type() -> None:
+def test_small_seeds_keep_the_column_dtype() -> None:
     assert (seed_type([0, 7]), seed_type([]), seed_type([0, LARGEST_SEED])) == ("int64", "int64", "uint64")
 
 
-def test_a_seed_above_them_is_refused(tmp_path: Path) -> None:
+def test_too_large_seed_is_rejected(tmp_path: Path) -> None:
     record = Record("a", "svd", "SVD", data_of({"svd": [1.0]}).info.prompts[0], LARGEST_SEED + 1, "skipped", "none")
     with pytest.raises(CorruptFileError, match="`seed` is above 18446744073709551615"):
         write_record(tmp_path / "svd" / "a.json", record)
 
 
 @pytest.mark.parametrize("word", [str(LARGEST_SEED + 1), "9" * 5000, "-1", "", "²", "1.0"])
-def test_only_whole_numbers_in_their_range_state_a_seed(word: str) -> None:
+def test_only_integers_in_range_parse_as_seeds(word: str) -> None:
     assert parse_seed(str(LARGEST_SEED)) == LARGEST_SEED
     assert parse_seed(word) is None

@@ -22,12 +22,12 @@ INSTALLED_SEPARATELY = {"ptlflow"}
 
 
 def normalize(requirement):
-    """Returns the canonical distribution name of a requirement."""
+    """Return the canonical distribution name of a requirement."""
     return re.sub(r"[-_.]+", "-", re.match(r"[\w.-]+", requirement)[0]).lower()
 
 
 def find_imports(package):
-    """Yields the top-level name and the file of every import in a package, including imports inside functions."""
+    """Yield the top-level name and the file of every import in a package, including imports inside functions."""
     for path in (REPOSITORY / package).rglob("*.py"):
         for node in ast.walk(ast.parse(path.read_text("utf-8"))):
             if isinstance(node, ast.Import):
@@ -45,7 +45,7 @@ def third_party_imports(package):
 
 
 def find_undeclared(packages, requirements):
-    """Returns the imported modules that no requirement provides, each with a file that imports it."""
+    """Return the imported modules that no requirement provides, each with a file that imports it."""
     declared = set(map(normalize, requirements))
     providers = packages_distributions()
     return {

@@ -1,4 +1,4 @@
-"""The pretended GPU refuses what a real one refuses, and counts what the CPU waits for."""
+"""The fake CUDA device rejects what a real one rejects, and counts synchronizations."""
 
 from __future__ import annotations
 
@@ -40,12 +40,12 @@ def offloaded(call: Callable[[nn.Module, torch.Tensor], object]) -> None:
         (lambda: nn.functional.grid_sample(ones(2**16, 1, 2, 2), ones(2**16, 1, 1, 2), align_corners=True), "cuDNN"),
     ],
 )
-def test_what_a_gpu_refuses(wrong: Callable[[], object], words: str) -> None:
+def test_invalid_device_operations_raise(wrong: Callable[[], object], words: str) -> None:
     with pretended_gpu(), torch.no_grad(), pytest.raises((RuntimeError, TypeError), match=words):
         wrong()
 
 
-def test_what_a_gpu_computes() -> None:
+def test_valid_device_operations_compute() -> None:
     with pretended_gpu() as gpu, torch.no_grad():
         table = torch.arange(6.0, device="cuda").view(2, 3)
         table[:, 1] *= torch.tensor(10.0)  # a number, which may come from the CPU
@@ -68,7 +68,7 @@ def test_what_a_gpu_computes() -> None:
         (lambda x: x[[0, 1]], lambda x: x[0:2]),
     ],
 )  # fmt: skip
-def test_what_the_cpu_waits_for(waiting: Call, quick: Call) -> None:
+def test_synchronizations_are_counted(waiting: Call, quick: Call) -> None:
     with pretended_gpu() as gpu:
         quick(ones(2))
         assert not gpu.waits

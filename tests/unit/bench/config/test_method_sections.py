@@ -1,4 +1,4 @@
-"""A section of a profile that is a method of its own: found, refused, planned, listed; and texts that change."""
+"""Tests of methods that are defined in profile sections, and of prompts that change over time."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def planned(tmp_path: Path, section: str, *overrides: str, **options: Any) -> Gr
     return plan(find_plugins(), profile(tmp_path, section, *overrides), **{"methods": "mine", "prompts": "1"} | options)
 
 
-def test_a_section_is_a_row_with_settings_and_a_key(tmp_path: Path) -> None:
+def test_section_defines_a_model_with_settings_and_a_key(tmp_path: Path) -> None:
     told = 'title = "Mine"\npaper = "p"\nlicence = "l"\ngroup = "g"\n'
     spec = planned(tmp_path, WAN + told, "methods.mine.arguments.guidance_scale=3.5", "methods.mine.num_frames=17")
     assert spec.titles == {"mine": "Mine"}
@@ -53,7 +53,7 @@ def test_a_section_is_a_row_with_settings_and_a_key(tmp_path: Path) -> None:
     assert "mine" in [cell.method for cell in planned(tmp_path, WAN + told, methods="g").cells]
 
 
-def test_what_describes_a_method_is_no_part_of_its_key_and_what_sets_it_is(tmp_path: Path) -> None:
+def test_key_depends_on_settings_but_not_on_descriptions(tmp_path: Path) -> None:
     def key(section: str) -> str:
         return planned(tmp_path, section).cells[0].key
 
@@ -76,19 +76,19 @@ def test_what_describes_a_method_is_no_part_of_its_key_and_what_sets_it_is(tmp_p
         ('class = "command"\n', "argv is missing"),
     ],
 )
-def test_a_wrong_section_is_refused_before_the_run(tmp_path: Path, section: str, sentence: str) -> None:
+def test_invalid_section_is_rejected_before_the_run(tmp_path: Path, section: str, sentence: str) -> None:
     with pytest.raises(ConfigError, match=sentence):
         planned(tmp_path, section)
 
 
 @pytest.mark.parametrize(("name", "error"), [("still", ConfigError), ("Mine", PluginError), ("ablations", PluginError)])
-def test_names_that_are_taken_or_no_names_are_refused(name: str, error: type[Exception]) -> None:
+def test_taken_or_invalid_names_are_rejected(name: str, error: type[Exception]) -> None:
     other = {"class": "command", "argv": ["x"], "group": "modern"}
     with pytest.raises(error, match=name):
         find_plugins().with_sections({name: other})
 
 
-def test_a_text_only_pipeline_says_that_it_does_not_continue() -> None:
+def test_text_only_pipeline_does_not_continue_the_first_chunk() -> None:
     sections: dict[str, dict[str, Any]] = {
         "a": {"pipeline": "WanPipeline"}, "b": {"pipeline": "HeliosPipeline", "takes": "nothing"},
         "c": {"pipeline": "HeliosPipeline"},
@@ -97,7 +97,7 @@ def test_a_text_only_pipeline_says_that_it_does_not_continue() -> None:
     assert [found[name].info.continues_start for name in "abc"] == [False, False, True]
 
 
-def test_a_first_chunk_of_another_class(tmp_path: Path) -> None:
+def test_first_chunk_can_use_another_class(tmp_path: Path) -> None:
     own = tmp_path / "own.toml"
     own.write_text(
         'extends = "mini"\nname = "own"\n[first_chunk]\nclass = "diffusers_video"\npipeline = "WanPipeline"\n'
@@ -111,7 +111,7 @@ def test_a_first_chunk_of_another_class(tmp_path: Path) -> None:
         plan(find_plugins(), load_profile(str(own), ["first_chunk.class=command"]), methods="still", prompts="1")
 
 
-def test_the_guide_s_first_chunk_runs_in_the_precision_of_its_siblings(tmp_path: Path) -> None:
+def test_documented_first_chunk_uses_the_dtype_of_related_models(tmp_path: Path) -> None:
     guide = (REPOSITORY / "docs" / "modern-systems.md").read_text(encoding="utf-8")
     example, *_ = re.findall(r"```toml\n(.*?)```", guide, re.DOTALL)
     (tmp_path / "mine.toml").write_text(example)
@@ -121,7 +121,7 @@ def test_the_guide_s_first_chunk_runs_in_the_precision_of_its_siblings(tmp_path:
         assert spec.first_chunk[name] == sibling[name]
 
 
-def test_check_tries_the_sections_of_a_profile(tmp_path: Path) -> None:
+def test_check_tests_the_sections_of_a_profile(tmp_path: Path) -> None:
     file = tmp_path / "own.toml"
     file.write_text(f'extends = "mini"\nname = "own"\n[methods.mine]\n{WAN}')
     checks = {check.check: check for check in check_plugins(str(file), load_profile(str(file)))}
@@ -132,7 +132,7 @@ def test_check_tries_the_sections_of_a_profile(tmp_path: Path) -> None:
         list(check_plugins(str(file), load_profile(str(file))))
 
 
-def test_weights_inside_tables_are_named_and_hashed() -> None:
+def test_weights_in_nested_tables_are_listed_and_hashed() -> None:
     settings = {"parts": {"vae": "mini:text_to_video/vae"}, "weights": "hub:a/b"}
     assert list_weight_locations({"methods.svd": settings}) == {
         "methods.svd.parts.vae": "mini:text_to_video/vae",
@@ -151,7 +151,7 @@ def prompts(tmp_path: Path, *lines: object) -> Path:
     return file
 
 
-def test_a_prompt_file_may_change_its_text(tmp_path: Path) -> None:
+def test_prompt_file_may_contain_changing_prompts(tmp_path: Path) -> None:
     texts = [{"at": 0, "text": " rain "}, {"at": 40, "text": "sun"}]
     longer = [*texts, {"at": 50, "text": "night"}]
     first, second = load_prompts(str(prompts(tmp_path, texts, {"id": "b", "text": longer}))).prompts
@@ -170,12 +170,12 @@ def test_a_prompt_file_may_change_its_text(tmp_path: Path) -> None:
         [{"at": 0, "text": "a"}, {"at": 30, "text": "b"}, {"at": 20, "text": "c"}],
     ],
 )  # fmt: skip
-def test_a_malformed_change_is_refused(tmp_path: Path, texts: object) -> None:
+def test_malformed_prompt_change_is_rejected(tmp_path: Path, texts: object) -> None:
     with pytest.raises(ConfigError, match=r"line 1: (a changing text|`at` counts|'soon' is no moment)"):
         load_prompts(str(prompts(tmp_path, texts)))
 
 
-def test_changes_enter_the_key_of_a_video_but_not_of_its_first_chunk(tmp_path: Path) -> None:
+def test_prompt_changes_affect_the_video_key_but_not_the_first_chunk_key(tmp_path: Path) -> None:
     def spec(*lines: object) -> Grid:
         return plan(find_plugins(), load_profile("mini"), methods="still", prompts=str(prompts(tmp_path, *lines)))
 
@@ -186,7 +186,7 @@ def test_changes_enter_the_key_of_a_video_but_not_of_its_first_chunk(tmp_path: P
     assert changing.cells[0].prompt.scored_text == "rain"
 
 
-def test_a_chunk_ends_where_the_text_changes() -> None:
+def test_chunk_ends_where_the_prompt_changes() -> None:
     told: list[tuple[str, int]] = []
 
     def make(text: str, history: np.ndarray, seed: int, wanted: int) -> np.ndarray:
@@ -200,7 +200,7 @@ def test_a_chunk_ends_where_the_text_changes() -> None:
     assert told == [("b", 4), ("c", 20), ("c", 12), ("c", 4)]
 
 
-def test_clip_compares_every_frame_with_the_text_in_force() -> None:
+def test_clip_compares_each_frame_with_the_active_prompt() -> None:
     metric = ClipScore()
     eye = np.eye(2, dtype=np.float32)
     arrays = {"image": eye[[0, 0, 1, 1]], "activation": np.array(["x"]), "truncated": np.array([False])}
@@ -215,7 +215,7 @@ def test_clip_compares_every_frame_with_the_text_in_force() -> None:
     assert repr(PromptSchedule("rain", ((3, "sun"),))) != repr("rain")  # kept features are named by it
 
 
-def test_a_row_says_that_its_system_cannot_switch_and_that_it_was_not_run_here() -> None:
+def test_model_is_flagged_for_ignoring_prompt_changes_and_for_its_note() -> None:
     changing = Prompt("p", "rain", changes=(TextChange(2, "sun"),))
 
     def words(info: MethodInfo, prompt: Prompt) -> list[str]:

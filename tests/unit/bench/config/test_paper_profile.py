@@ -1,4 +1,4 @@
-"""The paper profile: a section for every system of Table 1, each of which can be built and says what it needs."""
+"""The paper profile has a working section for every model in StreamingT2V's Table 1."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ UNRELEASED = "streaming_opensora"
 
 
 def spec_of(method: str) -> Grid:
-    """The paper's settings of a method for one short and small video."""
+    """Return the paper profile's settings of a method, for one short, small video."""
     small = ["video.num_frames=20", "video.height=64", "video.width=64", "run.metrics=[]"]
     profile = load_profile("paper", small)
     return plan(find_plugins(), profile, methods=method, prompts="1")
@@ -37,7 +37,7 @@ def spec_of(method: str) -> Grid:
 
 @pytest.fixture(autouse=True)
 def _empty_hub(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    """Gives every test an empty hub cache and fails it if anything goes out to the network."""
+    """Give every test an empty Hub cache, and fail it on network access."""
     real = huggingface_hub.snapshot_download
 
     def local(repository: str, **options: object) -> str:
@@ -47,7 +47,7 @@ def _empty_hub(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setattr(huggingface_hub, "snapshot_download", local)
 
 
-def test_every_system_of_table_1_has_a_section() -> None:
+def test_every_model_of_table_1_has_a_section() -> None:
     ours = {"naive", "freenoise_animatediff", "streaming_t2v_refined", UNRELEASED}
     assert {method for method in METHODS if find_published_row(method).values} == {*METHODS} - ours
 
@@ -62,18 +62,18 @@ def test_every_section_builds_its_method(method: str) -> None:
     assert not [value for value in settings.values() if isinstance(value, str) and value.startswith("mini:")]
 
 
-def test_t5_runs_in_the_precision_it_was_released_with() -> None:
+def test_t5_uses_the_official_dtype() -> None:
     text = {method: settings.get("text_dtype") for method, settings in PROFILE.methods.items()}
     assert text["opensora"] == text["streaming_opensora"] == OpenSora().text_dtype == "float32"
     assert OpenSoraPlan().text_dtype == "bfloat16"
 
 
-def test_streaming_t2v_runs_in_the_precisions_it_was_released_with() -> None:
+def test_streaming_t2v_uses_the_official_dtypes() -> None:
     section = PROFILE.methods["streaming_t2v"]
     assert (section["dtype"], section["refiner_dtype"]) == ("float32", "float16")
 
 
-def test_openclip_reads_token_0_behind_a_short_prompt() -> None:
+def test_openclip_pads_short_prompts_with_token_0() -> None:
     filled = {method: settings["text_fill"] for method, settings in PROFILE.methods.items() if "text_fill" in settings}
     assert filled == dict.fromkeys(["i2vgen_xl", "dynamicrafter_xl", "freenoise"], "zero")
     trained = {name: load_profile("mini").methods[name]["text_fill"] for name in filled}
@@ -81,7 +81,7 @@ def test_openclip_reads_token_0_behind_a_short_prompt() -> None:
 
 
 @pytest.mark.parametrize("method", METHODS)
-def test_without_weights_a_row_is_skipped_and_says_what_to_type(method: str, tmp_path: Path) -> None:
+def test_model_without_weights_is_skipped_with_the_fetch_command(method: str, tmp_path: Path) -> None:
     spec, store = spec_of(method), Store(tmp_path / "results")
     (store.path / "starts").mkdir(parents=True)
     (store.path / "cells" / method).mkdir(parents=True)
@@ -98,7 +98,7 @@ def test_without_weights_a_row_is_skipped_and_says_what_to_type(method: str, tmp
         assert typed in record.reason
 
 
-def test_without_weights_the_first_chunk_says_what_to_type(tmp_path: Path) -> None:
+def test_first_chunk_without_weights_reports_the_fetch_command(tmp_path: Path) -> None:
     spec, store = spec_of("still"), Store(tmp_path / "results")
     (store.path / "starts").mkdir(parents=True)
     outcome = Worker(spec, store).run(Task("start", spec.cells[0]))
@@ -106,7 +106,7 @@ def test_without_weights_the_first_chunk_says_what_to_type(tmp_path: Path) -> No
     assert "`python -m bench fetch first_chunk`" in outcome.reason
 
 
-def test_expected_memory_is_stated_and_is_what_the_guide_says() -> None:
+def test_expected_memory_matches_the_documentation() -> None:
     profile = (REPOSITORY / "bench" / "config" / "profiles" / "paper.toml").read_text(encoding="utf-8")
     stated = dict(re.findall(r"^\[methods\.(\w+)\] # expected peak: ([\d.]+) GB", profile, re.MULTILINE))
     released = [method for method in METHODS if method != UNRELEASED]

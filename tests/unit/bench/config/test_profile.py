@@ -1,3 +1,5 @@
+"""Tests of the built-in profiles, and of loading profiles."""
+
 from __future__ import annotations
 
 from pathlib import Path
@@ -10,7 +12,7 @@ from bench.errors import ConfigError
 from tests.conftest import REPOSITORY
 
 
-def test_packaged_profiles_say_what_the_paper_says() -> None:
+def test_built_in_profiles_match_the_paper() -> None:
     assert {"mini", "mini-refined", "modern", "modern-1min", "paper"} <= set(packaged_profiles())
     assert load_profile("mini").video == msgspec.structs.replace(load_profile("paper").video, height=64, width=64)
     assert load_profile("paper").video.num_frames == 240
@@ -18,7 +20,7 @@ def test_packaged_profiles_say_what_the_paper_says() -> None:
 
 
 @pytest.mark.parametrize("name", ["mini", "mini-refined", "paper"])
-def test_naive_is_the_first_chunk_model_and_nothing_else(name: str) -> None:
+def test_naive_has_the_settings_of_the_first_chunk(name: str) -> None:
     profile = load_profile(name)
     naive = dict(profile.methods["naive"])
     naive.pop("batch", None)  # speed alone: frames stay the same
@@ -44,13 +46,13 @@ def test_ablations_differ_from_the_method_in_their_weights_only(change: str) -> 
     assert methods[name] == {**methods["streaming_t2v"], "weights": f"mini:{name}"}
 
 
-def test_the_enhanced_method_differs_from_the_method_in_its_enhancement_only() -> None:
+def test_refined_method_differs_only_in_the_refiner() -> None:
     methods = load_profile("mini").methods
     changed = methods["streaming_t2v_refined"].items() - methods["streaming_t2v"].items()
     assert {name.partition("_")[0] for name, _ in changed} == {"refiner", "refined", "canvas"}
 
 
-def test_the_refined_profile_refines_every_start_as_the_method_refines() -> None:
+def test_refined_profile_uses_the_same_refiner_for_first_chunks() -> None:
     profile, wanted = load_profile("mini-refined"), load_profile("mini").methods["streaming_t2v_refined"]
     assert (profile.video.height, profile.video.width) == (wanted["refined_height"], wanted["refined_width"])
     assert profile.first_chunk["refiner"] == wanted["refiner_weights"]
@@ -60,7 +62,7 @@ def test_the_refined_profile_refines_every_start_as_the_method_refines() -> None
 
 
 @pytest.mark.parametrize("name", ["mini", "paper"])
-def test_opensora_with_memories_differs_in_them_only(name: str) -> None:
+def test_streaming_opensora_differs_only_in_its_memories(name: str) -> None:
     methods = load_profile(name).methods
     ours, own = methods["streaming_opensora"], {"memories", "image_weights"}
     assert {setting: value for setting, value in ours.items() if setting not in own} == methods["opensora"]
@@ -101,13 +103,13 @@ def test_overrides_reach_every_level() -> None:
         ("=3", "write it as section.key=value"),
     ],
 )
-def test_senseless_settings_are_refused(override: str, words: str) -> None:
+def test_invalid_settings_are_rejected(override: str, words: str) -> None:
     with pytest.raises(ConfigError) as error:
         load_profile("mini", [override])
     assert words in str(error.value)
 
 
-def test_profile_files_are_checked(tmp_path: Path) -> None:
+def test_profile_files_are_validated(tmp_path: Path) -> None:
     with pytest.raises(ConfigError, match=r"one of: .*mini, mini-refined, modern, modern-1min, paper"):
         load_profile("huge")
     with pytest.raises(ConfigError, match="no profile at"):
