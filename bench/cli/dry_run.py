@@ -60,7 +60,7 @@ def describe_dry_run(work: PreparedWork) -> Iterator[str]:
     workers, worker_text = describe_workers(grid.profile.run, num_tasks)
     if work.scale_workers and (budget := plan_workers(grid, store, pending.tasks)):
         workers = budget.count_workers()
-        worker_text = f"up to {workers} process{'es' * (workers > 1)} of this machine"
+        worker_text = f"up to {workers} process{'es' * (workers > 1)} on this machine"
     yield f"{new.total()} videos to {verb}, {rescored.total()} to score again, by {worker_text}"
     if explanation := pending.explain_rescoring():
         yield explanation

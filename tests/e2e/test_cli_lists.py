@@ -37,7 +37,7 @@ def test_metrics_prompts_and_profiles_are_listed(capsys: pytest.CaptureFixture[s
 
 def test_metric_settings_are_listed_with_default_and_description(capsys: pytest.CaptureFixture[str]) -> None:
     text = " ".join(" ".join(lines(capsys, "list", "metrics", "clip")).split())
-    assert '--set metrics.clip.model="ViT-B-32-quickgelu" a model of open_clip' in text
+    assert '--set metrics.clip.model="ViT-B-32-quickgelu" An open_clip model' in text
     assert text.count("--set metrics.clip.") == 6
     catalog = find_plugins()
     for name in catalog.choose_metrics(["all"]):
@@ -50,7 +50,13 @@ def test_metric_settings_are_listed_with_default_and_description(capsys: pytest.
 def test_protocol_is_listed_with_its_requirements(capsys: pytest.CaptureFixture[str]) -> None:
     listed = {line.split()[0]: re.split(r"  +", line) for line in lines(capsys, "list", "profiles")}
     assert listed["mini"][2:] == ["240 frames", "64x64", "10", "4 of mini", "1"]
-    assert listed["memflow-interactive"][2:] == ["957 frames", "832x480", "16", "100: MemFlow's interactive prompts", "1"]
+    assert listed["memflow-interactive"][2:] == [
+        "957 frames",
+        "832x480",
+        "16",
+        "100: MemFlow's interactive prompts",
+        "1",
+    ]
     assert listed["rolling-forcing"][2:] == ["501 frames", "832x480", "16", "200: not published", "unknown"]
     assert listed["vbench-long"][2:] == ["5 s or more", "unknown", "unknown", "any", "5"]
 
@@ -101,7 +107,10 @@ def test_method_is_ready_once_its_weights_exist(capsys: pytest.CaptureFixture[st
 
 @pytest.mark.parametrize(
     ("command", "first"),
-    [("run", "methods prompts frames seeds metrics profile out"), ("score", "prompts manifest method title metrics out")],
+    [
+        ("run", "methods prompts frames seeds metrics profile out"),
+        ("score", "prompts manifest method title metrics out"),
+    ],
 )
 def test_help_lists_the_main_options_first(capsys: pytest.CaptureFixture[str], command: str, first: str) -> None:
     sections = re.split(r"^\S.*:$", "\n".join(lines(capsys, command, "--help")), flags=re.MULTILINE)

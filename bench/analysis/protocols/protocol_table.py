@@ -21,7 +21,7 @@ from bench.analysis.results import Results
 from bench.analysis.sources import Sources
 from bench.config.profile import load_profile
 from bench.config.prompt import DIMENSION_PREFIX
-from bench.config.protocol import Column, Protocol, get_protocol, read_protocol
+from bench.config.protocol import Column, Protocol, get_protocol, is_same_table, read_protocol
 from bench.store.run_info import settings_of_runs
 from metrics.aggregation.drift import DRIFTS
 from metrics.aggregation.helios import THRESHOLDS, rating
@@ -97,7 +97,7 @@ def find_protocol(sources: Sources) -> Protocol | None:
     first, *others = settings_of_runs(sources.info)
     protocol = None
     imported = sources.imported
-    if all(run.get("table", {}) == first.get("table", {}) for run in others):
+    if all(is_same_table(run.get("table", {}), first.get("table", {})) for run in others):
         protocol = read_protocol(sources.info.profile, first.get("table", {}), first.get("published", ()))
     if imported is not None and (protocol is None or _import_scale(protocol, imported) == 0):
         return get_protocol(load_profile("helios" if imported.full == MAX_RATING else "vbench"))

@@ -125,7 +125,7 @@ def test_lpips_threads_fit_into_the_memory_budget():
 
 
 def test_on_a_cluster_the_workers_compare_and_the_head_loads_no_metric(monkeypatch):
-    """A worker process of this machine stands in for the Ray actors."""
+    """A worker process on this machine stands in for the Ray actors."""
 
     def open_cluster(grid, store, tasks):
         return Pool(grid, store, spawn=lambda: ProcessWorker(grid, store.location, [None]), size=lambda: 1)

@@ -1,4 +1,4 @@
-"""`docs/interface.md` names what there is: Python names that import, and every option of every command."""
+"""`docs/interface.md` is accurate: its Python names can be imported, and it lists every option of every command."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ PAGE = (REPOSITORY / "docs" / "interface.md").read_text("utf-8")
 
 
 def first_column(heading: str) -> list[str]:
-    """Returns what stands in backticks in the first column of the table under a heading."""
+    """Return the code spans in the first column of the table under a heading."""
     table = PAGE.split(f"\n## {heading}\n")[1].split("\n## ")[0]
     return [word for cell in re.findall(r"^\| (`.*?) \|", table, re.MULTILINE) for word in re.findall(r"`(.+?)`", cell)]
 
