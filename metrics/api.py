@@ -93,7 +93,7 @@ class PromptSchedule(str):
         changes: The first frame and the text of each later prompt, in frame order.
 
     Example:
-        >>> text = ChangingText("rain", ((2, "sunshine"),))
+        >>> text = PromptSchedule("rain", ((2, "sunshine"),))
         >>> text.upper(), text.texts, text.active_text_index(4)
         ('RAIN', ('rain', 'sunshine'), [0, 0, 1, 1])
     """
@@ -127,7 +127,7 @@ class StyledPrompt(str):
     """A prompt together with the phrase that names its style. As a string it equals the whole prompt.
 
     Example:
-        >>> text = StyledText("a boat, Van Gogh style", "Van Gogh style")
+        >>> text = StyledPrompt("a boat, Van Gogh style", "Van Gogh style")
         >>> text.upper(), text.style
         ('A BOAT, VAN GOGH STYLE', 'Van Gogh style')
     """
@@ -152,7 +152,7 @@ class AssumedFps(float):
     Metrics that depend on the frame rate check for this type and return an undefined score.
 
     Example:
-        >>> AssumedRate(10.0) == 10.0, isinstance(10.0, AssumedRate)
+        >>> AssumedFps(10.0) == 10.0, isinstance(10.0, AssumedFps)
         (True, False)
     """
 

@@ -4,7 +4,7 @@ Example: a red video that turns green, and one that stays red.
     >>> red, green = np.zeros((2, 1, 8, 8, 3), np.uint8)
     >>> red[..., 0] = green[..., 1] = 255
     >>> for last in (green, red):
-    ...     accumulator = ColourDrift().begin("", 8.0)
+    ...     accumulator = ColorDrift().begin("", 8.0)
     ...     accumulator.update(np.concatenate([red, last]))
     ...     print(accumulator.compute().value)
     0.0

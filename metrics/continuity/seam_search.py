@@ -81,8 +81,10 @@ def guess_boundaries(signals: Mapping[str, NDArray[np.float64]], floors: Mapping
         patterns = _score_patterns(candidates, period)
         first_boundaries = MIN_CHUNK_FRAMES + np.arange(len(patterns.total))
         # One or two jumps are usually cuts. The exception is one jump exactly in the middle, which may join two chunks.
-        halves = (patterns.count == 1) & (first_boundaries == period) & (2 * first_boundaries == num_frames)
-        likely = (patterns.weakest > 0) & (halves | ((patterns.count >= 3) & (patterns.total >= MIN_TOTAL_EXCESS)))
+        halves = (patterns.num_boundaries == 1) & (first_boundaries == period) & (2 * first_boundaries == num_frames)
+        likely = (patterns.weakest > 0) & (
+            halves | ((patterns.num_boundaries >= 3) & (patterns.total >= MIN_TOTAL_EXCESS))
+        )
         if not likely.any():
             continue
         total = np.where(likely, patterns.total, -np.inf)
@@ -106,12 +108,12 @@ class _PatternScores(NamedTuple):
     """The patterns of one period, indexed by their first boundary.
 
     Attributes:
-        count: The number of boundaries in each pattern.
+        num_boundaries: The number of boundaries in each pattern.
         total: The sum of their scores.
         weakest: Their lowest score.
     """
 
-    count: NDArray[np.int64]
+    num_boundaries: NDArray[np.int64]
     total: NDArray[np.float64]
     weakest: NDArray[np.float64]
 
