@@ -1,4 +1,4 @@
-"""The drift table of a report: every metric by every definition, and Table 1 of drifts."""
+"""The drift tables of a report: every metric under every drift definition."""
 
 import csv
 from dataclasses import replace
@@ -87,7 +87,7 @@ def test_a_single_pair_is_tested_alone_by_every_definition(run):
     assert test["std"] == pytest.approx(0, abs=1e-9)
 
 
-def test_a_rate_that_is_assumed_makes_no_segments(run):
+def test_an_assumed_frame_rate_gives_no_segments(run):
     info, records = run
     assumed = [replace(r, flags=(ASSUMED_RATE_FLAG,)) for r in records]
     assert (read(info, records).results.scores["reading"] == "segment").any()
@@ -146,7 +146,7 @@ def test_a_drift_without_a_value_says_why(run, definition, change, words):
         assert words in reason
 
 
-def test_a_rate_that_was_assumed_leaves_drifts_in_frames_alone(run):
+def test_an_assumed_frame_rate_does_not_affect_frame_based_drifts(run):
     info, records = run
     flagged = [replace(r, flags=(ASSUMED_RATE_FLAG,)) for r in records]
     for given in (records, flagged):
@@ -154,7 +154,7 @@ def test_a_rate_that_was_assumed_leaves_drifts_in_frames_alone(run):
         assert all(own["clip@start_end_15"] is not None for own in data.values.values())
 
 
-def test_segments_are_those_of_the_texts_or_ten_seconds(run):
+def test_segments_follow_prompt_changes_or_last_ten_seconds(run):
     info, records = run
     changing = replace(PROMPTS[0], changes=(TextChange(60, "then this"), TextChange(999, "never")))
     records = [replace(r, prompt=changing) if r.prompt == PROMPTS[0] else r for r in records]
@@ -189,7 +189,7 @@ def test_table_on_vbenchs_scale(run):
         read(*run, reading="vbench")
 
 
-def test_columns_that_standing_still_wins_name_what_to_read_beside(run):
+def test_a_note_names_motion_metrics_for_columns_that_frozen_videos_win(run):
     info, records = run
     for metrics, words in (
         (
@@ -203,7 +203,7 @@ def test_columns_that_standing_still_wins_name_what_to_read_beside(run):
     assert not any("A frozen video scores best" in note for note in report_of(info, records).notes)
 
 
-def test_a_drift_over_fewer_videos_says_over_how_many(survivors):
+def test_a_drift_over_fewer_videos_shows_their_count(survivors):
     data = read(*survivors)
     steady, falling = markdown_cells(format_drift_markdown(data))[:2]
     drifts = dict(zip(DRIFTS, falling[1:], strict=True))
@@ -212,7 +212,7 @@ def test_a_drift_over_fewer_videos_says_over_how_many(survivors):
     assert not any(" of " in cell for cell in steady)
 
 
-def test_a_segment_over_fewer_videos_says_over_how_many(survivors):
+def test_a_segment_over_fewer_videos_shows_their_count(survivors):
     data = read(*survivors)
     steady, falling = markdown_cells(format_drift_markdown(data))[2:]
     assert falling[2].endswith(" (1 of 4)")
@@ -255,7 +255,7 @@ def test_every_mean_over_time_has_its_number_of_videos_beside_it(survivors):
     assert row["clip_own_n"] == "1"
 
 
-def test_a_metric_that_stumbles_over_its_series_is_a_note(run):
+def test_a_metric_that_fails_on_its_series_gives_a_note(run):
     class Broken(ClipScore):
         def window(self, series, start, stop):
             raise KeyError("cosine")
@@ -271,7 +271,7 @@ def cut_at(prompt, **cuts):
     return replace(record("steady", prompt), scores=scores)
 
 
-def test_cuts_that_one_detector_alone_sees():
+def test_cuts_found_by_only_one_detector():
     found = merge_cuts(cut_at(PROMPTS[0], scuts=[20.0, 48.0], tcuts=[19.0, 21.0, 90.0]))
     assert found == [(20, "both"), (21, "tcuts"), (48, "scuts"), (90, "tcuts")]
 

@@ -1,4 +1,4 @@
-"""Ranks, marks and tests of a table, and the headline above it."""
+"""Rankings, marks and tests of the results table, and the headline above it."""
 
 from __future__ import annotations
 
@@ -117,7 +117,7 @@ FAR = {
 }
 
 
-def test_floors_and_ceiling_stand_below_without_rank_mark_or_test() -> None:
+def test_baselines_and_upper_bound_come_last_and_are_not_ranked() -> None:
     data = data_of(FAR, GROUPS)
     assert [(r.method, r.block) for r in data.rows] == [
         ("seine", "systems"),
@@ -135,7 +135,7 @@ def test_floors_and_ceiling_stand_below_without_rank_mark_or_test() -> None:
     }
 
 
-def test_rows_stand_as_in_the_published_table_or_by_a_metric() -> None:
+def test_models_follow_the_published_order_or_a_metric() -> None:
     scores = {"mine": [1.0], "streaming_t2v": [4.0], "sparsectrl": [9.0], "still": [0.0], "pan": [2.0]}
     assert [r.method for r in data_of(scores, GROUPS).rows] == [
         "sparsectrl",
@@ -148,13 +148,13 @@ def test_rows_stand_as_in_the_published_table_or_by_a_metric() -> None:
     assert [r.method for r in by_metric.rows] == ["sparsectrl", "streaming_t2v", "mine", "pan", "still"]
 
 
-def test_who_cannot_be_told_apart_from_the_best_says_so() -> None:
+def test_statistical_ties_with_the_best_model_are_marked() -> None:
     data = data_of(FAR, GROUPS)
     assert [r.method for r in data.rows if r.marks.get("mawe") == "best"] == ["seine"]
     assert [r.method for r in data.rows if "mawe" in r.tied] == ["opensora"]
 
 
-def test_with_few_prompts_every_row_ties_and_the_caption_says_how_many_would_do() -> None:
+def test_with_few_prompts_all_models_tie_and_the_note_gives_the_required_number() -> None:
     data = data_of({name: values[:4] for name, values in FAR.items()}, GROUPS)
     assert {r.method for r in data.rows if "mawe" in r.tied or r.marks.get("mawe") == "best"} == {
         "svd",
@@ -179,11 +179,11 @@ def test_with_few_prompts_every_row_ties_and_the_caption_says_how_many_would_do(
         ),
     ],
 )
-def test_equal_systems_and_single_prompts_are_told_as_they_are(values: dict[str, list[float]], said: list[str]) -> None:
+def test_headline_for_equal_models_and_for_a_single_prompt(values: dict[str, list[float]], said: list[str]) -> None:
     assert [*data_of(values).headline] == said
 
 
-def test_the_answer_names_winners_ties_and_floors() -> None:
+def test_the_headline_names_winners_ties_and_baselines() -> None:
     text = " ".join(data_of(FAR, GROUPS).headline)
     assert "On MAWE, " in text
     assert "Seine is significantly better than Svd." in text
@@ -211,7 +211,7 @@ def with_metrics(data: Report, further: dict[str, dict[str, Sequence[float]]]) -
     return report_of(replace(data.info, metrics=(*data.columns, *columns)), records)
 
 
-def test_the_answer_begins_with_a_regression_on_any_metric_not_with_a_better_mean() -> None:
+def test_the_headline_puts_significant_differences_before_best_means() -> None:
     level = [50.0 + i for i in range(12)]
     data = data_of({"old": level, "new": [v - 0.1 * (-1) ** i - 0.01 for i, v in enumerate(level)]})
     exposure = {"old": [0.25 + 0.01 * i for i in range(12)], "new": [10.9 + 0.1 * i for i in range(12)]}
@@ -222,7 +222,7 @@ def test_the_answer_begins_with_a_regression_on_any_metric_not_with_a_better_mea
     ]
 
 
-def _led_in_turn(without: tuple[str, Sequence[int]] = ("", ())) -> Report:
+def _report_with_several_leaders(without: tuple[str, Sequence[int]] = ("", ())) -> Report:
     """A, B and C each lead one metric; D is as good as A on MAWE, and as B on Flicker."""
     good, bad = [1.0 + i % 2 for i in range(14)], [9.0 + i % 3 for i in range(14)]
     nearly = [value + 0.1 + (-1) ** i for i, value in enumerate(good)]
@@ -231,13 +231,13 @@ def _led_in_turn(without: tuple[str, Sequence[int]] = ("", ())) -> Report:
     return with_metrics(data, {"flicker": flicker, "wobble": wobble})
 
 
-def test_where_the_lead_changes_the_answer_names_whom_nobody_beats_and_no_best_mean() -> None:
+def test_with_several_leaders_the_headline_names_the_unbeaten_model() -> None:
     said = "No model leads on every metric, but on MAWE and Flicker none is significantly better than D."
-    assert _led_in_turn().headline[0] == said
+    assert _report_with_several_leaders().headline[0] == said
 
 
-def test_a_row_with_fewer_videos_is_not_named_for_being_unbeaten() -> None:
-    assert _led_in_turn(("d", range(3, 14))).headline[0] == "No model leads on every metric."
+def test_a_model_with_fewer_videos_is_not_called_unbeaten() -> None:
+    assert _report_with_several_leaders(("d", range(3, 14))).headline[0] == "No model leads on every metric."
 
 
 def test_a_leader_is_not_better_than_all_others_where_some_have_no_score() -> None:
@@ -267,7 +267,7 @@ def test_every_table_names_a_flow_that_papers_do_not_use(flow: str) -> None:
         assert ("MAWE uses the optical flow" in text) == (flow == "dis")
 
 
-def test_metrics_that_say_the_same_share_a_sentence() -> None:
+def test_metrics_with_the_same_result_share_a_sentence() -> None:
     data = data_of({"a": [1.0 + i % 2 for i in range(12)], "b": [3.0 + i % 3 for i in range(12)]})
     far = {"a": [1.0 + 0.1 * (i % 2) for i in range(12)], "b": [90.0 + i % 3 for i in range(12)]}
     found = with_metrics(data, {"flicker": far, "wobble": {"a": far["b"], "b": far["a"]}}).headline
@@ -284,21 +284,21 @@ def test_a_significant_difference_is_named_where_the_best_mean_has_none() -> Non
     assert data.headline[0] == "On MAWE, Good is significantly better than Poor."
 
 
-def test_of_many_metrics_the_answer_names_the_first_and_counts_the_rest() -> None:
+def test_the_headline_abbreviates_long_lists_of_metrics() -> None:
     data = data_of({"a": [1.0] * 12, "b": [2.0] * 12})
     same = {f"m{n}": {"a": [1.0] * 12, "b": [2.0] * 12} for n in range(9)}
     (said,) = with_metrics(data, same).headline
     assert said == "On MAWE, M0, M1, M2 and 6 more metrics, A is significantly better than B."
 
 
-def test_rows_that_make_their_own_start_are_marked() -> None:
+def test_models_that_generate_their_own_first_chunk_are_marked() -> None:
     data = data_of({"freenoise": [1.0], "svd": [2.0]})
     assert [r.own_start for r in data.rows] == [False, True]
     assert any(note.startswith("† Freenoise makes its own first frames") for note in data.notes)
     assert [data.results.shared_frames(record) for record in data.results.records] == [0, 16]
 
 
-def test_own_frames_leave_the_shared_start_out() -> None:
+def test_the_own_reading_excludes_the_shared_first_chunk() -> None:
     cosines = [-1.0] * 8 + [0.5] * 32  # the worst frames are the shared ones
     data = data_of({"svd": [1.0], "freenoise": [1.0]}, column=CLIP)
     scored = tuple(
@@ -326,7 +326,7 @@ def test_prompts_needed_follow_spread_and_the_smallest_p() -> None:
     assert test.std == pytest.approx(math.sqrt(2))
 
 
-def test_a_direction_that_does_not_exist_is_refused_at_the_stamp() -> None:
+def test_the_decorator_rejects_an_invalid_direction() -> None:
     with pytest.raises(ValueError, match="better must be one of lower, higher, neither, not 'up'"):
         metric(name="x", title="X", unit="px", better="up", version="1")  # type: ignore[arg-type]
 
@@ -344,24 +344,24 @@ def test_a_better_mean_over_easier_prompts_is_no_win() -> None:
     assert [flag.word for flag in row(data, "b").flags] == []
 
 
-def test_rows_that_share_no_prompt_are_not_called_equal() -> None:
+def test_models_without_shared_prompts_are_not_called_equal() -> None:
     scores = {"a": [*range(8)], "b": [*range(8)]}
     data = data_of(scores, without=("b", range(8)))
     assert not row(data, "b").tied
 
 
-def test_a_row_that_lacks_videos_of_most_rows_says_so() -> None:
+def test_a_model_with_missing_videos_is_flagged() -> None:
     scores = {name: [*range(8)] for name in ("a", "b", "c")}
     data = data_of(scores, without=("c", range(3)))
     assert [flag.word for flag in row(data, "c").flags] == ["5 of 8 videos"]
     assert not row(data, "a").flags
 
 
-def test_a_row_has_its_title_before_its_first_video() -> None:
+def test_a_model_has_its_title_before_its_first_video() -> None:
     assert row(data_of({"a": [1.0] * 3, "b": [2.0] * 3}, without=("b", range(3))), "b").title == "B"
 
 
-def test_videos_that_are_not_made_yet_are_not_called_excluded() -> None:
+def test_pending_videos_are_not_called_excluded() -> None:
     data = data_of({"a": [1.0] * 3, "b": [2.0] * 3})
     assert format_summary(data).splitlines()[0].split() == ["model", "MAWE", "↓"]
     rows = [replace(row, planned=row.planned + 2 * (row.method == "b")) for row in data.rows]
@@ -371,7 +371,7 @@ def test_videos_that_are_not_made_yet_are_not_called_excluded() -> None:
 
 
 @pytest.mark.parametrize("name", ["brightness", "collapse"])
-def test_a_diagnosis_stands_in_the_terminal_if_a_plugin_adds_it_or_nothing_else_was_scored(name: str) -> None:
+def test_the_terminal_shows_a_diagnostic_metric_if_it_is_a_plugin_or_the_only_one(name: str) -> None:
     alone = data_of({"a": [5.0] * 3}, column=MetricInfo(name, "Found", "px", "neither", "1"))
     assert format_summary(alone).splitlines()[0].split() == ["model", "Found"]
     beside = replace(alone, columns=(CLIP, *alone.columns), rows=tuple(_with_clip(row) for row in alone.rows))
@@ -382,14 +382,14 @@ def _with_clip(row: TableRow) -> TableRow:
     return replace(row, scores={**row.scores, "clip": next(iter(row.scores.values()))})
 
 
-def test_equal_systems_on_many_prompts_are_not_called_too_few() -> None:
+def test_equal_models_on_many_prompts_get_no_sample_size_warning() -> None:
     same = [*range(30)]
     data = data_of({"a": same, "b": same[::-1], "c": same})
     notes = " ".join(data.notes)
     assert "no difference can be significant" not in notes
 
 
-def test_a_single_system_and_columns_that_rank_nothing_have_an_answer_of_their_own() -> None:
+def test_headline_for_a_single_model_and_for_diagnostic_columns() -> None:
     alone = data_of({"a": [1.0, 2.0]})
     assert alone.headline[0] == "A is the only model with a score: there is nothing to compare it with."
     assert "none is ranked" in data_of({"still": [1.0], "truth": [2.0]}, GROUPS).headline[0]
@@ -397,11 +397,11 @@ def test_a_single_system_and_columns_that_rank_nothing_have_an_answer_of_their_o
     assert "rank nothing" in data_of({"a": [1.0], "b": [2.0]}, column=diagnosis).headline[0]
 
 
-def test_very_many_pairs_can_still_be_told_apart() -> None:
+def test_differences_can_be_significant_among_very_many_pairs() -> None:
     assert 1035 * smallest_p(50, 1035) < 0.05
 
 
-def test_floors_that_tie_are_named_together_and_one_that_ties_with_a_system_is_not() -> None:
+def test_only_baselines_that_beat_every_model_are_named() -> None:
     scores = {"svd": [3.0] * 8, "seine": [4.0] * 8, "still": [0.0] * 8, "pan": [0.0] * 8}
     said = data_of(scores, GROUPS).headline
     assert "On MAWE, a trivial baseline (Still, Pan) has a better mean than every model." in said
@@ -409,7 +409,7 @@ def test_floors_that_tie_are_named_together_and_one_that_ties_with_a_system_is_n
     assert not any("baseline" in sentence for sentence in data_of(level, GROUPS).headline)
 
 
-def test_the_only_system_with_a_score_is_no_winner_of_that_metric() -> None:
+def test_the_only_model_with_a_score_is_not_a_winner() -> None:
     data = data_of({"svd": [1.0] * 8, "seine": [2.0] * 8})
     scored = [
         replace(r, scores={**r.scores, "clip": StoredScore(90.0, version="1")}) if r.method == "svd" else r
@@ -421,7 +421,7 @@ def test_the_only_system_with_a_score_is_no_winner_of_that_metric() -> None:
     assert "CLIP" not in said
 
 
-def other_way(**changes: object) -> Report:
+def with_other_settings(**changes: object) -> Report:
     """Three systems and a floor; SEINE and the floor were computed, or made, as `changes` say, and look best."""
     data = data_of({"svd": [5.0] * 8, "opensora": [6.0] * 8, "seine": [0.5] * 8, "pan": [0.1] * 8}, GROUPS)
     info, records = data.info, list(data.results.records)
@@ -445,8 +445,8 @@ def other_way(**changes: object) -> Report:
         ({"source": "a.mp4", "lossy": True}, "other coding"),
     ],
 )
-def test_what_is_not_compared_says_so_in_every_table_and_leads_nowhere(changes: dict[str, object], word: str) -> None:
-    data = other_way(**changes)
+def test_incomparable_scores_are_marked_in_every_format_and_never_win(changes: dict[str, object], word: str) -> None:
+    data = with_other_settings(**changes)
     assert [r.method for r in data.rows] == ["svd", "opensora", "seine", "pan"]
     assert [flag.word for flag in row(data, "seine").flags] == ([word] if word else [])
     said, apart = " ".join(data.headline), " ".join(data.caveats)
@@ -471,7 +471,7 @@ def test_what_is_not_compared_says_so_in_every_table_and_leads_nowhere(changes: 
     assert all("flow = mini, mode = " in entry["settings"] for entry in long)
 
 
-def test_a_row_of_two_ways_is_compared_with_nobody() -> None:
+def test_a_model_with_mixed_settings_is_not_compared() -> None:
     data = data_of({"svd": [5.0] * 8, "seine": [6.0] * 8})
     records = [
         replace(r, scores={"mawe": replace(r.scores["mawe"], settings={"mode": "official" if i % 2 else "paper"})})
@@ -483,9 +483,9 @@ def test_a_row_of_two_ways_is_compared_with_nobody() -> None:
 
 
 @pytest.mark.parametrize(("mode", "share"), [("official", 0.0), ("paper", None)])
-def test_judges_are_held_against_comparable_scores_only(tmp_path: Path, mode: str, share: float | None) -> None:
+def test_human_agreement_uses_only_comparable_scores(tmp_path: Path, mode: str, share: float | None) -> None:
     """Judges prefer SVD to SEINE, whose MAWE is better: that speaks against MAWE if both are the same MAWE."""
-    data = other_way(mode=mode)
+    data = with_other_settings(mode=mode)
     (tmp_path / FOLDER).mkdir()
     answers = [{"id": str(i), "a": f"svd-p{i}", "b": f"seine-p{i}", "answer": "a"} for i in range(8)]
     (tmp_path / FOLDER / "one.json").write_text(json.dumps({"format": JUDGEMENT_FORMAT, "answers": answers}))
@@ -494,7 +494,7 @@ def test_judges_are_held_against_comparable_scores_only(tmp_path: Path, mode: st
     assert found.agreements["mawe"] == share
 
 
-def test_a_row_with_videos_that_most_rows_lack_says_so_and_the_answer_counts_shared_prompts() -> None:
+def test_extra_videos_are_flagged_and_the_headline_counts_shared_prompts() -> None:
     data = data_of({"a": [5.0] * 4 + [1.0] * 6, "b": [4.0] * 10, "c": [4.5] * 10}, without=("b", range(4, 10)))
     records = [r for r in data.results.records if r.method != "c" or int(r.prompt.id[1:]) < 4]
     found = report_of(data.info, records)
@@ -507,14 +507,14 @@ def test_a_row_with_videos_that_most_rows_lack_says_so_and_the_answer_counts_sha
     ("fps", "flags", "words"),
     [(10.05, (), []), (10.2, (), ["other rate"]), (24.0, (ASSUMED_RATE_FLAG,), ["rate assumed 8/8"])],
 )
-def test_rates_that_differ_by_rounding_are_one_and_unknown_ones_tell_nothing(
+def test_rounded_and_unknown_frame_rates_are_not_mismatches(
     fps: float, flags: tuple[str, ...], words: list[str]
 ) -> None:
-    found = other_way(fps=fps, flags=flags)
+    found = with_other_settings(fps=fps, flags=flags)
     assert [flag.word for flag in row(found, "seine").flags] == words
 
 
-def test_a_verdict_that_further_rows_change_says_over_what_it_was_corrected_and_a_pair_stands_alone() -> None:
+def test_the_note_states_the_holm_family_which_depends_on_the_selected_models() -> None:
     near = {"a": [10.0 + i for i in range(7)], "b": [10.5 + i + 0.1 * (i % 2) for i in range(7)]}
     many = near | {f"c{n}": [10.2 + i + (-1) ** (i + n) for i in range(7)] for n in range(3)}
     pair, table = data_of(near), data_of(many)
@@ -534,7 +534,7 @@ def test_equal_values_have_no_interval_and_the_notes_say_why() -> None:
     assert "[0.00, 0.00]" not in format_results_markdown(data)
 
 
-def test_rows_in_decibels_are_compared_by_the_errors_that_these_stand_for() -> None:
+def test_decibel_scores_are_compared_as_mean_squared_errors() -> None:
     """One video of A is identical to the reference, which counts as 200 dB; on every other one B is closer."""
     psnr = MetricInfo("psnr", "PSNR", "dB", "higher", "1")
     data = data_of({"a": [200.0] + [30.0] * 11, "b": [31.0 + 0.01 * i for i in range(12)]}, column=psnr)
@@ -548,7 +548,7 @@ def test_rows_in_decibels_are_compared_by_the_errors_that_these_stand_for() -> N
     assert test.low < test.difference < test.high < 0
 
 
-def test_identical_videos_give_no_numbers_of_their_own() -> None:
+def test_identical_videos_give_no_spurious_decibel_statistics() -> None:
     psnr = MetricInfo("psnr", "PSNR", "dB", "higher", "1")
     near = [42.0 + 0.01 * i for i in range(12)]
     data = data_of({"same": [200.0] * 12, "near": near, "half": [200.0, 28.0] * 6}, column=psnr)
@@ -560,7 +560,7 @@ def test_identical_videos_give_no_numbers_of_their_own() -> None:
     assert tests.p_holm["same", "near"] < 0.05
 
 
-def test_a_diagnosis_that_rewards_common_faults_ranks_nobody() -> None:
+def test_a_diagnostic_metric_ranks_no_model() -> None:
     """By the measured cards: whoever drifts or cuts would win. VBench's dimensions rank as VBench has it."""
     measured = json.loads((REPOSITORY / "docs" / "metric-cards" / "numbers.json").read_text())["answers"]
     rewards = Counter(answer["reading"] for answer in measured if answer["verdict"] == "rewards")
@@ -578,7 +578,7 @@ def test_flickering_is_not_compared_at_another_rate() -> None:
     assert any("C cannot be compared on Flicker-free: the videos differ in frame rate" in s for s in found.caveats)
 
 
-def test_two_rows_alone_are_corrected_over_their_metrics_as_their_comparison_is() -> None:
+def test_two_models_are_corrected_over_metrics_as_in_compare() -> None:
     """Six prompts: the least p is 0.031, which is enough for one metric, and too much for two."""
     near = {"a": [1.0 + i for i in range(6)], "b": [2.0 + i + 0.1 * (i % 2) for i in range(6)]}
     one = data_of(near)
@@ -592,7 +592,7 @@ def test_two_rows_alone_are_corrected_over_their_metrics_as_their_comparison_is(
     assert "Holm-corrected over the 2 metrics" in " ".join(two.notes)
 
 
-def as_given(data: Report, **changes: dict[str, object]) -> Report:
+def as_external(data: Report, **changes: dict[str, object]) -> Report:
     """Findings of the same scores, of videos that were made elsewhere; `changes` by method."""
     given = {"video_sha256": "0" * 64, "width": 96, "height": 64}
     records = [
@@ -602,16 +602,16 @@ def as_given(data: Report, **changes: dict[str, object]) -> Report:
     return report_of(data.info, records)
 
 
-def test_nobody_is_best_among_rows_that_cannot_be_compared() -> None:
+def test_no_model_is_best_among_incomparable_models() -> None:
     """Three models whose videos have no prompts, or other lengths: no mark, no card, no test, and why at the top."""
     made = data_of({"a": [1.0] * 3, "b": [2.0] * 3, "c": [3.0] * 3})
     unknown = report_of(made.info, [replace(r, prompt=Prompt(r.key, "")) for r in made.results.records])
     longer = {"b": {"num_frames": 58, "fps": 24.0}, "c": {"num_frames": 90, "width": 576, "height": 320}}
     unstated = {"b": {"num_frames": 58, "fps": 24.0}, "c": {"num_frames": 90, "flags": (ASSUMED_RATE_FLAG,)}}
     for data, why in (
-        (as_given(made, **unstated), f"--rate 10 --frames 24{UNKNOWN_RATE_NOTE}{JUDDER_NOTE}."),
-        (as_given(unknown), "they share no prompts; use the same prompts for all models."),
-        (as_given(made, **longer), f"score them with --size 96x64 --rate 10 --frames 24{JUDDER_NOTE}."),
+        (as_external(made, **unstated), f"--rate 10 --frames 24{UNKNOWN_RATE_NOTE}{JUDDER_NOTE}."),
+        (as_external(unknown), "they share no prompts; use the same prompts for all models."),
+        (as_external(made, **longer), f"score them with --size 96x64 --rate 10 --frames 24{JUDDER_NOTE}."),
     ):
         first = format_summary(data).splitlines()[0]
         assert first.startswith("A, B and C cannot be compared: ")
@@ -637,7 +637,7 @@ def test_the_best_mean_over_easier_prompts_is_not_called_best() -> None:
     assert "best mean" not in " ".join(data.headline)
 
 
-def test_the_row_with_mixed_sizes_is_named_and_not_its_neighbour() -> None:
+def test_only_the_model_with_mixed_resolutions_is_flagged() -> None:
     data = data_of({"ours": [5.0] * 4, "theirs": [6.0] * 4})
     sizes = {record.key: 96 if record.key in ("ours-p0", "ours-p1") else 90 for record in data.results.records}
     flow = replace(data.results.records[0].scores["mawe"], settings={"flow": "dis"})
@@ -648,7 +648,7 @@ def test_the_row_with_mixed_sizes_is_named_and_not_its_neighbour() -> None:
     assert found.caveats[0].startswith("Ours cannot be compared on MAWE: the videos differ in resolution")
 
 
-def test_a_row_that_is_not_ranked_says_why_where_it_stands() -> None:
+def test_an_unranked_model_shows_the_reason() -> None:
     data = data_of({"glide": [1.0] * 3, "svd": [2.0] * 3, "seine": [3.0, 2.0, 4.0]})
     loop = StoredScore(0.0, {"flag": "loop", "period": 12.0, "repeated_share": 0.6}, version="1")
     records = [
@@ -664,7 +664,7 @@ def test_a_row_that_is_not_ranked_says_why_where_it_stands() -> None:
     assert (loops.kind, loops.videos, loops.frame) == ("loop", 3, 12)
 
 
-def test_the_numbers_of_miniature_networks_say_so_above_every_table() -> None:
+def test_every_format_warns_about_toy_models() -> None:
     data = data_of({"svd": [1.0] * 3, "seine": [2.0] * 3})
     settings = {"methods": {"svd": {"weights": "mini:svd"}, "seine": {"weights": "mini:seine"}}}
     found = report_of(replace(data.info, settings=settings), data.results.records)
@@ -675,7 +675,7 @@ def test_the_numbers_of_miniature_networks_say_so_above_every_table() -> None:
     assert found.caveats[0] == "Svd: toy models, not the pretrained ones."
 
 
-def test_a_cut_that_the_column_of_cuts_does_not_count_is_told_apart() -> None:
+def test_cuts_that_the_cut_metric_misses_are_reported_as_such() -> None:
     """The card counts the cuts of SCuts; a break that only the change of the picture shows has another name."""
     data = data_of({"a": [0.0] * 4, "b": [0.0] * 4}, column=MetricInfo("scuts", "SCuts", "cuts", "lower", "1"))
     jump = StoredScore(0.0, {}, {"difference": [1.0] * 20 + [60.0] + [1.0] * 18}, "1")
@@ -686,14 +686,14 @@ def test_a_cut_that_the_column_of_cuts_does_not_count_is_told_apart() -> None:
     assert [*describe_breaks(found.results, found.rows)] == ["A: one video has cuts that SCuts misses."]
 
 
-def test_what_most_systems_do_is_said_once() -> None:
+def test_a_break_that_most_models_share_is_reported_once() -> None:
     data = data_of({name: [0.0] * 4 for name in "abc"})
     jump = StoredScore(0.0, {}, {"difference": [1.0] * 20 + [60.0] + [1.0] * 18}, "1")
     found = report_of(data.info, [replace(r, scores={**r.scores, "stillness": jump}) for r in data.results.records])
     assert [*describe_breaks(found.results, found.rows)] == ["3 of 3 models have cuts in most of their videos."]
 
 
-def test_a_table_of_some_rows_counts_their_prompts_only() -> None:
+def test_a_selection_of_models_counts_only_their_prompts() -> None:
     data = data_of({"a": [1.0] * 3, "b": [2.0] * 3})
     records = [replace(r, prompt=Prompt(r.key, f"text {r.key}")) for r in data.results.records]
     info = replace(data.info, prompts=tuple(record.prompt for record in records))
@@ -704,7 +704,7 @@ def _a_beats_b(data: Report) -> bool:
     return "b" in rank_models(data.rows, MAWE, data.comparisons).beats.get("a", ())
 
 
-def test_a_table_that_would_not_notice_a_frozen_video_says_so() -> None:
+def test_a_caveat_warns_if_frozen_videos_were_not_checked() -> None:
     exposure = replace(data_of(FAR, GROUPS).columns[0], name="exposure", title="Exposure")
     rows = data_of(FAR, GROUPS).rows
     (said,) = [sentence for sentence in write_caveats(rows, [exposure], []) if "frozen frames" in sentence]
@@ -713,7 +713,7 @@ def test_a_table_that_would_not_notice_a_frozen_video_says_so() -> None:
     assert not any("stand still" in sentence for sentence in write_caveats(rows, [exposure, stillness], []))
 
 
-def test_systems_that_break_alike_are_named_together() -> None:
+def test_models_with_the_same_breaks_share_a_sentence() -> None:
     data = data_of({name: [0.0] * 4 for name in "abc"})
     jump = {"stillness": StoredScore(0.0, {}, {"difference": [1.0] * 20 + [60.0] + [1.0] * 18}, "1")}
     records = [
@@ -734,7 +734,7 @@ def test_systems_that_break_alike_are_named_together() -> None:
         ),
     ],
 )
-def test_every_table_names_a_scorer_of_text_that_papers_do_not_use(settings: dict[str, str], said: str) -> None:
+def test_every_format_names_a_substitute_clip_model(settings: dict[str, str], said: str) -> None:
     data = data_of({"a": [1.0, 2.0]}, column=CLIP)
     records = [replace(r, scores={"clip": replace(r.scores["clip"], settings=settings)}) for r in data.results.records]
     assert [sentence[: len(said)] for sentence in report_of(data.info, records).caveats] == ([said] if said else [])

@@ -1,4 +1,4 @@
-"""What a report shows of a folder that grew, and of several folders in one table."""
+"""Reports of a results folder filled by several commands, and of several folders."""
 
 from __future__ import annotations
 
@@ -30,40 +30,40 @@ from tests.support.stores import PROMPTS, WOBBLE, film, info, record, run
 pytestmark = pytest.mark.usefixtures("blank_figures")
 
 
-def findings(*stores: Store, methods: str = "") -> Report:
+def build_report(*stores: Store, methods: str = "") -> Report:
     sources = gather(stores, methods)
     data = report_of(sources.info, sources.records)
     return replace(data, footnotes=(*data.footnotes, *(Note(NoteKind.OTHER, note) for note in sources.notes)))
 
 
-def rows(data: Report) -> dict[str, TableRow]:
+def rows_by_title(data: Report) -> dict[str, TableRow]:
     return {row.title: row for row in data.rows}
 
 
-def test_a_folder_shows_every_row_it_holds_whichever_command_made_it(tmp_path: Path) -> None:
+def test_a_folder_shows_the_models_of_all_commands(tmp_path: Path) -> None:
     store = run(tmp_path / "a", info("a", ["pan"]), {"pan": 1.0})
     run(tmp_path / "a", info("a", ["still", "svd"]), {"still": 2.0, "svd": 4.0})
-    assert {title: row.scores["wobble"].mean for title, row in rows(findings(store)).items()} == {
+    assert {title: row.scores["wobble"].mean for title, row in rows_by_title(build_report(store)).items()} == {
         "Still": 3.0,
         "Svd": 5.0,
         "Pan": 2.0,
     }
     assert store.info().created == "of a"
     assert store.info().settings["methods"].keys() == {"pan", "still", "svd"}
-    assert list(rows(findings(store, methods="svd,pan"))) == ["Svd", "Pan"]
+    assert list(rows_by_title(build_report(store, methods="svd,pan"))) == ["Svd", "Pan"]
     with pytest.raises(ConfigError, match=r"--methods sdv: unknown name\. Available: still, svd, pan"):
-        findings(store, methods="sdv")
+        build_report(store, methods="sdv")
 
 
-def test_two_rows_are_tested_alone_where_they_are_chosen(tmp_path: Path) -> None:
+def test_two_selected_models_are_tested_as_a_single_pair(tmp_path: Path) -> None:
     """Three prompts: the least p is 0.25, which the correction for two more pairs makes 0.75."""
     store = run(tmp_path / "a", info("a", ["svd", "seine", "opensora"]), {"svd": 1.0, "seine": 2.0, "opensora": 9.0})
-    together, alone = findings(store), findings(store, methods="svd,seine")
+    together, alone = build_report(store), build_report(store, methods="svd,seine")
     assert [c.p_holm for c in together.comparisons.itertuples() if {c.first, c.second} == {"svd", "seine"}] == [0.75]
     assert alone.comparisons["p_holm"].tolist() == [0.25]
 
 
-def test_a_row_that_shares_no_prompt_changes_no_verdict(tmp_path: Path) -> None:
+def test_a_model_without_shared_prompts_changes_no_verdict(tmp_path: Path) -> None:
     speed = replace(WOBBLE, name="speed", title="Speed")
     others = [Prompt(f"other-{prompt.id}", f"another {prompt.text}") for prompt in PROMPTS]
     methods = ["svd", "seine", "opensora"]
@@ -73,42 +73,42 @@ def test_a_row_that_shares_no_prompt_changes_no_verdict(tmp_path: Path) -> None:
         for prompt in PROMPTS if number < 2 else others:
             made = record(method, prompt, float(number))
             store.save(replace(made, scores={**made.scores, "speed": made.scores["wobble"]}))
-    pair = findings(store, methods="svd,seine").comparisons["p_holm"].tolist()
-    together = findings(store)
-    assert len(rows(together)) == 3
+    pair = build_report(store, methods="svd,seine").comparisons["p_holm"].tolist()
+    together = build_report(store)
+    assert len(rows_by_title(together)) == 3
     assert together.comparisons["p_holm"].dropna().tolist() == pair == [0.5, 0.5]
 
 
-def test_a_metric_that_an_earlier_release_ranked_by_is_the_diagnosis_that_it_is_today(tmp_path: Path) -> None:
+def test_a_formerly_ranked_metric_is_now_diagnostic(tmp_path: Path) -> None:
     collapse = replace(WOBBLE, name="collapse", title="Collapse")
     store = run(tmp_path / "a", replace(info("a", ["svd", "seine"]), metrics=(WOBBLE, collapse)), {})
     for method, level in (("svd", 1.0), ("seine", 2.0)):
         for prompt in PROMPTS:
             made = record(method, prompt, level)
             store.save(replace(made, scores={**made.scores, "collapse": StoredScore(level, version="2")}))
-    assert [row.marks for row in findings(store).rows] == [{"wobble": "second"}, {"wobble": "best"}]
+    assert [row.marks for row in build_report(store).rows] == [{"wobble": "second"}, {"wobble": "best"}]
 
 
-def test_a_title_of_an_earlier_version_can_be_shown_everywhere(tmp_path: Path) -> None:
+def test_titles_from_earlier_releases_are_sanitized(tmp_path: Path) -> None:
     store = run(tmp_path / "a", info("a", ["ours"]), {"ours": 1.0}, title="Ours\n(24\u2029fps)\x1b[1m")
-    assert {row.title for row in findings(store).rows} == {r"Ours (24 fps)\x1b[1m"}
+    assert {row.title for row in build_report(store).rows} == {r"Ours (24 fps)\x1b[1m"}
     write_report(store)
     for name in ("index.html", "table1.md", "table1.csv"):
         assert "\x1b" not in (store.path / "report" / name).read_text()
 
 
-def test_a_later_command_replaces_its_own_row_only(tmp_path: Path) -> None:
+def test_a_later_command_replaces_only_its_own_model(tmp_path: Path) -> None:
     run(tmp_path / "a", info("a", ["pan", "svd"]), {"pan": 1.0, "svd": 1.0})
     about = replace(info("a", ["svd"]), cells=tuple(f"svd/new-{prompt.id}" for prompt in PROMPTS))
     store = run(tmp_path / "a", about, {})
     for prompt in PROMPTS:
         store.save(record("svd", prompt, 7.0, key=f"new-{prompt.id}"))
-    found = rows(findings(store))
+    found = rows_by_title(build_report(store))
     assert (found["Svd"].scores["wobble"].mean, found["Svd"].planned) == (7.0, 3)
     assert (found["Pan"].scores["wobble"].mean, found["Pan"].planned) == (2.0, 3)
 
 
-def test_rows_that_run_json_does_not_list_are_shown_too(tmp_path: Path) -> None:
+def test_models_missing_from_run_json_are_shown(tmp_path: Path) -> None:
     """As earlier versions left them, which listed the latest command's rows only."""
     store = run(tmp_path / "a", info("a", ["pan", "seine"]), {"pan": 1.0, "seine": 3.0})
     old = store.path / "cells" / "pan" / "old.json"
@@ -118,19 +118,19 @@ def test_rows_that_run_json_does_not_list_are_shown_too(tmp_path: Path) -> None:
     store.open(info("a", ["svd"]))
     for index, prompt in enumerate(PROMPTS):
         store.save(record("svd", prompt, 4.0 + index))
-    found = rows(findings(store))
+    found = rows_by_title(build_report(store))
     means = {title: (row.scores["wobble"].mean, row.planned) for title, row in found.items()}
     assert means == {"Svd": (5.0, 3), "Pan": (2.0, 3), "Seine": (4.0, 2)}
     (store.path / "cells" / "pan" / "pan-fox-24.json").write_text("torn")
-    assert rows(findings(store))["Pan"].ok == 3  # the old one stands in
+    assert rows_by_title(build_report(store))["Pan"].ok == 3  # the old one stands in
 
 
-def test_rows_of_other_prompts_seeds_or_length_are_named_and_left_out(tmp_path: Path) -> None:
+def test_videos_with_other_prompts_seeds_or_length_are_omitted_with_a_note(tmp_path: Path) -> None:
     run(tmp_path / "a", info("a", ["pan"]), {"pan": 1.0})
     run(tmp_path / "a", info("a", ["naive"], frames=48), {"naive": 1.0}, frames=48)
     store = run(tmp_path / "a", info("a", ["svd"], prompts=PROMPTS[:2]), {"svd": 4.0})
-    data = findings(store)
-    found = rows(data)
+    data = build_report(store)
+    found = rows_by_title(data)
     assert list(found) == ["Svd", "Pan"]
     assert (found["Pan"].ok, found["Pan"].planned, found["Pan"].scores["wobble"].mean) == (2, 2, 1.5)
     text = "\n".join(data.notes)
@@ -139,17 +139,17 @@ def test_rows_of_other_prompts_seeds_or_length_are_named_and_left_out(tmp_path: 
 
 
 @pytest.mark.parametrize("made_first", [True, False])
-def test_a_given_row_and_a_made_one_cannot_have_one_name(made_first: bool) -> None:
+def test_external_and_generated_models_cannot_share_a_name(made_first: bool) -> None:
     made, given = (
         info("a", ["svd"]),
         replace(info("a", ["svd"]), method_infos={"svd": external_method_info("svd", "Svd")}),
     )
     old, new = (made, given) if made_first else (given, made)
-    with pytest.raises(ConfigError, match="a has a row 'svd' that"):
+    with pytest.raises(ConfigError, match="a already has a model 'svd' with"):
         merge_run_info(old, new)
 
 
-def test_given_videos_leave_prompts_and_settings_of_the_run_they_join() -> None:
+def test_external_videos_keep_the_prompts_and_settings_of_the_run() -> None:
     made = replace(info("a", ["svd"]), settings={"video": {"num_frames": 24}, "methods": {"svd": {}}, "metrics": {}})
     match = MetricInfo("match", "Match", "%", "higher", "1")
     given = replace(
@@ -179,7 +179,7 @@ def test_several_folders_make_one_table(tmp_path: Path) -> None:
     about = other.info()
     cells = tuple(f"{cell}-b" if cell.startswith("svd/") else cell for cell in about.cells)
     other.open(replace(about, cells=cells))
-    data = findings(first, other)
+    data = build_report(first, other)
     means = {row.method: (row.title, row.scores["wobble"].mean) for row in data.rows}
     assert means == {
         "svd": ("Svd", 5.0),
@@ -192,9 +192,9 @@ def test_several_folders_make_one_table(tmp_path: Path) -> None:
     assert not [note for note in data.notes if "same prompts" in note]
 
 
-def test_the_same_row_in_two_folders_stands_once(tmp_path: Path) -> None:
+def test_the_same_model_in_two_folders_is_listed_once(tmp_path: Path) -> None:
     stores = [run(tmp_path / name, info(name, ["svd"]), {"svd": 4.0}) for name in "ab"]
-    data = findings(*stores)
+    data = build_report(*stores)
     assert [row.method for row in data.rows] == ["svd"]
     assert "b: the model svd is the same as in a and is listed once." in data.notes
 
@@ -204,24 +204,24 @@ def test_a_table_can_be_made_in_parts(tmp_path: Path) -> None:
     first = run(tmp_path / "a", info("a", ["svd"], prompts=PROMPTS[:2]), {"svd": 4.0})
     about = info("b", ["svd"], prompts=PROMPTS[2:])
     other = run(tmp_path / "b", about, {"svd": 10.0})
-    data = findings(first, other)
+    data = build_report(first, other)
     assert [(row.title, row.ok, row.scores["wobble"].mean) for row in data.rows] == [("Svd", 3, pytest.approx(19 / 3))]
     assert not [note for note in data.notes if "same prompts" in note]
     other.open(replace(about, settings={**about.settings, "methods": {"svd": {"steps": 2}}}))
-    assert list(rows(findings(first, other))) == ["Svd", "Svd (b)"]
+    assert list(rows_by_title(build_report(first, other))) == ["Svd", "Svd (b)"]
 
 
-def test_a_new_name_is_no_further_row_of_its_folder(tmp_path: Path) -> None:
+def test_a_renamed_model_does_not_clash_with_another_model_of_its_folder(tmp_path: Path) -> None:
     first = run(tmp_path / "a", info("a", ["svd"]), {"svd": 4.0})
     other = run(tmp_path / "refined", info("refined", ["svd", "svd_refined"], frames=25), {}, 25)
     for method, value in (("svd", 9.0), ("svd_refined", 5.0)):
         for prompt in PROMPTS:
             other.save(record(method, prompt, value, 25))
-    means = {row.method: row.scores["wobble"].mean for row in findings(first, other).rows}
+    means = {row.method: row.scores["wobble"].mean for row in build_report(first, other).rows}
     assert means == {"svd": 5.0, "svd_refined_2": 9.0, "svd_refined": 5.0}
 
 
-def test_rows_that_share_videos_add_what_the_other_lacks(tmp_path: Path) -> None:
+def test_overlapping_runs_of_one_model_are_merged(tmp_path: Path) -> None:
     small = run(tmp_path / "small", info("small", ["svd"], prompts=PROMPTS[:2]), {"svd": 4.0})
     large = run(tmp_path / "large", info("large", ["svd"]), {"svd": 4.0})
     shine = replace(WOBBLE, name="shine", title="Shine")
@@ -232,7 +232,7 @@ def test_rows_that_share_videos_add_what_the_other_lacks(tmp_path: Path) -> None
         made = record("svd", prompt, 4.0 + index)
         large.save(replace(made, scores={**made.scores, "shine": score}))
     for stores in ((small, large), (large, small)):
-        (row,) = findings(*stores).rows
+        (row,) = build_report(*stores).rows
         assert (row.method, row.title, row.ok, row.planned) == ("svd", "Svd", 3, 3)
         assert {name: (score.mean, score.n) for name, score in row.scores.items()} == {
             "wobble": (5.0, 3),
@@ -240,7 +240,7 @@ def test_rows_that_share_videos_add_what_the_other_lacks(tmp_path: Path) -> None
         }
 
 
-def test_a_video_that_failed_in_one_folder_is_the_other_folders(tmp_path: Path) -> None:
+def test_a_failed_video_is_taken_from_the_other_folder(tmp_path: Path) -> None:
     stores = [run(tmp_path / name, info(name, ["svd"]), {"svd": 4.0}) for name in "ab"]
     failed = record("svd", PROMPTS[0], 0.0, status="failed", reason="out of memory", scores={})
     (stores[0].path / "cells" / "svd" / f"{failed.key}.json").unlink()  # a failure never replaces a finished video
@@ -252,17 +252,17 @@ def test_a_video_that_failed_in_one_folder_is_the_other_folders(tmp_path: Path) 
         assert sources.places[f"svd-{PROMPTS[0].id}-24"][0].path == stores[1].path
 
 
-def test_folders_of_one_name_both_say_how_they_were_made(tmp_path: Path) -> None:
+def test_runs_with_the_same_name_both_keep_their_settings(tmp_path: Path) -> None:
     stores = [run(tmp_path / name / "run", info("run", [method]), {method: 1.0}) for name, method in ("as", "bp")]
     assert gather(stores).info.settings.keys() == {"run", "run (2)"}
 
 
-def test_prompts_that_differ_in_a_later_text_only_are_other_prompts(tmp_path: Path) -> None:
+def test_prompt_sequences_that_differ_later_are_different_prompts(tmp_path: Path) -> None:
     rain = Prompt("p001", "rain", changes=(TextChange(8, "sun"),))
     snow = Prompt("p001", "rain", changes=(TextChange(16, "snow"),))
     run(tmp_path / "a", info("a", ["pan"], prompts=[rain]), {"pan": 1.0})
     store = run(tmp_path / "a", info("a", ["svd"], prompts=[snow]), {"svd": 4.0})
-    data = findings(store)
+    data = build_report(store)
     assert [row.title for row in data.rows] == ["Svd"]
     assert "Pan: 1 of its videos is not shown (generated with other prompts)." in data.notes
 
@@ -270,29 +270,29 @@ def test_prompts_that_differ_in_a_later_text_only_are_other_prompts(tmp_path: Pa
 @pytest.mark.parametrize(
     ("frames", "start", "flag", "sentence"),
     [
-        (24, "another", "other start", "continues another first chunk"),
-        (20, "5ta{}", "other length", "has videos of another length"),
+        (24, "another", "other start", "continues a different first chunk"),
+        (20, "5ta{}", "other length", "its videos differ in length"),
     ],
 )
-def test_rows_that_cannot_be_compared_are_out_of_ranks_and_say_why(
+def test_incomparable_models_are_unranked_with_a_reason(
     tmp_path: Path, frames: int, start: str, flag: str, sentence: str
 ) -> None:
     first = run(tmp_path / "a", info("a", ["svd", "pan"]), {"svd": 4.0, "pan": 2.0})
     other = run(tmp_path / "b", info("b", ["mine"], prompts=PROMPTS[:2], frames=frames), {})
     for prompt in PROMPTS[:2]:
         other.save(record("mine", prompt, 0.0, frames, start=start.format(prompt.id)))
-    data = findings(first, other)
-    mine = rows(data)["Mine"]
+    data = build_report(first, other)
+    mine = rows_by_title(data)["Mine"]
     assert [found.word for found in mine.flags] == [flag, "2 of 3 videos"]
     assert (mine.ranked, mine.marks) == (False, {})
-    assert rows(data)["Pan"].marks == {"wobble": "best"}
+    assert rows_by_title(data)["Pan"].marks == {"wobble": "best"}
     assert any(note.startswith("Mine: ") and sentence in note for note in data.notes)
     ways = [line for line in data.caveats if "Mine cannot be compared with" in line and "--frames 20" in line]
     assert len(ways) == (flag == "other length")
     assert any("a and b do not have the same prompts" in note for note in data.notes)
 
 
-def test_scores_of_other_settings_are_not_compared_and_the_rest_of_the_row_is(tmp_path: Path) -> None:
+def test_only_the_metric_with_other_settings_is_excluded(tmp_path: Path) -> None:
     store = run(tmp_path / "a", info("a", ["svd", "pan", "mine"]), {"svd": 4.0, "pan": 2.0})
     for prompt in PROMPTS:
         score = StoredScore(0.0, {}, {}, "1", "", {"scale": 2.0, "device": "cpu"})
@@ -300,12 +300,12 @@ def test_scores_of_other_settings_are_not_compared_and_the_rest_of_the_row_is(tm
     for prompt in PROMPTS:
         score = StoredScore(9.0, {}, {}, "1", "", {"scale": 1.0, "device": "cuda"})
         store.save(record("svd", prompt, 0.0, scores={"wobble": score}))
-    data = findings(store)
-    mine = rows(data)["Mine"]
+    data = build_report(store)
+    mine = rows_by_title(data)["Mine"]
     assert mine.ranked
     assert (mine.incomparable, mine.marks, mine.scores["wobble"].mean) == ({"wobble"}, {}, 0.0)
-    assert rows(data)["Pan"].marks == {"wobble": "best"}
-    assert rows(data)["Svd"].incomparable == frozenset()
+    assert rows_by_title(data)["Pan"].marks == {"wobble": "best"}
+    assert rows_by_title(data)["Svd"].incomparable == frozenset()
     assert [{c.first, c.second} for c in data.comparisons.itertuples()] == [{"svd", "pan"}]
     assert any("on it, Mine is not compared" in note for note in data.notes)
 
@@ -331,7 +331,7 @@ def shown(tmp_path: Path) -> Store:
 
 
 def test_videos_of_unknown_prompts_pair_with_none_and_have_intervals(shown: Store) -> None:
-    data = findings(shown)
+    data = build_report(shown)
     assert [row.own_start for row in data.rows] == [False, False]
     assert {row.title: row.scores["wobble"].low is not None for row in data.rows} == {"One": True, "Two": True}
     assert data.comparisons.empty
@@ -339,23 +339,23 @@ def test_videos_of_unknown_prompts_pair_with_none_and_have_intervals(shown: Stor
     assert [row.unranked for row in data.rows] == ["no shared prompts"] * 2
 
 
-def test_the_page_shows_given_videos_where_they_lie(shown: Store, tmp_path: Path) -> None:
+def test_the_page_shows_external_videos_from_their_original_location(shown: Store, tmp_path: Path) -> None:
     text = write_report(shown).read_text()
     assert f'href="{(tmp_path / "one 40.mkv").as_uri()}"' in text
     assert "was moved" not in text
     assert not (shown.path / "report" / "together.png").exists()
 
 
-def test_given_videos_that_moved_or_changed_are_named(shown: Store, tmp_path: Path) -> None:
+def test_moved_or_changed_external_videos_are_named(shown: Store, tmp_path: Path) -> None:
     (tmp_path / "one 40.mkv").rename(tmp_path / "elsewhere.mkv")
     film(tmp_path / "two 80.mkv", 7)
     text = write_report(shown).read_text()
     assert re.search(r"one 40\.mkv: the video was moved or deleted", text)
     assert re.search(r"two 80\.mkv: the video has changed since it was scored", text)
-    assert {row.title: row.scores["wobble"].mean for row in findings(shown).rows} == {"One": 80.0, "Two": 80.0}
+    assert {row.title: row.scores["wobble"].mean for row in build_report(shown).rows} == {"One": 80.0, "Two": 80.0}
 
 
-def test_a_report_of_several_folders_is_written_where_it_is_told(shown: Store, tmp_path: Path) -> None:
+def test_a_combined_report_is_written_to_the_output_folder(shown: Store, tmp_path: Path) -> None:
     made = run(tmp_path / "b", info("b", ["svd"]), {})
     for prompt in PROMPTS:
         made_record = record("svd", prompt, 3.0)
@@ -369,7 +369,7 @@ def test_a_report_of_several_folders_is_written_where_it_is_told(shown: Store, t
     assert not (made.path / "report").exists()
 
 
-def test_a_bundle_of_several_folders_reads_back_whole(tmp_path: Path) -> None:
+def test_a_bundle_of_several_folders_round_trips(tmp_path: Path) -> None:
     stores = [run(tmp_path / name, info(name, [method]), {}) for name, method in (("a", "svd"), ("b", "pan"))]
     for store, method in zip(stores, ("svd", "pan"), strict=True):
         for level, prompt in enumerate(PROMPTS, start=40):

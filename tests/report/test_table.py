@@ -1,4 +1,4 @@
-"""The results table: means and what they leave out, marks, flags, published rows and costs."""
+"""The results table: means, undefined values, marks, flags, published results and costs."""
 
 from __future__ import annotations
 
@@ -33,14 +33,14 @@ def test_means_leave_out_undefined_values_and_count_them(data: Report) -> None:
     assert undefined == {("alpha", "wobble", "undefined", "nothing moves"): ["crane"]}
 
 
-def test_failed_skipped_and_unmade_videos_are_counted(data: Report) -> None:
+def test_failed_skipped_and_pending_videos_are_counted(data: Report) -> None:
     gamma = row(data, "gamma")
     assert (gamma.planned, gamma.ok, gamma.failed, gamma.skipped, gamma.pending) == (3, 0, 1, 1, 1)
     assert gamma.scores["match"].mean is None
     assert {status for method, _, status, _ in list_missing_results(data) if method == "gamma"} == {"failed", "skipped"}
 
 
-def test_a_row_with_another_start_is_neither_ranked_nor_tested(data: Report) -> None:
+def test_a_model_with_another_first_chunk_is_neither_ranked_nor_tested(data: Report) -> None:
     delta = row(data, "delta")
     assert delta.scores["wobble"].mean < row(data, "alpha").scores["wobble"].mean
     assert not delta.ranked
@@ -55,7 +55,7 @@ def test_best_and_second_follow_the_direction_of_the_metric(data: Report) -> Non
     assert row(data, "gamma").marks == {}
 
 
-def test_median_stands_beside_a_mean_that_few_videos_decide(tmp_path: Path) -> None:
+def test_the_median_is_shown_for_a_skewed_mean(tmp_path: Path) -> None:
     store = Store(tmp_path / "run")
     store.open(run_info(("even", "skewed"), Path("none")))
     for prompt, even, skewed in zip(PROMPTS, (2.0, 3.0, 4.0), (1.0, 2.0, 95.0), strict=True):
@@ -75,7 +75,7 @@ def test_ties_share_a_mark() -> None:
     assert marks_of(levels) == {"a": "best", "b": "best", "c": "second", "d": None}
 
 
-def test_a_column_where_most_rows_share_the_best_value_marks_nobody() -> None:
+def test_a_column_has_no_marks_if_most_models_share_the_best_value() -> None:
     assert set(marks_of({"a": 1.0, "b": 1.0, "c": 1.0, "d": 2.0}).values()) == {None}
 
 
@@ -85,7 +85,7 @@ def marks_of(levels: dict[str, float]) -> dict[str, str | None]:
     return {row.method: row.marks.get("match") for row in report_of(info, records).rows}
 
 
-def test_videos_of_another_rate_that_last_as_long_are_of_one_length() -> None:
+def test_equal_durations_at_different_frame_rates_are_the_same_length() -> None:
     def made(method: str, frames: int, fps: float) -> Record:
         return record(method, PROMPTS[0], 1.0, num_frames=frames, fps=fps)
 
@@ -104,7 +104,7 @@ def test_videos_of_another_rate_that_last_as_long_are_of_one_length() -> None:
     assert find_mismatched_models([slow, replace(fast, flags=(ASSUMED_RATE_FLAG,))], "length") == {"fast"}
 
 
-def test_the_start_most_methods_had_is_the_shared_one() -> None:
+def test_the_most_common_first_chunk_is_the_shared_one() -> None:
     def made(method: str, start: str) -> Record:
         return record(method, PROMPTS[0], 1.0, start=start)
 
@@ -113,7 +113,7 @@ def test_the_start_most_methods_had_is_the_shared_one() -> None:
     assert find_mismatched_models([made("a", "x"), made("b", "")], "start") == frozenset()
 
 
-def test_published_rows_stand_beside_measured_ones() -> None:
+def test_published_values_are_shown_with_measured_ones() -> None:
     info = run_info(("svd",), Path("none"))
     data = report_of(info, [record("svd", PROMPTS[0], 1.0)])
     assert data.rows[0].published == {"mawe": 857.2, "scuts": 1.1, "clip": 23.95}
@@ -121,7 +121,7 @@ def test_published_rows_stand_beside_measured_ones() -> None:
     assert data.rows[0].group == "I2V"
 
 
-def test_a_row_says_how_many_prompts_a_metric_read_only_in_part() -> None:
+def test_a_flag_counts_truncated_prompts() -> None:
     cut = StoredScore(30.0, {"prompt_truncated": True}, version="1")
     whole = replace(cut, parts={"prompt_truncated": False})
     made = [record("alpha", prompt, 1.0, scores={"match": cut if n else whole}) for n, prompt in enumerate(PROMPTS)]
@@ -149,7 +149,7 @@ def test_frozen_videos_are_flagged_and_cannot_win() -> None:
     assert [row.marks.get("match") for row in rows] == [None, "best", "second"]
 
 
-def test_videos_that_needed_less_memory_are_flagged_and_still_ranked() -> None:
+def test_offloaded_videos_are_flagged_and_still_ranked() -> None:
     records = [record(method, prompt, 1.0) for method in ("a", "b") for prompt in PROMPTS]
     records[1] = replace(records[1], memory='offload = "model", because with "none" a raised OutOfMemoryError: x')
     first, second = report_of(run_info(("a", "b"), Path("none")), records).rows
@@ -158,7 +158,7 @@ def test_videos_that_needed_less_memory_are_flagged_and_still_ranked() -> None:
     assert (first.ranked, second.flags) == (True, ())
 
 
-def test_loading_time_stays_out_of_the_wait_for_the_first_chunk() -> None:
+def test_loading_time_is_excluded_from_the_first_chunk_latency() -> None:
     cold = record("a", PROMPTS[0], 1.0, cost={"seconds_to_first_chunk": 60.0, "cold": 1.0})
     warm = record("a", PROMPTS[1], 1.0, cost={"seconds_to_first_chunk": 2.0, "cold": 0.0})
     info = run_info(("a",), Path("none"))
@@ -170,7 +170,7 @@ def test_loading_time_stays_out_of_the_wait_for_the_first_chunk() -> None:
     ("known", "release"),
     [({"peak_rss_mb": None}, ""), ({"peak_rss_mb": 100.0, "loading_seconds": 50.0}, "0.2.0 (3d66d7f7e205)")],
 )
-def test_times_that_hold_the_loading_of_weights_say_so(known: dict[str, float | None], release: str) -> None:
+def test_times_that_include_loading_are_labeled(known: dict[str, float | None], release: str) -> None:
     """The first are of a program that is started for every video, the others of a method in an earlier release."""
     info, anew = run_info(("a",), Path("none")), {"generation_seconds": 60.0, "cold": 1.0, **known}
     names = []
@@ -182,7 +182,7 @@ def test_times_that_hold_the_loading_of_weights_say_so(known: dict[str, float | 
     assert names == ["A (with loading)", "A"]
 
 
-def test_costs_of_different_hardware_stand_in_tables_of_their_own(tmp_path: Path) -> None:
+def test_costs_get_one_table_per_hardware(tmp_path: Path) -> None:
     times = (ChunkTime(2.0, 8), ChunkTime(4.0, 8), ChunkTime(5.0, 8))
     fast, slow = {"device": "cuda:0 (NVIDIA H100)"}, {"device": "cpu", "processor": "AMD EPYC"}
     records = [record("a", PROMPTS[0], 1.0, machine=fast, chunks=times), record("b", PROMPTS[0], 2.0, machine=slow)]
@@ -222,5 +222,5 @@ def test_a_mean_is_never_over_different_hardware() -> None:
         (-0.00123, "-0.0012"),
     ],
 )
-def test_numbers_as_tables_show_them(value: float | None, text: str) -> None:
+def test_number_formatting(value: float | None, text: str) -> None:
     assert format_value(value) == text

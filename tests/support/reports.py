@@ -1,4 +1,4 @@
-"""Frames and tables of records that lie in no folder."""
+"""Build `Sources` and reports from in-memory records."""
 
 from __future__ import annotations
 

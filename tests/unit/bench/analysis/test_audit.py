@@ -1,4 +1,4 @@
-"""Totals of printed tables, as people paste them, computed again from their own columns."""
+"""Recompute the totals of pasted tables from their own columns."""
 
 import json
 from collections import Counter
@@ -51,17 +51,17 @@ FORMS = {
 }
 
 
-def checked(cells, profile="vbench", **named):
+def run_audit(cells, profile="vbench", **named):
     return [*audit(match_columns(pd.DataFrame(cells), PROTOCOLS[profile], named)[0], PROTOCOLS[profile])]
 
 
-def wrong_in(cells, profile="vbench"):
-    return [check for check in checked(cells, profile) if check.verdict == MISMATCH]
+def find_mismatches(cells, profile="vbench"):
+    return [check for check in run_audit(cells, profile) if check.verdict == MISMATCH]
 
 
 @pytest.mark.parametrize("form", FORMS)
-def test_a_table_in_any_form_is_read_alike(form):
-    found = checked(parse_cells(FORMS[form]))
+def test_every_table_format_is_parsed_the_same(form):
+    found = run_audit(parse_cells(FORMS[form]))
     assert [(check.system, check.total, check.verdict) for check in found] == [
         ("LTX-Video", "total", "comes out"),
         ("Ours", "total", "comes out"),
@@ -69,19 +69,19 @@ def test_a_table_in_any_form_is_read_alike(form):
 
 
 @pytest.mark.parametrize("form", FORMS)
-def test_a_slip_is_found_in_any_form(form):
+def test_a_wrong_total_is_found_in_every_format(form):
     slipped = FORMS[form].replace("84.31", "84.13").replace("84,31", "84,13").replace("0.8431", "0.8413")
-    assert [check.system for check in wrong_in(parse_cells(slipped))] == ["Ours"]
+    assert [check.system for check in find_mismatches(parse_cells(slipped))] == ["Ours"]
 
 
 SIX = ["Subject", "Background Cons.", "Motion Smooth.", "Dyn.", "Aesthetic (LAION)", "Image Quality"]
 
 
-def test_heads_in_other_words_and_columns_missing():
+def test_reworded_headers_and_missing_columns():
     cells = [["Model", *SIX, "Total"], ["A", "96.43", "96.59", "98.91", "39.86", "50.76", "58.65", "75.94"]]
-    assert [check.verdict for check in checked(cells, "vbench-long")] == ["comes out"]
+    assert [check.verdict for check in run_audit(cells, "vbench-long")] == ["comes out"]
     without = [[*row[:3], *row[4:]] for row in cells]
-    assert checked(without, "vbench-long") == []
+    assert run_audit(without, "vbench-long") == []
     notes = match_columns(pd.DataFrame(without), PROTOCOLS["vbench-long"], {})[1]
     assert notes[-1] == "Not checked: total, the table lacks motion_smoothness."
 
@@ -98,18 +98,18 @@ HEADS = {
 
 @pytest.mark.parametrize("heads", HEADS)
 @pytest.mark.parametrize("marked", ["{}", "**{}**", r"\textbf{{{}}}", "{} %", r"${}_{{\pm 0.1}}$"])
-def test_three_totals_of_reward_forcing_do_not_come_out_however_authors_write_them(heads, marked):
+def test_three_reward_forcing_totals_mismatch_with_any_headers(heads, marked):
     protocol = PROTOCOLS["reward-forcing-60s"]
     rows = protocol.published[0].rows
     names = list(protocol.columns)[:8]
     lines = [",".join([name, *(marked.format(f"{row[column]:.2f}") for column in names)]) for name, row in rows.items()]
-    found = checked(parse_cells("\n".join([HEADS[heads], *lines])), protocol.name)
+    found = run_audit(parse_cells("\n".join([HEADS[heads], *lines])), protocol.name)
     assert len(found) == len(rows)
     wrong = [check.system.partition(" (")[0] for check in found if check.verdict == MISMATCH]
     assert wrong == ["CausVid", "LongLive", "Reward Forcing"]
 
 
-def test_a_workbook(tmp_path):
+def test_an_xlsx_workbook_is_parsed(tmp_path):
     openpyxl = pytest.importorskip("openpyxl", reason="the extra `xlsx` is not installed")
     book = openpyxl.Workbook()
     book.active.append(["only a title"])
@@ -117,29 +117,29 @@ def test_a_workbook(tmp_path):
     for row in (["Model", "Total", "Quality", "Semantic"], ["LTX-Video", 80, 82.3, 70.79]):
         sheet.append(row)
     book.save(tmp_path / "table.xlsx")
-    assert [check.verdict for check in checked(read_cells(str(tmp_path / "table.xlsx")))] == ["comes out"]
+    assert [check.verdict for check in run_audit(read_cells(str(tmp_path / "table.xlsx")))] == ["comes out"]
 
 
-def test_imaging_in_percent_beside_fractions():
+def test_imaging_quality_in_percent_among_fractions():
     cells = [["Model", *SIX, "Total"], ["A", "0.9643", "0.9659", "0.9891", "0.3986", "0.5076", "58.65", "0.7594"]]
-    assert [check.verdict for check in checked(cells, "vbench-long")] == ["comes out"]
+    assert [check.verdict for check in run_audit(cells, "vbench-long")] == ["comes out"]
 
 
-def test_a_wrong_total_between_is_found_by_itself():
+def test_a_wrong_subtotal_is_reported_only_once():
     protocol = PROTOCOLS["vbench"]
     row = dict(protocol.published[0].rows["Gen-3"]) | {"quality": 85.11}
     cells = [["", *(protocol.columns[name].title for name in row)], ["Gen-3", *map(str, row.values())]]
-    assert [check.total for check in wrong_in(cells)] == ["quality"]
+    assert [check.total for check in find_mismatches(cells)] == ["quality"]
 
 
-def test_a_head_can_be_named():
+def test_a_header_can_be_mapped_explicitly():
     cells = [["", "Ours", "Q", "Sem"], ["A", "84.31", "85.07", "81.28"]]
-    found = checked(cells, Ours="total", Q="quality")
+    found = run_audit(cells, Ours="total", Q="quality")
     assert len(found) == 1
     with pytest.raises(ConfigError, match="no 'Theirs'; the headers are Ours, Q, Sem"):
-        checked(cells, Theirs="total")
+        run_audit(cells, Theirs="total")
     with pytest.raises(ConfigError, match="no 'totals'"):
-        checked(cells, Ours="totals")
+        run_audit(cells, Ours="totals")
 
 
 SLIPS = {
@@ -156,7 +156,7 @@ def test_published_rows(name):
     for table in protocol.published:
         columns = [column for column in protocol.columns if any(column in row for row in table.rows.values())]
         rows = [[system, *(str(row.get(column, "")) for column in columns)] for system, row in table.rows.items()]
-        wrong |= {check.system for check in wrong_in([["", *columns], *rows], name)}
+        wrong |= {check.system for check in find_mismatches([["", *columns], *rows], name)}
     assert wrong == SLIPS.get(name, set())
 
 
@@ -168,7 +168,7 @@ def test_published_rows_against_the_reference_sheet():
         rows = [
             [row["system"], *(str(row["values"].get(column, "")) for column in names)] for row in sheet[key]["rows"]
         ]
-        counts = Counter(check.verdict for check in checked([["system", *names], *rows], name))
+        counts = Counter(check.verdict for check in run_audit([["system", *names], *rows], name))
         recomputed = sheet[key]["recomputed"]
         assert sum(counts.values()) == recomputed["values"]
         assert recomputed["explained_by_rounding"] == counts["comes out"] + counts["within rounding"]
@@ -183,7 +183,7 @@ def test_the_command(tmp_path, capsys):
     assert "1 of 2 totals do not match." in capsys.readouterr().out
 
 
-def test_heads_of_a_table_reach_the_terminal_as_text(tmp_path, capsys):
+def test_headers_are_escaped_in_the_terminal(tmp_path, capsys):
     table = tmp_path / "table.csv"
     table.write_text("model,quality,semantic,total,\x1b]0;mine\x07speed\nA,85.3,80.09,84.26,3\n")
     with pytest.raises(SystemExit):
@@ -191,7 +191,7 @@ def test_heads_of_a_table_reach_the_terminal_as_text(tmp_path, capsys):
     assert "\x1b" not in capsys.readouterr().out
 
 
-def test_the_command_names_other_profiles_where_no_total_can_be_checked(tmp_path, capsys):
+def test_the_command_suggests_other_profiles_if_no_total_can_be_checked(tmp_path, capsys):
     table = tmp_path / "table.csv"
     table.write_text(
         "model,subject,background,motion,dynamic,aesthetic,imaging,total\nA,96.4,96.6,98.9,39.9,50.8,58.7,75.9"

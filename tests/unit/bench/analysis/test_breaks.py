@@ -1,4 +1,4 @@
-"""The list of breaks: planted faults at their frames, and nothing where nothing breaks."""
+"""Injected artifacts are detected at the right frame, and clean videos have no breaks."""
 
 from __future__ import annotations
 
@@ -47,13 +47,13 @@ def kinds(found: Sequence[Break]) -> dict[str, int]:
     ],
     ids=lambda value: value.kind if isinstance(value, Fault) else "",
 )
-def test_a_planted_fault_is_found_at_its_frame(fault: Fault, kind: str, frame: int) -> None:
+def test_an_injected_artifact_is_found_at_its_frame(fault: Fault, kind: str, frame: int) -> None:
     found = kinds(found_in(frames_of(fault), ""))
     assert bool(found) == bool(kind)
     assert not kind or abs(found[kind] - frame) <= 5
 
 
-def test_a_picture_that_is_soon_blurred_completely_is_found_where_that_began() -> None:
+def test_blur_that_saturates_is_found_at_its_onset() -> None:
     """The width of its edges grows no further, and the line that was fitted began too early."""
     found = kinds(found_in(frames_of(Fault("blur", 4.0, at=16)), ""))
     assert abs(found["sharpness"] - 19) <= 4
@@ -64,21 +64,21 @@ def test_noise_that_grows_is_found() -> None:
     assert abs(kinds(found_in(add_noise(frames_of(Fault("freeze", 0.0)), growing, 5), ""))["noise"] - 16) <= 5
 
 
-def test_a_subject_that_slowly_becomes_another_one_is_found_where_that_began() -> None:
+def test_a_gradual_subject_change_is_found_at_its_onset() -> None:
     scene = parse("a striped purple square standing still on sand, the camera pans left")
     sound, other = (FaultyClip(scene, 5, Fault("identity", share, at=16), 64).render(0, 64) for share in (0.0, 0.6))
     assert abs(kinds(found_in(other, "a square"))["identity"] - 16) <= 4
     assert "identity" not in kinds(found_in(sound, "a square"))
 
 
-def test_what_moves_in_a_short_video_is_no_drift() -> None:
+def test_motion_in_a_short_video_is_not_a_drift() -> None:
     """In three seconds a zoom changes the contrast as much as a fault would: one movement fills the video."""
     scene = parse("a blue square standing still and a red cross spinning on snow, the camera zooms in and out")
     frames = FaultyClip(scene, 5, Fault("freeze", 0.0), 240).render(0, 240)
     assert [found for start in range(0, 240, 24) for found in found_in(frames[start : start + 24], "")] == []
 
 
-def test_a_hue_that_wraps_is_no_cut() -> None:
+def test_hue_wraparound_is_not_a_cut() -> None:
     moving = [5.0 + 0.5 * (pair % 3) for pair in range(60)]
     series = {"stillness": {"difference": moving, "frozen": [0.0] * 60}, "scuts": {"cuts": [30.0]}}
     assert breaks_of(series, 10.0) == []
@@ -87,7 +87,7 @@ def test_a_hue_that_wraps_is_no_cut() -> None:
     assert (found.kind, found.frame, found.seconds) == ("cut", 30, 3.0)
 
 
-def test_a_jump_of_a_lively_video_is_found_where_no_detector_sees_it() -> None:
+def test_a_jump_in_a_fast_video_is_found_without_a_cut_detector() -> None:
     """Chunk by chunk, a panda on a swing jumped five times by three times the usual difference."""
     moving = [10.0 + 4 * np.sin(pair / 3) for pair in range(60)]
     moving[29] = 32.0
@@ -103,18 +103,18 @@ def test_a_jump_of_a_lively_video_is_found_where_no_detector_sees_it() -> None:
     ],
     ids=["every picture three times", "key frames of a coded video", "a quick movement"],
 )
-def test_what_changes_a_picture_without_a_jump_is_no_cut(difference: list[float]) -> None:
+def test_a_gradual_change_is_not_a_cut(difference: list[float]) -> None:
     assert breaks_of({"stillness": {"difference": difference}}, 24.0) == []
 
 
-def test_a_cut_is_no_drift_where_only_a_detector_saw_it() -> None:
+def test_a_cut_seen_only_by_a_detector_is_not_a_drift() -> None:
     """Without the frames' differences a step in brightness was called a drift that began long before."""
     series = {"scuts": {"cuts": [30.0]}, "exposure": {"luma": [0.3] * 30 + [0.6] * 30}}
     assert kinds(breaks_of(series, 10.0)) == {"cut": 30}
 
 
 @pytest.mark.parametrize(("afresh", "drifts"), [(True, False), (False, True)])
-def test_what_every_chunk_loses_is_a_drift_only_if_the_next_one_goes_on_from_there(afresh: bool, drifts: bool) -> None:
+def test_per_chunk_losses_are_a_drift_only_if_they_accumulate(afresh: bool, drifts: bool) -> None:
     frames, seams = np.arange(240), range(16, 240, 16)
     cosine = 0.9 - 0.003 * (frames % 16 if afresh else frames)
     difference = [30.0 if frame in seams else 2.0 for frame in frames[1:]]
@@ -124,7 +124,7 @@ def test_what_every_chunk_loses_is_a_drift_only_if_the_next_one_goes_on_from_the
 
 
 @pytest.mark.parametrize("lost", [0.0, 0.6])
-def test_a_text_that_is_lost_at_the_seams_of_a_long_video_is_found_where_that_began(lost: float) -> None:
+def test_prompt_drift_at_seams_is_found_at_its_onset(lost: float) -> None:
     """Every chunk has a level of its own, and the steps between them were taken out with the drift in them."""
     seams, chunks = range(16, 1200, 16), np.arange(1200) // 16
     cosine = 0.9 - lost * np.clip((chunks - 10) / 15, 0, 1) + np.random.default_rng(0).normal(0, 0.08, 75)[chunks]
@@ -133,7 +133,7 @@ def test_a_text_that_is_lost_at_the_seams_of_a_long_video_is_found_where_that_be
     assert found.get("text") == (pytest.approx(176, abs=32) if lost else None)
 
 
-def test_a_weak_drift_shows_where_the_camera_moves() -> None:
+def test_a_weak_drift_is_found_despite_camera_motion() -> None:
     scene = parse("a red circle sliding left and right at sea, the camera pans left")
     sound, brighter = (
         FaultyClip(scene, 5, Fault("exposure", grey_levels, at=16), 64).render(0, 64) for grey_levels in (0.0, 8.0)
@@ -142,7 +142,7 @@ def test_a_weak_drift_shows_where_the_camera_moves() -> None:
     assert abs(kinds(found_in(brighter, ""))["exposure"] - 16) <= 5
 
 
-def test_a_camera_that_finds_a_brighter_place_is_no_drift() -> None:
+def test_panning_to_a_brighter_area_is_not_a_drift() -> None:
     y, x = np.mgrid[:64, :256]
     place = 80 + 0.25 * x + 30 * np.sin(x / 11) * np.cos(y / 9)
     levels = np.stack([place[:, 2 * at : 2 * at + 128] for at in range(60)])
@@ -151,22 +151,20 @@ def test_a_camera_that_finds_a_brighter_place_is_no_drift() -> None:
 
 
 @pytest.mark.parametrize(("share", "found"), [(0.5, {}), (0.7, {"exposure": 20})])
-def test_brightness_drifts_only_where_most_of_it_shows_in_the_whole_picture(
-    share: float, found: dict[str, int]
-) -> None:
+def test_a_brightness_drift_must_show_in_the_whole_frame(share: float, found: dict[str, int]) -> None:
     """A ride through a forest seemed to grow twice as bright as its pictures did."""
     grown = np.maximum(0, np.arange(60) - 19) * 0.002
     series = {"brightness": (0.4 + grown).tolist(), "luma": (0.4 + share * grown).tolist()}
     assert kinds(breaks_of({"exposure": series}, 10.0)) == found
 
 
-def test_scores_from_before_the_background_was_measured_show_drifts() -> None:
+def test_drifts_are_found_in_old_scores_without_background_series() -> None:
     level = [0.4] * 20 + [0.4 + 0.002 * frame for frame in range(1, 41)]
     assert kinds(breaks_of({"exposure": {"luma": level}}, 10.0)) == {"exposure": 20}
 
 
 @pytest.mark.parametrize(("jump", "kind"), [(5.0, ""), (10.0, "loop")])
-def test_a_swing_through_the_first_picture_is_no_loop(jump: float, kind: str) -> None:
+def test_swinging_through_the_first_frame_is_not_a_loop(jump: float, kind: str) -> None:
     difference, distance = [5.0] * 59, [0.0] + [20.0] * 59
     difference[39], distance[40] = jump, 0.0
     series = {"stillness": {"difference": difference, "frozen": [0.0] * 59}, "collapse": {"distance": distance}}
@@ -187,7 +185,7 @@ def test_scores_without_series_have_no_breaks(series: dict[str, dict[str, list[f
     assert breaks_of(series, 10.0) == []
 
 
-def test_a_report_lists_breaks_with_links_and_says_them_in_its_answer(tmp_path: Path) -> None:
+def test_the_report_links_breaks_and_summarizes_them(tmp_path: Path) -> None:
     still = MetricInfo("stillness", "Still", "%", "lower", "1")
     store = Store(tmp_path / "run")
     store.open(replace(info("run", ("ours",), frames=60), metrics=(still,)))
@@ -204,7 +202,7 @@ def test_a_report_lists_breaks_with_links_and_says_them_in_its_answer(tmp_path: 
     assert len(rows) == 4
 
 
-def test_another_subject_is_found_at_a_few_glances(tmp_path: Path) -> None:
+def test_a_subject_change_is_found_from_subsampled_frames(tmp_path: Path) -> None:
     with VideoWriter(tmp_path / "clip.mkv", 16.0) as video:
         video.write(frames_of(Fault("identity", 1.0, at=16)))
     scored, _ = score_and_find_breaks(tmp_path / "clip.mkv", profile="mini")

@@ -1,4 +1,4 @@
-"""Two versions of a model: what is worse, what is missing, and what a few prompts cannot show."""
+"""The regression gate: losses, missing scores, margins and too few prompts."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ PROMPTS = tuple(Prompt(f"p{number}", f"prompt {number}") for number in range(12)
 SPREAD = np.random.default_rng(31).permutation(np.linspace(-1.5, 1.5, 12))
 
 
-def rows(
+def write_scored_run(
     folder: Path,
     values: Mapping[str, Sequence[float | None]],
     lost: int = -1,
@@ -64,11 +64,11 @@ def rows(
 
 @pytest.fixture
 def old(tmp_path: Path) -> Path:
-    return rows(tmp_path / "old", {"ours": (10 + SPREAD).tolist()})
+    return write_scored_run(tmp_path / "old", {"ours": (10 + SPREAD).tolist()})
 
 
 def test_a_loss_fails_the_gate_and_a_gain_passes(old: Path, tmp_path: Path) -> None:
-    worse = rows(tmp_path / "worse", {"ours": (12 + SPREAD[::-1]).tolist()})
+    worse = write_scored_run(tmp_path / "worse", {"ours": (12 + SPREAD[::-1]).tolist()})
     found = compare(old, worse)
     (metric,) = found.rows
     assert (metric.verdict, metric.videos, metric.prompts) == ("worse", 12, 12)
@@ -81,19 +81,19 @@ def test_a_loss_fails_the_gate_and_a_gain_passes(old: Path, tmp_path: Path) -> N
     assert call("compare", str(worse), str(old), "--fail-if-worse") == 0
 
 
-def test_rows_of_one_folder_are_named_behind_a_colon(tmp_path: Path) -> None:
-    run = rows(tmp_path / "run", {"a": (10 + SPREAD).tolist(), "b": (12 + SPREAD).tolist()})
+def test_models_of_one_run_are_selected_after_a_colon(tmp_path: Path) -> None:
+    run = write_scored_run(tmp_path / "run", {"a": (10 + SPREAD).tolist(), "b": (12 + SPREAD).tolist()})
     assert compare(f"{run}:a", f"{run}:b").rows[0].verdict == "worse"
     assert compare(f"{run}:A", f"{run}:a").rows[0].verdict == "equal"  # by title, too
-    alone = rows(tmp_path / "alone", {"b": (10 + SPREAD).tolist()})
+    alone = write_scored_run(tmp_path / "alone", {"b": (10 + SPREAD).tolist()})
     assert compare(alone, run).rows[0].verdict == "worse"  # the row of the same name
     for words, said in (((run, run), "choose one of the models a, b"), ((f"{run}:c", alone), "only a, b")):
         with pytest.raises(ConfigError, match=said):
             compare(*words)
 
 
-def test_a_lost_video_is_no_better_mean(old: Path, tmp_path: Path) -> None:
-    new = rows(tmp_path / "new", {"ours": (10 + SPREAD).tolist()}, lost=int(np.argmax(SPREAD)))
+def test_a_missing_video_cannot_improve_the_mean(old: Path, tmp_path: Path) -> None:
+    new = write_scored_run(tmp_path / "new", {"ours": (10 + SPREAD).tolist()}, lost=int(np.argmax(SPREAD)))
     found = compare(old, new)
     assert found.rows[0].old == found.rows[0].new  # both means are over the pairs
     assert "1 × video failed (out of memory)" in found.failures["wobble"][0]
@@ -101,19 +101,19 @@ def test_a_lost_video_is_no_better_mean(old: Path, tmp_path: Path) -> None:
     assert call("compare", str(old), str(new), "--fail-if-worse", "--allow-missing") == 0
 
 
-def test_a_frozen_video_does_not_drop_out_unseen(old: Path, tmp_path: Path) -> None:
+def test_a_frozen_video_does_not_silently_drop_out(old: Path, tmp_path: Path) -> None:
     values: list[float | None] = (10 + SPREAD).tolist()
-    frozen = rows(tmp_path / "frozen", {"ours": [None, *values[1:]]})
+    frozen = write_scored_run(tmp_path / "frozen", {"ours": [None, *values[1:]]})
     assert "1 × undefined (nothing moves)" in compare(old, frozen).failures["wobble"][0]
     assert compare(frozen, frozen).passed  # undefined on both sides is no gap
-    blank = rows(tmp_path / "blank", {"ours": [None] * 12})
+    blank = write_scored_run(tmp_path / "blank", {"ours": [None] * 12})
     with pytest.raises(ConfigError, match="no scores on a ranking metric"):
         compare(blank, blank)
 
 
 def test_decibels_are_compared_as_in_a_report(tmp_path: Path) -> None:
     values = {"old": [30.0, 32.0] * 6, "new": [200.0, 20.0] * 6}
-    run = rows(tmp_path / "run", values)
+    run = write_scored_run(tmp_path / "run", values)
     store = Store(run)
     decibels = replace(store.info().metrics[0], unit="dB", better="higher")
     store.open(replace(store.info(), metrics=(decibels,)))
@@ -128,9 +128,9 @@ def test_decibels_are_compared_as_in_a_report(tmp_path: Path) -> None:
         assert compare(f"{run}:old", f"{run}:new", margin={"wobble": limit}).passed == kept
 
 
-def test_videos_that_stand_still_are_better_in_nothing_whatever_was_scored(old: Path, tmp_path: Path) -> None:
+def test_static_videos_never_count_as_better(old: Path, tmp_path: Path) -> None:
     for name, looks, verdict in (("moving", [0.5, 0.6] * 12, "better"), ("frozen", [0.5] * 24, "not worse")):
-        new = rows(tmp_path / name, {"ours": (8 + SPREAD).tolist()})
+        new = write_scored_run(tmp_path / name, {"ours": (8 + SPREAD).tolist()})
         picture = StoredScore(1.0, series=dict.fromkeys(("luma", "saturation", "contrast"), looks), version="1")
         for made in Store(new).records():
             Store(new).save(replace(made, scores={**made.scores, "exposure": picture}))
@@ -139,9 +139,12 @@ def test_videos_that_stand_still_are_better_in_nothing_whatever_was_scored(old: 
         assert ("all 12 videos are frozen" in " ".join(found.notes)) == (name == "frozen")
 
 
-def test_the_answer_comes_first_and_each_reason_once(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_verdict_comes_first_and_each_reason_appears_once(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     old, new = (
-        rows(tmp_path / name, {"ours": (mean + SPREAD).tolist()}) for name, mean in (("before", 10), ("after", 12))
+        write_scored_run(tmp_path / name, {"ours": (mean + SPREAD).tolist()})
+        for name, mean in (("before", 10), ("after", 12))
     )
     for folder in (old, new):
         store = Store(folder)
@@ -166,13 +169,13 @@ def test_the_answer_comes_first_and_each_reason_once(tmp_path: Path, capsys: pyt
     assert capsys.readouterr().out.startswith(f"PASSES: {old} is equal on Wobble; ")
 
 
-def test_a_loss_beyond_the_margin_is_said_plainly(old: Path, tmp_path: Path) -> None:
-    worse = rows(tmp_path / "worse", {"ours": (12 + SPREAD).tolist()})
+def test_a_loss_beyond_the_margin_is_reported(old: Path, tmp_path: Path) -> None:
+    worse = write_scored_run(tmp_path / "worse", {"ours": (12 + SPREAD).tolist()})
     (failure,) = compare(old, worse, margin={"wobble": "5%"}).failures["wobble"]
     assert failure == "worse by 2, and the margin allows less than 0.5 (5 %)"
 
 
-def test_where_no_run_is_both_ways_to_one_are_named(
+def test_a_missing_run_error_names_both_ways_to_create_one(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -183,15 +186,15 @@ def test_where_no_run_is_both_ways_to_one_are_named(
         assert "bench score`" in told
 
 
-def test_what_only_the_new_version_has_is_counted_and_no_gap(old: Path, tmp_path: Path) -> None:
-    fewer = rows(tmp_path / "fewer", {"ours": (10 + SPREAD[:9]).tolist()})
+def test_extra_videos_of_the_new_version_are_counted_but_not_missing(old: Path, tmp_path: Path) -> None:
+    fewer = write_scored_run(tmp_path / "fewer", {"ours": (10 + SPREAD[:9]).tolist()})
     found = compare(fewer, old)
     assert (found.pairs, found.only_old, found.only_new, found.passed) == (9, 0, 3, True)
     assert "3 × no video" in compare(old, fewer).failures["wobble"][0]
 
 
 def test_too_few_prompts_do_not_pass_silently(tmp_path: Path) -> None:
-    few = rows(tmp_path / "few", {"a": [1.0, 2.0, 3.0], "b": [9.0, 9.0, 9.5]})
+    few = write_scored_run(tmp_path / "few", {"a": [1.0, 2.0, 3.0], "b": [9.0, 9.0, 9.5]})
     assert (
         "3 prompts are too few to detect any loss: at least 6 are needed"
         in compare(f"{few}:a", f"{few}:b").failures["wobble"]
@@ -201,19 +204,17 @@ def test_too_few_prompts_do_not_pass_silently(tmp_path: Path) -> None:
     assert compare(f"{few}:a", f"{few}:a").passed  # nothing changed at all
 
 
-def test_a_share_of_nothing_is_no_margin_and_fails_no_equal_run(tmp_path: Path) -> None:
-    old = rows(tmp_path / "old", {"ours": [0.0] * 12})
+def test_a_relative_margin_of_a_zero_mean_does_not_fail_an_equal_run(tmp_path: Path) -> None:
+    old = write_scored_run(tmp_path / "old", {"ours": [0.0] * 12})
     found = compare(old, old, margin="wobble=5%")
     assert found.passed
-    once = rows(tmp_path / "once", {"ours": [0.0] * 11 + [1.0]})
+    once = write_scored_run(tmp_path / "once", {"ours": [0.0] * 11 + [1.0]})
     assert compare(old, once, margin="wobble=5%").passed
-    worse = rows(tmp_path / "worse", {"ours": (3 + SPREAD).tolist()})
+    worse = write_scored_run(tmp_path / "worse", {"ours": (3 + SPREAD).tolist()})
     assert "worse by 3" in compare(old, worse, margin="wobble=5%").failures["wobble"][0]
 
 
-def test_how_many_prompts_a_loss_takes_is_said_before_there_is_a_new_version(
-    old: Path, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_power_analysis_needs_only_the_old_version(old: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (found,) = analyze_power(open_versions(str(old)), CompareOptions())
     few, many = found.prompts[DEFAULT_LOSSES[-1]], found.prompts[DEFAULT_LOSSES[0]]
     assert few is not None
@@ -249,7 +250,7 @@ def sound() -> dict[Task, dict[str, StoredScore]]:
         (SOUND, ""),
     ],
 )
-def test_the_gate_sees_without_weights_or_flow_what_people_fear(
+def test_the_gate_detects_common_failures_without_weights_or_flow(
     sound: dict[Task, dict[str, StoredScore]], fault: tuple[str, float], seen: str
 ) -> None:
     old = [Task(scene, 0) for scene in range(10)]
@@ -260,46 +261,46 @@ def test_the_gate_sees_without_weights_or_flow_what_people_fear(
     assert seen in ("", *found.failures)
 
 
-def test_a_margin_is_kept_only_where_that_is_shown(old: Path, tmp_path: Path) -> None:
-    new = rows(tmp_path / "new", {"ours": (10.2 + SPREAD + 0.1 * SPREAD[::-1]).tolist()})
+def test_a_margin_passes_only_if_the_test_is_significant(old: Path, tmp_path: Path) -> None:
+    new = write_scored_run(tmp_path / "new", {"ours": (10.2 + SPREAD + 0.1 * SPREAD[::-1]).tolist()})
     assert compare(old, new).rows[0].verdict == "worse"
     kept = compare(old, new, margin={"wobble": "5%"})
     assert kept.rows[0].margin is not None
     assert kept.rows[0].margin == pytest.approx(0.05 * (10 + SPREAD).mean())
     assert kept.passed
     assert not compare(old, new, margin="wobble=0.1").passed
-    loose = rows(tmp_path / "loose", {"ours": (10 + 3 * SPREAD[::-1]).tolist()})
+    loose = write_scored_run(tmp_path / "loose", {"ours": (10 + 3 * SPREAD[::-1]).tolist()})
     (failure,) = compare(old, loose, margin="wobble=0.5").failures["wobble"]
     assert int(re.findall(r"about (\d+) prompts", failure)[0]) > 12
     assert call("compare", str(old), str(loose), "--margin", "wobble=0.5") == 1
 
 
 @pytest.mark.parametrize("words", ["wobble", "wobble=", "wobble=-1", "wobble=nan%", "=3", "wobble=0"])
-def test_a_margin_that_is_none_is_refused(old: Path, words: str) -> None:
+def test_an_invalid_margin_is_rejected(old: Path, words: str) -> None:
     with pytest.raises(ConfigError, match="METRIC=NUMBER"):
         compare(old, old, margin=words)
 
 
-def test_scores_of_another_kind_are_not_compared(old: Path, tmp_path: Path) -> None:
+def test_scores_with_other_settings_or_lengths_are_not_compared(old: Path, tmp_path: Path) -> None:
     values = {"ours": (9 + SPREAD).tolist()}
-    found = compare(old, rows(tmp_path / "scaled", values, scale=2.0))
+    found = compare(old, write_scored_run(tmp_path / "scaled", values, scale=2.0))
     assert found.rows[0].verdict == "not compared"
     assert "scale = 2.0" in found.failures["wobble"][0]
-    longer = compare(old, rows(tmp_path / "longer", values, frames=20))
+    longer = compare(old, write_scored_run(tmp_path / "longer", values, frames=20))
     assert "different lengths" in longer.failures["wobble"][0]
     assert list_comparison_notes(longer)[0].endswith("videos from 12 prompts.")  # no p-value is mentioned
 
 
-def test_nothing_in_common_is_an_error_with_both_sides(old: Path, tmp_path: Path) -> None:
-    other = rows(tmp_path / "other", {"ours": [1.0]}, seed=3)
+def test_the_error_for_unpaired_runs_describes_both(old: Path, tmp_path: Path) -> None:
+    other = write_scored_run(tmp_path / "other", {"ours": [1.0]}, seed=3)
     with pytest.raises(ConfigError, match=r"12 prompts with the seeds 0.*"):
         compare(old, other)
     with pytest.raises(ConfigError, match="no metric 'warp'"):
         compare(old, old, "warp")
 
 
-def test_seeds_of_other_programs_pair_as_in_a_report(old: Path, tmp_path: Path) -> None:
-    brought = rows(tmp_path / "brought", {"ours": (12 + SPREAD).tolist()}, seed=42)
+def test_external_seeds_are_paired_as_in_a_report(old: Path, tmp_path: Path) -> None:
+    brought = write_scored_run(tmp_path / "brought", {"ours": (12 + SPREAD).tolist()}, seed=42)
     for made in Store(brought).load_records()[0]:
         Store(brought).save(replace(made, source="clip.mp4"))
     found = compare(old, brought)
@@ -310,7 +311,7 @@ def test_seeds_of_other_programs_pair_as_in_a_report(old: Path, tmp_path: Path) 
 def test_a_metric_without_a_margin_says_why_it_was_not_compared(
     old: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    folders = [old, rows(tmp_path / "new", {"ours": (10 + SPREAD + 0.1 * SPREAD[::-1]).tolist()})]
+    folders = [old, write_scored_run(tmp_path / "new", {"ours": (10 + SPREAD + 0.1 * SPREAD[::-1]).tolist()})]
     for folder in folders:
         store = Store(folder)
         about, lacking = store.info(), StoredScore(None, status="skipped", reason="no weights here")
@@ -326,8 +327,8 @@ def test_a_metric_without_a_margin_says_why_it_was_not_compared(
         assert "no weights here" in told
 
 
-def test_every_form_says_the_same(old: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    worse = rows(tmp_path / "worse", {"ours": (12 + SPREAD).tolist()})
+def test_all_output_formats_agree(old: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    worse = write_scored_run(tmp_path / "worse", {"ours": (12 + SPREAD).tolist()})
     junit, markdown = tmp_path / "gate.xml", tmp_path / "gate.md"
     files = ("--junit", str(junit), "--markdown", str(markdown))
     assert call("compare", str(old), str(worse), "--fail-if-worse", "--json", *files) == 1
@@ -345,8 +346,8 @@ def test_every_form_says_the_same(old: Path, tmp_path: Path, capsys: pytest.Capt
     assert call("compare", str(old), str(worse), "--junit", str(tmp_path)) == 2
 
 
-def test_a_name_with_control_characters_is_text_in_every_form(old: Path, tmp_path: Path) -> None:
-    new = rows(tmp_path / "new", {"ours": (12 + SPREAD).tolist()})
+def test_control_characters_are_escaped_in_every_format(old: Path, tmp_path: Path) -> None:
+    new = write_scored_run(tmp_path / "new", {"ours": (12 + SPREAD).tolist()})
     found = replace(compare(old, new), new="\x1b[31m\x00red\ud800 | *new*")
     suite = ElementTree.fromstring(format_comparison_junit(found))
     assert suite.attrib["name"].startswith(r"\x1b[31m\x00red\ud800")
@@ -358,7 +359,7 @@ def test_a_name_with_control_characters_is_text_in_every_form(old: Path, tmp_pat
 def test_noise_and_blur_are_compared_without_a_metric_of_their_own(tmp_path: Path, series: str, metric: str) -> None:
     runs = []
     for name, more in (("old", 0.0), ("new", 0.5)):
-        store = Store(rows(tmp_path / name, {"ours": [1.0] * 12}))
+        store = Store(write_scored_run(tmp_path / name, {"ours": [1.0] * 12}))
         for made, level in zip(store.load_records()[0], (SPREAD + 3).tolist(), strict=True):
             measured = {"noise": [level] * 24, "edge_width": [level] * 24}
             measured[series] = [level + more] * 24
@@ -372,15 +373,15 @@ def test_noise_and_blur_are_compared_without_a_metric_of_their_own(tmp_path: Pat
     assert back == {metric: "not worse"}, "compression takes noise out, too"
 
 
-def test_a_comparison_says_that_it_is_blind_to_noise_where_only_some_videos_tell_it(old: Path, tmp_path: Path) -> None:
+def test_a_note_warns_if_only_some_videos_have_noise_scores(old: Path, tmp_path: Path) -> None:
     assert compare(old, old).notes == ()
-    store = Store(rows(tmp_path / "some", {"ours": SPREAD.tolist()}))
+    store = Store(write_scored_run(tmp_path / "some", {"ours": SPREAD.tolist()}))
     (made, *_) = store.records()
     store.save(replace(made, scores={**made.scores, "exposure": StoredScore(0.0, version="1")}))
     assert "Noise and blur are not compared" in compare(old, store.path).notes[0]
 
 
-def test_what_prompts_could_have_shown_they_show_four_times_out_of_five() -> None:
+def test_the_detectable_difference_has_80_percent_power() -> None:
     rng = np.random.default_rng(0)
     prompts, times, tests = 16, 300, 4
     noise = rng.normal(0, 1, (times, prompts))

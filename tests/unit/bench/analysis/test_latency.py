@@ -1,4 +1,4 @@
-"""Whether videos can be watched while they are made: scripted clocks with known answers, times of others."""
+"""Streaming measurements from scripted clocks and from external timing files."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def chunks(*times: float, frames: int = 8) -> tuple[ChunkTime, ...]:
     return tuple(ChunkTime(seconds, frames) for seconds in times)
 
 
-def made(method: str = "svd", **changes: object) -> Record:
+def make_record(method: str = "svd", **changes: object) -> Record:
     record = Record("k", method, method, Prompt("p", "a fox"), 0, "ok", num_frames=24, height=16, width=16, fps=8.0)
     return replace(record, video_bytes=1, **changes)
 
@@ -79,22 +79,24 @@ def test_the_start_delay_is_the_smallest_without_a_stall() -> None:
         ((), 0, None),
     ],
 )
-def test_the_wait_for_a_new_text(changes: tuple[int, ...], given: int, expected: float | None) -> None:
+def test_prompt_latency_depends_on_chunk_boundaries(
+    changes: tuple[int, ...], given: int, expected: float | None
+) -> None:
     assert prompt_latency(chunks(2.0, 3.0, 5.0), changes, given) == expected
 
 
-def test_only_methods_that_follow_a_text_have_a_wait_for_it() -> None:
+def test_only_methods_that_follow_prompts_have_a_prompt_latency() -> None:
     scenes = Prompt("p", "a fox", changes=(TextChange(8, "a boat"),))
-    own = made(prompt=scenes, chunks=chunks(2.0, 3.0, 5.0))
+    own = make_record(prompt=scenes, chunks=chunks(2.0, 3.0, 5.0))
     found = [video_costs(record)["prompt_latency"] for record in (own, replace(own, follows_prompts=True))]
     assert found == [None, 1.0]
 
 
-def test_every_figure_has_a_column() -> None:
+def test_every_measurement_has_a_column() -> None:
     assert list(LIVE_COSTS) == [*asdict(Playback()), "prompt_latency"]
 
 
-def test_the_meter_keeps_when_each_chunk_was_ready(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_meter_records_when_each_chunk_was_ready(monkeypatch: pytest.MonkeyPatch) -> None:
     now = [100.0]
     monkeypatch.setattr("bench.execution.cost.time", SimpleNamespace(perf_counter=lambda: now[0]))
     meter = CostMeter()
@@ -106,9 +108,9 @@ def test_the_meter_keeps_when_each_chunk_was_ready(monkeypatch: pytest.MonkeyPat
     assert meter.chunks == chunks(2.0, 2.5)
 
 
-def test_records_keep_chunk_times_and_earlier_ones_say_unknown(tmp_path: Path) -> None:
+def test_records_store_chunk_times_and_old_records_have_none(tmp_path: Path) -> None:
     path = tmp_path / "svd/k.json"
-    write_record(path, made(chunks=chunks(1.0, 2.0)))
+    write_record(path, make_record(chunks=chunks(1.0, 2.0)))
     assert read_record(path).chunks == chunks(1.0, 2.0)
     earlier = {
         name: value for name, value in json.loads(path.read_text()).items() if name not in ("chunks", "checksum")
@@ -121,18 +123,18 @@ def test_records_keep_chunk_times_and_earlier_ones_say_unknown(tmp_path: Path) -
 
 
 def test_hardware_is_named_and_never_mixed() -> None:
-    gpu = made("a", machine={"device": "cuda:1 (NVIDIA L4)", "node": "n"}, chunks=chunks(1.0))
-    other = made("b", machine={"device": "cpu", "node": "n", "processor": "AMD EPYC"}, chunks=chunks(1.0))
-    same = made("c", machine={"device": "cuda:0 (NVIDIA L4)", "node": "m"}, chunks=chunks(1.0))
-    given = made("d", source="/x.mp4", machine={"device": "cpu"}, chunks=chunks(1.0))
-    untimed = made("e", machine={"device": "cpu"})
+    gpu = make_record("a", machine={"device": "cuda:1 (NVIDIA L4)", "node": "n"}, chunks=chunks(1.0))
+    other = make_record("b", machine={"device": "cpu", "node": "n", "processor": "AMD EPYC"}, chunks=chunks(1.0))
+    same = make_record("c", machine={"device": "cuda:0 (NVIDIA L4)", "node": "m"}, chunks=chunks(1.0))
+    given = make_record("d", source="/x.mp4", machine={"device": "cpu"}, chunks=chunks(1.0))
+    untimed = make_record("e", machine={"device": "cpu"})
     found = timed_records_by_hardware([gpu, other, same, given, untimed])
     assert {where: [r.method for r in of] for where, of in found.items()} == {
         "AMD EPYC": ["b"],
         "NVIDIA L4": ["a", "c"],
         "unknown hardware": ["d"],
     }
-    assert hardware_name(made(machine={"device": "cpu", "node": "n"})) == "processor of n"
+    assert hardware_name(make_record(machine={"device": "cpu", "node": "n"})) == "processor of n"
 
 
 # -- times that people bring -------------------------------------------------------------------------------------------
@@ -140,7 +142,7 @@ def test_hardware_is_named_and_never_mixed() -> None:
 VIDEOS = ("/v/ours/fox.mp4", "/v/theirs/fox.mp4", "/v/ours/boat.mp4")
 
 
-def listed(folder: Path, text: str) -> dict[str, tuple[ChunkTime, ...]]:
+def write_timing_file(folder: Path, text: str) -> dict[str, tuple[ChunkTime, ...]]:
     file = folder / "chunks.csv"
     file.write_text(text)
     cells = [Cell(str(i), "m", Prompt("p", ""), 0, "", external=ExternalVideo(path)) for i, path in enumerate(VIDEOS)]
@@ -148,13 +150,13 @@ def listed(folder: Path, text: str) -> dict[str, tuple[ChunkTime, ...]]:
 
 
 @pytest.mark.parametrize("name", ["/v/ours/boat.mp4", "ours/boat.mp4", "boat.mp4", "boat", "ours\\boat.mp4"])
-def test_a_list_names_videos_as_people_do(tmp_path: Path, name: str) -> None:
-    found = listed(tmp_path, f"Video;Seconds;Frames\n{name};2,5;8\n{name};3;8\n")
+def test_a_timing_file_accepts_common_ways_to_name_videos(tmp_path: Path, name: str) -> None:
+    found = write_timing_file(tmp_path, f"Video;Seconds;Frames\n{name};2,5;8\n{name};3;8\n")
     assert found == {"/v/ours/boat.mp4": chunks(2.5, 3.0)}
 
 
 def test_videos_that_are_not_scored_are_named(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    assert listed(tmp_path, "video,seconds,frames\nowl,1,8\nboat,1,8\n") == {"/v/ours/boat.mp4": chunks(1.0)}
+    assert write_timing_file(tmp_path, "video,seconds,frames\nowl,1,8\nboat,1,8\n") == {"/v/ours/boat.mp4": chunks(1.0)}
     assert "not among the videos that are scored: owl" in capsys.readouterr().err
 
 
@@ -173,12 +175,12 @@ def test_videos_that_are_not_scored_are_named(tmp_path: Path, capsys: pytest.Cap
         ("", "empty|no rows|names no"),
     ],
 )
-def test_a_list_that_cannot_be_right_is_refused(tmp_path: Path, rows: str, problem: str) -> None:
+def test_an_invalid_timing_file_is_rejected(tmp_path: Path, rows: str, problem: str) -> None:
     with pytest.raises(ConfigError, match=problem):
-        listed(tmp_path, f"video,seconds,frames\n{rows}\n")
+        write_timing_file(tmp_path, f"video,seconds,frames\n{rows}\n")
 
 
-def test_chunk_times_join_scored_videos_and_stay(
+def test_chunk_times_are_added_to_scored_videos_and_persist(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.chdir(tmp_path)

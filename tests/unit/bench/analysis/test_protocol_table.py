@@ -1,4 +1,4 @@
-"""Tables of protocols: our rows among the published ones, totals, deviations, results of others and the way back."""
+"""Protocol tables: measured and published models, totals, deviations, imports and exports."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ MEASURED = {"subject_consistency": 0.95, "flickering": 0.98, "imaging_quality": 
 STATED = {name: 0.2 + 0.01 * place for place, name in enumerate(DIMENSIONS)}
 
 
-def scored(
+def write_scored_run(
     folder: Path, profile: str = "", settings: dict[str, Any] | None = None, rows: tuple[str, ...] = ("ours",)
 ) -> Store:
     """Returns a run of given videos with the scores of `MEASURED`, by the protocol of a profile or of settings."""
@@ -77,7 +77,7 @@ def vbench_results(path: Path, dimensions: dict[str, float], folder: str = "") -
 
 
 def test_a_total_without_all_columns_has_no_value_and_says_why(tmp_path: Path) -> None:
-    found = table(scored(tmp_path / "a", "reward-forcing-60s"))
+    found = table(write_scored_run(tmp_path / "a", "reward-forcing-60s"))
     (row,) = found.rows
     assert row.values["aesthetic_quality"] == pytest.approx(60)
     assert "total" not in row.values
@@ -86,14 +86,14 @@ def test_a_total_without_all_columns_has_no_value_and_says_why(tmp_path: Path) -
 
 
 def test_a_run_without_a_finished_video_is_not_called_comparable(tmp_path: Path) -> None:
-    store = scored(tmp_path / "a", "reward-forcing-60s")
+    store = write_scored_run(tmp_path / "a", "reward-forcing-60s")
     for file in (store.path / "cells").rglob("*.json"):
         file.unlink()
     assert "No model in this run has a finished video." in format_protocol_text(table(store))
 
 
 def test_every_deviation_is_listed(tmp_path: Path) -> None:
-    found = table(scored(tmp_path / "a", "reward-forcing-60s")).deviations
+    found = table(write_scored_run(tmp_path / "a", "reward-forcing-60s")).deviations
     text = "\n".join(found)
     for part in (
         "3 prompts, not",
@@ -105,7 +105,7 @@ def test_every_deviation_is_listed(tmp_path: Path) -> None:
         assert part in text
 
 
-def test_scores_by_the_settings_of_the_protocol_are_no_deviation(tmp_path: Path) -> None:
+def test_scores_with_the_protocol_settings_do_not_deviate(tmp_path: Path) -> None:
     catalog, profile = find_plugins(), load_profile("longlive-interactive")
     settings = metric_settings(catalog, profile)
     own = {name: StoredScore(1.0, settings=score_settings(catalog.metrics[name], settings[name])) for name in settings}
@@ -117,7 +117,7 @@ def test_scores_by_the_settings_of_the_protocol_are_no_deviation(tmp_path: Path)
 
 
 def test_dimensions_of_vbench_are_means_over_their_own_prompts(tmp_path: Path) -> None:
-    store = scored(tmp_path / "a", "vbench")
+    store = write_scored_run(tmp_path / "a", "vbench")
     assert "only that dimension's prompts" in "".join(table(store).deviations)
     first, *others = PROMPTS
     told = [replace(first, tags=("dimension:subject_consistency",)), *others]
@@ -146,17 +146,19 @@ def test_dimensions_of_vbench_are_means_over_their_own_prompts(tmp_path: Path) -
         (VideoRequirements(under_seconds=5.0), (40,), "videos of 5 s, not under 5 s"),
     ],
 )
-def test_lengths_that_a_protocol_asks_for(asked: VideoRequirements, lengths: tuple[int, ...], differs: str) -> None:
+def test_durations_are_checked_against_the_protocol(
+    asked: VideoRequirements, lengths: tuple[int, ...], differs: str
+) -> None:
     assert "".join(_video_deviations(asked, [(frames, 8.0, (16, 16)) for frames in lengths])) == differs
 
 
-def test_videos_unlike_those_of_the_published_rows_deviate(tmp_path: Path) -> None:
-    found = table(scored(tmp_path / "a", "vbench-long")).deviations
+def test_videos_that_differ_from_the_published_ones_deviate(tmp_path: Path) -> None:
+    found = table(write_scored_run(tmp_path / "a", "vbench-long")).deviations
     assert "videos of 3 s, not 30 s" in found
     assert "videos of 16 × 16, not 480p" in found
 
 
-def test_of_several_published_tables_the_one_with_other_videos_is_named() -> None:
+def test_a_deviation_names_the_published_table_that_it_applies_to() -> None:
     rows = [{"source": "A", "videos": {"fps": 8.0}}, {"source": "B", "videos": {"fps": 16.0, "size": [480, 832]}}]
     protocol = read_protocol("mine", {"title": "Mine"}, rows)
     assert protocol is not None
@@ -165,8 +167,8 @@ def test_of_several_published_tables_the_one_with_other_videos_is_named() -> Non
         read_protocol("mine", {"title": "Mine"}, [{"videos": {"numbers": 3}}])
 
 
-def test_a_derived_column_lacks_the_weights_of_the_metric_that_it_is_read_from(tmp_path: Path) -> None:
-    store = scored(tmp_path / "a", "vbench-long")
+def test_a_derived_column_reports_missing_weights_of_its_source_metric(tmp_path: Path) -> None:
+    store = write_scored_run(tmp_path / "a", "vbench-long")
     lacking = StoredScore(None, status="skipped", reason="no weights here")
     for made in store.load_records()[0]:
         store.save(replace(made, scores={**made.scores, "dynamic_degree": lacking, "motion_smoothness": lacking}))
@@ -197,9 +199,9 @@ rows = [["Theirs", 80.0, ""]]
 """
 
 
-def test_a_protocol_of_ones_own_without_deviations(tmp_path: Path) -> None:
+def test_a_custom_protocol_without_deviations(tmp_path: Path) -> None:
     settings = tomllib.loads(OWN.format(fingerprint=prompts_fingerprint(prompt.text for prompt in PROMPTS)))
-    store = scored(tmp_path / "a", settings=settings, rows=("svd", "ours"))
+    store = write_scored_run(tmp_path / "a", settings=settings, rows=("svd", "ours"))
     found = table(store)
     assert found.rows[0].values["both"] == pytest.approx((95 + 62) / 2)
     assert found.deviations == ()
@@ -220,8 +222,8 @@ def test_a_protocol_of_ones_own_without_deviations(tmp_path: Path) -> None:
     assert "subject_consistency_mean" not in heads
 
 
-def test_rows_and_columns_stand_as_they_were_chosen(tmp_path: Path) -> None:
-    store = scored(tmp_path / "a", "reward-forcing-60s", rows=("ours", "base"))
+def test_models_and_columns_follow_the_selection(tmp_path: Path) -> None:
+    store = write_scored_run(tmp_path / "a", "reward-forcing-60s", rows=("ours", "base"))
     methods = "LongLive,base,ours=Ours (1.3B)"
     sources = gather([store], methods=methods)
     report = build_full_report(sources, ReportOptions(methods=methods, metrics="drift,aesthetic_quality=Beauty"))
@@ -244,7 +246,7 @@ def test_a_known_list_that_repeats_prompts_is_no_deviation(tmp_path: Path, monke
         "Ours", prompts_fingerprint([*texts, texts[0]]), {}, known_lists.compute_short_hashes(texts)
     )
     settings = tomllib.loads(OWN.format(fingerprint=whole.sha256).replace("number = 3", "number = 4"))
-    store = scored(tmp_path / "a", settings=settings)
+    store = write_scored_run(tmp_path / "a", settings=settings)
     assert "3 prompts, not 4: our three" in table(store).deviations[0]
     monkeypatch.setattr(known_lists, "load_known_lists", lambda: (whole,))
     assert table(store).deviations == ()
@@ -262,15 +264,15 @@ def test_a_known_list_that_repeats_prompts_is_no_deviation(tmp_path: Path, monke
         ({"asked": {"frame": 3}}, "unknown key 'frame'"),
     ],
 )
-def test_a_wrong_table_is_refused(change: dict[str, Any], words: str) -> None:
+def test_an_invalid_table_definition_is_rejected(change: dict[str, Any], words: str) -> None:
     with pytest.raises(ConfigError, match=words):
         read_protocol("mine", {"title": "Mine", **change}, ())
     with pytest.raises(ConfigError, match="unknown column"):
         read_protocol("mine", {"title": "Mine"}, [{"columns": ["b"], "rows": []}])
 
 
-def test_imported_dimensions_make_the_totals_whole(tmp_path: Path) -> None:
-    store = scored(tmp_path / "a")
+def test_imported_dimensions_complete_the_totals(tmp_path: Path) -> None:
+    store = write_scored_run(tmp_path / "a")
     found = table(store, str(vbench_results(tmp_path / "x_eval_results.json", STATED)))
     own = {"subject_consistency": 0.95, "temporal_flickering": 0.98, "imaging_quality": 0.62, "aesthetic_quality": 0.6}
     expected = final_scores({**STATED, **own})
@@ -281,14 +283,14 @@ def test_imported_dimensions_make_the_totals_whole(tmp_path: Path) -> None:
 
 
 def test_imported_dimensions_are_columns_of_the_videos(tmp_path: Path) -> None:
-    store = scored(tmp_path / "a")
+    store = write_scored_run(tmp_path / "a")
     sources = gather([store], imports=[str(vbench_results(tmp_path / "x.json", {"color": 0.5}, "C:\\\\out\\\\"))])
     assert [metric.title for metric in sources.info.metrics][-1] == "Color (imported)"
     assert {record.scores["color"].value for record in sources.records} == {0.5}
 
 
-def test_results_off_their_scale_are_refused_by_name(tmp_path: Path) -> None:
-    store = scored(tmp_path / "a")
+def test_out_of_range_results_are_rejected_by_name(tmp_path: Path) -> None:
+    store = write_scored_run(tmp_path / "a")
     off = vbench_results(tmp_path / "x.json", {"color": 0.5, "overall_consistency": 320.0})
     with pytest.raises(ConfigError, match="overall_consistency of ours is 320, but must be between 0 and 1"):
         gather([store], imports=[f"ours={off}"])
@@ -296,16 +298,16 @@ def test_results_off_their_scale_are_refused_by_name(tmp_path: Path) -> None:
     assert any("is 320" in note for note in gather([store]).notes)
 
 
-def test_kept_results_are_shown_by_later_reports(tmp_path: Path) -> None:
-    store = scored(tmp_path / "a")
+def test_saved_imports_appear_in_later_reports(tmp_path: Path) -> None:
+    store = write_scored_run(tmp_path / "a")
     save_results(str(vbench_results(tmp_path / "x.json", {"color": 0.5})), store.path)
     assert "color" in gather([store]).records[0].scores
     save_results(str(vbench_results(tmp_path / "y.json", {"scene": 0.5}, "other")), store.path)
     assert any("Imported results are not shown" in note for note in gather([store]).notes)
 
 
-def test_results_that_fit_two_rows_need_a_name(tmp_path: Path) -> None:
-    store = scored(tmp_path / "a", rows=("ours", "theirs"))
+def test_results_that_match_two_models_need_a_name(tmp_path: Path) -> None:
+    store = write_scored_run(tmp_path / "a", rows=("ours", "theirs"))
     file = vbench_results(tmp_path / "x.json", {"color": 0.5})
     with pytest.raises(ConfigError, match="Use --import MODEL=FILE"):
         gather([store], imports=[str(file)])
@@ -323,7 +325,7 @@ def test_a_file_without_results_is_refused(tmp_path: Path, text: str) -> None:
         load_results(tmp_path / "x.json")
 
 
-def test_ratings_of_helios_stand_in_its_own_table(tmp_path: Path) -> None:
+def test_helios_ratings_use_the_helios_table(tmp_path: Path) -> None:
     ratings = {"aesthetic": 9, "motion_amplitude": 3, "motion_smoothness": 10, "naturalness": 7, "semantic": 8}
     drifts = {
         "drifting_aesthetic": 8,
@@ -333,7 +335,7 @@ def test_ratings_of_helios_stand_in_its_own_table(tmp_path: Path) -> None:
     }
     file = tmp_path / "all.json"
     file.write_text(json.dumps({"models": {"ours": {**ratings, **drifts}, "another": ratings}}))
-    found = table(scored(tmp_path / "a"), str(file))
+    found = table(write_scored_run(tmp_path / "a"), str(file))
     assert found.protocol.name == "helios"
     assert "aesthetic" not in found.rows[0].imported  # measured: a mean of 0.6 earns 8, where the file says 9
     assert found.rows[0].values["total_without_throughput"] == pytest.approx(8.247 - 0.03)
@@ -341,13 +343,13 @@ def test_ratings_of_helios_stand_in_its_own_table(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(("gpu", "differs"), [("NVIDIA H100 80GB HBM3", False), ("NVIDIA L4", True)])
 def test_speeds_come_from_the_times_of_the_chunks(tmp_path: Path, gpu: str, differs: bool) -> None:
-    untimed = table(scored(tmp_path / "a", "helios"))
+    untimed = table(write_scored_run(tmp_path / "a", "helios"))
     assert "with `score --timing`): Throughput (FPS)" in "".join(untimed.deviations)
     for profile, expected in (
         ("helios", {"throughput_fps": 21.2, "throughput_score": 7}),
         ("self-forcing", {"throughput_fps": 21.2, "latency_s": 0.5}),
     ):
-        store = scored(tmp_path / profile, profile)
+        store = write_scored_run(tmp_path / profile, profile)
         for made in store.load_records()[0]:
             store.save(replace(made, chunks=(ChunkTime(0.5, 12), ChunkTime(24 / 21.2, 12)), timed_on=gpu))
         found = table(store)
@@ -355,15 +357,15 @@ def test_speeds_come_from_the_times_of_the_chunks(tmp_path: Path, gpu: str, diff
         assert ("Throughput (FPS)" in "".join(found.deviations)) == differs
 
 
-def test_real_results_of_others_are_read() -> None:
+def test_real_result_files_are_parsed() -> None:
     folder = handed("lists", "results")
     for path in folder.glob("*.json"):
         if "full_info" not in path.name:
             assert any(load_results(path).means.values())
 
 
-def test_what_is_exported_can_be_imported(tmp_path: Path) -> None:
-    store = scored(tmp_path / "a")
+def test_exported_results_can_be_imported(tmp_path: Path) -> None:
+    store = write_scored_run(tmp_path / "a")
     write_report(store, options=ReportOptions(export="vbench"))
     (file,) = (store.path / "report" / "vbench").glob("*.json")
     results = load_results(file)
@@ -378,7 +380,7 @@ def test_vbench_longs_dynamic_degree_is_read_from_the_stored_series(tmp_path: Pa
     series = {"top5": pairs, "frame": list(range(31)), "step": [1.0], "threshold": [6.0]}
     assert moving_clips(series, 32, 8.0) == (1, 2)
     assert moving_clips({**series, "threshold": [None]}, 32, 8.0) == (0, 0)
-    store = scored(tmp_path / "a")
+    store = write_scored_run(tmp_path / "a")
     about = store.info()
     store.open(replace(about, metrics=(MetricInfo("dynamic_degree", "Dynamic", "", "higher", "3"),)))
     for prompt in PROMPTS:

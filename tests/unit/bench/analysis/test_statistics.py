@@ -1,4 +1,4 @@
-"""`bench.analysis.stats.intervals`: means that lose nothing, intervals that cover, tests that count exactly."""
+"""Summaries, bootstrap intervals, paired sign-flip tests and Holm's correction."""
 
 from itertools import product
 
@@ -70,7 +70,7 @@ def test_interval_is_the_same_every_time_and_moves_with_the_seed() -> None:
     assert first != bootstrap_interval(values, range(12), seed=4)
 
 
-def test_interval_covers_the_true_mean_about_as_often_as_it_says() -> None:
+def test_interval_has_nominal_coverage() -> None:
     rng = np.random.default_rng(0)
     covered = 0
     for trial in range(150):
@@ -136,7 +136,7 @@ def test_one_shared_prompt_rules_nothing_out() -> None:
     assert (test.difference, test.p_holm, test.low, test.high) == (2.0, 1.0, None, None)
 
 
-def test_an_interval_never_says_something_else_than_the_p_value_beside_it() -> None:
+def test_intervals_agree_with_their_p_values() -> None:
     """Both come from the same flips, at the level that the correction leaves to each test."""
     rng, told = np.random.default_rng(0), set()
     for prompts in (5, 6, 9, 16):
@@ -150,7 +150,7 @@ def test_an_interval_never_says_something_else_than_the_p_value_beside_it() -> N
     assert told == {True, False}
 
 
-def test_the_interval_of_a_difference_covers_it_about_as_often_as_it_says() -> None:
+def test_the_interval_of_a_difference_has_nominal_coverage() -> None:
     values = np.random.default_rng(1).normal(1.0, 1.0, size=(200, 20))
     found = [paired_tests(row[None], np.zeros((1, 20)), range(20))[0] for row in values]
     assert 0.91 <= np.mean([test.low <= 1.0 <= test.high for test in found]) <= 0.99
@@ -168,7 +168,7 @@ def test_holm_only_raises_and_keeps_the_order(p_values: list[float]) -> None:
     assert [a for _, a in sorted(zip(p_values, adjusted, strict=True))] == sorted(adjusted)
 
 
-def test_rows_are_summarised_as_if_alone() -> None:
+def test_batched_summaries_equal_single_summaries() -> None:
     rng = np.random.default_rng(3)
     table, prompts = rng.normal(size=(6, 20)), [f"p{i // 2}" for i in range(20)]
     table[1, 4] = table[2, 4] = table[3] = np.nan
@@ -180,7 +180,7 @@ def test_rows_are_summarised_as_if_alone() -> None:
     assert [found.undefined for found in together] == [0, 1, 1, 20, 0, 0]
 
 
-def test_resamples_drawn_in_blocks_are_those_drawn_at_once() -> None:
+def test_blocked_resampling_equals_unblocked_resampling() -> None:
     values = np.random.default_rng(4).normal(size=40)
     draws = np.random.default_rng(0).integers(0, 40, size=(4000, 40))
     counts = np.array([np.bincount(draw, minlength=40) for draw in draws])
