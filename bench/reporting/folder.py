@@ -6,7 +6,7 @@ outside its folder.
 Example:
     >>> folder = ReportFolder(Path("report"))            # doctest: +SKIP
     >>> folder.write_text("table1.md", "# Table 1\n")   # doctest: +SKIP
-    >>> folder.drop_others()                             # doctest: +SKIP
+    >>> folder.remove_stale_files()                      # doctest: +SKIP
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 r"""Jinja environments for the templates in `page/`, and the report's Markdown files.
 
 Example:
-    >>> markdown_text("a_b | c")
+    >>> escape_markdown("a_b | c")
     'a\\_b \\| c'
 """
 

@@ -4,7 +4,7 @@ A string that starts like a formula gets a leading apostrophe, and control chara
 `load` keep the original strings.
 
 Example:
-    >>> frame_csv(pd.DataFrame({"method": ["=still"], "mean": [None]})).splitlines()
+    >>> format_csv(pd.DataFrame({"method": ["=still"], "mean": [None]})).splitlines()
     ['method,mean', "'=still,"]
 """
 
@@ -40,7 +40,7 @@ def escape_csv_cell(cell: object) -> object:
     r"""Strip control characters from a string and prevent its evaluation as a formula. Other values are unchanged.
 
     Example:
-        >>> harmless("=1+1"), harmless("-0.5"), harmless("\x1b[1mbold"), harmless(-0.5)
+        >>> escape_csv_cell("=1+1"), escape_csv_cell("-0.5"), escape_csv_cell("\x1b[1mbold"), escape_csv_cell(-0.5)
         ("'=1+1", '-0.5', 'bold', -0.5)
     """
     if not isinstance(cell, str):

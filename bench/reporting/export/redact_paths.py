@@ -1,7 +1,7 @@
 """Remove local directory names and host names from a bundle, because they can identify its author.
 
 Example:
-    >>> Shortener(["/home/ada/videos"]).redact_text("/home/ada/videos/fox.mp4 is cut off")
+    >>> PathRedactor(["/home/ada/videos"]).redact_text("/home/ada/videos/fox.mp4 is cut off")
     'fox.mp4 is cut off'
 """
 

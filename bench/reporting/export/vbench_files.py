@@ -2,8 +2,10 @@
 
 Example:
     >>> from bench.store.records import StoredScore
-    >>> video_result("dynamic_degree", StoredScore(2.5, {"dynamic": True})), video_result("color", StoredScore(0.5))
-    (True, 0.5)
+    >>> to_vbench_value("dynamic_degree", StoredScore(2.5, {"dynamic": True}))
+    True
+    >>> to_vbench_value("color", StoredScore(0.5))
+    0.5
 """
 
 from __future__ import annotations

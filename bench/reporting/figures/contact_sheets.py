@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import textwrap
+import zlib
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 from urllib.parse import quote
@@ -69,7 +70,7 @@ def _draw_sheet(rows: Sequence[tuple[str, Preview]], name: str, folder: ReportFo
     for place, strip in enumerate(strips, start=1):
         sheet.paste(strip, (MARGIN + TEXT_WIDTH, MARGIN + ROW_PITCH * place - STRIP_HEIGHT))
     with folder.replacing(name) as temporary:
-        sheet.save(temporary, format="PNG", compress_level=1)
+        sheet.save(temporary, format="PNG", compress_type=zlib.Z_RLE)  # The fastest strategy that suits photos.
 
 
 def _draw_captions(captions: Sequence[str], height: int) -> Image:

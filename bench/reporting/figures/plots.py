@@ -73,6 +73,7 @@ RC_PARAMS = {
     "axes.titley": 1.0,  # Automatic placement would measure every tick label again in each draw.
     "grid.color": "#e2e8f0",
     "text.color": "#0f172a",
+    "text.hinting": "no_hinting",  # Hinting is slow, and does not affect SVG and PDF.
     "xtick.color": "#475569",
     "ytick.color": "#475569",
 }

@@ -1,7 +1,7 @@
 """Render the report's HTML page, a single file that opens from disk and links to the figures and previews beside it.
 
 Example:
-    >>> page(report, figures, previews, sample, links)[:15]   # doctest: +SKIP
+    >>> render_page(report, figures, previews, sample, links)[:15]   # doctest: +SKIP
     '<!doctype html>'
 """
 
@@ -161,7 +161,7 @@ def group_figures(figures: Mapping[str, SavedFigure]) -> dict[str, list[SavedFig
     """Return the figures by the part of the page that shows them. Only "over time" is visible without a click.
 
     Example:
-        >>> parts = figures_by_part({name: name for name in ("curve-mawe", "window-mawe", "seams", "live-1")})
+        >>> parts = group_figures({name: name for name in ("curve-mawe", "window-mawe", "seams", "live-1")})
         >>> parts["over time"], parts["curve"], parts["live"], parts["more"]
         (['window-mawe'], ['curve-mawe'], ['live-1'], ['seams'])
     """

@@ -1,7 +1,7 @@
 r"""Build the JSON that the page's scripts read: the preview, scores and curves of each video.
 
 Example:
-    >>> print(as_script({"prompt": "<b>"}))
+    >>> print(to_script_json({"prompt": "<b>"}))
     {"prompt":"\u003cb\u003e"}
 """
 

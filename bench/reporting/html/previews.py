@@ -4,9 +4,9 @@ Each video is decoded once for both files. The files are named after the video's
 them. A video that cannot be previewed gets a note on the page and does not fail the report.
 
 Example:
-    >>> preview_size(64, 64), preview_size(720, 720), preview_size(480, 853)
+    >>> compute_preview_size(64, 64), compute_preview_size(720, 720), compute_preview_size(480, 853)
     ((128, 128), (384, 384), (216, 384))
-    >>> frames_over_time(240)
+    >>> choose_strip_frames(240)
     (0, 30, 60, 90, 120, 149, 179, 209, 239)
 """
 

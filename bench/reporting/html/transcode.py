@@ -25,8 +25,8 @@ KEYFRAME_INTERVAL = 12
 
 X264_OPTIONS = {
     "preset": "ultrafast",
-    "x264-params": "cabac=1:deblock=0,0",  # Off in the preset, but cheap, and they keep files small and smooth.
-    "crf": "28",  # Compression artifacts stay weaker than the models' own artifacts.
+    "x264-params": "deblock=0,0",  # The preset disables this cheap filter, which hides block edges.
+    "crf": "30",  # Compression artifacts stay weaker than the models' own artifacts.
     "bf": "0",  # Without B-frames, stepping one frame forward decodes one frame.
     "flags": "bitexact",
 }
@@ -98,7 +98,7 @@ def encode_preview(frames: Iterable[VideoFrame], path: Path, size: tuple[int, in
                 "yuv420p",
                 dst_colorspace=Colorspace.ITU601,
                 dst_color_range=ColorRange.MPEG,
-                interpolation="POINT" if height >= frame.height else "BILINEAR",
+                interpolation="POINT" if height >= frame.height else "AREA",
                 threads=1,
             )
             scaled.pts = index
@@ -115,6 +115,8 @@ def _open_video(path: Path) -> Any:
     for stream in container.streams.video:
         if stream.codec_context is not None:
             stream.codec_context.thread_count = 1  # Previews are already written in parallel.
+            # No other frame depends on these frames, and downscaling hides their unfiltered block edges.
+            stream.codec_context.options = {"skip_loop_filter": "noref"}
     return container
 
 

@@ -1,7 +1,7 @@
 """Describe the breaks of a video in words.
 
 Example:
-    >>> breaks_text([])
+    >>> format_breaks([])
     'No break found.'
 """
 
@@ -36,7 +36,7 @@ def describe_skipped_checks(reasons: Mapping[str, str]) -> list[str]:
     """Return a sentence for every check that was skipped, given the reason by metric name.
 
     Example:
-        >>> not_looked_for({"scuts": "the video has one frame"})
+        >>> describe_skipped_checks({"scuts": "the video has one frame"})
         ['Not checked: scuts (the video has one frame).']
     """
     checks = {gauge.metric: f"whether {KINDS[gauge.kind]}" for gauge in GAUGES}

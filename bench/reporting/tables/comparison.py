@@ -1,7 +1,7 @@
 """Format the comparison of two model versions as plain text, Markdown, JSON or JUnit XML.
 
 Example:
-    >>> signed(0.5), signed(-0.5), signed(None)
+    >>> format_difference(0.5), format_difference(-0.5), format_difference(None)
     ('+0.50', '-0.50', '–')
 """
 

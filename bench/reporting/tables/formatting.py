@@ -1,9 +1,9 @@
 """Format numbers, scores and model names, and group rows, in the same way for every output format.
 
 Example:
-    >>> shown_value(6069.7), shown_value(52.34), shown_value(0.04), shown_value(0.00123), shown_value(None)
+    >>> format_value(6069.7), format_value(52.34), format_value(0.04), format_value(0.00123), format_value(None)
     ('6069.7', '52.34', '0.04', '0.0012', '–')
-    >>> shown_value(0.98645, "cosine"), shown_value(0.00004, "cosine")
+    >>> format_value(0.98645, "cosine"), format_value(0.00004, "cosine")
     ('0.9865', '4e-05')
 """
 
@@ -63,7 +63,7 @@ def format_cost(value: float | None) -> str:
     """Format a cost. Positive values below 0.001 are negligible and appear as "< 0.001".
 
     Example:
-        >>> shown_cost(0.0000081), shown_cost(0.018), shown_cost(0.0)
+        >>> format_cost(0.0000081), format_cost(0.018), format_cost(0.0)
         ('< 0.001', '0.018', '0.00')
     """
     return "< 0.001" if value is not None and 0 < value < 0.001 else format_value(value)

@@ -3,7 +3,7 @@ r"""Format the score and cost tables as LaTeX with booktabs, scaled down to the 
 Captions explain the marks in a table. The report's other notes are written as comments above the table.
 
 Example:
-    >>> print(tex("50 % of $x_1"))
+    >>> print(escape_latex("50 % of $x_1"))
     50 \% of \$x\_1
 """
 

@@ -1,7 +1,7 @@
 """Plain text tables for the terminal.
 
 Example:
-    >>> print(text_table([("name", "title"), ("still", "Still")]))
+    >>> print(format_text_table([("name", "title"), ("still", "Still")]))
     name   title
     still  Still
 """

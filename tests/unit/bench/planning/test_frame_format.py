@@ -111,8 +111,8 @@ def test_plan_and_report_name_the_same_options(
     assert "To make them match, pass --size 32x32 --frames 18" in capsys.readouterr().err
     page = bench.report(tmp_path / "out").read_text(encoding="utf-8")
     assert "score them with --size 32x32 --frames 18" in page
-    assert "≠ not compared with the other models" in page
-    assert "no difference is significant" not in page
+    assert "≠ marks scores that are not compared with the other models" in page
+    assert "No difference is significant" not in page
 
 
 def test_the_plan_suggests_the_remaining_format_options(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
