@@ -55,7 +55,7 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from generators.api import Request, Start, method
+from generators.api import InitialChunk, Request, method
 
 
 @method(name="drift", title="Drift", paper="", licence="none", continues_start=True)
@@ -65,7 +65,7 @@ class Drift:
 
     speed: int = 2
 
-    def generate(self, request: Request, start: Start):
+    def generate(self, request: Request, start: InitialChunk):
         for shift in range(1, request.num_frames - len(start.frames) + 1):
             yield np.roll(start.frames[-1:], self.speed * shift, axis=2)
 '''

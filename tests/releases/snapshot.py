@@ -93,7 +93,7 @@ def setting_classes(root):
     classes = {section: resolve_name(reference) for section, reference in registered_classes(root).items()}
     profile = import_module("bench.config.profile" if (root / "bench/config").is_dir() else "bench.profile")
     classes["video"] = vars(profile).get("VideoSettings") or profile.Video
-    classes["run"] = profile.Run
+    classes["run"] = vars(profile).get("RunSettings") or profile.Run
     classes["first_chunk"] = resolve_name("generators.first_chunk:FirstChunk")
     return classes
 

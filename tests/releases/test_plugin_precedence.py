@@ -49,7 +49,7 @@ def test_profile_section_wins_over_a_later_method():
 
 def test_installed_metric_wins_over_a_later_name_only(monkeypatch):
     installed = [EntryPoint(name, "their_package:Metric", "bench.metrics") for name in ("degradation", "mawe")]
-    monkeypatch.setattr(metrics.named, "announced", lambda group: installed)
+    monkeypatch.setattr(metrics.registry, "find_entry_points", lambda group: installed)
     found = metrics.registry.metric_entry_points()
     assert found["degradation"].value == "their_package:Metric"
     assert found["mawe"].value == metrics.BUILT_IN["mawe"]
