@@ -128,7 +128,7 @@ def test_scores_are_converted_to_plain_values(score: Score, expected: Score) -> 
         (Score(torch.ones(())), "m returned the value Tensor"),  # type: ignore[arg-type]
         (Score(1.0, {"p": [1]}), "m returned parts['p'] list [1]"),  # type: ignore[dict-item]
         (Score(1.0, {"p": 10**400}), "m returned parts['p'] int"),
-        (Score(1.0, {1: 1}), "under 1"),  # type: ignore[dict-item]
+        (Score(1.0, {1: 1}), "with the key 1"),  # type: ignore[dict-item]
         (Score(1.0, [1]), "m returned list for parts or series"),  # type: ignore[arg-type]
         (Score(1.0, {}, {"v": np.ones((2, 2))}), "an array of shape [2, 2]"),  # type: ignore[dict-item]
         (Score(1.0, {}, {"v": ["a"]}), "m returned series['v'] str 'a'"),  # type: ignore[list-item]

@@ -148,7 +148,7 @@ def test_corrupt_records_are_listed_and_the_others_are_read(store: Store) -> Non
 
 
 def test_other_schemas_and_missing_runs_are_refused(tmp_path: Path, store: Store) -> None:
-    with pytest.raises(StoreError, match="not found; make it with"):
+    with pytest.raises(StoreError, match="not found; create it with"):
         Store(tmp_path / "none").info()
     path = store.path / "run.json"
     path.write_text(json.dumps({**json.loads(path.read_text()), "schema": SCHEMA + 1}))
