@@ -101,7 +101,7 @@ def test_damaged_frames_are_said_and_refused_on_request(here: Path, capsys: pyte
     assert "more corrupt frames than the 1 allowed" in content["videos"][0]["reason"]
 
 
-@pytest.mark.parametrize("kind", ["fifo", "playlist", "socket", "ties", "folder of ppm"])
+@pytest.mark.parametrize("kind", ["fifo", "playlist", "socket", "ties", "folder of tga"])
 def test_what_is_no_video_is_refused_at_once_and_the_others_scored(here: Path, kind: str) -> None:
     path = Path("no video")
     if kind == "fifo":
@@ -113,13 +113,13 @@ def test_what_is_no_video_is_refused_at_once_and_the_others_scored(here: Path, k
             opened.bind(str(path))
     else:
         path.mkdir()
-        names = ("frame_1.png", "frame_01.png") if kind == "ties" else ("a.ppm", "b.ppm")
+        names = ("frame_1.png", "frame_01.png") if kind == "ties" else ("a.tga", "b.tga")
         for name in names:
             shutil.copy("pictures/0.png", path / name)
     content = score(str(path), "a.mkv", code=1)
     assert [video["status"] for video in content["videos"]] == ["failed", "ok"]
     words = {"fifo": "a pipe", "playlist": "playlist", "socket": "socket", "ties": "same number"}
-    assert words.get(kind, "It contains .ppm") in content["videos"][0]["reason"]
+    assert words.get(kind, "It contains .tga") in content["videos"][0]["reason"]
 
 
 def test_scores_are_given_where_the_cache_cannot_be(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
