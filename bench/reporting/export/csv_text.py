@@ -4,6 +4,7 @@ A string that starts like a formula gets a leading apostrophe, and control chara
 `load` keep the original strings.
 
 Example:
+    >>> import pandas as pd
     >>> format_csv(pd.DataFrame({"method": ["=still"], "mean": [None]})).splitlines()
     ['method,mean', "'=still,"]
 """
