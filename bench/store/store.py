@@ -392,7 +392,7 @@ def find_latest_run(results: Path) -> Path:
     """Return the most recently used results folder. The time in run.json decides, because copying changes mtimes."""
     runs = [folder for folder in list_visible(results) if Store(folder).exists()]
     if not runs:
-        raise StoreError(f"{results}: no run found; {CREATE_RUN_HINT}, or choose a folder with --out")
+        raise StoreError(f"{results}: no run found; {CREATE_RUN_HINT}, or name its results folder")
     return max(runs, key=_last_used)
 
 

@@ -17,7 +17,7 @@ from metrics.stability.severity import find_onset
 
 __all__ = ["StableTime"]
 
-UNKNOWN_RATE = "stable time is measured in seconds, but the video has no frame rate; pass one with --fps"
+UNKNOWN_RATE = "stable time is measured in seconds, but the video states no frame rate; pass one with --fps"
 
 
 @metric(

@@ -40,7 +40,7 @@ MIN_STAGNANT_FRACTION = 0.9
 END_SAMPLES = 2 * SAMPLES_PER_SECOND
 """A segment ends the video if it reaches into this many final samples. The last chunk often has artifacts."""
 
-UNKNOWN_RATE = "stagnation is measured over seconds, but the video has no frame rate; pass one with --fps"
+UNKNOWN_RATE = "stagnation is measured over seconds, but the video states no frame rate; pass one with --fps"
 TOO_SHORT = "stagnation compares frames with each other, which needs at least two frames"
 
 
