@@ -20,7 +20,7 @@ import pytest
 
 TESTS = Path(__file__).resolve().parent
 REPOSITORY = TESTS.parent
-BESIDE = REPOSITORY.parent / "shared"
+SHARED_DATA = REPOSITORY.parent / "shared"
 
 # The same examples in every run, and none that fails because the machine is busy.
 hypothesis.settings.register_profile(
@@ -94,12 +94,12 @@ def golden_roots() -> list[Path]:
     """Returns the folders of golden data that there are, the first one to be asked first."""
     named = os.environ.get("LONGVIDEO_GOLDEN", "")
     folders = [Path(named)] if named else []
-    return [folder for folder in [*folders, TESTS / "golden", BESIDE / "golden"] if folder.is_dir()]
+    return [folder for folder in [*folders, TESTS / "golden", SHARED_DATA / "golden"] if folder.is_dir()]
 
 
 def handed(*parts: str) -> Path:
     """Returns the path of files of others, such as `handed("clips")`; skips the test where they are not here."""
-    path = BESIDE.joinpath(*parts)
+    path = SHARED_DATA.joinpath(*parts)
     if not path.exists():
         pytest.skip(f"{'/'.join(parts)} is not beside the repository", allow_module_level=True)
     return path

@@ -23,29 +23,29 @@ from bench import load
 from bench.analysis.scores import Scores
 from bench.errors import ConfigError
 from bench.studies.ablation_tables import PLACE, differences, means
-from bench.studies.attribute_accuracy import named_rightly
-from bench.studies.mini_figures import draw_sheet
+from bench.studies.attribute_accuracy import check_attributes
+from bench.studies.mini_figures import draw_contact_sheet
 from generators.api import Frames
 from generators.mini.grammar import parse
 from metrics import read_frames
 
-DOCUMENT = Path("docs/streaming-t2v")
+FIGURE_DIR = Path("docs/streaming-t2v")
 """Where the pictures of docs/ablations.md lie, from the root of the repository."""
 
-SCORED = ("--metrics", "mawe,scuts,clip,seams,stillness")
+METRIC_OPTIONS = ("--metrics", "mawe,scuts,clip,seams,stillness")
 
 STUDIES: Mapping[str, Sequence[str]] = {
-    "memories": ("streaming_t2v,ablations,naive,still,truth", "--prompts", "16", "--seeds", "0,1", *SCORED),
+    "memories": ("streaming_t2v,ablations,naive,still,truth", "--prompts", "16", "--seeds", "0,1", *METRIC_OPTIONS),
     "forgetting": ("streaming_t2v,streaming_t2v_no_apm", "--prompts", "8", "--frames", "1200", "--metrics", "clip"),
-    "transformer": ("opensora,streaming_opensora", "--prompts", "8", *SCORED),
+    "transformer": ("opensora,streaming_opensora", "--prompts", "8", *METRIC_OPTIONS),
 }
 """What `bench run --methods` takes for each study; the first method is what the others are compared with."""
 
-SECOND = 10
+FRAMES_PER_SECOND = 10
 """Frames of the miniature world."""
 
 
-def finished(words: Sequence[str], run: Path) -> Scores:
+def run_and_load(words: Sequence[str], run: Path) -> Scores:
     """Returns the scores of a run, after making and scoring the videos that are missing."""
     command = ["-m", "bench", "run", "--profile", "mini", "--out", str(run), "--methods", *words]
     subprocess.run([sys.executable, *command], check=True)  # noqa: S603 - ours
@@ -53,26 +53,28 @@ def finished(words: Sequence[str], run: Path) -> Scores:
     return Scores(scores[scores.frames.notna()])
 
 
-def columns_of(scores: Scores, *, long: bool) -> pd.DataFrame:
+def compute_columns(scores: Scores, *, long: bool) -> pd.DataFrame:
     """Returns the columns of a study: scores and CLIP's drift, and of long videos what their last ten seconds show."""
     table = scores.pivot_table("value", PLACE, "metric", sort=False)
     cosines = scores.series("clip").query("series == 'cosine'").groupby(PLACE).value
-    table["CLIP drift"] = 100 * cosines.agg(lambda own: own.tail(5 * SECOND).mean() - own.head(5 * SECOND).mean())
+    table["CLIP drift"] = 100 * cosines.agg(
+        lambda own: own.tail(5 * FRAMES_PER_SECOND).mean() - own.head(5 * FRAMES_PER_SECOND).mean()
+    )
     if not long:
         table["optical flow score"] = scores.series("mawe").query("series == 'motion'").groupby(PLACE).value.mean()
         return table
-    table["CLIP of the last 10 s"] = 100 * cosines.agg(lambda own: own.tail(10 * SECOND).mean())
-    named = scores.drop_duplicates(PLACE).set_index(PLACE).apply(_named_at_the_end, axis=1)
+    table["CLIP of the last 10 s"] = 100 * cosines.agg(lambda own: own.tail(10 * FRAMES_PER_SECOND).mean())
+    named = scores.drop_duplicates(PLACE).set_index(PLACE).apply(_final_attribute_accuracy, axis=1)
     return table.join(named.add_suffix(" named rightly, %"))
 
 
-def _named_at_the_end(video: pd.Series) -> pd.Series[float]:
+def _final_attribute_accuracy(video: pd.Series) -> pd.Series[float]:
     """Returns in how many percent of the last ten seconds the first thing has its colour, and its shape."""
-    seconds = np.array_split(_frames(video.video)[-10 * SECOND :], 10)
-    return 100 * pd.DataFrame(named_rightly(one, parse(video.prompt), ["colour", "shape"]) for one in seconds).mean()
+    seconds = np.array_split(_read_video(video.video)[-10 * FRAMES_PER_SECOND :], 10)
+    return 100 * pd.DataFrame(check_attributes(one, parse(video.prompt), ["colour", "shape"]) for one in seconds).mean()
 
 
-def _frames(video: str) -> Frames:
+def _read_video(video: str) -> Frames:
     return np.concatenate([*read_frames(video)])
 
 
@@ -83,23 +85,25 @@ def main(arguments: Sequence[str] | None = None) -> None:
     parser.add_argument("run", type=Path, help="folder of the run")
     more = "one more row: the first method with them"
     parser.add_argument("--variant", action="append", default=[], metavar="NAME=WEIGHTS", help=more)
-    parser.add_argument("--figures", type=Path, default=DOCUMENT, help="where the sheets go")
+    parser.add_argument("--figures", type=Path, default=FIGURE_DIR, help="where the sheets go")
     options, further = parser.parse_known_args(arguments)
     methods, *words = (*STUDIES[options.study], *further)
-    runs = [finished([methods, *words], options.run)]
+    runs = [run_and_load([methods, *words], options.run)]
     for variant in options.variant:
         name, _, weights = variant.partition("=")
         if not weights:
             raise ConfigError(f"--variant {variant}: give NAME=WEIGHTS, the folder of a trained network")
         first, beside = methods.partition(",")[0], options.run.with_name(f"{options.run.name}-{name}")
-        runs += [finished([first, *words, "--set", f"methods.{first}.weights={weights}"], beside).assign(method=name)]
+        runs += [
+            run_and_load([first, *words, "--set", f"methods.{first}.weights={weights}"], beside).assign(method=name)
+        ]
     scores = pd.concat(runs)
-    values = columns_of(scores, long=options.study == "forgetting")
+    values = compute_columns(scores, long=options.study == "forgetting")
     print(means(values), differences(values), sep="\n\n")
     options.figures.mkdir(parents=True, exist_ok=True)
     for method, own in scores.drop_duplicates(["method", "prompt_id"]).groupby("method"):
-        videos = [_frames(video) for video in own.video.head(8)]
-        draw_sheet(videos, options.figures / f"{options.study}-{method}.png", columns=9, scale=1)
+        videos = [_read_video(video) for video in own.video.head(8)]
+        draw_contact_sheet(videos, options.figures / f"{options.study}-{method}.png", columns=9, scale=1)
 
 
 if __name__ == "__main__":

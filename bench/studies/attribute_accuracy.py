@@ -24,7 +24,7 @@ from generators.weights import resolve_weights
 from metrics.features.clip import ClipFeatures
 from metrics.features.clip_network import ClipNetwork
 
-WORDS = {
+ATTRIBUTE_WORDS = {
     "colour": grammar.COLORS,
     "shape": grammar.SHAPES,
     "texture": grammar.TEXTURES,
@@ -36,21 +36,21 @@ WORDS = {
 
 
 @cache
-def _scorer() -> ClipNetwork:
+def _load_clip() -> ClipNetwork:
     return ClipFeatures(weights=str(resolve_weights("mini:clip_score"))).load()
 
 
-def named_rightly(frames: Frames, scene: Scene, attributes: Iterable[str] = WORDS) -> dict[str, bool]:
+def check_attributes(frames: Frames, scene: Scene, attributes: Iterable[str] = ATTRIBUTE_WORDS) -> dict[str, bool]:
     """Returns by attribute whether the scene's own word fits the frames best, all other words being told."""
-    look, right = normalize(_scorer().images(frames), dim=-1).mean(0), {}
+    look, right = normalize(_load_clip().images(frames), dim=-1).mean(0), {}
     for attribute in attributes:
-        options = [_with_word(scene, attribute, word) for word in WORDS[attribute]]
-        texts = torch.stack([_scorer().text(caption(option))[0] for option in options])
+        options = [_replace_attribute(scene, attribute, word) for word in ATTRIBUTE_WORDS[attribute]]
+        texts = torch.stack([_load_clip().text(caption(option))[0] for option in options])
         right[attribute] = options[int((normalize(texts, dim=-1) @ look).argmax())] == scene
     return right
 
 
-def _with_word(scene: Scene, attribute: str, word: str) -> Scene:
+def _replace_attribute(scene: Scene, attribute: str, word: str) -> Scene:
     """Returns the scene with another word for its place, its camera, or an attribute of its first thing."""
     changed: dict[str, Any] = {attribute: word}
     if attribute in ("background", "camera"):

@@ -28,8 +28,8 @@ from bench.config.prompt import Prompt
 from bench.inputs.prompt_lists import load_prompts
 from bench.planning.scoring_settings import build_profile_metrics
 from bench.studies.ablation_tables import PLACE, differences, means
-from bench.studies.ablations import DOCUMENT
-from bench.studies.mini_figures import draw_sheet
+from bench.studies.ablations import FIGURE_DIR
+from bench.studies.mini_figures import draw_contact_sheet
 from generators.api import Frames
 from generators.frames import to_frames, to_tensor
 from generators.mini.grammar import parse
@@ -46,11 +46,13 @@ VARIANTS: tuple[Blending, ...] = ("independent", "shared_noise", "paper", "relea
 
 NUM_FRAMES = 240
 
-LUMA = np.array([0.299, 0.587, 0.114], dtype=np.float32)
+LUMA_WEIGHTS = np.array([0.299, 0.587, 0.114], dtype=np.float32)
 """Weights of R, G, B in luminance. Source: ITU-R BT.601."""
 
 
-def videos_of(prompt: Prompt, refiner: Refiner, folder: Path, num_frames: int = NUM_FRAMES) -> dict[str, Frames]:
+def generate_variants(
+    prompt: Prompt, refiner: Refiner, folder: Path, num_frames: int = NUM_FRAMES
+) -> dict[str, Frames]:
     """Returns the rendered truth, the refiner's input enlarged bilinearly, and the variants, which a folder keeps."""
     clip, random = Clip(parse(prompt.text), seed=0), StepRandom.of("blending", int(prompt.id.rpartition("-")[2]))
     worse = degrade_frames(to_tensor(clip.render(0, num_frames)), replace(refiner.codec, batch=8), random)
@@ -70,7 +72,9 @@ def videos_of(prompt: Prompt, refiner: Refiner, folder: Path, num_frames: int = 
     return videos
 
 
-def scores_of(frames: Frames, truth: Frames, text: str, joins: Sequence[int], overlap: int) -> dict[str, float | None]:
+def score_variant(
+    frames: Frames, truth: Frames, text: str, joins: Sequence[int], overlap: int
+) -> dict[str, float | None]:
     """Returns the scores of one video, by the heads of the table.
 
     Seams are where a chunk that is not blended would join the one before. Blending moves joins about, so for every
@@ -88,7 +92,7 @@ def scores_of(frames: Frames, truth: Frames, text: str, joins: Sequence[int], ov
         "largest in an overlap ↓": pd.DataFrame(one["seams"].series["contrast"] for one in shifted).max().mean(),
         "PSNR, dB ↑": None if frames is truth else psnr(frames, truth),
         "CLIP ↑": shifted[0]["clip"].value,
-        "sharpness, % of the truth's": 100 * steepness(frames) / steepness(truth),
+        "sharpness, % of the truth's": 100 * mean_gradient(frames) / mean_gradient(truth),
     }
 
 
@@ -98,9 +102,9 @@ def psnr(frames: Frames, truth: Frames) -> float:
     return float(10 * np.log10(255**2 / error)) if error else np.inf
 
 
-def steepness(frames: Frames) -> float:
+def mean_gradient(frames: Frames) -> float:
     """Returns the mean length of the luminance's gradient over a video, in grey levels per pixel."""
-    return float(np.mean([np.hypot(*np.gradient(frame @ LUMA)).mean() for frame in frames]))
+    return float(np.mean([np.hypot(*np.gradient(frame @ LUMA_WEIGHTS)).mean() for frame in frames]))
 
 
 def draw_slices(
@@ -135,15 +139,15 @@ def main() -> None:
     prompts, rows = load_prompts("mini").prompts[: options.prompts], {}
     if options.draw:
         for prompt in prompts[:2]:
-            videos = videos_of(prompt, refiner, options.folder)
-            draw_slices(videos, joins, DOCUMENT / f"slices-{prompt.id}.png")
+            videos = generate_variants(prompt, refiner, options.folder)
+            draw_slices(videos, joins, FIGURE_DIR / f"slices-{prompt.id}.png")
             shown = [frames[[22, 23, 24, 25, 100, 180]] for frames in videos.values()]
-            draw_sheet(shown, DOCUMENT / f"refined-{prompt.id}.png", columns=6, scale=1)
+            draw_contact_sheet(shown, FIGURE_DIR / f"refined-{prompt.id}.png", columns=6, scale=1)
         return
     for prompt in prompts:
-        videos = videos_of(prompt, refiner, options.folder)
+        videos = generate_variants(prompt, refiner, options.folder)
         for name, frames in videos.items():
-            rows[name, prompt.id, 0] = scores_of(frames, videos["truth"], prompt.text, joins, refiner.overlap)
+            rows[name, prompt.id, 0] = score_variant(frames, videos["truth"], prompt.text, joins, refiner.overlap)
     scores = pd.DataFrame(rows, dtype=float).T.rename_axis(PLACE)
     print(means(scores), *(differences(scores.loc[[name, *VARIANTS[2:]]]) for name in VARIANTS[:2]), sep="\n\n")
 

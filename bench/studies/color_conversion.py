@@ -21,14 +21,14 @@ from metrics.decoding import read_frames
 from metrics.motion.mawe import Mawe
 
 
-def default_conversion(path: Path) -> Iterator[Frames]:
+def decode_with_default_conversion(path: Path) -> Iterator[Frames]:
     """Yield the frames of a video as PyAV converts them by default."""
     with av.open(str(path)) as container:
         for frame in container.decode(video=0):
             yield frame.to_ndarray(format="rgb24")
 
 
-def sampled_mawe(metric: Mawe, frames: Iterable[Frames], stride: int) -> float:
+def compute_sampled_mawe(metric: Mawe, frames: Iterable[Frames], stride: int) -> float:
     """Return MAWE over every `stride`-th pair of consecutive frames, skipping pairs without motion."""
     values = []
     for index, pair in enumerate(pairwise(frames)):
@@ -49,8 +49,8 @@ def main() -> None:
     metric = Mawe(flow=arguments.flow)
     changes = []
     for path in arguments.videos:
-        ours = sampled_mawe(metric, (chunk[0] for chunk in read_frames(path, chunk=1)), arguments.stride)
-        official = sampled_mawe(metric, default_conversion(path), arguments.stride)
+        ours = compute_sampled_mawe(metric, (chunk[0] for chunk in read_frames(path, chunk=1)), arguments.stride)
+        official = compute_sampled_mawe(metric, decode_with_default_conversion(path), arguments.stride)
         changes.append(100 * (official / ours - 1))
         print(f"{path}: ours {ours:.4f}, official conversion {official:.4f} ({changes[-1]:+.1f} %)", flush=True)
     print(f"{len(changes)} videos: median {np.median(changes):+.1f} %, {min(changes):+.1f} to {max(changes):+.1f} %")

@@ -20,7 +20,7 @@ from bench.validation.markdown import markdown_table
 from generators.api import Frames
 from metrics import read_frames
 
-FASTER: dict[str, dict[str, object]] = {
+SPEED_SETTINGS: dict[str, dict[str, object]] = {
     "float32": {},
     "float32, compiled": {"compile": True},
     "bfloat16": {"dtype": "bfloat16"},
@@ -32,7 +32,7 @@ FIRST_WINDOW = slice(16, 24)
 """Frames that follow the first chunk; later ones inherit their errors."""
 
 
-def made(num_frames: int, settings: dict[str, object]) -> tuple[Frames, dict[str, float]]:
+def generate_and_measure(num_frames: int, settings: dict[str, object]) -> tuple[Frames, dict[str, float]]:
     """Returns the first window of a video of `streaming_t2v`, and what the video costs."""
     overrides = {f"methods.streaming_t2v.{name}": value for name, value in settings.items()}
     with TemporaryDirectory() as folder:
@@ -50,9 +50,9 @@ def main() -> None:
     parser.add_argument("--frames", type=int, default=1200, help="of the long video")
     options = parser.parse_args()
     if options.what == "endurance":
-        rows = {f"{frames} frames": made(frames, {})[1] for frames in (240, options.frames)}
+        rows = {f"{frames} frames": generate_and_measure(frames, {})[1] for frames in (240, options.frames)}
     else:
-        videos = {name: made(48, settings) for name, settings in FASTER.items()}
+        videos = {name: generate_and_measure(48, settings) for name, settings in SPEED_SETTINGS.items()}
         exact, _ = videos["float32"]
         rows = {name: {"first window, PSNR in dB": psnr(own, exact), **cost} for name, (own, cost) in videos.items()}
     print(markdown_table(pd.DataFrame(rows).T, ".1f"))

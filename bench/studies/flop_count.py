@@ -21,7 +21,7 @@ from generators.streaming_t2v.network import StreamingNetwork
 from generators.streaming_t2v.refiner import pad_rows_when_downsampling
 from generators.streaming_t2v.unet import decode, encode, share_text_between_frames, text_attentions
 
-STEPS, REFINER_STEPS, BRANCHES, HALF = 50, 30, 2, 2
+STEPS, REFINER_STEPS, GUIDANCE_BRANCHES, BYTES_PER_WEIGHT = 50, 30, 2, 2
 NEW_FRAMES, REFINED_FRAMES = 8, 16
 
 
@@ -34,10 +34,10 @@ def count_operations(module: nn.Module, call: Callable[[], object]) -> Cost:
     with torch.no_grad(), FlopCounterMode(display=False) as counter:
         call()
     weights = sum(parameter.numel() for parameter in module.parameters())
-    return np.array([1.0, counter.get_total_flops(), weights * HALF])
+    return np.array([1.0, counter.get_total_flops(), weights * BYTES_PER_WEIGHT])
 
 
-def text_flop(network: StreamingNetwork) -> float:
+def count_text_flops(network: StreamingNetwork) -> float:
     """FLOP of one call's keys, values and projection blocks for one text, which released code makes once a frame."""
     config = network.config
     width, total = config.unet.cross_attention_dim, 0.0
@@ -56,7 +56,7 @@ def streaming_costs() -> tuple[Mapping[str, Cost], Mapping[str, Cost]]:
     assert isinstance(network, StreamingNetwork)
     cam = network.cam
     with torch.device("meta"):
-        text, images = torch.empty(BRANCHES, 77, 1024), torch.empty(BRANCHES, 1, 1024)
+        text, images = torch.empty(GUIDANCE_BRANCHES, 77, 1024), torch.empty(GUIDANCE_BRANCHES, 1, 1024)
         frames, latents = torch.empty(1, 8, 3, 256, 256), torch.empty(1, 4, 16, 32, 32)
         moment, pixels, ids = torch.empty((), dtype=torch.long), torch.empty(2, 3, 224, 224), torch.empty(2, 77).long()
     shared = network.prepare(text, images, frames)
@@ -68,7 +68,7 @@ def streaming_costs() -> tuple[Mapping[str, Cost], Mapping[str, Cost]]:
     encode_frame = count_operations(vae.encoder, lambda: vae.encode(frames[0, :1]))  # type: ignore[operator,arg-type]
     look = count_operations(modules["image_encoder"], lambda: modules["image_encoder"](pixels))
     words = count_operations(modules["text_encoder"], lambda: modules["text_encoder"](ids))
-    per_frame = 15 * BRANCHES * text_flop(network)
+    per_frame = 15 * GUIDANCE_BRANCHES * count_text_flops(network)
     ours = {
         "UNet + CAM": STEPS * step,
         "frame encoder": embed,
@@ -91,7 +91,7 @@ def refiner_costs() -> Mapping[str, Cost]:
     share_text_between_frames(unet)
     vae = released_modules()["vae"]
     with torch.device("meta"):
-        latents, text = torch.empty(1, 4, 24, 90, 160), torch.empty(BRANCHES, 77, 1024)
+        latents, text = torch.empty(1, 4, 24, 90, 160), torch.empty(GUIDANCE_BRANCHES, 77, 1024)
         moment, frame = torch.empty((), dtype=torch.long), torch.empty(1, 3, 720, 1280)
     step = count_operations(unet, lambda: decode(unet, encode(unet, latents, moment, text), text))
     decoder = count_operations(vae.decoder, lambda: vae.decode(latents[:, :, 0]))  # type: ignore[operator,arg-type]
@@ -103,7 +103,7 @@ def refiner_costs() -> Mapping[str, Cost]:
     }
 
 
-def operations_table(title: str, costs: Mapping[str, Cost], frames: int) -> str:
+def format_cost_table(title: str, costs: Mapping[str, Cost], frames: int) -> str:
     """Returns the costs as Markdown, the last line per new frame."""
     table = pd.DataFrame(costs, ["calls", "TFLOP", "GB of weights read"]).T / [1, 1e12, 1e9]
     table.loc["**per new frame**"] = table.sum() / frames
@@ -113,9 +113,9 @@ def operations_table(title: str, costs: Mapping[str, Cost], frames: int) -> str:
 def main() -> None:
     """Prints the three tables."""
     ours, released = streaming_costs()
-    print(operations_table("window, ours", ours, NEW_FRAMES), end="\n\n")
-    print(operations_table("window, released", released, NEW_FRAMES), end="\n\n")
-    print(operations_table("refiner chunk", refiner_costs(), REFINED_FRAMES))
+    print(format_cost_table("window, ours", ours, NEW_FRAMES), end="\n\n")
+    print(format_cost_table("window, released", released, NEW_FRAMES), end="\n\n")
+    print(format_cost_table("refiner chunk", refiner_costs(), REFINED_FRAMES))
 
 
 if __name__ == "__main__":

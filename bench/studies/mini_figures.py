@@ -22,7 +22,7 @@ from generators.mini.renderer import FPS, SIZE, Clip
 from generators.mini.train import PACKAGE_DIR
 
 
-def draw_curve(log: Path, picture: Path) -> None:
+def draw_loss_curve(log: Path, picture: Path) -> None:
     """Draws one training log: the loss of every twentieth step and its running median, steps on the x axis."""
     losses = pd.read_json(log, lines=True).set_index("step").loss.iloc[19::20]
     figure = Figure(figsize=(5, 2.6), layout="constrained")
@@ -33,14 +33,14 @@ def draw_curve(log: Path, picture: Path) -> None:
     figure.savefig(picture, dpi=110, metadata={"Software": None})
 
 
-def draw_sheet(rows: Sequence[Frames], picture: Path, columns: int = 8, scale: int = 2) -> None:
+def draw_contact_sheet(rows: Sequence[Frames], picture: Path, columns: int = 8, scale: int = 2) -> None:
     """Draws videos under each other, `columns` frames of each from its first to its last."""
     strips = [np.concatenate(list(row[np.linspace(0, len(row) - 1, columns).round().astype(int)]), 1) for row in rows]
     sheet = Image.fromarray(np.concatenate(strips, 0))
     sheet.resize((sheet.width * scale, sheet.height * scale), Image.Resampling.NEAREST).save(picture)
 
 
-def first_chunks(rng: np.random.Generator, count: int, two_things: float) -> list[tuple[Scene, Frames]]:
+def generate_first_chunks(rng: np.random.Generator, count: int, two_things: float) -> list[tuple[Scene, Frames]]:
     """Returns random scenes, a share of them with two things, and what the profile `mini` draws for them."""
     model = FirstChunk(**load_profile("mini").first_chunk)
     scenes = [random_scene(rng, two_things) for _ in range(count)]
@@ -55,11 +55,11 @@ def main() -> None:
     out: Path = parser.parse_args().out
     out.mkdir(parents=True, exist_ok=True)
     for log in (PACKAGE_DIR / "cache").glob("*/log.jsonl"):  # those of the baselines, too
-        draw_curve(log, log.parent.with_suffix(".png"))
+        draw_loss_curve(log, log.parent.with_suffix(".png"))
     rng = np.random.default_rng(0)
-    draw_sheet([Clip(random_scene(rng, 0.3), seed).render(0, 48) for seed in range(6)], out / "world.png")
-    scenes, chunks = zip(*first_chunks(rng, 8, two_things=0.2), strict=True)
-    draw_sheet(chunks, out / "first-chunks.png")
+    draw_contact_sheet([Clip(random_scene(rng, 0.3), seed).render(0, 48) for seed in range(6)], out / "world.png")
+    scenes, chunks = zip(*generate_first_chunks(rng, 8, two_things=0.2), strict=True)
+    draw_contact_sheet(chunks, out / "first-chunks.png")
     (out / "first-chunks.txt").write_text("\n".join(map(caption, scenes)) + "\n", encoding="utf-8")
 
 

@@ -20,7 +20,7 @@ from bench.errors import BenchError
 from bench.validation.markdown import markdown_table
 
 
-def pace(executor: str, workers: int, methods: str, *, prompts: int, seeds: int, frames: int) -> dict[str, float]:
+def time_run(executor: str, workers: int, methods: str, *, prompts: int, seeds: int, frames: int) -> dict[str, float]:
     """Returns the seconds to the first cell of a run without metrics, and per cell once every worker has made one."""
     settings = {"run.executor": executor, "run.workers": workers, "run.metrics": []}
     with TemporaryDirectory() as folder:
@@ -39,10 +39,10 @@ def main() -> None:
     parser.add_argument("--second-worker", metavar="METHODS", default="")
     options = parser.parse_args()
     if options.second_worker:  # two or three chunks of most methods: seconds a cell, so that the harness hardly counts
-        rows = {f"ray, {n}": pace("ray", n, options.second_worker, prompts=4, seeds=1, frames=40) for n in (1, 2)}
+        rows = {f"ray, {n}": time_run("ray", n, options.second_worker, prompts=4, seeds=1, frames=40) for n in (1, 2)}
     else:  # the rendered truth needs neither networks nor a first chunk
         rows = {
-            f"{executor}, {workers}": pace(executor, workers, "truth", prompts=1, seeds=options.cells, frames=16)
+            f"{executor}, {workers}": time_run(executor, workers, "truth", prompts=1, seeds=options.cells, frames=16)
             for executor, workers in (("serial", 1), ("processes", 2), ("ray", 2))
         }
     table = pd.DataFrame(rows).T.rename_axis("executor, workers")

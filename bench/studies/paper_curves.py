@@ -16,15 +16,18 @@ from bench.reporting.figures.plots import report_style
 
 FRAMES = (120, 140, 160, 180, 200, 220)
 
-PAPER = {"mawe": (43.25, 46.92, 46.79, 45.79, 45.84, 45.84), "clip": (32.45, 32.30, 32.16, 32.02, 31.89, 31.79)}
+PUBLISHED_SCORES = {
+    "mawe": (43.25, 46.92, 46.79, 45.79, 45.84, 45.84),
+    "clip": (32.45, 32.30, 32.16, 32.02, 31.89, 31.79),
+}
 """StreamingT2V on the first `FRAMES` frames. Source: arXiv 2403.14773, supplement."""
 
 TITLES = {"mawe": "MAWE, lower is better", "clip": "CLIP, higher is better"}
 
-OURS = "streaming_t2v"
+STREAMING_T2V = "streaming_t2v"
 
 
-def changes(curves: pd.DataFrame, metric: str) -> pd.DataFrame:
+def compute_relative_changes(curves: pd.DataFrame, metric: str) -> pd.DataFrame:
     """Returns the change of every method's mean since the first of `FRAMES` in percent, a column per method.
 
     Args:
@@ -36,14 +39,14 @@ def changes(curves: pd.DataFrame, metric: str) -> pd.DataFrame:
     return (means / means.loc[FRAMES[0]] - 1) * 100
 
 
-def draw(curves: pd.DataFrame, systems: list[str]) -> Figure:
+def draw_curves(curves: pd.DataFrame, systems: list[str]) -> Figure:
     """Returns a panel per metric: the paper's StreamingT2V, the miniature one, and the other systems in grey."""
     figure = Figure(figsize=(9, 3.2), layout="constrained")
-    for axes, (metric, values) in zip(figure.subplots(1, len(PAPER)), PAPER.items(), strict=True):
-        found = changes(curves, metric)
-        axes.plot(found[[name for name in systems if name != OURS]], color="#cbd5e1", linewidth=1)
+    for axes, (metric, values) in zip(figure.subplots(1, len(PUBLISHED_SCORES)), PUBLISHED_SCORES.items(), strict=True):
+        found = compute_relative_changes(curves, metric)
+        axes.plot(found[[name for name in systems if name != STREAMING_T2V]], color="#cbd5e1", linewidth=1)
         axes.plot([], color="#cbd5e1", label="other miniature systems")
-        axes.plot(found[OURS], color="#2563eb", marker="o", label="miniature StreamingT2V")
+        axes.plot(found[STREAMING_T2V], color="#2563eb", marker="o", label="miniature StreamingT2V")
         paper = [(value / values[0] - 1) * 100 for value in values]
         axes.plot(FRAMES, paper, color="#0f172a", marker="s", linestyle="--", label="StreamingT2V, as published")
         axes.set(title=TITLES[metric], xlabel="on the first n frames", xticks=FRAMES)
@@ -61,7 +64,7 @@ def main() -> None:
     options = parser.parse_args()
     table = pd.read_csv(options.report / "table1.csv")
     with report_style():
-        figure = draw(pd.read_csv(options.report / "curves.csv"), [*table.method[table.ranked]])
+        figure = draw_curves(pd.read_csv(options.report / "curves.csv"), [*table.method[table.ranked]])
         figure.savefig(options.out, dpi=130, metadata={"Software": None})
 
 

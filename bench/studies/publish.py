@@ -21,25 +21,25 @@ from bench.reporting.html.previews import write_previews
 from bench.store.records import Record, StoredScore
 from bench.store.store import open_store
 
-DIGITS = 5
+SERIES_DIGITS = 5
 """Significant digits of a series: curves need three."""
 
 
-def without_times(record: Record) -> Record:
+def strip_record(record: Record) -> Record:
     """Returns a record with rounded series that says nothing of time, memory and machine."""
-    scores = {name: _rounded(score) for name, score in record.scores.items()}
+    scores = {name: _round_series(score) for name, score in record.scores.items()}
     return replace(record, scores=scores, cost={}, chunks=(), machine={}, lost=())
 
 
-def _rounded(score: StoredScore) -> StoredScore:
+def _round_series(score: StoredScore) -> StoredScore:
     series = {
-        name: [None if value is None else float(f"{value:.{DIGITS}g}") for value in values]
+        name: [None if value is None else float(f"{value:.{SERIES_DIGITS}g}") for value in values]
         for name, values in score.series.items()
     }
     return replace(score, series=series)
 
 
-def shown_videos(sources: Sources, prompts: int) -> Collection[str]:
+def select_preview_videos(sources: Sources, prompts: int) -> Collection[str]:
     """Returns the keys of all videos of the first so many prompts that have every video in the folder."""
     by_prompt: dict[str, list[str]] = {}
     for key, path in sources.videos.items():
@@ -57,11 +57,11 @@ def publish(run: str, prompts: int, target: Path) -> None:
     }
     files = {"run.json": encode_json(replace(redactor.redact_run_info(sources.info), provenance=made_by))}
     files |= {
-        f"cells/{r.method}/{r.key}.json": encode_json(redactor.redact_record(without_times(r))) for r in sources.records
+        f"cells/{r.method}/{r.key}.json": encode_json(redactor.redact_record(strip_record(r))) for r in sources.records
     }
     with TemporaryDirectory() as scratch:
         folder = ReportFolder(Path(scratch))
-        made = write_previews(sources, shown_videos(sources, prompts), folder)
+        made = write_previews(sources, select_preview_videos(sources, prompts), folder)
         for preview in made.by_key.values():
             files[f"report/{preview.file}"] = (folder.path / preview.file).read_bytes()
     write_zip(files, sources.info.name, target, zipfile.ZIP_LZMA)

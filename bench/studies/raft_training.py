@@ -22,7 +22,7 @@ from metrics.flow.raft import RAFT_MINI, build_raft, save_raft
 PAIR_SIZE = 128
 """Side of the frames the network sees, as the mini profile's MAWE resizes them."""
 
-UPDATES = 4
+TRAINING_UPDATES = 4
 """Recurrent updates in training: one more than in use, and a fifth cheaper than six."""
 
 
@@ -44,10 +44,10 @@ class RaftTask(TrainingTask):
 
         Source: Teed and Deng, RAFT (arXiv:2003.12039), eq. 7 with gamma 0.8.
         """
-        first, second, truth, weight = flow_batch(random.scenes, self.recipe.batch)
-        flows = network(augment(first, random.noise), augment(second, random.noise), num_flow_updates=UPDATES)
+        first, second, truth, weight = sample_flow_batch(random.scenes, self.recipe.batch)
+        flows = network(augment(first, random.noise), augment(second, random.noise), num_flow_updates=TRAINING_UPDATES)
         errors = [((flow.float() - truth).abs() * weight).mean() for flow in flows]
-        loss = torch.stack([0.8 ** (UPDATES - 1 - i) * error for i, error in enumerate(errors)]).sum()
+        loss = torch.stack([0.8 ** (TRAINING_UPDATES - 1 - i) * error for i, error in enumerate(errors)]).sum()
         epe = (flows[-1].float() - truth).norm(dim=1).mean()
         return loss, {"epe": epe.item(), "motion": truth.norm(dim=1).mean().item()}
 
@@ -56,7 +56,7 @@ class RaftTask(TrainingTask):
         save_raft(network, RAFT_MINI, weights / "raft")
 
 
-def flow_batch(rng: np.random.Generator, count: int) -> tuple[Tensor, Tensor, Tensor, Tensor]:
+def sample_flow_batch(rng: np.random.Generator, count: int) -> tuple[Tensor, Tensor, Tensor, Tensor]:
     """Returns frame pairs [count, 3, 128, 128] in -1..1, their exact flow [count, 2, 128, 128] in pixels, and weights.
 
     Weights [count, 1, 128, 128] of mean 1 count a pixel of a thing twice as much as one of the ground, which is five

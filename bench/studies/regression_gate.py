@@ -44,38 +44,38 @@ SCENES, SEEDS = 24, 12
 FRAMES, ONSET = 32, 8
 """Frames of a video, and where its fault begins."""
 
-DOSES = {kind: STRENGTHS[kind][1:4] for kind in ("freeze", "loop", "cut", "drift", "blur")} | {"noise": (1, 2, 4)}
+SEVERITIES = {kind: STRENGTHS[kind][1:4] for kind in ("freeze", "loop", "cut", "drift", "blur")} | {"noise": (1, 2, 4)}
 """Strengths by kind of fault: the second to the fourth of the five that the metric cards use, and noise in every frame.
 """
 
-DOSE_UNITS = {**STRENGTH_UNITS, "noise": "grey levels (standard deviation)"}
+SEVERITY_UNITS = {**STRENGTH_UNITS, "noise": "grey levels (standard deviation)"}
 """Units of the strengths."""
 
-PROMPTS = (8, 12, 24)
+PROMPT_COUNTS = (8, 12, 24)
 """Numbers of prompts that are compared."""
 
-SOUND = ("sound", 0.0)
+NO_FAULT = ("sound", 0.0)
 """Stands for a video without a fault."""
 
 
 @dataclass(frozen=True)
-class Task:
+class VideoSpec:
     """One video: the prompt's number, the seed, kind and strength of its fault."""
 
     scene: int
     seed: int
-    fault: tuple[str, float] = SOUND
+    fault: tuple[str, float] = NO_FAULT
 
 
-ScoresByTask = Mapping[Task, Mapping[str, StoredScore]]
+ScoresByVideo = Mapping[VideoSpec, Mapping[str, StoredScore]]
 
 
-def scored(task: Task) -> dict[str, StoredScore]:
+def render_and_score(task: VideoSpec) -> dict[str, StoredScore]:
     """Returns the scores of a video, without their series."""
     scene = random_scene(np.random.default_rng([31, task.scene]))
     kind, strength = task.fault
     seed = 100 * task.scene + task.seed
-    fault = Fault("freeze", 0.0) if kind in (SOUND[0], "noise") else Fault(kind, strength, at=ONSET)
+    fault = Fault("freeze", 0.0) if kind in (NO_FAULT[0], "noise") else Fault(kind, strength, at=ONSET)
     frames = FaultyClip(scene, seed, fault, FRAMES).render(0, FRAMES)
     if kind == "noise":
         frames = add_noise(frames, np.full(FRAMES, strength), seed)
@@ -88,7 +88,7 @@ def scored(task: Task) -> dict[str, StoredScore]:
     return {name: replace(score, series={}) for name, score in whole.items()}
 
 
-def compared(old: Sequence[Task], new: Sequence[Task], scores: ScoresByTask) -> VersionComparison:
+def compare_videos(old: Sequence[VideoSpec], new: Sequence[VideoSpec], scores: ScoresByVideo) -> VersionComparison:
     """Returns what the gate says of the videos of two versions; each counts as the same seed of its prompt."""
     records = []
     for side, videos in zip(SIDES, (old, new), strict=True):
@@ -107,18 +107,18 @@ def _run_info() -> RunInfo:
     return RunInfo(SCHEMA, PROFILE, "", "", SIDES, metrics, (), (0,), PROFILE, {}, {}, method_infos=rows)
 
 
-def failures(scores: ScoresByTask, fault: tuple[str, float], prompts: int, times: int) -> Counter[str]:
+def count_failures(scores: ScoresByVideo, fault: tuple[str, float], prompts: int, times: int) -> Counter[str]:
     """Returns how many comparisons fail, in all (under "") and by metric."""
     rng, found = np.random.default_rng([32, prompts]), Counter[str]()
     for _ in range(times):
         scenes = rng.permutation(SCENES)[:prompts].tolist()
         seeds = [rng.permutation(SEEDS)[:2].tolist() for _ in scenes]
-        old = [Task(scene, first) for scene, (first, _) in zip(scenes, seeds, strict=True)]
+        old = [VideoSpec(scene, first) for scene, (first, _) in zip(scenes, seeds, strict=True)]
         later = [
-            Task(scene, second) if fault == SOUND else Task(scene, SEEDS, fault)
+            VideoSpec(scene, second) if fault == NO_FAULT else VideoSpec(scene, SEEDS, fault)
             for scene, (_, second) in zip(scenes, seeds, strict=True)
         ]
-        failed = compared(old, later, scores).failures
+        failed = compare_videos(old, later, scores).failures
         found.update(["", *failed] if failed else [])
     return found
 
@@ -129,18 +129,22 @@ def main() -> None:
     parser.add_argument("--comparisons", type=int, default=200, help="of other seeds; a quarter as many of each fault")
     parser.add_argument("--workers", type=int, default=0, help="processes; 0 for one per core")
     options = parser.parse_args()
-    faults = [(kind, dose) for kind, doses in DOSES.items() for dose in doses]
-    videos = [Task(scene, seed) for scene in range(SCENES) for seed in range(SEEDS)]
-    videos += [Task(scene, SEEDS, fault) for scene in range(SCENES) for fault in faults]  # a seed that no sound one has
-    scores = dict(zip(videos, on_cores([partial(scored, video) for video in videos], options.workers), strict=True))
+    faults = [(kind, dose) for kind, doses in SEVERITIES.items() for dose in doses]
+    videos = [VideoSpec(scene, seed) for scene in range(SCENES) for seed in range(SEEDS)]
+    videos += [
+        VideoSpec(scene, SEEDS, fault) for scene in range(SCENES) for fault in faults
+    ]  # a seed that no sound one has
+    scores = dict(
+        zip(videos, on_cores([partial(render_and_score, video) for video in videos], options.workers), strict=True)
+    )
     rows = {}
-    for fault in (SOUND, *faults):
-        times = options.comparisons if fault == SOUND else max(1, options.comparisons // 4)
-        found = [failures(scores, fault, prompts, times) for prompts in PROMPTS]
+    for fault in (NO_FAULT, *faults):
+        times = options.comparisons if fault == NO_FAULT else max(1, options.comparisons // 4)
+        found = [count_failures(scores, fault, prompts, times) for prompts in PROMPT_COUNTS]
         seen = ", ".join(name for name, count in found[-1].most_common() if name and count > times / 2) or "–"
-        name = "other seeds" if fault == SOUND else f"{fault[0]}, {fault[1]:g} {DOSE_UNITS[fault[0]]}"
+        name = "other seeds" if fault == NO_FAULT else f"{fault[0]}, {fault[1]:g} {SEVERITY_UNITS[fault[0]]}"
         rows[name] = [*(counts[""] / times for counts in found), seen]
-    table = pd.DataFrame(rows, [*(f"{prompts} prompts" for prompts in PROMPTS), "seen by"]).T
+    table = pd.DataFrame(rows, [*(f"{prompts} prompts" for prompts in PROMPT_COUNTS), "seen by"]).T
     print(markdown_table(table.rename_axis("new version"), ".1%"))
 
 

@@ -35,10 +35,10 @@ from bench.studies.speed import moving_texture
 from bench.validation.invariances import write_h264
 from bench.validation.markdown import markdown_table
 
-ROWS, SEEDS = 10, 5
+NUM_MODELS, NUM_SEEDS = 10, 5
 FRAMES, SIDE = 64, 64
 
-SPREAD = 0.1
+SCORE_NOISE = 0.1
 """Standard deviation of the factor by which scores of copies differ from the original's."""
 
 LAUNCHER = """
@@ -52,7 +52,7 @@ sys.exit(code)
 """Starts a command from a small process: a process takes over the peak memory of the one that starts it."""
 
 
-def cost_of(words: Sequence[str], folder: Path) -> str:
+def measure_command(words: Sequence[str], folder: Path) -> str:
     """Returns the CPU seconds and the peak memory of a Python process in a folder."""
     launched = [sys.executable, "-c", LAUNCHER, *words]
     done = subprocess.run(launched, cwd=folder, capture_output=True, text=True)  # noqa: S603 - ours
@@ -64,18 +64,18 @@ def cost_of(words: Sequence[str], folder: Path) -> str:
 def make_videos(folder: Path, videos: int) -> Path:
     """Makes so many videos of ten rows and returns the path of their manifest."""
     entries, manifest = [], folder / f"{videos}.csv"
-    for row in range(ROWS):
+    for row in range(NUM_MODELS):
         write_h264(original := folder / f"row{row}.mp4", moving_texture(FRAMES, SIDE, SIDE + 2 * row))
-        for number in range(videos // ROWS):
+        for number in range(videos // NUM_MODELS):
             path = folder / f"row{row}-{number}.mp4"
             # An empty box at the end of the file: the same frames, another file.
             path.write_bytes(original.read_bytes() + (16).to_bytes(4) + b"free" + number.to_bytes(8))
-            entries.append((path, f"A paper crane over sea {number // SEEDS}", f"row{row}", number % SEEDS))
+            entries.append((path, f"A paper crane over sea {number // NUM_SEEDS}", f"row{row}", number % NUM_SEEDS))
     pd.DataFrame(entries, columns=["path", "prompt", "method", "seed"]).to_csv(manifest, index=False)
     return manifest
 
 
-def score_words(manifest: Path, run: Path) -> list[str]:
+def build_score_command(manifest: Path, run: Path) -> list[str]:
     """Returns the command that scores the videos of a manifest."""
     return ["-m", "bench", "score", "--manifest", str(manifest), "--out", str(run), "--profile", "mini"]
 
@@ -94,7 +94,7 @@ def copy_scores(scored: Sequence[Record], manifest: Path, run: Path) -> None:
         scores = {
             name: replace(
                 score,
-                value=score.value * chance.normal(1, SPREAD) if score.value else score.value,
+                value=score.value * chance.normal(1, SCORE_NOISE) if score.value else score.value,
                 text=text if score.text else "",
             )
             for name, score in original.scores.items()
@@ -104,36 +104,36 @@ def copy_scores(scored: Sequence[Record], manifest: Path, run: Path) -> None:
         write_record(store.record_path(record), replace(record, video_sha256=video_digest(path)))
 
 
-def judge_a_pair(run: Path, file: Path) -> None:
+def write_judgement(run: Path, file: Path) -> None:
     """Writes judgements of one pair of videos, as the page exports them."""
     keys = dict(cell.split("/") for cell in reversed(Store(run).info().cells))  # the first of every row
     answer = {"a": keys["row0"], "b": keys["row1"], "answer": "a", "id": "1"}
     file.write_text(json.dumps({"format": JUDGEMENT_FORMAT, "answers": [answer]}))
 
 
-def cost_of_planning(folder: Path, videos: int) -> str:
+def measure_planning(folder: Path, videos: int) -> str:
     """Returns what it costs to say what a `run` of so many videos would do."""
     prompts = folder / "prompts.txt"
-    prompts.write_text("".join(f"A paper crane over sea {number}\n" for number in range(videos // (2 * SEEDS))))
-    seeds = ",".join(map(str, range(SEEDS)))
+    prompts.write_text("".join(f"A paper crane over sea {number}\n" for number in range(videos // (2 * NUM_SEEDS))))
+    seeds = ",".join(map(str, range(NUM_SEEDS)))
     words = ["-m", "bench", "run", "--methods", "still,pan", "--prompts", str(prompts), "--seeds", seeds, "--dry-run"]
-    return cost_of(words, folder)
+    return measure_command(words, folder)
 
 
-def measure(folder: Path, scored: Sequence[Record], videos: int) -> dict[str, str]:
+def measure_commands(folder: Path, scored: Sequence[Record], videos: int) -> dict[str, str]:
     """Returns what each command costs on a run of so many videos."""
     run, answers = folder / f"run-{videos}", folder / "answers.json"
     manifest = make_videos(folder, videos)
     copy_scores(scored, manifest, run)
-    cost_of(score_words(manifest, run), folder)  # a run that was scored in earnest has its index
-    judge_a_pair(run, answers)
+    measure_command(build_score_command(manifest, run), folder)  # a run that was scored in earnest has its index
+    write_judgement(run, answers)
     commands = {
         "report": ["-m", "bench", "report", "--out", str(run), "--quiet"],
-        "score again, all done": score_words(manifest, run),
+        "score again, all done": build_score_command(manifest, run),
         "load": ["-c", f"import bench; bench.load({str(run)!r})"],
         "judge": ["-m", "bench", "judge", str(answers), "--out", str(run)],
     }
-    costs = {name: cost_of(words, folder) for name, words in commands.items()}
+    costs = {name: measure_command(words, folder) for name, words in commands.items()}
     sizes = {path.relative_to(run).as_posix(): path.stat().st_size / 1e6 for path in run.glob("report/**/*.*")}
     shutil.rmtree(run)
     return costs | {"report folder": f"{sum(sizes.values()):.0f} MB", "page": f"{sizes['report/index.html']:.2f} MB"}
@@ -147,11 +147,11 @@ def main() -> None:
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as scratch:
         folder = Path(scratch)
-        cost_of(score_words(make_videos(folder, ROWS), folder / "scored"), folder)
+        measure_command(build_score_command(make_videos(folder, NUM_MODELS), folder / "scored"), folder)
         scored = Store(folder / "scored").records()
-        columns = {f"{videos:,} videos": measure(folder, scored, videos) for videos in options.videos}
+        columns = {f"{videos:,} videos": measure_commands(folder, scored, videos) for videos in options.videos}
         print(markdown_table(pd.DataFrame(columns)))
-        print(f"planning {options.planned:,} videos: {cost_of_planning(folder, options.planned)}")
+        print(f"planning {options.planned:,} videos: {measure_planning(folder, options.planned)}")
 
 
 if __name__ == "__main__":

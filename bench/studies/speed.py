@@ -39,9 +39,9 @@ SIZES = ((480, 832), (720, 1280))
 FLOW_SIDE = 720
 """Side of the square that MAWE's network takes, pixels."""
 
-PLAIN = "PyAV: decode and convert to RGB"
+PYAV_BASELINE = "PyAV: decode and convert to RGB"
 
-WITHOUT_NETWORKS = ("scuts", "exposure", "flickering", "collapse", "repetition")
+PIXEL_METRICS = ("scuts", "exposure", "flickering", "collapse", "repetition")
 
 GATE = "score --profile gate --no-cache"
 
@@ -68,24 +68,24 @@ def moving_texture(num_frames: int, height: int, width: int) -> Frames:
     return np.stack([texture[:, 2 * i : 2 * i + width] for i in range(num_frames)])
 
 
-def steps(path: Path, frames: Frames) -> Mapping[str, Callable[[], object]]:
+def build_steps(path: Path, frames: Frames) -> Mapping[str, Callable[[], object]]:
     """Returns what is done with the frames of a video, by name."""
     from open_clip.transform import PreprocessCfg, image_transform_v2
 
     for_clip = image_transform_v2(PreprocessCfg(), is_train=False)
     return {
-        "PyAV: decode alone": lambda: decoded(path, convert=False),
-        PLAIN: lambda: decoded(path, convert=True),
+        "PyAV: decode alone": lambda: decode_with_pyav(path, convert=False),
+        PYAV_BASELINE: lambda: decode_with_pyav(path, convert=True),
         "read_frames: the same, exact colours": lambda: list(read_frames(path)),
         "resize for MAWE": lambda: resize_frames(frames, FLOW_SIDE),
         "resize for CLIP": lambda: [for_clip(Image.fromarray(frame)) for frame in frames],
         "frame statistics, all": lambda: FrameStatistics().begin("").update(frames),
         "frame statistics, difference alone": lambda: FrameStatistics("difference").begin("").update(frames),
-        "read, and all metrics without networks": lambda: score(path, metrics=WITHOUT_NETWORKS),
+        "read, and all metrics without networks": lambda: score(path, metrics=PIXEL_METRICS),
     }
 
 
-def decoded(path: Path, *, convert: bool) -> None:
+def decode_with_pyav(path: Path, *, convert: bool) -> None:
     """Reads a video as PyAV's own examples do, with one thread."""
     with av.open(str(path)) as container:
         stream = container.streams.video[0]
@@ -95,7 +95,7 @@ def decoded(path: Path, *, convert: bool) -> None:
                 frame.to_ndarray(format="rgb24")
 
 
-def least_seconds(todo: Mapping[str, Callable[[], object]], rounds: int) -> pd.Series[float]:
+def measure_best_times(todo: Mapping[str, Callable[[], object]], rounds: int) -> pd.Series[float]:
     """Returns the least CPU time of each call over some rounds in which all take turns; one more warms up."""
     least = dict.fromkeys(todo, float("inf"))
     for _ in range(rounds + 1):
@@ -119,9 +119,9 @@ def compare_steps(num_frames: int, rounds: int) -> pd.DataFrame:
         with tempfile.TemporaryDirectory() as scratch:
             frames, path = moving_texture(num_frames, height, width), Path(scratch, "video.mp4")
             write_h264(path, frames)
-            seconds = least_seconds(steps(path, frames), rounds)
+            seconds = measure_best_times(build_steps(path, frames), rounds)
         table[f"{width}×{height}, ms a frame"] = 1000 * seconds / num_frames
-        table[f"{width}×{height}, × PyAV's reading"] = seconds / seconds[PLAIN]
+        table[f"{width}×{height}, × PyAV's reading"] = seconds / seconds[PYAV_BASELINE]
     return table.rename_axis("step")
 
 
@@ -129,7 +129,7 @@ def build_commands(videos: Sequence[Path], out: Path) -> dict[str, list[Command]
     """Returns, for each program, the commands that process all videos. The gate writes its results to `out`."""
     paths = [str(video.absolute()) for video in videos]
     commands: dict[str, list[Command]] = {
-        PLAIN: [[sys.executable, "-c", DECODING_LOOP, *paths]],
+        PYAV_BASELINE: [[sys.executable, "-c", DECODING_LOOP, *paths]],
         GATE: [[sys.executable, "-m", "bench", *GATE.split(), "--out", str(out), *paths]],
     }
     if ffmpeg := shutil.which("ffmpeg"):
@@ -158,7 +158,9 @@ def compare_programs(videos: Sequence[Path], rounds: int) -> pd.DataFrame:
             programs = build_commands(videos, Path(scratch, "run"))
             measurements.append({name: sum(map(measure_cpu_seconds, lines)) for name, lines in programs.items()})
     seconds = pd.DataFrame(measurements).median()
-    return pd.DataFrame({"CPU seconds": seconds, "× PyAV's reading": seconds / seconds[PLAIN]}).rename_axis("program")
+    return pd.DataFrame({"CPU seconds": seconds, "× PyAV's reading": seconds / seconds[PYAV_BASELINE]}).rename_axis(
+        "program"
+    )
 
 
 def main() -> None:

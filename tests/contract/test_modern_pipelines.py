@@ -44,7 +44,7 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Folder:
 
 def build_adapter(folder: Folder, name: str, **settings: Any) -> DiffusersVideo:
     arguments = {**QUICK, **settings.pop("arguments", {})}
-    pipeline = settings.pop("pipeline", tiny_modern.table()[name]["pipeline"])
+    pipeline = settings.pop("pipeline", tiny_modern.load_pipeline_specs()[name]["pipeline"])
     return DiffusersVideo(pipeline=pipeline, weights=str(folder(name)), arguments=arguments, **settings)
 
 

@@ -102,7 +102,7 @@ def test_a_pipeline_with_a_safety_checker_can_be_offloaded(tmp_path: Path) -> No
     adapter = construct(
         DiffusersVideo, tiny_settings("cosmos2_2b", tmp_path) | {"device": "cuda", "offload": "model"}, "cosmos"
     )
-    with tiny_modern.permissive(diffusers.Cosmos2VideoToWorldPipeline):
+    with tiny_modern.stub_safety_checker(diffusers.Cosmos2VideoToWorldPipeline):
         assert adapter._pipeline.device == torch.device("cpu")
         assert adapter._pipeline._execution_device == torch.device("cuda:0")
 

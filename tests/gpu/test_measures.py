@@ -27,13 +27,13 @@ pytestmark = pytest.mark.skipif(not torch.cuda.is_available(), reason="no GPU on
 DEVICE, SIDE, NUM_FRAMES, SPEEDUP = "cuda", 720, 49, 8
 
 
-def texture() -> Frames:
+def make_moving_texture() -> Frames:
     """Returns frames of 720 x 1280 whose picture moves two pixels right and one down."""
     coarse = np.random.default_rng(0).integers(0, 256, (100, 180, 3), np.uint8).repeat(8, 0).repeat(8, 1)
     return np.stack([coarse[i : i + 720, 2 * i : 2 * i + 1280] for i in range(NUM_FRAMES)])
 
 
-def released_mawe(network: torch.nn.Module, frames: Frames) -> float | None:
+def compute_official_mawe(network: torch.nn.Module, frames: Frames) -> float | None:
     """Returns the MAWE as the released script computes it: pair by pair, warped on the CPU.
 
     Source: StreamingT2V, `mawe.py:25-95`.
@@ -62,7 +62,7 @@ def test_mawe_is_that_of_the_released_script_and_faster() -> None:
     network = raft_large(weights=None).eval()
     with torch.no_grad():
         network.update_block.flow_head.conv2.weight.mul_(0.2)  # a flow of a few pixels, as a trained one's
-    flow, frames = RaftFlow(network, device=DEVICE), texture()
+    flow, frames = RaftFlow(network, device=DEVICE), make_moving_texture()
 
     def ours(frames: Frames) -> float | None:
         running = FlowStatisticsPass(flow, SIDE)
@@ -76,11 +76,11 @@ def test_mawe_is_that_of_the_released_script_and_faster() -> None:
         run(frames)
         return time.perf_counter() - begin
 
-    fast, slow = seconds(ours), seconds(partial(released_mawe, network))
+    fast, slow = seconds(ours), seconds(partial(compute_official_mawe, network))
     print(f"MAWE: {fast:.2f} s, the released script {slow:.2f} s, {slow / fast:.1f} times as long")
     assert slow / fast >= SPEEDUP
     with full_float32():  # the script leaves it to torch, which rounds the factors of convolutions to TF32
-        assert ours(frames) == pytest.approx(released_mawe(network, frames), rel=1e-3)
+        assert ours(frames) == pytest.approx(compute_official_mawe(network, frames), rel=1e-3)
 
 
 def test_offloading_leaves_less_on_the_gpu() -> None:

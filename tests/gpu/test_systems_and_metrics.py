@@ -25,7 +25,7 @@ from metrics.vbench.smoothness import MotionSmoothness
 from tests.contract.test_methods_registered import generate_video, method_settings, quick_profile
 from tests.contract.test_modern_presets import SECTIONS, TINY, tiny_settings
 from tests.support import tiny_modern
-from tests.support.fake_cuda import some_gpu
+from tests.support.fake_cuda import real_or_simulated_gpu
 from tests.support.small_metrics import RAFT, small_metrics
 
 pytestmark = pytest.mark.filterwarnings("ignore")  # of diffusers and transformers, about tiny configurations
@@ -33,7 +33,7 @@ pytestmark = pytest.mark.filterwarnings("ignore")  # of diffusers and transforme
 REFINED = {"streaming_t2v": "streaming_t2v_refined"}
 """The paper's videos are larger than the base model's and refined; those of the miniature world are not."""
 
-SMALL: dict[str, dict[str, Any]] = {
+FAST_SETTINGS: dict[str, dict[str, Any]] = {
     "streaming_t2v": {"refiner_steps": 1}
     | {f"{what}_{side}": 64 for what in ("canvas", "refined") for side in ("height", "width")},
     "opensora_plan": {"num_frames": 13},
@@ -41,19 +41,19 @@ SMALL: dict[str, dict[str, Any]] = {
 """Settings that save time."""
 
 PAPER = load_profile("paper").methods
-SYSTEMS = [name for name in PAPER if not name.startswith("streaming_t2v_")]
+PAPER_MODELS = [name for name in PAPER if not name.startswith("streaming_t2v_")]
 ABLATIONS = find_plugins().choose_methods("ablations")
 
 
-@pytest.mark.parametrize("name", [*SYSTEMS, *ABLATIONS])
+@pytest.mark.parametrize("name", [*PAPER_MODELS, *ABLATIONS])
 def test_a_system_of_table_1(name: str) -> None:
     plugin = find_plugins().methods[REFINED.get(name, name)]
     profile = quick_profile(plugin)
-    settings = method_settings(plugin, profile) | {"device": "cuda", "dtype": "float16"} | SMALL.get(name, {})
+    settings = method_settings(plugin, profile) | {"device": "cuda", "dtype": "float16"} | FAST_SETTINGS.get(name, {})
     settings |= {key: value for key, value in PAPER.get(name, {}).items() if key.endswith("dtype")}
     if "offload" in settings and not name.startswith("streaming_t2v"):
         settings["offload"] = "model"
-    with some_gpu():
+    with real_or_simulated_gpu():
         video = generate_video(construct(plugin.cls, settings, name), profile, seed=0)
     assert video.std() > 0
 
@@ -67,7 +67,7 @@ def test_a_system_of_today(name: str, tmp_path: Path, monkeypatch: pytest.Monkey
     settings["compile"] = own["compile"] and torch.cuda.is_available()
     method = construct(DiffusersVideo, settings, name)
     request, start = Request("a red ball", 0, 20, 64, 64, 10.0), sample_first_chunk(VideoSettings(20, 64, 64, 10.0))
-    with some_gpu(), tiny_modern.permissive(getattr(diffusers, method.pipeline)):
+    with real_or_simulated_gpu(), tiny_modern.stub_safety_checker(getattr(diffusers, method.pipeline)):
         video = np.concatenate(list(method.generate(request, start)))
     assert video.shape == (4, 64, 64, 3)
     assert video.std() > 0
@@ -78,20 +78,20 @@ def test_metrics(tmp_path: Path) -> None:
     torch.manual_seed(0)
     torch.save(AmtS().state_dict(), tmp_path / "amt-s.pth")
     metrics = {**small_metrics(tmp_path), "motion_smoothness": MotionSmoothness(str(tmp_path / "amt-s.pth"))}
-    with some_gpu():
-        found = values({name: on(metric, "cuda") for name, metric in metrics.items()})
-    on_cpu = values({name: on(metric, "cpu") for name, metric in metrics.items()})
+    with real_or_simulated_gpu():
+        found = score_texture({name: move_metric(metric, "cuda") for name, metric in metrics.items()})
+    on_cpu = score_texture({name: move_metric(metric, "cpu") for name, metric in metrics.items()})
     assert found == pytest.approx(on_cpu, rel=0.01, nan_ok=True)
 
 
-def on(metric: Any, device: str) -> Any:
+def move_metric(metric: Any, device: str) -> Any:
     """Returns the metric on a device, with a network for its optical flow."""
     changes: dict[str, Any] = {"device": device, "flow": "mini", "flow_weights": RAFT, "size": 128}
     own = {field.name for field in dataclasses.fields(metric)}
     return dataclasses.replace(metric, **{name: value for name, value in changes.items() if name in own})
 
 
-def values(metrics: Mapping[str, Metric]) -> dict[str, float]:
+def score_texture(metrics: Mapping[str, Metric]) -> dict[str, float]:
     """Returns the scores of five frames of a moving texture, NaN where there is none."""
     texture = np.random.default_rng(0).integers(0, 256, (24, 48, 3), np.uint8).repeat(8, 0).repeat(8, 1)
     scorer = VideoScorer(metrics, StyledPrompt("a red disc in watercolour", "watercolour"), 8.0)

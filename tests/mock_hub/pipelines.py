@@ -63,7 +63,7 @@ def checker_files(repository: str, folder: Path) -> dict[str, bytes]:
             [*blocklists, "face_blur_filter/Resnet50_Final.pth", "video_content_safety_filter/safety_filter.pt"],
             b"word",
         )
-    tokenizer = tiny_modern.tokenizer("qwen2")
+    tokenizer = tiny_modern.build_tokenizer("qwen2")
     tokenizer.save_pretrained(folder / "guard")
     network = {"config.json": b'{"model_type": "qwen3"}', "model.safetensors": b"not opened here"}
     return tokenizer_files(folder / "guard", slow=False) | network

@@ -106,7 +106,7 @@ def hub(released: LazyRepositories, tmp_path: Path) -> Iterator[Hub]:
         (tmp_path / "cosmos_guardrail.py").touch()
         patch.syspath_prepend(tmp_path)
         for pipeline in (diffusers.Cosmos2VideoToWorldPipeline, diffusers.Cosmos2_5_PredictBasePipeline):
-            stack.enter_context(tiny_modern.permissive(pipeline, CosmosSafetyChecker))
+            stack.enter_context(tiny_modern.stub_safety_checker(pipeline, CosmosSafetyChecker))
         yield hub
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from metrics.vbench.totals import DIMENSIONS, QUALITY, SEMANTIC
 from tests.conftest import golden
-from tests.support.vbench_totals import final_scores
+from tests.support.vbench_totals import compute_vbench_totals
 
 CASES = json.loads(golden("vbench", "final_scores.json", travels=False).read_text("utf-8"))["cases"]
 
@@ -14,7 +14,7 @@ CASES = json.loads(golden("vbench", "final_scores.json", travels=False).read_tex
 @pytest.mark.parametrize("name", CASES)
 def test_totals_of_vbenchs_own_script(name):
     case = CASES[name]
-    found = final_scores(case["raw"])
+    found = compute_vbench_totals(case["raw"])
     for total, parts in (("quality", QUALITY), ("semantic", SEMANTIC), ("total", tuple(DIMENSIONS))):
         missing = tuple(dimension for dimension in parts if dimension not in case["raw"])
         assert found[total].missing == missing

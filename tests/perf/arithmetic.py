@@ -7,7 +7,7 @@ from collections.abc import Callable
 from torch.utils.flop_counter import FlopCounterMode
 
 
-def operations(run: Callable[[], object]) -> int:
+def count_flops(run: Callable[[], object]) -> int:
     """Returns the floating point operations of matrix products, convolutions and attentions."""
     counter = FlopCounterMode(display=False)
     with counter:

@@ -16,7 +16,7 @@ from metrics.flow.raft_streaming import RaftFlow
 from metrics.flow.resizing import resize_frames
 from metrics.flow.warping import pair_numbers
 from tests.parity.goldens import official_mawe
-from tests.perf.arithmetic import operations
+from tests.perf.arithmetic import count_flops
 
 REQUIRED_SPEEDUP = {256: 1.3, 720: 1.45}
 
@@ -39,7 +39,7 @@ def model():
     return network
 
 
-def panning(num_frames, side):
+def make_pan(num_frames, side):
     draw = torch.Generator().manual_seed(0)
     coarse = torch.rand(1, 3, 40, 40, generator=draw)
     fine = (
@@ -63,22 +63,22 @@ def streaming_flow(estimator, frames):
     return torch.cat([pairs.flow for pairs in [*stream.push(frames), *stream.flush()]])
 
 
-def mawe_of(frames, flow):
+def compute_mawe(frames, flow):
     numbers = pair_numbers(frames[:-1], frames[1:], flow)
     return official_mawe(numbers.warp_error.cpu().numpy(), numbers.motion.cpu().numpy())
 
 
 def test_streaming_raft_does_less_and_the_same(model):
     """Counts a single pair in the middle of a video."""
-    frames = panning(3, 256)
+    frames = make_pan(3, 256)
     stream = RaftFlow(model).stream()
     assert len(list(stream.push(frames[:2]))) == 1
     ours, theirs = [], []
-    less = operations(lambda: ours.extend(stream.push(frames[2:])))
-    more = operations(lambda: theirs.append(reference_flow(model, frames[1:])))
+    less = count_flops(lambda: ours.extend(stream.push(frames[2:])))
+    more = count_flops(lambda: theirs.append(reference_flow(model, frames[1:])))
     flow, reference = ours[0].flow, theirs[0]
     assert (flow - reference).abs().max() <= 1e-4
-    assert mawe_of(frames[1:], flow) == pytest.approx(mawe_of(frames[1:], reference), rel=1e-5)
+    assert compute_mawe(frames[1:], flow) == pytest.approx(compute_mawe(frames[1:], reference), rel=1e-5)
     assert more / less >= 1.4
 
 
@@ -86,7 +86,7 @@ def test_streaming_raft_does_less_and_the_same(model):
 @pytest.mark.parametrize(("side", "pairs"), [(256, 4), (720, 3)])
 def test_streaming_raft_is_faster_and_the_same(benchmark, model, side, pairs):
     """Compares single pairs in the middle of a video, turn by turn; the fastest of each side counts."""
-    frames = panning(pairs + 1, side)
+    frames = make_pan(pairs + 1, side)
     stream = RaftFlow(model).stream()
     flows, reference = [pair.flow for pair in stream.push(frames[:2])], [reference_flow(model, frames[:2])]
     seconds, reference_seconds = [], []
@@ -106,7 +106,7 @@ def test_streaming_raft_is_faster_and_the_same(benchmark, model, side, pairs):
     }
     benchmark.pedantic(lambda: list(stream.push(frames[:1])), rounds=1)
     assert (ours - theirs).abs().max() <= 1e-4
-    assert mawe_of(frames, ours) == pytest.approx(mawe_of(frames, theirs), rel=1e-5)
+    assert compute_mawe(frames, ours) == pytest.approx(compute_mawe(frames, theirs), rel=1e-5)
     assert speedup >= REQUIRED_SPEEDUP[side], (reference_seconds, seconds)
 
 
@@ -114,7 +114,7 @@ def test_streaming_raft_is_faster_and_the_same(benchmark, model, side, pairs):
 @pytest.mark.parametrize("batch", [1, 4, 8])
 def test_streaming_raft_on_a_gpu(benchmark, model, batch, monkeypatch):
     monkeypatch.setattr("metrics.flow.raft_streaming._pairs_per_batch", lambda frames: batch)
-    frames = panning(17, 720).cuda()
+    frames = make_pan(17, 720).cuda()
     estimator = RaftFlow(model, device="cuda")
     with torch.backends.cudnn.flags(enabled=True, benchmark=False, deterministic=True, allow_tf32=False):
         reference = reference_flow(model, frames)
@@ -129,12 +129,12 @@ def test_streaming_raft_on_a_gpu(benchmark, model, batch, monkeypatch):
     benchmark.extra_info["flow_difference"] = float((ours - reference).abs().max())
     model.cpu()
     assert (ours - reference).abs().max() <= 1e-3
-    assert mawe_of(frames, ours) == pytest.approx(mawe_of(frames, reference), rel=1e-4)
+    assert compute_mawe(frames, ours) == pytest.approx(compute_mawe(frames, reference), rel=1e-4)
 
 
 @pytest.mark.by_hand  # a rate depends on the core
 def test_scuts_keeps_up(benchmark):
-    frames = panning(40, 720).permute(0, 2, 3, 1).numpy().copy()
+    frames = make_pan(40, 720).permute(0, 2, 3, 1).numpy().copy()
 
     def detect():
         accumulator = SceneCuts().begin("", 8.0)

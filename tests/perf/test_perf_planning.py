@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-CELLS = 10_000
+NUM_VIDEOS = 10_000
 
 SCRIPT = """
 import json, sys, time
@@ -54,8 +54,8 @@ print(json.dumps({
 """
 
 
-def measured(folder: Path, phase: str) -> dict[str, float]:
-    command = [sys.executable, "-c", SCRIPT, str(folder), str(CELLS), phase]
+def measure_phase(folder: Path, phase: str) -> dict[str, float]:
+    command = [sys.executable, "-c", SCRIPT, str(folder), str(NUM_VIDEOS), phase]
     answer = subprocess.run(command, capture_output=True, text=True, check=True, cwd=Path(__file__).parents[2])
     content: dict[str, float] = json.loads(answer.stdout)
     return content
@@ -65,8 +65,8 @@ def measured(folder: Path, phase: str) -> dict[str, float]:
 def answers(tmp_path_factory: pytest.TempPathFactory) -> dict[str, dict[str, float]]:
     """Returns what planning 10,000 cells took, and going through them twice when all are finished."""
     folder = tmp_path_factory.mktemp("large") / "run"
-    measured(folder, "fill")
-    found = {name: measured(folder, name.split()[0]) for name in ("plan", "resume", "resume again")}
+    measure_phase(folder, "fill")
+    found = {name: measure_phase(folder, name.split()[0]) for name in ("plan", "resume", "resume again")}
     print("\n".join(f"{name}: {answer}" for name, answer in found.items()))
     return found
 

@@ -45,24 +45,24 @@ def one_thread():
     torch.set_num_threads(threads)
 
 
-def film(num_frames, height=HEIGHT, width=WIDTH):
+def make_pan(num_frames, height=HEIGHT, width=WIDTH):
     coarse = np.random.default_rng(0).integers(30, 225, (height // 8 + 40, width // 8 + 40, 3)).astype(np.uint8)
     texture = coarse.repeat(8, 0).repeat(8, 1)
     return np.stack([texture[i : i + height, 2 * i : 2 * i + width] for i in range(num_frames)])
 
 
-def seconds(run, *arguments):
+def time_call(run, *arguments):
     begin = time.process_time()
     result = run(*arguments)
     return time.process_time() - begin, result
 
 
-def compared(benchmark, ours, theirs, rounds=2):
+def compare_speed(benchmark, ours, theirs, rounds=2):
     """Returns how many times faster ours is, and both results; the fastest of some turns counts."""
     mine, plain = [], []
     for _ in range(rounds):
-        plain.append(seconds(theirs))
-        mine.append(seconds(ours))
+        plain.append(time_call(theirs))
+        mine.append(time_call(ours))
     speedup = min(s for s, _ in plain) / min(s for s, _ in mine)
     benchmark.extra_info |= {"speedup": speedup, "seconds": min(s for s, _ in mine)}
     benchmark.pedantic(lambda: None, rounds=1)
@@ -75,7 +75,7 @@ def test_dino_features_in_batches(benchmark, tmp_path):
     network = VisionTransformer(width=768, depth=12, heads=12, patch=16, table=14, mlp=3072).eval()
     save_file(network.state_dict(), tmp_path / "model.safetensors")
     loaded = DinoFeatures(str(tmp_path)).load()
-    frames = film(8)
+    frames = make_pan(8)
 
     def plain():
         found = []
@@ -85,7 +85,7 @@ def test_dino_features_in_batches(benchmark, tmp_path):
                 found.append(network(picture[None]))
         return torch.cat(found)
 
-    speedup, ours, theirs = compared(benchmark, lambda: loaded.features(frames), plain)
+    speedup, ours, theirs = compare_speed(benchmark, lambda: loaded.features(frames), plain)
     assert (ours - theirs).abs().max() < 1e-4
     assert speedup >= DINO_SPEEDUP, speedup
 
@@ -103,12 +103,12 @@ def test_clip_features_without_gradients(benchmark, tmp_path):
         tmp_path / "open_clip_model.safetensors",
     )
     loaded = ClipFeatures(weights=str(tmp_path), preprocess="vbench").load()
-    frames = film(48)
+    frames = make_pan(48)
 
     def ours():
         return torch.cat([loaded.images(frames[i : i + 8]) for i in range(0, len(frames), 8)])
 
-    speedup, mine, theirs = compared(benchmark, ours, lambda: model.encode_image(loaded.pixels(frames)))
+    speedup, mine, theirs = compare_speed(benchmark, ours, lambda: model.encode_image(loaded.pixels(frames)))
     assert (mine - theirs).abs().max() < 1e-4
     assert speedup >= CLIP_SPEEDUP, speedup
 
@@ -118,7 +118,7 @@ def test_dino_features_on_a_gpu_are_those_of_the_cpu(tmp_path):
     torch.manual_seed(0)
     network = VisionTransformer(width=192, depth=4, heads=3, patch=16, table=14, mlp=768)
     save_file(network.state_dict(), tmp_path / "model.safetensors")
-    frames = film(4)
+    frames = make_pan(4)
     found = []
     for device in ("cpu", "cuda"):
         running = DinoFeatures(str(tmp_path), device=device).load().begin("")
@@ -134,7 +134,7 @@ def test_flow_of_the_dynamic_degree(benchmark):
     with torch.no_grad():
         network.update_block.flow_head.conv2.weight.mul_(0.2)  # a flow of a few pixels, as a trained one's
     # Half the size: the plain loop takes a minute of CPU at the full one.
-    frames = torch.from_numpy(film(4, HEIGHT // 2, WIDTH // 2)).permute(0, 3, 1, 2)
+    frames = torch.from_numpy(make_pan(4, HEIGHT // 2, WIDTH // 2)).permute(0, 3, 1, 2)
     stream = RaftFlow(network, updates=VBENCH_UPDATES).stream()
     first = [*stream.push(frames[:2])]  # the first pair encodes two frames
 
@@ -147,7 +147,7 @@ def test_flow_of_the_dynamic_degree(benchmark):
             pairs = itertools.pairwise(pictures)
             return torch.cat([network(a[None], b[None], num_flow_updates=VBENCH_UPDATES)[-1] for a, b in pairs])
 
-    mine, theirs = seconds(ours), seconds(plain)
+    mine, theirs = time_call(ours), time_call(plain)
     speedup = (theirs[0] / 3) / (mine[0] / 2)
     benchmark.extra_info["speedup"] = speedup
     benchmark.pedantic(lambda: None, rounds=1)
@@ -172,14 +172,14 @@ def plain_exposure(frames):
 
 
 def test_flickering_and_exposure_in_one_pass(benchmark):
-    frames = film(24)
+    frames = make_pan(24)
 
     def ours():
         scorer = VideoScorer({"flickering": Flickering(), "exposure": Exposure()}, "", 8.0)
         scorer.update(frames)
         return scorer.compute()
 
-    speedup, scores, (differences, exposure) = compared(
+    speedup, scores, (differences, exposure) = compare_speed(
         benchmark, ours, lambda: (plain_flickering(frames), plain_exposure(frames)), rounds=3
     )
     assert scores["flickering"].value == pytest.approx((255 - np.mean(differences)) / 255, abs=1e-5)
@@ -213,7 +213,7 @@ def test_memory_is_flat_over_a_long_video(tmp_path, warm_up, num_frames, limit):
         "subject": SubjectConsistency(weights=str(tmp_path)),
     }
     scorer = VideoScorer(metrics, "", 10.0)
-    frames = film(100, 128, 128)
+    frames = make_pan(100, 128, 128)
 
     def resident_after(count):
         for _ in range(0, count, len(frames)):

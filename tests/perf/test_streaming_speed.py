@@ -19,19 +19,19 @@ from torch import Tensor
 from bench.config.profile import load_profile
 from generators.streaming_t2v.method import StreamingT2V
 from generators.streaming_t2v.streaming import StreamingStage, StreamState
-from tests.perf.arithmetic import operations
+from tests.perf.arithmetic import count_flops
 
 PROMPT = "a red circle bouncing up and down on grass"
 
 
-def miniature_stage() -> StreamingStage:
+def build_toy_stage() -> StreamingStage:
     """The stage with the miniature weights and the settings of the mini profile, but the released eta and guidance."""
     settings = dict(load_profile("mini").methods["streaming_t2v"])
     return StreamingT2V(**(settings | {"eta": 1.0, "guidance_scale": 7.5}))._stage
 
 
 @torch.no_grad()
-def straightforward(stage: StreamingStage, state: StreamState, windows: int) -> Tensor:
+def run_reference_loop(stage: StreamingStage, state: StreamState, windows: int) -> Tensor:
     """New frames [8 windows, 3, H, W] in 0..1, made the plain way."""
     network, codec, scheduler = stage.network, stage.codec, stage.scheduler
     generator = torch.Generator()
@@ -62,7 +62,7 @@ Run = Callable[[], Tensor]
 @pytest.fixture(scope="module")
 def runs() -> tuple[Run, Run]:
     """Makes the first window with the streaming stage, and the plain way."""
-    stage = miniature_stage()
+    stage = build_toy_stage()
     start = torch.rand(16, 3, 64, 64, generator=torch.Generator().manual_seed(1)) * 2 - 1
     state = stage.begin(start, seed=3)
 
@@ -70,12 +70,12 @@ def runs() -> tuple[Run, Run]:
         return torch.cat([window.frames for window in stage.stream(PROMPT, state, 8)])
 
     def plain() -> Tensor:
-        return straightforward(stage, state, 1)
+        return run_reference_loop(stage, state, 1)
 
     return ours, plain
 
 
-def seconds(run: Run) -> float:
+def measure_cpu_seconds(run: Run) -> float:
     began = time.process_time()
     run()
     return time.process_time() - began
@@ -85,7 +85,7 @@ def seconds(run: Run) -> float:
 def test_same_frames_with_1_6_times_less_arithmetic(runs: tuple[Run, Run]) -> None:
     ours, plain = runs
     assert float((ours() - plain()).abs().max()) < 0.5 / 255
-    ratio = operations(plain) / operations(ours)
+    ratio = count_flops(plain) / count_flops(ours)
     print(f"operations, a straightforward loop against ours: {ratio:.2f}x")
     assert ratio >= 1.6
 
@@ -93,6 +93,6 @@ def test_same_frames_with_1_6_times_less_arithmetic(runs: tuple[Run, Run]) -> No
 @pytest.mark.by_hand
 def test_at_least_1_3_times_as_fast(runs: tuple[Run, Run]) -> None:
     ours, plain = runs
-    ratio = statistics.median(seconds(plain) / seconds(ours) for _ in range(9))
+    ratio = statistics.median(measure_cpu_seconds(plain) / measure_cpu_seconds(ours) for _ in range(9))
     print(f"frames per second, ours against a straightforward loop: {ratio:.2f}x")
     assert ratio >= 1.3

@@ -32,28 +32,28 @@ from tests.conftest import REPOSITORY
 CPU, GPU = torch.device("cpu"), torch.device("cuda:0")
 ROOT = str(REPOSITORY)
 
-COPIES = ("copy_", "_to_copy")
-INDEXED = ("index", "index_put", "index_put_", "_index_put_impl_")
+COPY_OPS = ("copy_", "_to_copy")
+INDEX_OPS = ("index", "index_put", "index_put_", "_index_put_impl_")
 """Operators that take tensors of two devices: all of them, or indices on the CPU."""
 
-PRODUCTS = ("convolution", "addmm", "mm", "bmm", "baddbmm", "addmv", "mv", "dot")
+MATMUL_OPS = ("convolution", "addmm", "mm", "bmm", "baddbmm", "addmv", "mv", "dot")
 """Operators that a CPU computes slowly in half precision: here in float32, with rounded results, as a GPU does."""
 
-ONE_PRECISION = (*PRODUCTS, "native_layer_norm", "native_group_norm")
+SINGLE_DTYPE_OPS = (*MATMUL_OPS, "native_layer_norm", "native_group_norm")
 """Operators that a GPU refuses unless their tensors have one precision; a CPU takes some."""
 
-FETCHES = ("_local_scalar_dense", "nonzero", "masked_select", "_unique2", "unique_dim", "equal")
+SYNCHRONIZING_OPS = ("_local_scalar_dense", "nonzero", "masked_select", "_unique2", "unique_dim", "equal")
 """Operators whose result the CPU needs before it can go on."""
 
 CUDNN_SAMPLER_BATCH = 65_535
 """Largest batch of cuDNN's grid sampler, which handles bilinear sampling with zero padding and aligned corners."""
 
-OF_GPU = 2**63
+GPU_SEED_OFFSET = 2**63
 """Seeds of the pretended GPU's generators begin here; those of this project end below."""
 
 
-class OnGpu(Tensor):
-    """A tensor of the pretended GPU; its numbers lie in `held`, on the CPU."""
+class FakeCudaTensor(Tensor):
+    """A tensor of the pretended GPU; its numbers lie in `unwrap`, on the CPU."""
 
     held: Tensor
 
@@ -62,9 +62,9 @@ class OnGpu(Tensor):
         return torch.nn.Parameter(value, requires_grad)
 
     @classmethod
-    def holding(cls, held: Tensor) -> OnGpu:
+    def from_cpu(cls, held: Tensor) -> FakeCudaTensor:
         """Returns the tensor of the GPU whose numbers are these."""
-        made: OnGpu = Tensor._make_wrapper_subclass(
+        made: FakeCudaTensor = Tensor._make_wrapper_subclass(
             cls, held.shape, strides=held.stride(), storage_offset=held.storage_offset(), dtype=held.dtype, device=GPU
         )
         made.held = held
@@ -95,7 +95,7 @@ class Generator(torch.Generator):
 
     def __new__(cls, device: str | torch.device = "cpu") -> Generator:
         made = super().__new__(cls)
-        made._offset = OF_GPU if torch.device(device).type == "cuda" else 0
+        made._offset = GPU_SEED_OFFSET if torch.device(device).type == "cuda" else 0
         return made.manual_seed(0)
 
     def manual_seed(self, seed: int) -> Generator:
@@ -104,14 +104,14 @@ class Generator(torch.Generator):
 
     @property
     def device(self) -> torch.device:
-        return device_of(self)
+        return generator_device(self)
 
 
-def device_of(generator: torch.Generator) -> torch.device:
-    return GPU if generator.initial_seed() >= OF_GPU else CPU
+def generator_device(generator: torch.Generator) -> torch.device:
+    return GPU if generator.initial_seed() >= GPU_SEED_OFFSET else CPU
 
 
-class Dispatch(TorchDispatchMode):
+class FakeCudaMode(TorchDispatchMode):
     """Lets the CPU compute what is asked of the pretended GPU.
 
     Attributes:
@@ -139,67 +139,70 @@ class Dispatch(TorchDispatchMode):
                 return function.py_kernels[torch._C.DispatchKey.CompositeExplicitAutograd](*args, **(kwargs or {}))
         kwargs = {name: value for name, value in (kwargs or {}).items() if name != "pin_memory"}
         tensors: list[Tensor] = []
-        each_tensor((*args, *kwargs.values()), tensors.append)
-        own = [tensor for tensor in tensors if isinstance(tensor, OnGpu)]
+        map_tensors((*args, *kwargs.values()), tensors.append)
+        own = [tensor for tensor in tensors if isinstance(tensor, FakeCudaTensor)]
         place = kwargs.get("device") or (GPU if own else CPU)
-        if (generator := kwargs.get("generator")) is not None and device_of(generator).type != place.type:
-            raise RuntimeError(f"{function}: a generator on {device_of(generator)} cannot draw on {place}")
+        if (generator := kwargs.get("generator")) is not None and generator_device(generator).type != place.type:
+            raise RuntimeError(f"{function}: a generator on {generator_device(generator)} cannot draw on {place}")
         if not own and place.type != "cuda":
             return function(*args, **kwargs)
-        if decomposes(function):
+        if is_composite(function):
             with self:
                 if (made := function.decompose(*args, **kwargs)) is not NotImplemented:
                     return made
         name = function._schema.name.removeprefix("aten::")
-        check(name, function, tensors)
+        check_operands(name, function, tensors)
         check_grid_sampler(name, args)
-        if kind := waits_for(name, args, kwargs, place):
-            self.waits[f"{kind} at {caller()}"] += 1
+        if kind := classify_synchronization(name, args, kwargs, place):
+            self.waits[f"{kind} at {find_call_site()}"] += 1
         if place.type != "cuda":
-            return function(*each_tensor(args, held), **kwargs)
-        return each_tensor(computed(name, function, args, kwargs), wrapper(own))
+            return function(*map_tensors(args, unwrap), **kwargs)
+        return map_tensors(run_on_cpu(name, function, args, kwargs), make_result_wrapper(own))
 
 
-def computed(name: str, function: Any, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Any:
+def run_on_cpu(name: str, function: Any, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Any:
     """Returns what the CPU computes from the numbers of the GPU's tensors."""
     if name == "_fused_sdp_choice":
         return torch.nn.attention.SDPBackend.MATH.value
-    args, kwargs = each_tensor(args, held), each_tensor(kwargs, held) | ({"device": CPU} if "device" in kwargs else {})
-    if name in PRODUCTS and args[0].dtype in (torch.float16, torch.bfloat16):
-        return function(*each_tensor(args, Tensor.float), **kwargs).to(args[0].dtype)
+    args, kwargs = (
+        map_tensors(args, unwrap),
+        map_tensors(kwargs, unwrap) | ({"device": CPU} if "device" in kwargs else {}),
+    )
+    if name in MATMUL_OPS and args[0].dtype in (torch.float16, torch.bfloat16):
+        return function(*map_tensors(args, Tensor.float), **kwargs).to(args[0].dtype)
     return function(*args, **kwargs)
 
 
 @cache
-def decomposes(function: Any) -> bool:
+def is_composite(function: Any) -> bool:
     """Returns whether an operator is made of others, which are looked at one by one."""
     return bool(function._can_decompose())
 
 
-def each_tensor(values: Any, change: Callable[[Tensor], Any]) -> Any:
+def map_tensors(values: Any, change: Callable[[Tensor], Any]) -> Any:
     """Returns the values with every tensor changed, also those in tuples, lists and dictionaries."""
     if isinstance(values, Tensor):
         return change(values)
     if isinstance(values, tuple | list):
-        return type(values)([each_tensor(value, change) for value in values])
+        return type(values)([map_tensors(value, change) for value in values])
     if isinstance(values, dict):
-        return {name: each_tensor(value, change) for name, value in values.items()}
+        return {name: map_tensors(value, change) for name, value in values.items()}
     return values
 
 
-def held(tensor: Tensor) -> Tensor:
+def unwrap(tensor: Tensor) -> Tensor:
     """Returns the numbers of a tensor, on the CPU."""
-    return tensor.held if isinstance(tensor, OnGpu) else tensor
+    return tensor.held if isinstance(tensor, FakeCudaTensor) else tensor
 
 
-def check(name: str, function: Any, tensors: Sequence[Tensor]) -> None:
+def check_operands(name: str, function: Any, tensors: Sequence[Tensor]) -> None:
     """Raises RuntimeError where a GPU would refuse an operator."""
-    elsewhere = [tensor for tensor in tensors if not isinstance(tensor, OnGpu)]
+    elsewhere = [tensor for tensor in tensors if not isinstance(tensor, FakeCudaTensor)]
     numbers = torch.Tag.pointwise in function.tags and all(tensor.ndim == 0 for tensor in elsewhere)
-    if elsewhere and len(elsewhere) < len(tensors) and not numbers and name not in COPIES + INDEXED:
+    if elsewhere and len(elsewhere) < len(tensors) and not numbers and name not in COPY_OPS + INDEX_OPS:
         places = ", ".join(f"{list(tensor.shape)} on {tensor.device}" for tensor in tensors)
         raise RuntimeError(f"{name} takes tensors of one device, not {places}")
-    if name in ONE_PRECISION and len({tensor.dtype for tensor in tensors}) > 1:
+    if name in SINGLE_DTYPE_OPS and len({tensor.dtype for tensor in tensors}) > 1:
         raise RuntimeError(f"{name} takes tensors of one precision, not {[str(tensor.dtype) for tensor in tensors]}")
 
 
@@ -210,16 +213,16 @@ def check_grid_sampler(name: str, args: Sequence[Any]) -> None:
         raise RuntimeError(f"cuDNN error: CUDNN_STATUS_NOT_SUPPORTED for a batch of {len(args[0])} in grid_sample")
 
 
-def waits_for(name: str, args: Sequence[Any], kwargs: Mapping[str, Any], place: torch.device) -> str:
+def classify_synchronization(name: str, args: Sequence[Any], kwargs: Mapping[str, Any], place: torch.device) -> str:
     """Returns what the CPU waits for in an operator: "fetch" or "upload"; empty for nothing."""
-    if name in FETCHES:
+    if name in SYNCHRONIZING_OPS:
         return "fetch"
-    if name in INDEXED:
+    if name in INDEX_OPS:
         indices = [index for index in args[1] if index is not None]
         if any(index.dtype in (torch.bool, torch.uint8) for index in indices):
             return "fetch"  # how many are true
-        return "" if all(isinstance(index, OnGpu) for index in indices) else "upload"
-    if name not in COPIES:
+        return "" if all(isinstance(index, FakeCudaTensor) for index in indices) else "upload"
+    if name not in COPY_OPS:
         return ""
     source, target = (args[1], args[0].device) if name == "copy_" else (args[0], place)
     if source.device.type == target.type:
@@ -230,7 +233,7 @@ def waits_for(name: str, args: Sequence[Any], kwargs: Mapping[str, Any], place: 
     return "fetch" if target.type == "cpu" else "" if quick else "upload"
 
 
-def caller() -> str:
+def find_call_site() -> str:
     """Returns the file and line of this repository, tests aside, that is being run."""
     frame = sys._getframe(2)
     while frame.f_back is not None:
@@ -241,14 +244,14 @@ def caller() -> str:
     return "nowhere"
 
 
-def wrapper(known: Sequence[OnGpu]) -> Callable[[Tensor], Tensor]:
+def make_result_wrapper(known: Sequence[FakeCudaTensor]) -> Callable[[Tensor], Tensor]:
     """Returns what makes a result a tensor of the GPU: the same one again where an operator writes in place."""
     found = {id(tensor.held): tensor for tensor in known}
-    return lambda held: found[id(held)] if id(held) in found else OnGpu.holding(held)
+    return lambda held: found[id(held)] if id(held) in found else FakeCudaTensor.from_cpu(held)
 
 
 @contextmanager
-def pretended_gpu() -> Iterator[Dispatch]:
+def simulated_gpu() -> Iterator[FakeCudaMode]:
     """A block in which "cuda" is the pretended GPU."""
     if torch.cuda.is_available():
         pytest.skip("this machine has a GPU, which the tests in tests/gpu use")
@@ -269,9 +272,9 @@ def pretended_gpu() -> Iterator[Dispatch]:
         overwrites = torch.__future__.get_overwrite_module_params_on_conversion()
         restore.callback(torch.__future__.set_overwrite_module_params_on_conversion, overwrites)
         torch.__future__.set_overwrite_module_params_on_conversion(True)
-        yield restore.enter_context(Dispatch())
+        yield restore.enter_context(FakeCudaMode())
 
 
-def some_gpu() -> AbstractContextManager[object]:
+def real_or_simulated_gpu() -> AbstractContextManager[object]:
     """A block in which "cuda" is this machine's GPU, or the pretended one where it has none."""
-    return nullcontext() if torch.cuda.is_available() else pretended_gpu()
+    return nullcontext() if torch.cuda.is_available() else simulated_gpu()

@@ -21,11 +21,11 @@ import torch
 from accelerate.hooks import ModelHook, add_hook_to_module
 
 LETTERS = "abcdefghijklmnopqrstuvwxyz0123456789.,:;!?'()-"
-CHAT = (
+CHAT_TEMPLATE = (
     "{% for m in messages %}{% if m['content'] is string %}{{ m['content'] }}{% else %}{{ m['content'][0]['text'] }}"
     "{% endif %}{% endfor %}"
 )
-VISION = ("<|endoftext|>", "<|im_start|>", "<|im_end|>", "<|vision_start|>", "<|vision_end|>", "<|image_pad|>")
+VISION_TOKENS = ("<|endoftext|>", "<|im_start|>", "<|im_end|>", "<|vision_start|>", "<|vision_end|>", "<|image_pad|>")
 
 
 class CosmosSafetyChecker(torch.nn.Module):
@@ -55,67 +55,73 @@ class CosmosSafetyChecker(torch.nn.Module):
 
 
 @cache
-def table() -> dict[str, Any]:
+def load_pipeline_specs() -> dict[str, Any]:
     tables: dict[str, Any] = json.loads((Path(__file__).parent / "tiny_modern.json").read_text(encoding="utf-8"))
     return tables
 
 
-def locate(path: str) -> Any:
+def import_object(path: str) -> Any:
     module, _, name = path.rpartition(".")
     return getattr(importlib.import_module(module), name)
 
 
-def numbered(*words: str) -> dict[str, int]:
+def build_vocabulary(*words: str) -> dict[str, int]:
     return {word: i for i, word in enumerate(words)}
 
 
-def tokenizer(name: str) -> Any:
+def build_tokenizer(name: str) -> Any:
     import transformers
 
     if name == "t5":
         pieces = [(piece, -1.0) for piece in ("<pad>", "</s>", "<unk>", "▁", *LETTERS)]
         return transformers.T5Tokenizer(vocab=pieces, extra_ids=0, model_max_length=512)
     if name == "clip":
-        words = numbered("<|startoftext|>", "<|endoftext|>", *(w for c in LETTERS for w in (c, c + "</w>")))
+        words = build_vocabulary("<|startoftext|>", "<|endoftext|>", *(w for c in LETTERS for w in (c, c + "</w>")))
         return transformers.CLIPTokenizer(vocab=words, merges=[], model_max_length=77)
     if name == "llama":
-        words = numbered("<unk>", "<s>", "</s>", "▁", *LETTERS)
+        words = build_vocabulary("<unk>", "<s>", "</s>", "▁", *LETTERS)
         return transformers.LlamaTokenizer(vocab=words, merges=[], pad_token="<unk>", model_max_length=512)
     if name == "gemma":
-        words = numbered("<pad>", "<eos>", "<bos>", "<unk>", "<mask>", "▁", *LETTERS)
+        words = build_vocabulary("<pad>", "<eos>", "<bos>", "<unk>", "<mask>", "▁", *LETTERS)
         return transformers.GemmaTokenizer(vocab=words, merges=[], model_max_length=1024)
     if name == "qwen2":
         made = transformers.Qwen2Tokenizer(
-            vocab=numbered(*VISION, "<|video_pad|>", *byte_letters()), merges=[], model_max_length=2048
+            vocab=build_vocabulary(*VISION_TOKENS, "<|video_pad|>", *byte_level_alphabet()),
+            merges=[],
+            model_max_length=2048,
         )
-        made.chat_template = CHAT
+        made.chat_template = CHAT_TEMPLATE
         return made
     assert name == "qwen2vl"
     return transformers.Qwen2VLProcessor(
         image_processor=transformers.Qwen2VLImageProcessor(),
-        tokenizer=tokenizer("qwen2"),
+        tokenizer=build_tokenizer("qwen2"),
         video_processor=transformers.Qwen2VLVideoProcessor(),
-        chat_template=CHAT,
+        chat_template=CHAT_TEMPLATE,
     )
 
 
-def byte_letters() -> list[str]:
+def byte_level_alphabet() -> list[str]:
     """The letters that byte-level tokenizers write for the bytes: printable ones as they are, others from 256 on."""
     plain = {*range(33, 127), *range(161, 173), *range(174, 256)}
     others = iter(range(256, 512))
     return [chr(byte) if byte in plain else chr(next(others)) for byte in range(256)]
 
 
-def component(spec: dict[str, Any] | None) -> Any:
+def build_component(spec: dict[str, Any] | None) -> Any:
     if spec is None:
         return None
     if "tokenizer" in spec:
-        return tokenizer(spec["tokenizer"])
+        return build_tokenizer(spec["tokenizer"])
     if "stub" in spec:
         return CosmosSafetyChecker()
     torch.manual_seed(0)
     args = spec["args"]
-    made = locate(spec["class"])(locate(spec["config"])(**args)) if "config" in spec else locate(spec["class"])(**args)
+    made = (
+        import_object(spec["class"])(import_object(spec["config"])(**args))
+        if "config" in spec
+        else import_object(spec["class"])(**args)
+    )
     return made.eval() if isinstance(made, torch.nn.Module) else made
 
 
@@ -123,17 +129,17 @@ def build(name: str, pipeline: str = "") -> Any:
     """Returns a pipeline of the table, or another class made of its parts."""
     import diffusers
 
-    spec = table()[name]
+    spec = load_pipeline_specs()[name]
     cls = getattr(diffusers, pipeline or spec["pipeline"])
     known = inspect.signature(cls.__init__).parameters
-    parts = {part: component(how) for part, how in spec["components"].items() if part in known}
+    parts = {part: build_component(how) for part, how in spec["components"].items() if part in known}
     parts.pop("safety_checker", None)
     config = {key: value for key, value in spec["config"].items() if key in known}
-    with permissive(cls):
+    with stub_safety_checker(cls):
         return cls(**parts, **config)
 
 
-class Asleep(ModelHook):  # type: ignore[misc]
+class FakeOffloadHook(ModelHook):  # type: ignore[misc]
     """Stands for the hook that moves an offloaded network to the GPU: what runs before the hook would fail there."""
 
     def __init__(self, name: str) -> None:
@@ -151,7 +157,7 @@ def offload(pipeline: Any, settings: object = None) -> None:
     """Does to a pipeline on the CPU what `offload = "model"` does on a GPU, but for moving anything."""
     for name, part in pipeline.components.items():
         if isinstance(part, torch.nn.Module):
-            hook = Asleep(name)
+            hook = FakeOffloadHook(name)
             add_hook_to_module(part, hook)
             for inner in part.children():
                 for layer in inner.modules():
@@ -159,7 +165,7 @@ def offload(pipeline: Any, settings: object = None) -> None:
 
 
 @contextmanager
-def permissive(cls: type[Any], checker: type[Any] = CosmosSafetyChecker) -> Iterator[None]:
+def stub_safety_checker(cls: type[Any], checker: type[Any] = CosmosSafetyChecker) -> Iterator[None]:
     """Makes the safety checker of NVIDIA's pipelines ours inside the block."""
     if "CosmosSafetyChecker" in vars(importlib.import_module(cls.__module__)):
         with mock.patch(f"{cls.__module__}.CosmosSafetyChecker", checker):

@@ -8,7 +8,7 @@ from metrics.aggregation.totals import Formula, Total, totals
 from metrics.vbench.totals import QUALITY, SEMANTIC, weighted
 
 
-def final_scores(scores: Mapping[str, float | None], full: float = 1.0) -> dict[str, Total]:
+def compute_vbench_totals(scores: Mapping[str, float | None], full: float = 1.0) -> dict[str, Total]:
     """Returns the totals by name; `full` is the highest value of the scores' scale."""
     both = weighted("quality", QUALITY, full), weighted("semantic", SEMANTIC, full)
     return totals(scores, [*both, Formula("total", {"quality": 4, "semantic": 1})])

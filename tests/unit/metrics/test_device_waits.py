@@ -23,11 +23,11 @@ from metrics.scoring import VideoScorer
 from metrics.vbench.consistency import SubjectConsistency
 from metrics.vbench.dynamic_degree import DynamicDegree
 from metrics.vbench.text import OverallConsistency
-from tests.support.fake_cuda import Dispatch, pretended_gpu
+from tests.support.fake_cuda import FakeCudaMode, simulated_gpu
 from tests.support.small_metrics import CLIP, ENCODER, RAFT
 
 
-def count_extra_waits(gpu: Dispatch, run: Callable[[int], object]) -> Counter[str]:
+def count_extra_waits(gpu: FakeCudaMode, run: Callable[[int], object]) -> Counter[str]:
     """Return the GPU synchronizations that `run(3)` has in excess of `run(1)`, after a warm-up run."""
     counts = []
     for number in (1, 1, 3):
@@ -64,12 +64,12 @@ def test_metrics_copy_results_from_the_gpu_only_at_the_end(tmp_path: Path) -> No
             scorer.update(draw.integers(0, 256, (16, 48, 80, 3), np.uint8))
         assert scorer.compute()["mawe"].value is not None
 
-    with pretended_gpu() as gpu:
+    with simulated_gpu() as gpu:
         assert count_extra_waits(gpu, score) == Counter()
 
 
 def test_patches_are_extracted_on_the_device() -> None:
-    with pretended_gpu() as gpu:
+    with simulated_gpu() as gpu:
         pictures = torch.zeros(1, 3, 48, 80, device="cuda")
         gpu.waits.clear()
         patch_tokens(pictures)
@@ -83,7 +83,7 @@ def test_samplers_upload_noise_without_synchronizing() -> None:
         schedule, generator = respaced_schedule(steps + 1), torch.Generator().manual_seed(0)
         return ddim_sample(lambda x, _: x / 2, latents.to("cuda"), schedule, "epsilon", 1.0, generator)
 
-    with pretended_gpu() as gpu:
+    with simulated_gpu() as gpu:
         assert count_extra_waits(gpu, ddim) == Counter()
         assert (
             count_extra_waits(gpu, lambda steps: denoise(lambda x, _: x / 2, latents.to("cuda"), 3 + steps))
@@ -94,7 +94,7 @@ def test_samplers_upload_noise_without_synchronizing() -> None:
 def test_streaming_t2v_does_not_synchronize_per_step_or_window() -> None:
     mini = {"weights": "mini:streaming_t2v", "base_weights": "mini:text_to_video", "image_weights": "mini:svd"}
     method = StreamingT2VRefined(**mini, refiner_weights="mini:refiner", device="cuda", refiner_dtype="float16")
-    with pretended_gpu() as gpu:
+    with simulated_gpu() as gpu:
         stage, refiner = method._stage, method._refiner
         refiner.canvas_height = refiner.canvas_width = 64
         state = stage.begin(torch.zeros(16, 3, 64, 64), seed=0)

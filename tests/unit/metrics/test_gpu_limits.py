@@ -10,7 +10,7 @@ from metrics.features.dino import load_dino
 from metrics.flow import raft_streaming
 from metrics.flow.raft import RAFT_MINI, build_raft
 from tests.support import fake_cuda as simulation
-from tests.support.fake_cuda import pretended_gpu
+from tests.support.fake_cuda import simulated_gpu
 
 
 @pytest.mark.parametrize(
@@ -18,7 +18,7 @@ from tests.support.fake_cuda import pretended_gpu
     [(480, 832, 8), (720, 720, 8), (576, 1024, 7), (720, 1280, 4), (1080, 1920, 2), (2160, 3840, 1)],
 )
 def test_raft_batches_fit_the_grid_sampler(height, width, pairs):
-    with pretended_gpu():
+    with simulated_gpu():
         frames = torch.empty(1, 3, height, width, dtype=torch.uint8, device="cuda")
         assert raft_streaming._pairs_per_batch(frames) == pairs
 
@@ -36,7 +36,7 @@ def test_raft_gives_the_same_flow_under_the_sampler_limit(monkeypatch, limit):
     expected = estimate("cpu")
     monkeypatch.setattr(simulation, "CUDNN_SAMPLER_BATCH", limit)
     monkeypatch.setattr(raft_streaming, "MAX_SAMPLER_BATCH", limit)
-    with pretended_gpu():
+    with simulated_gpu():
         torch.testing.assert_close(estimate("cuda"), expected, rtol=0, atol=1e-3)
 
 
@@ -50,7 +50,7 @@ def test_dinov2_from_transformers_returns_only_the_class_tokens(tmp_path):
 
 def test_rows_on_a_gpu_do_not_share_memory_with_the_tensor_they_were_cut_from():
     rows = DeviceRows()
-    with pretended_gpu():
+    with simulated_gpu():
         tokens = torch.ones(2, 5, 3, device="cuda")
         rows.append(tokens[:, 0])
         tokens.zero_()

@@ -4,13 +4,13 @@ import pytest
 
 from metrics.aggregation.totals import Formula, totals
 from metrics.vbench.totals import DIMENSIONS, LONG, SEMANTIC, weighted
-from tests.support.vbench_totals import final_scores
+from tests.support.vbench_totals import compute_vbench_totals
 
 MAX_SCORES = {name: high for name, (_, high) in DIMENSIONS.items()}
 
 
 def test_a_dimension_at_its_highest_value_counts_as_one():
-    assert {name: total.value for name, total in final_scores(MAX_SCORES).items()} == {
+    assert {name: total.value for name, total in compute_vbench_totals(MAX_SCORES).items()} == {
         "quality": pytest.approx(1),
         "semantic": pytest.approx(1),
         "total": pytest.approx(1),
@@ -20,17 +20,19 @@ def test_a_dimension_at_its_highest_value_counts_as_one():
 def test_percent_and_fractions_give_the_same_total():
     percent = {name: 90 * high for name, high in MAX_SCORES.items()}
     fractions = {name: 0.9 * high for name, high in MAX_SCORES.items()}
-    assert final_scores(percent, full=100)["total"].value == pytest.approx(100 * final_scores(fractions)["total"].value)
+    assert compute_vbench_totals(percent, full=100)["total"].value == pytest.approx(
+        100 * compute_vbench_totals(fractions)["total"].value
+    )
 
 
 def test_a_missing_dimension_leaves_no_total_and_is_named():
     scores = {**MAX_SCORES, "color": None}
-    result = final_scores(scores)
+    result = compute_vbench_totals(scores)
     assert result["quality"].value == pytest.approx(1)
     assert (result["semantic"].value, result["semantic"].missing) == (None, ("color",))
     assert (result["total"].value, result["total"].missing) == (None, ("color",))
     only_quality = {name: value for name, value in MAX_SCORES.items() if name not in SEMANTIC}
-    assert final_scores(only_quality)["total"].missing == SEMANTIC
+    assert compute_vbench_totals(only_quality)["total"].missing == SEMANTIC
 
 
 def test_the_total_of_six_dimensions():

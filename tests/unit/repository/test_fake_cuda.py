@@ -9,7 +9,7 @@ import torch
 from accelerate import cpu_offload_with_hook
 from torch import nn
 
-from tests.support.fake_cuda import pretended_gpu
+from tests.support.fake_cuda import simulated_gpu
 
 Call = Callable[[torch.Tensor], object]
 
@@ -41,12 +41,12 @@ def offloaded(call: Callable[[nn.Module, torch.Tensor], object]) -> None:
     ],
 )
 def test_invalid_device_operations_raise(wrong: Callable[[], object], words: str) -> None:
-    with pretended_gpu(), torch.no_grad(), pytest.raises((RuntimeError, TypeError), match=words):
+    with simulated_gpu(), torch.no_grad(), pytest.raises((RuntimeError, TypeError), match=words):
         wrong()
 
 
 def test_valid_device_operations_compute() -> None:
-    with pretended_gpu() as gpu, torch.no_grad():
+    with simulated_gpu() as gpu, torch.no_grad():
         table = torch.arange(6.0, device="cuda").view(2, 3)
         table[:, 1] *= torch.tensor(10.0)  # a number, which may come from the CPU
         offloaded(lambda network, x: network(x))
@@ -69,7 +69,7 @@ def test_valid_device_operations_compute() -> None:
     ],
 )  # fmt: skip
 def test_synchronizations_are_counted(waiting: Call, quick: Call) -> None:
-    with pretended_gpu() as gpu:
+    with simulated_gpu() as gpu:
         quick(ones(2))
         assert not gpu.waits
         waiting(ones(2))

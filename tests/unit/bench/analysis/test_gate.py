@@ -27,7 +27,7 @@ from bench.reporting.tables.comparison import (
 )
 from bench.store.records import StoredScore
 from bench.store.store import Store
-from bench.studies.regression_gate import SOUND, Task, compared, scored
+from bench.studies.regression_gate import NO_FAULT, VideoSpec, compare_videos, render_and_score
 from tests.support.reports import report_of
 from tests.support.stores import info, record
 from tests.support.tiny_grid import call
@@ -233,9 +233,11 @@ def test_power_analysis_needs_only_the_old_version(old: Path, capsys: pytest.Cap
 
 
 @pytest.fixture(scope="module")
-def sound() -> dict[Task, dict[str, StoredScore]]:
+def sound() -> dict[VideoSpec, dict[str, StoredScore]]:
     """Two sound videos of each of ten prompts, scored with the profile `gate`."""
-    return {task: scored(task) for task in (Task(scene, seed) for scene in range(10) for seed in range(2))}
+    return {
+        task: render_and_score(task) for task in (VideoSpec(scene, seed) for scene in range(10) for seed in range(2))
+    }
 
 
 @pytest.mark.parametrize(
@@ -247,16 +249,16 @@ def sound() -> dict[Task, dict[str, StoredScore]]:
         (("drift", 32), "exposure"),
         (("blur", 2.5), "blur"),
         (("noise", 4), "noise"),
-        (SOUND, ""),
+        (NO_FAULT, ""),
     ],
 )
 def test_the_gate_detects_common_failures_without_weights_or_flow(
-    sound: dict[Task, dict[str, StoredScore]], fault: tuple[str, float], seen: str
+    sound: dict[VideoSpec, dict[str, StoredScore]], fault: tuple[str, float], seen: str
 ) -> None:
-    old = [Task(scene, 0) for scene in range(10)]
-    new = [Task(scene, 1, fault) for scene in range(10)]
-    scores = sound | {task: scored(task) for task in new if task not in sound}
-    found = compared(old, new, scores)
+    old = [VideoSpec(scene, 0) for scene in range(10)]
+    new = [VideoSpec(scene, 1, fault) for scene in range(10)]
+    scores = sound | {task: render_and_score(task) for task in new if task not in sound}
+    found = compare_videos(old, new, scores)
     assert found.passed == (not seen)
     assert seen in ("", *found.failures)
 

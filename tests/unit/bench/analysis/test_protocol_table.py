@@ -32,7 +32,7 @@ from metrics.vbench.long import moving_clips
 from metrics.vbench.totals import DIMENSIONS
 from tests.conftest import handed
 from tests.support.stores import PROMPTS, info, record
-from tests.support.vbench_totals import final_scores
+from tests.support.vbench_totals import compute_vbench_totals
 
 MEASURED = {"subject_consistency": 0.95, "flickering": 0.98, "imaging_quality": 62.0, "aesthetic_quality": 0.6}
 """Scores of every video, by metric."""
@@ -275,7 +275,7 @@ def test_imported_dimensions_complete_the_totals(tmp_path: Path) -> None:
     store = write_scored_run(tmp_path / "a")
     found = table(store, str(vbench_results(tmp_path / "x_eval_results.json", STATED)))
     own = {"subject_consistency": 0.95, "temporal_flickering": 0.98, "imaging_quality": 0.62, "aesthetic_quality": 0.6}
-    expected = final_scores({**STATED, **own})
+    expected = compute_vbench_totals({**STATED, **own})
     for total in ("quality", "semantic", "total"):
         assert found.rows[0].values[total] == pytest.approx(100 * (expected[total].value or 0))
     assert "color" in found.rows[0].imported

@@ -14,7 +14,7 @@ from bench.errors import ConfigError
 from bench.studies import ablations
 from bench.studies.ablation_tables import PLACE, differences, means
 from bench.studies.ablations import main
-from bench.studies.attribute_accuracy import named_rightly
+from bench.studies.attribute_accuracy import check_attributes
 from generators.mini.grammar import parse
 from generators.mini.renderer import Clip
 from generators.weights import resolve_weights
@@ -22,7 +22,7 @@ from generators.weights import resolve_weights
 RED = "a red circle bouncing up and down on grass"
 
 
-def values(seams: Mapping[str, Sequence[float]]) -> pd.DataFrame:
+def make_seam_table(seams: Mapping[str, Sequence[float]]) -> pd.DataFrame:
     """Returns the seam contrasts of methods, one prompt a video."""
     rows = {(method, f"p{number}", 0): one for method, own in seams.items() for number, one in enumerate(own)}
     index = pd.MultiIndex.from_tuples(list(rows), names=PLACE)
@@ -33,20 +33,20 @@ def test_means_and_paired_differences() -> None:
     """Each prompt's seam is weaker by one: certain to six prompts, which no interval of the means alone shows."""
     base = [2.0, 4.0, 6.0, 8.0, 10.0, 12.0]
     three = {"a": base, "b": [x - 1 for x in base], "c": base[::-1]}
-    lines = means(values(three)).splitlines()
+    lines = means(make_seam_table(three)).splitlines()
     assert lines[0] == "| method | videos | seam contrast ↓ |"
     assert lines[2].startswith("| `a` | 6 | 7 ± ")
-    paired = differences(values(three)).splitlines()
+    paired = differences(make_seam_table(three)).splitlines()
     assert paired[2] == "| `b` | -1, p 0.062 |"  # 2 of 64 patterns, twice by Holm; equal differences have no interval
     assert paired[3].startswith("| `c` | +0, p 1")
     assert "*" not in paired[2] + paired[3]
-    assert differences(values({"a": base, "b": three["b"]})).splitlines()[2].endswith("p 0.031* |")
+    assert differences(make_seam_table({"a": base, "b": three["b"]})).splitlines()[2].endswith("p 0.031* |")
 
 
 def test_only_the_words_that_a_video_shows_are_named() -> None:
     frames, other = Clip(parse(RED), 1).render(0, 10), parse("a blue circle bouncing up and down on sand")
-    assert named_rightly(frames, other, ["colour", "background"]) == {"colour": False, "background": False}
-    assert named_rightly(frames, parse(RED), ["colour", "background"]) == {"colour": True, "background": True}
+    assert check_attributes(frames, other, ["colour", "background"]) == {"colour": False, "background": False}
+    assert check_attributes(frames, parse(RED), ["colour", "background"]) == {"colour": True, "background": True}
 
 
 def test_a_grid_goes_on_and_a_variant_is_a_row_of_its_own(
@@ -56,7 +56,9 @@ def test_a_grid_goes_on_and_a_variant_is_a_row_of_its_own(
     sizes = weights / "network" / "config.json"
     sizes.write_text(json.dumps(json.loads(sizes.read_text()) | {"cam_positions": True}))
     monkeypatch.setitem(
-        ablations.STUDIES, "memories", ("streaming_t2v,still", "--prompts", "1", "--frames", "24", *ablations.SCORED)
+        ablations.STUDIES,
+        "memories",
+        ("streaming_t2v,still", "--prompts", "1", "--frames", "24", *ablations.METRIC_OPTIONS),
     )
     run, figures = tmp_path / "run", tmp_path / "figures"
     quick = [f"--set={part}.num_inference_steps=2" for part in ("first_chunk", "methods.streaming_t2v")]
@@ -77,6 +79,6 @@ def test_a_grid_goes_on_and_a_variant_is_a_row_of_its_own(
 
 def test_the_end_of_a_long_video(tmp_path: Path) -> None:
     words = ("truth", "--prompts", "1", "--frames", "120", "--metrics", "clip")
-    (found,) = ablations.columns_of(ablations.finished(words, tmp_path / "run"), long=True).to_dict("records")
+    (found,) = ablations.compute_columns(ablations.run_and_load(words, tmp_path / "run"), long=True).to_dict("records")
     assert found["colour named rightly, %"] == 100
     assert abs(found["CLIP drift"]) < 5 < found["CLIP of the last 10 s"]

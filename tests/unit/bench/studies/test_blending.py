@@ -10,7 +10,7 @@ import torch
 from diffusers import UNet3DConditionModel
 
 from bench.inputs.prompt_lists import load_prompts
-from bench.studies.blending import draw_slices, psnr, scores_of, steepness, videos_of
+from bench.studies.blending import draw_slices, generate_variants, mean_gradient, psnr, score_variant
 from generators.api import Frames
 from generators.components.loading import load_codec, load_text_encoder
 from generators.mini.grammar import parse
@@ -43,19 +43,19 @@ def noise(seed: int) -> Frames:
 def test_variants_differ_are_made_once_and_stand_beside_their_controls(
     refiner: Refiner, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    videos = videos_of(PROMPT, refiner, tmp_path, num_frames=10)
+    videos = generate_variants(PROMPT, refiner, tmp_path, num_frames=10)
     assert {frames.shape for frames in videos.values()} == {(10, 128, 128, 3)}
     assert not np.array_equal(videos["independent"], videos["released"])
     assert 20 < psnr(videos["bilinear"], videos["truth"]) < 40
-    assert steepness(videos["bilinear"]) < steepness(videos["truth"])
+    assert mean_gradient(videos["bilinear"]) < mean_gradient(videos["truth"])
     monkeypatch.delattr(Refiner, "refine")
-    assert np.array_equal(videos_of(PROMPT, refiner, tmp_path, num_frames=10)["released"], videos["released"])
+    assert np.array_equal(generate_variants(PROMPT, refiner, tmp_path, num_frames=10)["released"], videos["released"])
 
 
 def test_a_jump_beside_the_join_shows_in_the_overlap() -> None:
     truth = Clip(parse(PROMPT.text), seed=0).render(0, 12)
     jumping = np.concatenate([truth[:5], 255 - truth[5:]])
-    at_the_join, in_the_overlap, *_ = scores_of(jumping, truth, PROMPT.text, joins=[7], overlap=2).values()
+    at_the_join, in_the_overlap, *_ = score_variant(jumping, truth, PROMPT.text, joins=[7], overlap=2).values()
     assert (at_the_join or 0) < 2 < 5 < (in_the_overlap or 0)
 
 
@@ -64,7 +64,7 @@ def test_figures_of_merit() -> None:
     assert psnr(black + np.uint8(255), black) == pytest.approx(0)
     assert psnr(black + np.uint8(51), black) == pytest.approx(20 * np.log10(5))
     ramp = np.broadcast_to(np.arange(8, dtype=np.uint8)[:, None] * np.uint8(3), (2, 8, 8))
-    assert steepness(np.repeat(ramp[..., None], 3, axis=3)) == pytest.approx(3)
+    assert mean_gradient(np.repeat(ramp[..., None], 3, axis=3)) == pytest.approx(3)
 
 
 def test_pictures(tmp_path: Path) -> None:

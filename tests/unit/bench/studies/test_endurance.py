@@ -6,11 +6,11 @@ import pytest
 
 from bench.errors import BenchError
 from bench.studies.blending import psnr
-from bench.studies.endurance import made
+from bench.studies.endurance import generate_and_measure
 
 
 def test_half_precision_changes_the_first_window_a_little() -> None:
-    (exact, cost), (half, _) = made(32, {}), made(32, {"dtype": "bfloat16"})
+    (exact, cost), (half, _) = generate_and_measure(32, {}), generate_and_measure(32, {"dtype": "bfloat16"})
     assert exact.shape == (8, 64, 64, 3)
     assert 40 < psnr(half, exact) < 80
     assert all(value > 0 for value in cost.values())
@@ -18,4 +18,4 @@ def test_half_precision_changes_the_first_window_a_little() -> None:
 
 def test_a_video_that_cannot_be_made_is_no_row() -> None:
     with pytest.raises(BenchError, match="nowhere"):
-        made(32, {"weights": "nowhere"})
+        generate_and_measure(32, {"weights": "nowhere"})

@@ -5,38 +5,40 @@ from __future__ import annotations
 import numpy as np
 import pytest
 
-from bench.studies.mini_motion import covered, named_motion
+from bench.studies.mini_motion import classify_motion, segment_color
 from generators.mini.grammar import CAMERA_MOVES, MOTIONS, parse
 from generators.mini.renderer import Clip
 
 FRAMES = 16
 
 
-def looked_at(text: str, seed: int) -> tuple[str, str]:
+def classify_rendered_clip(text: str, seed: int) -> tuple[str, str]:
     """Returns what a clip's motion and camera are called, by its exact flow."""
     scene = parse(text)
     clip = Clip(scene, seed)
     flow = np.stack([clip.flow(t)[0] for t in range(FRAMES - 1)]).astype(float)
-    return named_motion(clip.render(0, FRAMES), flow, scene)
+    return classify_motion(clip.render(0, FRAMES), flow, scene)
 
 
 @pytest.mark.parametrize("motion", MOTIONS)
 def test_motions_have_their_names(motion: str) -> None:
-    names = [looked_at(f"a striped red square {motion} on grass", seed)[0] for seed in range(8)]
+    names = [classify_rendered_clip(f"a striped red square {motion} on grass", seed)[0] for seed in range(8)]
     assert names.count(motion) >= 7
 
 
 @pytest.mark.parametrize("camera", CAMERA_MOVES)
 def test_cameras_have_their_names(camera: str) -> None:
     tail = "" if camera == "stays" else f", the camera {camera}"
-    names = [looked_at(f"a purple circle bouncing up and down on sand{tail}", seed)[1] for seed in range(8)]
+    names = [
+        classify_rendered_clip(f"a purple circle bouncing up and down on sand{tail}", seed)[1] for seed in range(8)
+    ]
     assert names.count(camera) >= 7
 
 
 def test_what_cannot_be_seen_has_no_motion() -> None:
     ground = Clip(parse("a red circle standing still on snow"), 0).render(0, 2)[:, :4, :4]
     frames = np.tile(ground, (1, 16, 16, 1))
-    assert named_motion(frames, np.zeros((1, 2, 64, 64)), parse("a green circle spinning on snow"))[0] == "nothing"
+    assert classify_motion(frames, np.zeros((1, 2, 64, 64)), parse("a green circle spinning on snow"))[0] == "nothing"
 
 
 def test_a_colour_covers_its_thing_and_not_another() -> None:
@@ -45,7 +47,7 @@ def test_a_colour_covers_its_thing_and_not_another() -> None:
     frame, layers = clip.render(0, 1)[0], clip.layers(0.0)
     for number, thing in enumerate(scene.things, start=1):
         other = scene.things[2 - number].colour
-        cover = covered(frame, thing.colour, scene.background, [other])
+        cover = segment_color(frame, thing.colour, scene.background, [other])
         assert (cover & (layers == number)).sum() > 0.9 * (layers == number).sum()
         mistaken = (cover & (layers == 3 - number)).sum()  # edges, where it mixes with the ground
         assert mistaken < 0.1 * (layers == 3 - number).sum()

@@ -18,14 +18,14 @@ def test_every_figure_is_printed(monkeypatch, capsys):
     monkeypatch.setattr(sys, "argv", ["speed", "--frames", "4", "--rounds", "1"])
     speed.main()
     printed = capsys.readouterr().out
-    for name in (speed.PLAIN, "read, and all metrics without networks", "64×48"):
+    for name in (speed.PYAV_BASELINE, "read, and all metrics without networks", "64×48"):
         assert name in printed
 
 
 def test_whole_programs_are_compared_on_video_files(tmp_path):
     write_h264(tmp_path / "video.mp4", speed.moving_texture(8, 48, 64))
     ratios = speed.compare_programs([tmp_path / "video.mp4"], rounds=1)["× PyAV's reading"]
-    assert ratios[speed.GATE] > ratios[speed.PLAIN] == 1
+    assert ratios[speed.GATE] > ratios[speed.PYAV_BASELINE] == 1
     assert len(ratios) == (3 if shutil.which("ffmpeg") else 2)
 
 

@@ -8,7 +8,7 @@ import torch
 from torch import nn
 from transformers import CLIPTextModel, CLIPTokenizer
 
-from bench.studies.raft_training import flow_batch
+from bench.studies.raft_training import sample_flow_batch
 from generators.frames import to_tensor
 from generators.mini.denoising import WEIGHTS_DIR, FrozenTextEncoder
 from generators.mini.grammar import COLORS, MOTIONS, PHRASES, SHAPES
@@ -127,7 +127,7 @@ def test_batches_have_the_documented_shapes_and_ranges():
     augmented = augment_frames(frames, torch.Generator().manual_seed(0))
     assert augmented.abs().max() <= 1
     assert not torch.equal(augmented, frames)
-    first, second, flow, weight = flow_batch(rng, 2)
+    first, second, flow, weight = sample_flow_batch(rng, 2)
     assert first.shape == second.shape == (2, 3, 128, 128)
     assert flow.shape == (2, 2, 128, 128)
     assert weight.mean() == pytest.approx(1)
