@@ -9,7 +9,7 @@ from pathlib import Path
 from metrics.api import Metric, Score
 from metrics.decoding import Condition, Probe, VideoReader
 from metrics.errors import VideoError, WeightsError
-from metrics.features.cache import FeatureCache, KeptFeatures, content_hash
+from metrics.features.cache import CachedFeatures, FeatureCache, content_hash
 from metrics.scoring import VideoScorer
 
 __all__ = ["ScoredFile", "score_file"]
@@ -49,7 +49,7 @@ def score_file(
     scorer = VideoScorer({}, prompt, probe.fps)
     features = None
     if cache is not None:
-        features = KeptFeatures(cache, reader.cache_key(content_hash(Path(path), num_frames)), prompt)
+        features = CachedFeatures(cache, reader.cache_key(content_hash(Path(path), num_frames)), prompt)
     cached = {} if features is None else features.find(metrics, probe.fps)
     scorer.tables |= cached
     skipped = scorer.add_all(metrics)

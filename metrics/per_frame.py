@@ -27,7 +27,7 @@ from numpy.typing import ArrayLike, NDArray
 
 from metrics.api import Frames, MetricInfo, Part, Score, Series, row_means
 from metrics.errors import MetricError
-from metrics.features.base import FrameBuffer, listed
+from metrics.features.base import FrameBuffer, to_json_list
 from metrics.features.buffers import FrameRows
 
 __all__ = ["FRAMES_PER_BATCH", "NO_PARTS", "Columns", "PerFrame", "PerFrameAccumulator", "SeriesMean", "WindowedMetric"]
@@ -84,7 +84,7 @@ class SeriesMean(WindowedMetric):
 
     def scored(self, values: NDArray[Any], parts: Mapping[str, Part] = NO_PARTS) -> Score:
         """Build a video's score from its complete series."""
-        series = listed(values)
+        series = to_json_list(values)
         value = float(self.scaled(row_means(np.array([series], dtype=np.float64)))[0])
         if np.isfinite(value):
             return Score(value, parts, {self.column: series})

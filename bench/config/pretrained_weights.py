@@ -22,7 +22,7 @@ from generators.weights import (
     required_weights,
     resolve_weights,
 )
-from metrics.features.hub_models import HUB, needed_files, refusal
+from metrics.features.hub_models import HUB_PREFIX, explain_unsupported, select_model_files
 
 CLIP_PREFIXES = ("", "clip_")
 """The prefixes that a metric may put before its CLIP settings `model`, `pretrained` and `weights`."""
@@ -61,7 +61,7 @@ def list_named_weights(metric: str, settings: Settings) -> list[tuple[str, Weigh
 def list_hub_models(settings: Settings) -> dict[str, str]:
     """Return the image-text models from the Hugging Face Hub that a metric's settings name, by setting."""
     models = {f"{prefix}model": settings.get(f"{prefix}model") for prefix in CLIP_PREFIXES}
-    return {name: value for name, value in models.items() if isinstance(value, str) and value.startswith(HUB)}
+    return {name: value for name, value in models.items() if isinstance(value, str) and value.startswith(HUB_PREFIX)}
 
 
 def resolve_weights_path(metric: str, settings: Settings, setting: str, weights_dir: str) -> str:
@@ -80,7 +80,7 @@ def resolve_weights_path(metric: str, settings: Settings, setting: str, weights_
             raise
         override = shlex.quote(f"metrics.{metric}.{setting}={location}")
         fetch = f"{fetch_command([metric], weights_dir)} --set {override}"
-        raise MissingWeightsError(f"no {location.removeprefix(HUB)} on this machine: run `{fetch}`") from missing
+        raise MissingWeightsError(f"no {location.removeprefix(HUB_PREFIX)} on this machine: run `{fetch}`") from missing
 
 
 def fetch_model(location: str, metric: str, weights_dir: str) -> Path:
@@ -90,7 +90,7 @@ def fetch_model(location: str, metric: str, weights_dir: str) -> Path:
     """
     from generators.weights.download import fetch_weights, repository_info
 
-    repository, _, revision = location.removeprefix(HUB).partition("@")
+    repository, _, revision = location.removeprefix(HUB_PREFIX).partition("@")
 
     def describe_files(*files: str) -> Weights:
         return Weights(
@@ -113,10 +113,10 @@ def fetch_model(location: str, metric: str, weights_dir: str) -> Path:
             f"{config_file} is not a model configuration ({error}). Check the repository name. If a proxy answered "
             "instead of the hub, delete the file and fetch it again"
         ) from error
-    if problem := refusal(config):
+    if problem := explain_unsupported(config):
         raise ConfigError(f"{repository} {problem}")
     available = [file.rfilename for file in repository_info(describe_files()).siblings or ()]
-    if not (files := needed_files(available)):
+    if not (files := select_model_files(available)):
         raise ConfigError(
             f"{repository} has no weights in safetensors, the only supported format. Choose another model."
         )

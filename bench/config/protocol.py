@@ -21,7 +21,7 @@ from bench.config.profile import Profile, Settings, convert_setting, load_profil
 from bench.errors import ConfigError
 from metrics.aggregation.helios import THRESHOLDS
 from metrics.aggregation.totals import Formula
-from metrics.vbench.totals import DIMENSIONS, LONG, QUALITY, SEMANTIC, weighted
+from metrics.vbench.totals import DIMENSIONS, LONG, QUALITY, SEMANTIC, build_total_formula
 
 VBENCH_TOTALS = {"quality": QUALITY, "semantic": SEMANTIC, "long": LONG}
 """The dimensions in each VBench total, by the value of a total's `vbench` key. That key may also list dimensions."""
@@ -244,7 +244,7 @@ def _build_formula(name: str, total: _Total, full: float) -> Formula:
             raise ConfigError(
                 f"{where}.vbench must be one of {known}, or a list of VBench's dimensions, not {total.vbench!r}"
             )
-        return weighted(name, dimensions, full)
+        return build_total_formula(name, dimensions, full)
     if total.divisor is None and not sum(total.of.values()) > 0:
         raise ConfigError(f"{where}.of: give the weight of every column, such as {{quality = 4, semantic = 1}}")
     return Formula(name, total.of, total.divisor, full=full, steps=total.steps)

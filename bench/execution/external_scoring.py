@@ -18,7 +18,7 @@ from bench.store.store import Store
 from metrics.decoding import VideoReader
 from metrics.decoding.revisions import READER_REVISION
 from metrics.errors import VideoError
-from metrics.features.cache import FeatureCache, KeptFeatures
+from metrics.features.cache import CachedFeatures, FeatureCache
 
 
 def score_external(
@@ -85,7 +85,7 @@ def _read_and_score(
     target = external.wanted
     rate = (target.rate if target is not None else 0.0) or external.fps or properties.fps
     content = reader.cache_key(external.content, target)
-    features = KeptFeatures(cache, content, record.prompt.scored_text) if cache is not None else None
+    features = CachedFeatures(cache, content, record.prompt.scored_text) if cache is not None else None
     video_scorer = scorer.begin(metrics, record.prompt.scored_text, rate, features, external.fps)
     # The weights are still missing, so there is no need to read the video again.
     if record.status == "ok" and not video_scorer.active:

@@ -26,7 +26,7 @@ from bench.store.records import StoredScore
 from generators.weights import MissingWeightsError
 from metrics.api import Frames, Metric
 from metrics.errors import WeightsError, explain_missing_packages
-from metrics.features.cache import KeptFeatures
+from metrics.features.cache import CachedFeatures
 from metrics.features.flow_statistics import DisStatisticsPass
 from metrics.runtime.availability import OMITTED, HasOptionalPart
 from metrics.scoring import VideoScorer
@@ -55,7 +55,7 @@ class Scorer:
         metrics: Mapping[str, Settings],
         prompt: str,
         fps: float,
-        features: KeptFeatures | None = None,
+        features: CachedFeatures | None = None,
         stated_fps: float = 0.0,
     ) -> IsolatedVideoScorer:
         """Return the scorer for one video. `stated_fps` is the user's frame rate, or 0 if `fps` is the file's."""
@@ -102,7 +102,7 @@ class IsolatedVideoScorer(VideoScorer):
         prompt: str,
         fps: float,
         warnings: list[str],
-        features: KeptFeatures | None,
+        features: CachedFeatures | None,
     ) -> None:
         super().__init__({}, prompt, fps)
         self._scores = dict(unscored)

@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 from metrics.aggregation.totals import Formula, Total, totals
 from metrics.continuity.repetition import MIN_DISTANCE
 from metrics.registry import GROUPS
-from metrics.vbench.totals import LONG, QUALITY, SEMANTIC, weighted
+from metrics.vbench.totals import LONG, QUALITY, SEMANTIC, build_total_formula
 
 VBENCH_WEIGHTS: Mapping[str, float] = MappingProxyType(
     {name: 0.5 if name == "dynamic_degree" else 1.0 for name in GROUPS["vbench"]}
@@ -52,7 +52,7 @@ def helios_total(ratings: Mapping[str, int]) -> float:
 def vbench_formulas(full: float = 1.0) -> tuple[Formula, ...]:
     """Return the formulas of VBench's quality, semantic and total scores."""
     total = Formula("total", {"quality": 4, "semantic": 1})
-    return weighted("quality", QUALITY, full), weighted("semantic", SEMANTIC, full), total
+    return build_total_formula("quality", QUALITY, full), build_total_formula("semantic", SEMANTIC, full), total
 
 
 def vbench_final_scores(scores: Mapping[str, float | None], full: float = 1.0) -> dict[str, Total]:
@@ -62,7 +62,7 @@ def vbench_final_scores(scores: Mapping[str, float | None], full: float = 1.0) -
 
 def vbench_long_total(scores: Mapping[str, float | None], full: float = 1.0) -> Total:
     """Return the total of VBench-Long's six dimensions."""
-    return totals(scores, [weighted("total", LONG, full)])["total"]
+    return totals(scores, [build_total_formula("total", LONG, full)])["total"]
 
 
 def downscale_factor(height: int, width: int, rule: Literal["installed", "0.6.2"]) -> float:

@@ -15,7 +15,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from metrics.api import Part, PromptSchedule, Score, mean_or_none, metric
-from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, listed
+from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, to_json_list
 from metrics.features.clip import ClipFeatures, ClipSettings
 from metrics.per_frame import SeriesMean
 
@@ -96,7 +96,7 @@ class ClipScore(ClipSettings, SeriesMean, FeatureReader):
             cosine = image @ text
         if "bias" in features:
             logits = features["scale"] * cosine + features["bias"]
-            parts["probability"] = mean_or_none(listed(1 / (1 + np.exp(-logits))))
+            parts["probability"] = mean_or_none(to_json_list(1 / (1 + np.exp(-logits))))
         return self.scored(cosine, parts)
 
 

@@ -20,7 +20,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from metrics.api import Frames, Part, Score, metric
-from metrics.features.base import listed
+from metrics.features.base import to_json_list
 from metrics.per_frame import Columns, WindowedMetric
 
 __all__ = ["NUM_HUES", "ColorDrift", "histogram_overlap", "hue_histogram"]
@@ -88,7 +88,7 @@ class _HueAccumulator:
             "neighbours": float(np.median(histogram_overlap(steps))),
             "frames": len(self._from_first),
         }
-        series = {"from_first": listed(np.array(self._from_first))}
+        series = {"from_first": to_json_list(np.array(self._from_first))}
         value = self._metric.window(series, 0, len(self._from_first))
         return Score(value, parts, series, "" if value is not None else "the video has no frames")
 

@@ -22,8 +22,14 @@ from metrics.aggregation.drift import edge_length
 from metrics.api import AssumedFps, Part, Score, metric, row_means
 from metrics.appearance.color_trajectory import color_trajectory
 from metrics.appearance.directional_change import directional_change, soft_color_histograms
-from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, listed
-from metrics.features.frame_statistics import DETAIL, EXPOSURE, LUMA, FrameStatistics, frame_columns
+from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, to_json_list
+from metrics.features.frame_statistics import (
+    DETAIL_COLUMNS,
+    EXPOSURE_COLUMNS,
+    LUMA_WEIGHTS,
+    FrameStatistics,
+    frame_columns,
+)
 from metrics.per_frame import Columns, WindowedMetric
 
 __all__ = ["FRAME_STATISTICS", "SCORED_CHANGES", "SERIES_DECIMALS", "Exposure", "start_to_end_changes"]
@@ -79,34 +85,34 @@ class Exposure(WindowedMetric, FeatureReader):
     def windows(self, series: Columns, start: int, stop: int) -> NDArray[np.float64]:
         if stop - start < 2:
             return np.full(len(series["luma"]), np.nan)
-        change = start_to_end_changes({name: series[name][:, start:stop] for name in EXPOSURE})
+        change = start_to_end_changes({name: series[name][:, start:stop] for name in EXPOSURE_COLUMNS})
         largest: NDArray[np.float64] = np.max(np.abs([change[name] for name in SCORED_CHANGES]), axis=0)
         return 100 * largest
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
         statistics = frame_columns(tables, *FRAME_STATISTICS)
         columns = statistics["exposure"]
-        series = {name: listed(columns[:, i]) for i, name in enumerate(EXPOSURE)}
+        series = {name: to_json_list(columns[:, i]) for i, name in enumerate(EXPOSURE_COLUMNS)}
         trajectory = color_trajectory(statistics["thumbnail"])
         mean_color = statistics["thumbnail"].mean(axis=(1, 2)) / 255
         break_signals = {
-            "brightness": trajectory @ LUMA,
+            "brightness": trajectory @ LUMA_WEIGHTS,
             "warmth": trajectory @ WARMTH_WEIGHTS,
             "tint": trajectory @ TINT_WEIGHTS,
             "mean_warmth": mean_color @ WARMTH_WEIGHTS,
             "mean_tint": mean_color @ TINT_WEIGHTS,
-            **dict(zip(DETAIL, statistics["detail"].T, strict=True)),
+            **dict(zip(DETAIL_COLUMNS, statistics["detail"].T, strict=True)),
             "palette": directional_change(soft_color_histograms(statistics["thumbnail"])),
         }
-        series |= {name: listed(values.round(SERIES_DECIMALS)) for name, values in break_signals.items()}
+        series |= {name: to_json_list(values.round(SERIES_DECIMALS)) for name, values in break_signals.items()}
         if len(columns) < 2:
             return Score(None, {}, series, "exposure drift needs at least two frames")
         value = self.window(series, 0, video.num_frames)
-        change = start_to_end_changes({name: columns[None, :, i] for i, name in enumerate(EXPOSURE)})
+        change = start_to_end_changes({name: columns[None, :, i] for i, name in enumerate(EXPOSURE_COLUMNS)})
         parts: dict[str, Part] = {f"{name}_change": float(amount[0]) for name, amount in change.items()}
         fps_known = not isinstance(video.fps, AssumedFps)
         seconds = np.arange(len(columns)) / video.fps
-        for i, name in enumerate(EXPOSURE):
+        for i, name in enumerate(EXPOSURE_COLUMNS):
             slope = float(np.polynomial.polynomial.polyfit(seconds, columns[:, i], 1)[1])
             parts[f"{name}_per_10s"] = 10 * slope if fps_known else None
         return Score(value, parts | {"frames_per_end": edge_length(video.num_frames)}, series)

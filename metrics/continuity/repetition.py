@@ -18,8 +18,8 @@ from numpy.typing import NDArray
 
 from metrics.api import Part, Score, Series, metric
 from metrics.errors import SettingError
-from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, listed
-from metrics.features.frame_statistics import ANCHORS, THUMBNAIL, FrameStatistics, frame_columns
+from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, to_json_list
+from metrics.features.frame_statistics import MAX_ANCHORS, THUMBNAIL_SIDE, FrameStatistics, frame_columns
 from metrics.per_frame import Columns, WindowedMetric
 
 __all__ = [
@@ -73,8 +73,8 @@ class SinkCollapse(WindowedMetric, FeatureReader):
     sink_frames: int = 1
 
     def __post_init__(self) -> None:
-        if not 1 <= self.sink_frames <= ANCHORS:
-            raise SettingError(f"`sink_frames` must be 1 to {ANCHORS}, not {self.sink_frames}")
+        if not 1 <= self.sink_frames <= MAX_ANCHORS:
+            raise SettingError(f"`sink_frames` must be 1 to {MAX_ANCHORS}, not {self.sink_frames}")
 
     def features(self) -> tuple[Feature, ...]:
         return (FrameStatistics("anchor_distance", self.sink_frames),)
@@ -93,7 +93,7 @@ class SinkCollapse(WindowedMetric, FeatureReader):
         if len(columns) < max(2, self.sink_frames):
             return Score(None, {}, {"distance": []}, f"collapse needs {max(2, self.sink_frames)} frames or more")
         distances = columns.mean(axis=1)
-        series = {"distance": listed(distances)}
+        series = {"distance": to_json_list(distances)}
         parts: dict[str, Part] = {
             "frame": int((np.maximum.accumulate(distances) - distances).argmax()),
             "farthest": float(distances.max()),
@@ -145,7 +145,10 @@ class Repetition(FeatureReader):
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
         by_lag = lag_distances(frame_columns(tables, "thumbnail")["thumbnail"])
-        series: dict[str, list[float | None]] = {"rms_by_lag": listed(by_lag), "num_frames": [float(video.num_frames)]}
+        series: dict[str, list[float | None]] = {
+            "rms_by_lag": to_json_list(by_lag),
+            "num_frames": [float(video.num_frames)],
+        }
         result = largest_return(series["rms_by_lag"], video.num_frames)
         if result is None:
             return Score(None, {}, series, "repetition needs at least 11 frames")
@@ -154,7 +157,7 @@ class Repetition(FeatureReader):
             "lag": lag,
             "distance": float(by_lag[lag]),
             "farthest": float(by_lag[: lag + 1].max()),
-            "side": THUMBNAIL,
+            "side": THUMBNAIL_SIDE,
         }
         return Score(percent, parts, series)
 

@@ -27,11 +27,11 @@ from numpy.typing import NDArray
 from metrics.alignment.clip import ZERO_NORM_REASON, l2_normalize
 from metrics.api import Part, Score, Series, mean_or_none, metric
 from metrics.continuity.seam_search import guess_boundaries
-from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, listed
+from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, to_json_list
 from metrics.features.clip import ClipFeatures
 from metrics.features.flow_statistics import FlowSettings
 from metrics.features.frame_statistics import FrameStatistics, frame_columns
-from metrics.flow import NO_FLOW
+from metrics.flow import NON_FINITE_FLOW_REASON
 from metrics.runtime.availability import OMITTED, OptionalPart
 
 __all__ = ["LUMA_WEIGHTS", "NOISE_FLOORS", "Seams", "Signals", "pair_signals", "seam_contrasts"]
@@ -149,7 +149,7 @@ class Seams(FlowSettings, FeatureReader):
         if image is not None and not image.any(axis=1).all():
             return Score(None, {}, {"seam": [], "contrast": []}, ZERO_NORM_REASON)
         if not np.isfinite(tables[self.flow_feature()]["motion"]).all():
-            return Score(None, {}, {"seam": [], "contrast": []}, NO_FLOW)
+            return Score(None, {}, {"seam": [], "contrast": []}, NON_FINITE_FLOW_REASON)
         signals = pair_signals(tables[self.flow_feature()], frame_columns(tables, "colour", "difference"), image)
         seams = sorted({seam for seam in video.seams if 0 < seam < video.num_frames})
         if not seams:
@@ -228,8 +228,8 @@ def seam_contrasts(signals: Signals, seams: Sequence[int], num_frames: int) -> d
                 (signal[seam - 1] + NOISE_FLOORS[name]) / (np.median(signal[inside]) + NOISE_FLOORS[name])
                 for name, signal in signals.items()
             ]
-    series["contrast"] = listed(np.exp(np.log(table).mean(axis=1)))
-    series |= {name: listed(table[:, column]) for column, name in enumerate(signals)}
+    series["contrast"] = to_json_list(np.exp(np.log(table).mean(axis=1)))
+    series |= {name: to_json_list(table[:, column]) for column, name in enumerate(signals)}
     return series
 
 

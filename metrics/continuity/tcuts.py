@@ -14,7 +14,7 @@ import numpy as np
 
 from metrics.api import Part, Score, Series, metric
 from metrics.errors import SettingError
-from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, listed
+from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, to_json_list
 from metrics.features.networks import TRANSNET_PACKAGE, ShotBoundaries, transnet_version
 
 __all__ = ["TransNetCuts", "cut_boundaries"]
@@ -71,7 +71,7 @@ class TransNetCuts(FeatureReader):
         cuts = cut_boundaries(probabilities.tolist(), self.threshold)
         series: dict[str, list[float | None]] = {
             "cuts": [float(cut) for cut in cuts],
-            "probability": listed(probabilities),
+            "probability": to_json_list(probabilities),
         }
         parts: dict[str, Part] = {
             "threshold": self.threshold,

@@ -24,24 +24,24 @@ from torch.nn.functional import instance_norm
 from metrics.api import Frames
 from metrics.features.base import Arrays, Loaded
 from metrics.features.buffers import DeviceRows
-from metrics.features.preprocessing import padded, uploaded
-from metrics.flow.raft_streaming import cells_of, look_up, window_of
+from metrics.features.preprocessing import frames_to_tensor, pad_to_multiple
+from metrics.flow.raft_streaming import look_up_correlations, make_coordinate_grid, make_window_offsets
 from metrics.runtime.precision import full_float32
 from metrics.runtime.weights import load_weights, require_weights_file
 
-CONTEXT = (20, 32, 44, 56)
+CONTEXT_CHANNELS = (20, 32, 44, 56)
 """Channels of the context features at levels 1 to 4."""
 
-MATCHING = 84
+MATCHING_CHANNELS = 84
 """Channels of the features that are correlated, at level 3."""
 
-SIDE = 20
+SIDE_CHANNELS = 20
 """Last channels of a residual block, which have two convolutions of their own."""
 
-CANDIDATES = 3
+NUM_CANDIDATES = 3
 """Pictures that the new frame is the mean of."""
 
-RADIUS, LEVELS = 3, 4
+LOOKUP_RADIUS, PYRAMID_LEVELS = 3, 4
 """Steps from the middle of a window of correlations to its sides, and sizes at which it is read."""
 
 SMALLEST_SIDE = 113
@@ -76,7 +76,9 @@ class InterpolationPass:
             self._held.append(frame.copy())
             if len(self._held) == 3:
                 before, real, after = self._held
-                difference = self.between(before, after) - uploaded(real[None], self._device)[0].permute(1, 2, 0)
+                difference = self.between(before, after) - frames_to_tensor(real[None], self._device)[0].permute(
+                    1, 2, 0
+                )
                 self._errors.append(difference.abs().sum(dtype=torch.float64)[None])  # of whole numbers: exact
                 self._held = [after]
 
@@ -90,7 +92,7 @@ class InterpolationPass:
         They are floats, so that what is not finite stays so.
         """
         height, width, _ = before.shape
-        pictures = padded(uploaded(np.stack([before, after]), self._device), 16).float() / 255
+        pictures = pad_to_multiple(frames_to_tensor(np.stack([before, after]), self._device), 16).float() / 255
         with torch.inference_mode(), full_float32():
             made = self._network(pictures[:1], pictures[1:])[0]
         top, left = (made.shape[-2] - height) // 2, (made.shape[-1] - width) // 2
@@ -105,7 +107,7 @@ class AmtS(nn.Module):
         super().__init__()
         self.feat_encoder = _MatchingEncoder()
         self.encoder = _ContextEncoder()
-        level_1, level_2, level_3, level_4 = CONTEXT
+        level_1, level_2, level_3, level_4 = CONTEXT_CHANNELS
         self.decoder4 = _Decoder(2 * level_4, 1, level_3)
         self.decoder3 = _Decoder(3 * level_3, 4, level_2)
         self.decoder2 = _Decoder(3 * level_2, 4, level_1)
@@ -113,7 +115,7 @@ class AmtS(nn.Module):
         self.update4 = _Update(level_3, 1)
         self.update3 = _Update(level_2, 2)
         self.update2 = _Update(level_1, 4)
-        pictures = 3 * CANDIDATES
+        pictures = 3 * NUM_CANDIDATES
         self.comb_block = nn.Sequential(
             nn.Conv2d(pictures, 2 * pictures, 3, padding=1),
             nn.PReLU(2 * pictures),
@@ -131,14 +133,14 @@ class AmtS(nn.Module):
         halfway = torch.full_like(sixteenth[0][:, :1], 0.5)
         step = self.decoder4(torch.cat([*sixteenth, halfway], dim=1))
         step = self.update4(step, correlation)
-        step = self.decoder3(_aligned(step, *eighth), step.flows)
+        step = self.decoder3(_build_decoder_input(step, *eighth), step.flows)
         step = self.update3(step, correlation)
-        step = self.decoder2(_aligned(step, *quarter), step.flows)
+        step = self.decoder2(_build_decoder_input(step, *quarter), step.flows)
         step = self.update2(step, correlation)
-        parts = self.decoder1(_aligned(step, *half), step.flows)
+        parts = self.decoder1(_build_decoder_input(step, *half), step.flows)
 
-        pictures = _candidates(parts, before, after) + mean
-        joined = pictures.view(-1, CANDIDATES, 3, *before.shape[-2:]).mean(dim=1)
+        pictures = _blend_candidates(parts, before, after) + mean
+        joined = pictures.view(-1, NUM_CANDIDATES, 3, *before.shape[-2:]).mean(dim=1)
         made: Tensor = (joined + self.comb_block(pictures)).clamp(0, 1)
         return made
 
@@ -152,36 +154,36 @@ class Correlation:
     """
 
     def __init__(self, before: Tensor, after: Tensor) -> None:
-        finest = _products(before, after)
-        self.forward = _levels(finest, before, after)
-        self.backward = _levels(finest.transpose(1, 2), after, before)
+        finest = _correlate_all_pairs(before, after)
+        self.forward = _build_pyramid(finest, before, after)
+        self.backward = _build_pyramid(finest.transpose(1, 2), after, before)
 
     def around(self, flows: Tensor) -> Tensor:
         """Returns the correlations around where flows from the middle [N, 4, h, w] point: forward, then backward.
 
         A cell halfway between the frames sees the whole way from one to the other, twice its own flow.
         """
-        places, window = cells_of(flows), window_of(RADIUS, flows.device)
+        places, window = make_coordinate_grid(flows), make_window_offsets(LOOKUP_RADIUS, flows.device)
         both = ((self.forward, flows[:, 2:]), (self.backward, flows[:, :2]))
-        return torch.cat([look_up(levels, places + 2 * flow, window) for levels, flow in both], dim=1)
+        return torch.cat([look_up_correlations(levels, places + 2 * flow, window) for levels, flow in both], dim=1)
 
 
-def _levels(finest: Tensor, queries: Tensor, keys: Tensor) -> list[Tensor]:
+def _build_pyramid(finest: Tensor, queries: Tensor, keys: Tensor) -> list[Tensor]:
     """Returns the tables of all levels. A mean of products is the product with the mean, which is quicker."""
     tables = [finest.reshape(-1, 1, *keys.shape[-2:])]
-    for _ in range(1, LEVELS):
+    for _ in range(1, PYRAMID_LEVELS):
         keys = functional.avg_pool2d(keys, 2)
-        tables.append(_products(queries, keys).view(-1, 1, *keys.shape[-2:]))
+        tables.append(_correlate_all_pairs(queries, keys).view(-1, 1, *keys.shape[-2:]))
     return tables
 
 
-def _products(queries: Tensor, keys: Tensor) -> Tensor:
+def _correlate_all_pairs(queries: Tensor, keys: Tensor) -> Tensor:
     """Returns the scaled products of every cell with every cell, [N, cells of the queries, cells of the keys]."""
     products: Tensor = (queries / queries.shape[1] ** 0.5).flatten(2).transpose(1, 2) @ keys.flatten(2)
     return products
 
 
-class Step(NamedTuple):
+class LevelEstimate(NamedTuple):
     """What is known of the new frame at one level.
 
     Attributes:
@@ -193,7 +195,7 @@ class Step(NamedTuple):
     features: Tensor
 
 
-class Parts(NamedTuple):
+class CandidateInputs(NamedTuple):
     """What the candidates are made of, at the size of the picture.
 
     Attributes:
@@ -216,7 +218,7 @@ class _MatchingEncoder(nn.Module):
         self.layer1 = nn.Sequential(_Bottleneck(32, 32), _Bottleneck(32, 32))
         self.layer2 = nn.Sequential(_Bottleneck(32, 64), _Bottleneck(64, 64))
         self.layer3 = nn.Sequential(_Bottleneck(64, 96), _Bottleneck(96, 96))
-        self.conv2 = nn.Conv2d(96, MATCHING, 1)
+        self.conv2 = nn.Conv2d(96, MATCHING_CHANNELS, 1)
 
     def forward(self, pictures: Tensor) -> Tensor:
         maps = self.layer3(self.layer2(self.layer1(instance_norm(self.conv1(pictures)).relu())))
@@ -246,8 +248,8 @@ class _ContextEncoder(nn.Module):
     def __init__(self) -> None:
         super().__init__()
         self.pyramid1, self.pyramid2, self.pyramid3, self.pyramid4 = (
-            nn.Sequential(_convolved(inputs, outputs, stride=2), _convolved(outputs, outputs))
-            for inputs, outputs in zip((3, *CONTEXT), CONTEXT, strict=False)
+            nn.Sequential(_build_conv_prelu(inputs, outputs, stride=2), _build_conv_prelu(outputs, outputs))
+            for inputs, outputs in zip((3, *CONTEXT_CHANNELS), CONTEXT_CHANNELS, strict=False)
         )
 
     def forward(self, pictures: Tensor) -> tuple[Tensor, Tensor, Tensor, Tensor]:
@@ -269,32 +271,35 @@ class _Decoder(nn.Module):
 
     def __init__(self, width: int, others: int, features: int) -> None:
         super().__init__()
-        self.convblock = _decoding(width, others, 4 + features)
+        self.convblock = _build_decoder_block(width, others, 4 + features)
 
-    def forward(self, maps: Tensor, flows: Tensor | None = None) -> Step:
+    def forward(self, maps: Tensor, flows: Tensor | None = None) -> LevelEstimate:
         out = self.convblock(maps)
         found, features = out[:, :4], out[:, 4:]
-        return Step(found if flows is None else found + _finer(flows), features)
+        return LevelEstimate(found if flows is None else found + _upsample_flows(flows), features)
 
 
 class _LastDecoder(nn.Module):
     def __init__(self, width: int, others: int) -> None:
         super().__init__()
-        self.convblock = _decoding(width, others, 8 * CANDIDATES)
+        self.convblock = _build_decoder_block(width, others, 8 * NUM_CANDIDATES)
 
-    def forward(self, maps: Tensor, flows: Tensor) -> Parts:
-        widths = [2 * CANDIDATES, 2 * CANDIDATES, CANDIDATES, 3 * CANDIDATES]
+    def forward(self, maps: Tensor, flows: Tensor) -> CandidateInputs:
+        widths = [2 * NUM_CANDIDATES, 2 * NUM_CANDIDATES, NUM_CANDIDATES, 3 * NUM_CANDIDATES]
         before, after, masks, residuals = self.convblock(maps).split(widths, dim=1)
-        finer = _finer(flows)
-        every = [flow.repeat(1, CANDIDATES, 1, 1) for flow in (finer[:, :2], finer[:, 2:])]
-        return Parts(before + every[0], after + every[1], masks.sigmoid(), residuals)
+        finer = _upsample_flows(flows)
+        every = [flow.repeat(1, NUM_CANDIDATES, 1, 1) for flow in (finer[:, :2], finer[:, 2:])]
+        return CandidateInputs(before + every[0], after + every[1], masks.sigmoid(), residuals)
 
 
 class _Residual(nn.Module):
     def __init__(self, width: int) -> None:
         super().__init__()
-        self.conv1, self.conv3 = _convolved(width, width), _convolved(width, width)
-        self.conv2, self.conv4 = _convolved(SIDE, SIDE), _convolved(SIDE, SIDE)
+        self.conv1, self.conv3 = _build_conv_prelu(width, width), _build_conv_prelu(width, width)
+        self.conv2, self.conv4 = (
+            _build_conv_prelu(SIDE_CHANNELS, SIDE_CHANNELS),
+            _build_conv_prelu(SIDE_CHANNELS, SIDE_CHANNELS),
+        )
         self.conv5 = nn.Conv2d(width, width, 3, padding=1)
         self.prelu = nn.PReLU(width)
 
@@ -302,7 +307,7 @@ class _Residual(nn.Module):
         inner = maps
         for whole, side in ((self.conv1, self.conv2), (self.conv3, self.conv4)):
             inner = whole(inner)
-            inner = torch.cat([inner[:, :-SIDE], side(inner[:, -SIDE:])], dim=1)
+            inner = torch.cat([inner[:, :-SIDE_CHANNELS], side(inner[:, -SIDE_CHANNELS:])], dim=1)
         out: Tensor = self.prelu(maps + self.conv5(inner))
         return out
 
@@ -316,69 +321,71 @@ class _Update(nn.Module):
     def __init__(self, features: int, factor: int) -> None:
         super().__init__()
         self._factor, self._leaky = factor, nn.LeakyReLU(0.1)
-        self.convc1 = nn.Conv2d(2 * LEVELS * (2 * RADIUS + 1) ** 2, 64, 1)
+        self.convc1 = nn.Conv2d(2 * PYRAMID_LEVELS * (2 * LOOKUP_RADIUS + 1) ** 2, 64, 1)
         self.convf1 = nn.Conv2d(4, 40, 7, padding=3)
         self.convf2 = nn.Conv2d(40, 20, 3, padding=1)
         self.conv = nn.Conv2d(84, 68, 3, padding=1)
-        self.gru = _two_layers(68 + 4 + features, 76)
-        self.feat_head = _two_layers(76, features)
-        self.flow_head = _two_layers(76, 4)
+        self.gru = _build_two_convs(68 + 4 + features, 76)
+        self.feat_head = _build_two_convs(76, features)
+        self.flow_head = _build_two_convs(76, 4)
 
-    def forward(self, step: Step, correlation: Correlation) -> Step:
-        flows = _resized(step.flows, 1 / self._factor) / self._factor
+    def forward(self, step: LevelEstimate, correlation: Correlation) -> LevelEstimate:
+        flows = _resize(step.flows, 1 / self._factor) / self._factor
         found = self._leaky(self.convc1(correlation.around(flows)))
         moved = self._leaky(self.convf2(self._leaky(self.convf1(flows))))
         joined = self._leaky(self.conv(torch.cat([found, moved], dim=1)))
-        state = self.gru(torch.cat([joined, flows, _resized(step.features, 1 / self._factor)], dim=1))
-        return Step(
-            step.flows + self._factor * _resized(self.flow_head(state), self._factor),
-            step.features + _resized(self.feat_head(state), self._factor),
+        state = self.gru(torch.cat([joined, flows, _resize(step.features, 1 / self._factor)], dim=1))
+        return LevelEstimate(
+            step.flows + self._factor * _resize(self.flow_head(state), self._factor),
+            step.features + _resize(self.feat_head(state), self._factor),
         )
 
 
-def _convolved(inputs: int, outputs: int, stride: int = 1) -> nn.Sequential:
+def _build_conv_prelu(inputs: int, outputs: int, stride: int = 1) -> nn.Sequential:
     return nn.Sequential(nn.Conv2d(inputs, outputs, 3, stride, 1), nn.PReLU(outputs))
 
 
-def _decoding(width: int, others: int, outputs: int) -> nn.Sequential:
+def _build_decoder_block(width: int, others: int, outputs: int) -> nn.Sequential:
     return nn.Sequential(
-        _convolved(width + others, width), _Residual(width), nn.ConvTranspose2d(width, outputs, 4, 2, 1)
+        _build_conv_prelu(width + others, width), _Residual(width), nn.ConvTranspose2d(width, outputs, 4, 2, 1)
     )
 
 
-def _two_layers(inputs: int, outputs: int) -> nn.Sequential:
+def _build_two_convs(inputs: int, outputs: int) -> nn.Sequential:
     return nn.Sequential(nn.Conv2d(inputs, 76, 3, padding=1), nn.LeakyReLU(0.1), nn.Conv2d(76, outputs, 3, padding=1))
 
 
-def _resized(maps: Tensor, factor: float) -> Tensor:
+def _resize(maps: Tensor, factor: float) -> Tensor:
     if factor == 1:
         return maps
     return functional.interpolate(maps, scale_factor=factor, mode="bilinear", align_corners=False)
 
 
-def _finer(flows: Tensor) -> Tensor:
+def _upsample_flows(flows: Tensor) -> Tensor:
     """Returns flows one level down: twice the size, and twice as long in its pixels."""
-    return 2 * _resized(flows, 2)
+    return 2 * _resize(flows, 2)
 
 
-def _aligned(step: Step, first: Tensor, second: Tensor) -> Tensor:
+def _build_decoder_input(step: LevelEstimate, first: Tensor, second: Tensor) -> Tensor:
     """Returns the input of a decoder: what is known, and the context of both frames moved to the new one."""
-    moved = [warped(first, step.flows[:, :2]), warped(second, step.flows[:, 2:])]
+    moved = [backward_warp(first, step.flows[:, :2]), backward_warp(second, step.flows[:, 2:])]
     return torch.cat([step.features, *moved, step.flows], dim=1)
 
 
-def _candidates(parts: Parts, before: Tensor, after: Tensor) -> Tensor:
+def _blend_candidates(parts: CandidateInputs, before: Tensor, after: Tensor) -> Tensor:
     """Returns the candidates [N, 9, H, W], three colours each."""
     pictures = []
-    for number in range(CANDIDATES):
+    for number in range(NUM_CANDIDATES):
         flow, colours = slice(2 * number, 2 * number + 2), slice(3 * number, 3 * number + 3)
         mask = parts.masks[:, number : number + 1]
-        moved = mask * warped(before, parts.before[:, flow]) + (1 - mask) * warped(after, parts.after[:, flow])
+        moved = mask * backward_warp(before, parts.before[:, flow]) + (1 - mask) * backward_warp(
+            after, parts.after[:, flow]
+        )
         pictures.append(moved + parts.residuals[:, colours])
     return torch.cat(pictures, dim=1)
 
 
-def warped(maps: Tensor, flow: Tensor) -> Tensor:
+def backward_warp(maps: Tensor, flow: Tensor) -> Tensor:
     """Returns maps [N, C, H, W] read bilinearly where the flow [N, 2, H, W] points; outside is as the border.
 
     Example: every pixel shows its right neighbour.

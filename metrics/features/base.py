@@ -57,8 +57,8 @@ __all__ = [
     "TrackReader",
     "TrackSource",
     "VideoFacts",
-    "batches",
-    "listed",
+    "iter_batches",
+    "to_json_list",
 ]
 
 Arrays = Mapping[str, NDArray[Any]]
@@ -200,9 +200,9 @@ class FeatureReader(ABC):
             self._networks[feature] = feature.load()
         return self._networks[feature].begin(prompt)
 
-    def begin(self, prompt: str, fps: float) -> _OwnPasses:
+    def begin(self, prompt: str, fps: float) -> _StandaloneAccumulator:
         """Returns a fresh accumulator that computes its own passes; see `Metric.begin`."""
-        return _OwnPasses(self, prompt, fps)
+        return _StandaloneAccumulator(self, prompt, fps)
 
 
 @runtime_checkable
@@ -231,7 +231,7 @@ class TrackReader(FeatureReader):
         return loaded.track(prompt) if isinstance(loaded, TrackSource) else loaded.begin(prompt)
 
 
-class _OwnPasses:
+class _StandaloneAccumulator:
     """Accumulator of a metric that is scored alone."""
 
     def __init__(self, metric: FeatureReader, prompt: str, fps: float) -> None:
@@ -280,7 +280,7 @@ class FrameBuffer:
         return batch
 
 
-def batches(chunks: Iterable[Frames], size: int) -> Iterator[Frames]:
+def iter_batches(chunks: Iterable[Frames], size: int) -> Iterator[Frames]:
     """Yields a stream of frames of any chunking in batches of one size; the last one may be shorter."""
     buffer = FrameBuffer(size)
     for frames in chunks:
@@ -288,6 +288,6 @@ def batches(chunks: Iterable[Frames], size: int) -> Iterator[Frames]:
     yield from buffer.rest()
 
 
-def listed(values: NDArray[Any]) -> list[float | None]:
+def to_json_list(values: NDArray[Any]) -> list[float | None]:
     """Returns a plain list of the numbers, None where one is not finite."""
     return [float(v) if np.isfinite(v) else None for v in values]

@@ -30,8 +30,8 @@ from metrics.features.base import Arrays, Feature, FeatureReader
 
 __all__ = [
     "DEFAULT_LIMIT",
+    "CachedFeatures",
     "FeatureCache",
-    "KeptFeatures",
     "content_hash",
     "content_name",
     "default_folder",
@@ -42,7 +42,16 @@ DEFAULT_LIMIT = 2 * 1024**3
 """Bytes a cache may take. A 240-frame video takes about half a megabyte, nearly all of it CLIP features."""
 
 
-_DAMAGED = (OSError, ValueError, EOFError, KeyError, NotImplementedError, zipfile.BadZipFile, zlib.error, struct.error)
+_CORRUPT_ENTRY_ERRORS = (
+    OSError,
+    ValueError,
+    EOFError,
+    KeyError,
+    NotImplementedError,
+    zipfile.BadZipFile,
+    zlib.error,
+    struct.error,
+)
 
 
 def _warn(text: str) -> None:
@@ -91,7 +100,7 @@ class FeatureCache:
         except PermissionError as error:
             self._give_up(f"cannot be read ({error.strerror or error})")
             return None
-        except _DAMAGED:
+        except _CORRUPT_ENTRY_ERRORS:
             with contextlib.suppress(OSError):
                 path.unlink(missing_ok=True)
             return None
@@ -140,7 +149,7 @@ class FeatureCache:
 
 
 @dataclass(frozen=True)
-class KeptFeatures:
+class CachedFeatures:
     """Reads and writes the cached features of one video; `content` is its `content_hash`."""
 
     cache: FeatureCache

@@ -10,7 +10,7 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING
 
 from metrics.errors import SettingError, WeightsError
-from metrics.features.hub_models import HUB, folder_of, name_of, needs_lowercase
+from metrics.features.hub_models import HUB_PREFIX, find_model_folder, get_display_name, needs_lowercase
 from metrics.runtime.availability import is_openai_clip_missing, is_torch_installed
 from metrics.runtime.weights import fingerprint_files
 
@@ -23,7 +23,7 @@ RESIZE_MODES = MappingProxyType({"crop": "shortest", "squash": "squash", "pad": 
 OWN_PREPROCESSING = "own"
 """How scores store the preprocessing of a transformers model. As a setting, it means the same as ""."""
 
-OPEN_CLIP_HUB = "hf-hub:"
+OPEN_CLIP_HUB_PREFIX = "hf-hub:"
 """Begins open_clip's name of a model whose configuration lies in a repository of its own."""
 
 
@@ -76,7 +76,9 @@ class ClipFeatures(ClipSettings):
         if self.dtype not in ("float32", "float16", "bfloat16"):
             raise SettingError(f"CLIP towers run in 'float32', 'float16' or 'bfloat16', not {self.dtype!r}")
         if self._of_transformers() and self.preprocess:
-            raise SettingError(f"{name_of(self.model)} prepares pictures in its own way, not by {self.preprocess!r}")
+            raise SettingError(
+                f"{get_display_name(self.model)} prepares pictures in its own way, not by {self.preprocess!r}"
+            )
 
     def identity(self, prompt: str) -> str:
         """Returns the name of the features in the cache; the device is left out, as it hardly changes them."""
@@ -85,13 +87,13 @@ class ClipFeatures(ClipSettings):
 
     def text_settings(self) -> dict[str, str]:
         """Return how prompts are changed before they are tokenized. Scores store this with their settings."""
-        folder = folder_of(self.model) if self._of_transformers() else None
+        folder = find_model_folder(self.model) if self._of_transformers() else None
         return {"text_case": "lower"} if folder is not None and needs_lowercase(folder) else {}
 
     def describe(self) -> str:
         """Returns the model's name for people."""
         if self._of_transformers():
-            return name_of(self.model)
+            return get_display_name(self.model)
         return Path(self.weights).name if self.weights else f"{self.model}/{Path(self.pretrained).name}"
 
     def fitted(self) -> str:
@@ -103,12 +105,12 @@ class ClipFeatures(ClipSettings):
             return self.preprocess or OWN_PREPROCESSING
         known: Mapping[str, object] = {}
         if self.weights:
-            known = _described(Path(self.weights) / "open_clip_config.json")
-        elif self.model.startswith(OPEN_CLIP_HUB):
+            known = _read_preprocess_config(Path(self.weights) / "open_clip_config.json")
+        elif self.model.startswith(OPEN_CLIP_HUB_PREFIX):
             from huggingface_hub import try_to_load_from_cache
 
-            kept = try_to_load_from_cache(self.model.removeprefix(OPEN_CLIP_HUB), "open_clip_config.json")
-            known = _described(Path(kept)) if isinstance(kept, str) else {}
+            kept = try_to_load_from_cache(self.model.removeprefix(OPEN_CLIP_HUB_PREFIX), "open_clip_config.json")
+            known = _read_preprocess_config(Path(kept)) if isinstance(kept, str) else {}
         elif self.pretrained != "openai" and not Path(self.pretrained).is_file():  # these two are always cropped
             import open_clip
 
@@ -140,12 +142,12 @@ class ClipFeatures(ClipSettings):
         return not self.weights and self.pretrained == "openai" and is_openai_clip_missing(self.model)
 
     def _of_transformers(self) -> bool:
-        return self.model.startswith(HUB) or (Path(self.model) / "config.json").is_file()
+        return self.model.startswith(HUB_PREFIX) or (Path(self.model) / "config.json").is_file()
 
     def _files(self) -> str:
         """Returns the hashes of local weights; a published tag is its own name."""
         if self._of_transformers():
-            folder = folder_of(self.model)
+            folder = find_model_folder(self.model)
             return fingerprint_files(*sorted(folder.glob("model*.safetensors"))) if folder is not None else "missing"
         if self.weights:
             folder = Path(self.weights)
@@ -154,7 +156,7 @@ class ClipFeatures(ClipSettings):
         return fingerprint_files(local) if local.is_file() else "published"
 
 
-def _described(config: Path) -> Mapping[str, object]:
+def _read_preprocess_config(config: Path) -> Mapping[str, object]:
     """Returns how a model's own configuration prepares pictures; nothing if unreadable, which loading says."""
     try:
         found = json.loads(config.read_text("utf-8"))["preprocess_cfg"]

@@ -19,8 +19,8 @@ from torchvision.transforms.functional import InterpolationMode, center_crop, re
 from metrics.api import Frames, PromptSchedule, StyledPrompt
 from metrics.errors import WeightsError
 from metrics.features.base import Arrays, FramePass
-from metrics.features.hub_models import folder_of, name_of, needs_lowercase, refusal
-from metrics.features.preprocessing import normalised, sent, uploaded
+from metrics.features.hub_models import explain_unsupported, find_model_folder, get_display_name, needs_lowercase
+from metrics.features.preprocessing import frames_to_tensor, normalize_pixels, to_device
 from metrics.runtime.library_logging import mute_logging, quiet_transformers
 from metrics.runtime.weights import load_pretrained
 
@@ -95,14 +95,14 @@ class OpenClip(ClipNetwork):
                     require_pretrained=True,
                 ).eval()
         except (RuntimeError, ValueError, OSError) as error:
-            reason = "is not on this machine" if _never_fetched(error) else f"cannot be loaded: {error}"
-            raise WeightsError(f"CLIP {name} {pretrained} {reason}. {_advice(weights)}") from error
+            reason = "is not on this machine" if _is_cache_miss(error) else f"cannot be loaded: {error}"
+            raise WeightsError(f"CLIP {name} {pretrained} {reason}. {_suggest_fix(weights)}") from error
         self._tokenizer = open_clip.get_tokenizer(name)
         self.max_tokens = self._tokenizer([""]).shape[1]
         own = open_clip.transform.PreprocessCfg(**self._model.visual.preprocess_cfg)
         self._own = replace(own, resize_mode=resize_mode or own.resize_mode)
         self._fitted = open_clip.transform.image_transform_v2(self._own, is_train=False)
-        self._side = _side(self._model.visual.image_size)
+        self._side = _get_input_side(self._model.visual.image_size)
         named = (type(module).__name__ for module in self._model.visual.modules())
         self.activation = next((name for name in named if "GELU" in name), "other")
         self.scale = float(self._model.logit_scale.detach().float().exp())
@@ -118,10 +118,10 @@ class OpenClip(ClipNetwork):
     def pixels(self, prepared: Frames | Tensor) -> Tensor:
         """Returns prepared frames as the image tower takes them, normalised float32 [T, 3, side, side]."""
         if not isinstance(prepared, np.ndarray):
-            return sent(prepared, self._device)
-        whole = uploaded(prepared, self._device).float()
+            return to_device(prepared, self._device)
+        whole = frames_to_tensor(prepared, self._device).float()
         scaled = resize(whole, [self._side], InterpolationMode(self._own.interpolation), antialias=False)
-        return normalised(center_crop(scaled, [self._side]), self._own.mean, self._own.std)
+        return normalize_pixels(center_crop(scaled, [self._side]), self._own.mean, self._own.std)
 
     def encode(self, prepared: Frames | Tensor) -> Tensor:
         with torch.inference_mode():
@@ -134,7 +134,7 @@ class OpenClip(ClipNetwork):
             features = self._model.encode_text(tokens.to(self._device))[0].float()
         # Whether room for one token more shows more of the prompt; padding may share the id of the end.
         longer, empty = self._tokenizer([prompt, ""], context_length=tokens.shape[1] + 1)
-        return features, _without_padding(tokens[0], empty[-1]) != _without_padding(longer, empty[-1])
+        return features, _strip_padding(tokens[0], empty[-1]) != _strip_padding(longer, empty[-1])
 
 
 class PretrainedClip(ClipNetwork):
@@ -142,7 +142,7 @@ class PretrainedClip(ClipNetwork):
 
     def __init__(self, model: str, dtype: str, device: str) -> None:
         super().__init__()
-        folder, name = folder_of(model), name_of(model)
+        folder, name = find_model_folder(model), get_display_name(model)
         fetch = f"run `python -m bench fetch clip --set metrics.clip.model=hub:{name}`"
         if folder is None:
             raise WeightsError(f"{name} is not on this machine: {fetch}")
@@ -151,7 +151,7 @@ class PretrainedClip(ClipNetwork):
         try:
             with quiet_transformers():
                 config = AutoConfig.from_pretrained(folder, local_files_only=True)
-                if problem := refusal(config.to_dict()):
+                if problem := explain_unsupported(config.to_dict()):
                     raise WeightsError(f"{name} {problem}")
                 self._processor = AutoProcessor.from_pretrained(folder, local_files_only=True)
             network = load_pretrained(AutoModel, folder, use_safetensors=True, dtype=dtype)
@@ -170,7 +170,7 @@ class PretrainedClip(ClipNetwork):
         return dict(self._processor(images=pixels, input_data_format="channels_first", return_tensors="pt"))
 
     def encode(self, prepared: dict[str, Tensor]) -> Tensor:
-        placed = {name: sent(values, self._device) for name, values in prepared.items()}
+        placed = {name: to_device(values, self._device) for name, values in prepared.items()}
         placed["pixel_values"] = placed["pixel_values"].to(self._dtype)
         with torch.inference_mode():
             features: Tensor = self._network.get_image_features(**placed).pooler_output.float()
@@ -226,7 +226,7 @@ class ClipFeaturesPass(FramePass):
         return arrays
 
 
-def _without_padding(tokens: Tensor, padding: Tensor) -> list[int]:
+def _strip_padding(tokens: Tensor, padding: Tensor) -> list[int]:
     """Returns the tokens from the first to the last that is none of padding.
 
     Example: the end (9) pads, too.
@@ -238,14 +238,14 @@ def _without_padding(tokens: Tensor, padding: Tensor) -> list[int]:
     return kept
 
 
-def _side(image_size: Any) -> int:
+def _get_input_side(image_size: Any) -> int:
     height, width = image_size if isinstance(image_size, tuple | list) else (image_size, image_size)
     if height != width:
         raise WeightsError(f"CLIP models with square input are supported, not {height} x {width}")
     return int(height)
 
 
-def _never_fetched(error: BaseException | None) -> bool:
+def _is_cache_miss(error: BaseException | None) -> bool:
     """Returns whether an error came of a file that the hub's cache does not have."""
     from huggingface_hub.errors import LocalEntryNotFoundError
 
@@ -254,7 +254,7 @@ def _never_fetched(error: BaseException | None) -> bool:
     return error is not None
 
 
-def _advice(weights: str) -> str:
+def _suggest_fix(weights: str) -> str:
     if weights:
         return f"{weights} must hold open_clip_config.json and open_clip_model.safetensors"
     return (

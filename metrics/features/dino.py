@@ -17,7 +17,7 @@ from torchvision.transforms.functional import InterpolationMode, center_crop, re
 from metrics.api import Frames
 from metrics.errors import WeightsError
 from metrics.features.base import FramePass, Loaded
-from metrics.features.preprocessing import normalised, uploaded
+from metrics.features.preprocessing import frames_to_tensor, normalize_pixels
 from metrics.runtime.weights import load_pretrained, read_model_config, read_tensors, resolve_weights_file
 
 MEAN, STD = (0.485, 0.456, 0.406), (0.229, 0.224, 0.225)
@@ -26,7 +26,7 @@ MEAN, STD = (0.485, 0.456, 0.406), (0.229, 0.224, 0.225)
 HEAD_WIDTH = 64
 """Width of an attention head in every released size of DINO and DINOv2."""
 
-TABLE_OFFSET = 0.1
+INTERPOLATION_OFFSET = 0.1
 """Added to the number of patches a side before the position table is scaled to it. It shifts the sampling grid, and the
 released features depend on it. Source: facebookresearch/dino, `vision_transformer.py:174-194`; dinov2 likewise."""
 
@@ -42,23 +42,23 @@ def load(weights: str, device: str, preprocess: str) -> Loaded:
 
     def features(frames: Frames) -> Tensor:
         with torch.inference_mode():
-            return network(pictures(frames, preprocess, device)).float()
+            return network(preprocess_frames(frames, preprocess, device)).float()
 
     return Loaded(lambda prompt: FramePass("image", features, FRAMES_PER_BATCH, (0, 1)))
 
 
-def pictures(frames: Frames, preprocess: str, device: str) -> Tensor:
+def preprocess_frames(frames: Frames, preprocess: str, device: str) -> Tensor:
     """Returns frames [T, H, W, 3] as the networks take them, float32 [T, 3, h, w]; resized as floats, never rounded.
 
     "vbench" scales the short side to 224 without antialiasing and crops nothing (DINO); "long" scales it to 256 with
     antialiasing and crops 224 (DINOv2 in VBench-Long).
     """
-    pixels = uploaded(frames, device).float()
+    pixels = frames_to_tensor(frames, device).float()
     if preprocess == "vbench":
         fitted = resize(pixels, [224], InterpolationMode.BILINEAR, antialias=False)
     else:
         fitted = center_crop(resize(pixels, [256], InterpolationMode.BICUBIC, antialias=True), [224])
-    return normalised(fitted, MEAN, STD)
+    return normalize_pixels(fitted, MEAN, STD)
 
 
 def load_dino(weights: str, device: str) -> Network:
@@ -85,7 +85,7 @@ def load_dino(weights: str, device: str) -> Network:
         return lambda pictures: clip(pixel_values=pictures, interpolate_pos_encoding=True).image_embeds
     state = {name: tensor for name, tensor in read_tensors(file).items() if name != "mask_token"}
     try:
-        network = VisionTransformer(**sizes_of(state, int(described.get("num_heads", 0))))
+        network = VisionTransformer(**infer_architecture(state, int(described.get("num_heads", 0))))
         network.load_state_dict(state)
     except (KeyError, RuntimeError) as error:
         raise WeightsError(f"{file} does not hold a DINO transformer: {error}") from error
@@ -93,7 +93,7 @@ def load_dino(weights: str, device: str) -> Network:
     return placed
 
 
-def sizes_of(state: Mapping[str, Tensor], heads: int = 0) -> dict[str, Any]:
+def infer_architecture(state: Mapping[str, Tensor], heads: int = 0) -> dict[str, Any]:
     """Returns the sizes of the transformer a checkpoint belongs to; raises KeyError where it is of none.
 
     Args:
@@ -139,13 +139,15 @@ class VisionTransformer(timm.VisionTransformer):  # type: ignore[misc]
     def forward(self, pictures: Tensor) -> Tensor:
         """Returns the class tokens; pixels beyond the last whole patch are not looked at."""
         patches = self.patch_embed.proj(pictures)
-        positions = position_table(self.pos_embed, *patches.shape[-2:], square=pictures.shape[-2] == pictures.shape[-1])
+        positions = interpolate_positions(
+            self.pos_embed, *patches.shape[-2:], square=pictures.shape[-2] == pictures.shape[-1]
+        )
         tokens = torch.cat([self.cls_token.expand(len(pictures), -1, -1), patches.flatten(2).transpose(1, 2)], dim=1)
         token: Tensor = self.norm(self.blocks(tokens + positions)[:, 0])
         return token
 
 
-def position_table(table: Tensor, rows: int, columns: int, *, square: bool) -> Tensor:
+def interpolate_positions(table: Tensor, rows: int, columns: int, *, square: bool) -> Tensor:
     """Returns the position table [1, 1 + rows * columns, width] for a picture of so many patches.
 
     Args:
@@ -158,6 +160,6 @@ def position_table(table: Tensor, rows: int, columns: int, *, square: bool) -> T
     if square and rows == columns == side:
         return table
     grid = table[:, 1:].view(1, side, side, -1).permute(0, 3, 1, 2)
-    factors = ((rows + TABLE_OFFSET) / side, (columns + TABLE_OFFSET) / side)
+    factors = ((rows + INTERPOLATION_OFFSET) / side, (columns + INTERPOLATION_OFFSET) / side)
     scaled = functional.interpolate(grid, scale_factor=factors, mode="bicubic", align_corners=False)
     return torch.cat([table[:, :1], scaled.flatten(2).transpose(1, 2)], dim=1)

@@ -13,7 +13,7 @@ from metrics.api import Frames
 from metrics.errors import SettingError
 from metrics.features.base import Arrays, FrameBuffer, Loaded, PreparingPass
 from metrics.features.buffers import DeviceRows, FrameRows
-from metrics.flow import deciding_library
+from metrics.flow import get_library_versions
 from metrics.flow.dis import DenseInverseSearch, Flow, Image, measure_motion, measure_warp_error
 from metrics.flow.raft import RELEASES
 from metrics.flow.resizing import resize_frame_array, resize_frames
@@ -51,7 +51,7 @@ class FlowSettings:
         return FlowStatistics(**{field.name: getattr(self, field.name) for field in fields(FlowSettings)})
 
     def resolved(self) -> Mapping[str, str]:
-        return deciding_library(self.flow)
+        return get_library_versions(self.flow)
 
 
 @dataclass(unsafe_hash=True)

@@ -20,16 +20,16 @@ from metrics.features.area_resize import downscale_area
 from metrics.features.base import Arrays, PreparingPass
 from metrics.features.buffers import FrameRows
 
-THUMBNAIL = 16
+THUMBNAIL_SIDE = 16
 """Side of a thumbnail in pixels: small enough that codec noise averages out, large enough to tell poses apart."""
 
-EXACT_AREA = 2**16
+MAX_EXACT_AREA = 2**16
 """Bytes whose sum is exact in float32, in whatever order they are added."""
 
-ANCHORS = 3
+MAX_ANCHORS = 3
 """First frames that every frame is compared with. Source: LoL (arXiv:2601.16914) anchors on 1 to 3 sink frames."""
 
-LUMA = (0.2126, 0.7152, 0.0722)
+LUMA_WEIGHTS = (0.2126, 0.7152, 0.0722)
 """Weights of R, G, B. Source: ITU-R BT.709."""
 
 EDGE_SIDE = 256
@@ -39,36 +39,36 @@ makes the widths of videos of different sizes comparable."""
 NOISE_MASK = np.array([[1, -2, 1], [-2, 4, -2], [1, -2, 1]], np.float32)
 """Difference of two Laplacians: it leaves neither edges nor slopes, only noise."""
 
-NOISE_BLOCK, CALM = 8, 0.25
+NOISE_BLOCK, NOISE_QUANTILE = 8, 0.25
 """Side in pixels of the blocks in which noise is measured, and the share of them that counts as calm."""
 
 CLIPPED_HIGH, CLIPPED_LOW = 252, 3
 """Largest channel from which on, and up to which, a pixel counts as clipped: codecs blur 255 and 0 by this much."""
 
-TOGETHER, TOGETHER_PIXELS = 4, 2**22
+MAX_GROUP_FRAMES, MAX_GROUP_PIXELS = 4, 2**22
 """Frames whose grey levels are summed together, and how many pixels these have at most: the C library gives larger
 pieces of memory back to the kernel each time, and clearing new ones takes longer than the sums."""
 
-STRIP = 64
+STRIP_ROWS = 64
 """Rows of frames that are converted to luma at once: what belongs to them stays in a core's cache."""
 
 STRIP_PIXELS = 100_000
 """Pixels whose saturation and clipping are measured at once."""
 
-EXPOSURE = ("luma", "saturation", "clipped_high", "clipped_low", "contrast")
-"""What `exposures` measures: mean luma, mean saturation, shares of clipped pixels, standard deviation of luma."""
+EXPOSURE_COLUMNS = ("luma", "saturation", "clipped_high", "clipped_low", "contrast")
+"""What `measure_exposure` measures: mean luma, mean saturation, shares of clipped pixels, standard deviation of luma."""
 
-DETAIL = ("edge_width", "noise")
-"""What `details` measures."""
+DETAIL_COLUMNS = ("edge_width", "noise")
+"""What `measure_detail` measures."""
 
 FRAME_COLUMNS: Mapping[str, tuple[type[np.number[Any]], tuple[int, ...]]] = MappingProxyType(
     {
         "colour": (np.float32, (3,)),
-        "thumbnail": (np.uint8, (THUMBNAIL, THUMBNAIL, 3)),
+        "thumbnail": (np.uint8, (THUMBNAIL_SIDE, THUMBNAIL_SIDE, 3)),
         "difference": (np.float32, ()),
-        "exposure": (np.float64, (len(EXPOSURE),)),
-        "anchor_distance": (np.float64, (ANCHORS,)),
-        "detail": (np.float64, (len(DETAIL),)),
+        "exposure": (np.float64, (len(EXPOSURE_COLUMNS),)),
+        "anchor_distance": (np.float64, (MAX_ANCHORS,)),
+        "detail": (np.float64, (len(DETAIL_COLUMNS),)),
     }
 )
 """Arrays of the pass, with the type of their numbers and the shape of a row."""
@@ -80,14 +80,14 @@ class FrameStatistics:
 
     Attributes:
         column: the one of `FRAME_COLUMNS` that is computed; empty for all.
-        anchors: how many first frames every frame is compared with, 1 to `ANCHORS`.
+        anchors: how many first frames every frame is compared with, 1 to `MAX_ANCHORS`.
     """
 
     column: str = ""
-    anchors: int = ANCHORS
+    anchors: int = MAX_ANCHORS
 
     def identity(self, prompt: str) -> str:
-        fewer = f" {self.anchors}" * (self.anchors < ANCHORS)
+        fewer = f" {self.anchors}" * (self.anchors < MAX_ANCHORS)
         return f"frame statistics 2 {self.column}".rstrip() + fewer
 
     def load(self) -> FrameStatistics:
@@ -109,13 +109,13 @@ class FrameStatisticsPass(PreparingPass):
         colour: float32 [T, 3], mean RGB, 0..255.
         thumbnail: uint8 [T, 16, 16, 3], area-averaged.
         difference: float32 [T - 1], mean absolute difference to the next frame over pixels and channels, 0..255.
-        exposure: float64 [T, 5], the columns of `EXPOSURE`, 0..1 each.
+        exposure: float64 [T, 5], the columns of `EXPOSURE_COLUMNS`, 0..1 each.
         anchor_distance: float64 [T, anchors], root mean square difference to each of the first frames, grey levels; NaN
             for one that a short video does not have.
-        detail: float64 [T, 2], the columns of `DETAIL`.
+        detail: float64 [T, 2], the columns of `DETAIL_COLUMNS`.
     """
 
-    def __init__(self, columns: Sequence[str] = tuple(FRAME_COLUMNS), anchors: int = ANCHORS) -> None:
+    def __init__(self, columns: Sequence[str] = tuple(FRAME_COLUMNS), anchors: int = MAX_ANCHORS) -> None:
         self._rows = {name: FrameRows(FRAME_COLUMNS[name][0]) for name in columns}
         self._num_anchors, self._anchors = anchors, list[NDArray[np.uint8]]()
         self._last: list[NDArray[np.uint8]] = []
@@ -123,12 +123,12 @@ class FrameStatisticsPass(PreparingPass):
     def prepare(self, frames: Frames) -> None:
         # Not an attribute: bound methods would form a reference cycle, which keeps frames alive after the video.
         measures: Mapping[str, Callable[[Frames], Sequence[Any]]] = {
-            "colour": lambda frames: list(map(means, frames)),
-            "thumbnail": lambda frames: list(map(thumbnail, frames)),
+            "colour": lambda frames: list(map(measure_mean_color, frames)),
+            "thumbnail": lambda frames: list(map(make_thumbnail, frames)),
             "difference": self._differences,
-            "exposure": exposures,
+            "exposure": measure_exposure,
             "anchor_distance": lambda frames: list(map(self._anchor_distances, frames)),
-            "detail": details,
+            "detail": measure_detail,
         }
         for name, rows in self._rows.items():
             rows.append(measures[name](frames))
@@ -147,7 +147,7 @@ class FrameStatisticsPass(PreparingPass):
     def _anchor_distances(self, frame: NDArray[np.uint8]) -> list[float]:
         if len(self._anchors) < self._num_anchors:
             self._anchors.append(frame.copy())
-        distances = [rms(frame, anchor) for anchor in self._anchors]
+        distances = [rms_difference(frame, anchor) for anchor in self._anchors]
         return distances + [np.nan] * (self._num_anchors - len(distances))
 
     def arrays(self) -> Arrays:
@@ -159,7 +159,7 @@ class FrameStatisticsPass(PreparingPass):
         return arrays
 
 
-def means(frame: Any) -> list[float]:
+def measure_mean_color(frame: Any) -> list[float]:
     """Returns mean R, G and B: the numbers of `cv2.mean`, which takes three times as long."""
     import cv2
 
@@ -167,36 +167,36 @@ def means(frame: Any) -> list[float]:
     return [share * total for total in cv2.sumElems(frame)[:3]]
 
 
-def thumbnail(frame: NDArray[np.uint8]) -> NDArray[np.uint8]:
-    """Returns a frame of `THUMBNAIL` pixels a side, area-averaged.
+def make_thumbnail(frame: NDArray[np.uint8]) -> NDArray[np.uint8]:
+    """Returns a frame of `THUMBNAIL_SIDE` pixels a side, area-averaged.
 
     Where whole pixels fall into each of them, these are summed here: OpenCV's bytes in a third of its time.
     """
     import cv2
 
-    height, width = (side // THUMBNAIL for side in frame.shape[:2])
-    whole = frame.shape[:2] == (height * THUMBNAIL, width * THUMBNAIL)
-    if not whole or min(height, width) < 3 or height * width > EXACT_AREA:
-        return np.asarray(cv2.resize(frame, (THUMBNAIL, THUMBNAIL), interpolation=cv2.INTER_AREA), np.uint8)
-    parts = frame.reshape(THUMBNAIL, height, -1)
+    height, width = (side // THUMBNAIL_SIDE for side in frame.shape[:2])
+    whole = frame.shape[:2] == (height * THUMBNAIL_SIDE, width * THUMBNAIL_SIDE)
+    if not whole or min(height, width) < 3 or height * width > MAX_EXACT_AREA:
+        return np.asarray(cv2.resize(frame, (THUMBNAIL_SIDE, THUMBNAIL_SIDE), interpolation=cv2.INTER_AREA), np.uint8)
+    parts = frame.reshape(THUMBNAIL_SIDE, height, -1)
     rows = np.stack([cv2.reduce(part, 0, cv2.REDUCE_SUM, dtype=cv2.CV_32F) for part in parts])
-    sums: NDArray[np.float32] = np.ones(width, np.float32) @ rows.reshape(THUMBNAIL, THUMBNAIL, width, 3)
+    sums: NDArray[np.float32] = np.ones(width, np.float32) @ rows.reshape(THUMBNAIL_SIDE, THUMBNAIL_SIDE, width, 3)
     means: NDArray[np.float32] = np.rint(sums * np.float32(1 / (height * width)))
     return means.astype(np.uint8)
 
 
-def groups(frames: Frames) -> Iterator[Frames]:
+def iter_frame_groups(frames: Frames) -> Iterator[Frames]:
     """Yields a few frames at a time, whose grey levels are then the channels of one picture.
 
     OpenCV sums the channels of a picture side by side, each as if it were alone: the same bits in half the time.
     """
-    size = max(1, min(TOGETHER, TOGETHER_PIXELS // frames[:1, :, :, 0].size))
+    size = max(1, min(MAX_GROUP_FRAMES, MAX_GROUP_PIXELS // frames[:1, :, :, 0].size))
     for at in range(0, len(frames), size):
         yield frames[at : at + size]
 
 
-def exposures(frames: Frames) -> list[tuple[float, ...]]:
-    """Returns the exposure of every frame: one number, 0..1, for every name in `EXPOSURE`.
+def measure_exposure(frames: Frames) -> list[tuple[float, ...]]:
+    """Returns the exposure of every frame: one number, 0..1, for every name in `EXPOSURE_COLUMNS`.
 
     Saturation is (max - min) / max of the three channels, 0 for black. All sums but the saturation's and the
     contrast's are of integers, so they are exact.
@@ -211,11 +211,11 @@ def exposures(frames: Frames) -> list[tuple[float, ...]]:
 
     Source: ours; Self-Forcing++ (arXiv:2510.02283), section 3.4, says why quality scores do not replace it.
     """
-    contrasts = (contrast for group in groups(frames) for contrast in _contrasts(group))
-    return [(*_light(frame), contrast) for frame, contrast in zip(frames, contrasts, strict=True)]
+    contrasts = (contrast for group in iter_frame_groups(frames) for contrast in _measure_contrast(group))
+    return [(*_measure_light(frame), contrast) for frame, contrast in zip(frames, contrasts, strict=True)]
 
 
-def _light(frame: NDArray[np.uint8]) -> tuple[float, ...]:
+def _measure_light(frame: NDArray[np.uint8]) -> tuple[float, ...]:
     """Returns the mean luma, the mean saturation and both fractions of clipped pixels of a frame.
 
     The frame is processed in strips that fit in the CPU cache.
@@ -228,7 +228,7 @@ def _light(frame: NDArray[np.uint8]) -> tuple[float, ...]:
     sums = np.sum([_sum_light(frame[strip], saturation[strip]) for strip in strips], axis=0)
     color = sums[:3] * (1 / saturation.size)
     high, low = sums[3:] / saturation.size
-    return float(np.dot(LUMA, color)) / 255, cv2.mean(saturation)[0], high, low
+    return float(np.dot(LUMA_WEIGHTS, color)) / 255, cv2.mean(saturation)[0], high, low
 
 
 def _sum_light(strip: NDArray[np.uint8], saturation: NDArray[np.float32]) -> list[float]:
@@ -245,21 +245,21 @@ def _sum_light(strip: NDArray[np.uint8], saturation: NDArray[np.float32]) -> lis
     return [*sums, int(np.count_nonzero(largest >= CLIPPED_HIGH)), int(np.count_nonzero(largest <= CLIPPED_LOW))]
 
 
-def _contrasts(group: Frames) -> list[float]:
+def _measure_contrast(group: Frames) -> list[float]:
     """Returns the standard deviation of the luma of a few frames, 0..1."""
     import cv2
 
-    weights = np.array([LUMA], np.float32)
+    weights = np.array([LUMA_WEIGHTS], np.float32)
     levels = np.empty((*group.shape[1:3], len(group)), np.float32)
-    for top in range(0, len(levels), STRIP):
-        strips = [cv2.transform(frame[top : top + STRIP].astype(np.float32), weights) for frame in group]
-        cv2.merge(strips, dst=levels[top : top + STRIP])
+    for top in range(0, len(levels), STRIP_ROWS):
+        strips = [cv2.transform(frame[top : top + STRIP_ROWS].astype(np.float32), weights) for frame in group]
+        cv2.merge(strips, dst=levels[top : top + STRIP_ROWS])
     return [float(deviation) / 255 for deviation in cv2.meanStdDev(levels)[1][:, 0]]
 
 
-def details(frames: Frames) -> list[tuple[float, float]]:
+def measure_detail(frames: Frames) -> list[tuple[float, float]]:
     """Returns the edge width (pixels) and the noise (gray levels) of every frame, measured on `to_small_gray`."""
-    return [(edge_width(levels), noise(levels)) for levels in map(to_small_gray, frames)]
+    return [(measure_edge_width(levels), estimate_noise(levels)) for levels in map(to_small_gray, frames)]
 
 
 def to_small_gray(frame: NDArray[np.uint8]) -> NDArray[np.float32]:
@@ -272,7 +272,7 @@ def to_small_gray(frame: NDArray[np.uint8]) -> NDArray[np.float32]:
     return np.asarray(gray, np.float32)
 
 
-def edge_width(levels: NDArray[np.float32]) -> float:
+def measure_edge_width(levels: NDArray[np.float32]) -> float:
     """Returns how wide the edges of a picture [H, W], 0..255, are, in pixels.
 
     It is the root mean square of the gradient over that of the Laplacian: neither contrast nor brightness changes it,
@@ -291,7 +291,7 @@ def edge_width(levels: NDArray[np.float32]) -> float:
     return float(np.sqrt((gradient + levels.size) / (curvature + levels.size)))
 
 
-def noise(levels: NDArray[np.float32]) -> float:
+def estimate_noise(levels: NDArray[np.float32]) -> float:
     """Returns the standard deviation of the noise in a picture [H, W], in grey levels.
 
     It is read where the picture is calm, so that detail is not taken for noise: in the calmest quarter of all blocks.
@@ -311,10 +311,10 @@ def noise(levels: NDArray[np.float32]) -> float:
     height, width = (side // NOISE_BLOCK for side in left.shape)
     whole = left[: height * NOISE_BLOCK, : width * NOISE_BLOCK]
     blocks = cv2.resize(whole, (width, height), interpolation=cv2.INTER_AREA)
-    return float(np.quantile(blocks, CALM) * np.sqrt(np.pi / 2) / np.linalg.norm(NOISE_MASK))
+    return float(np.quantile(blocks, NOISE_QUANTILE) * np.sqrt(np.pi / 2) / np.linalg.norm(NOISE_MASK))
 
 
-def rms(first: NDArray[np.uint8], second: NDArray[np.uint8]) -> float:
+def rms_difference(first: NDArray[np.uint8], second: NDArray[np.uint8]) -> float:
     """Returns the root mean square difference of two frames over pixels and channels, in grey levels."""
     import cv2
 

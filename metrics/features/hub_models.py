@@ -6,7 +6,7 @@ import json
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-HUB = "hub:"
+HUB_PREFIX = "hub:"
 """Begins the name of a repository in transformers' format."""
 
 MODEL_TYPES = ("altclip", "chinese_clip", "clip", "metaclip_2", "siglip", "siglip2")
@@ -16,7 +16,7 @@ LOWERCASING_TOKENIZERS = ("BertTokenizer", "CLIPTokenizer", "SiglipTokenizer")
 """Tokenizer classes that apply `do_lower_case` themselves. Others, such as Gemma's, ignore it."""
 
 
-def name_of(model: str) -> str:
+def get_display_name(model: str) -> str:
     """Returns what people call a model of transformers: its repository on the hub, or else its folder.
 
     Example:
@@ -26,16 +26,16 @@ def name_of(model: str) -> str:
     folder = Path(model)
     if folder.parent.name == "snapshots":
         return folder.parents[1].name.removeprefix("models--").replace("--", "/")
-    return model.removeprefix(HUB) if model.startswith(HUB) else folder.name
+    return model.removeprefix(HUB_PREFIX) if model.startswith(HUB_PREFIX) else folder.name
 
 
-def folder_of(model: str) -> Path | None:
+def find_model_folder(model: str) -> Path | None:
     """Returns the folder of a model of transformers; None where the hub's cache lacks "hub:OWNER/NAME[@REVISION]"."""
-    if not model.startswith(HUB):
+    if not model.startswith(HUB_PREFIX):
         return Path(model)
     from huggingface_hub import try_to_load_from_cache
 
-    repository, _, revision = model.removeprefix(HUB).partition("@")
+    repository, _, revision = model.removeprefix(HUB_PREFIX).partition("@")
     kept = try_to_load_from_cache(repository, "config.json", revision=revision or None)
     return Path(kept).parent if isinstance(kept, str) else None
 
@@ -60,7 +60,7 @@ def _read_config(path: Path) -> Mapping[str, object]:
     return config if isinstance(config, dict) else {}
 
 
-def refusal(config: Mapping[str, object]) -> str:
+def explain_unsupported(config: Mapping[str, object]) -> str:
     """Returns why a model cannot score texts, given its `config.json`; empty if it can.
 
     Example:
@@ -74,7 +74,7 @@ def refusal(config: Mapping[str, object]) -> str:
     return f"{what} does not score texts here: name a model of one of the types {', '.join(MODEL_TYPES)}"
 
 
-def needed_files(names: Sequence[str]) -> tuple[str, ...]:
+def select_model_files(names: Sequence[str]) -> tuple[str, ...]:
     """Returns the files that a model of transformers needs of those in its repository; none without safetensors.
 
     Example:

@@ -15,19 +15,19 @@ from torch.nn import functional
 
 from metrics.api import Frames
 from metrics.features.base import FramePass, Loaded
-from metrics.features.preprocessing import uploaded
+from metrics.features.preprocessing import frames_to_tensor
 from metrics.runtime.weights import load_weights, read_model_config, require_weights_file
 
-PATCH = 32
+PATCH_SIDE = 32
 """Side of a patch, pixels."""
 
 LONG_SIDES = (224, 384)
 """Long sides of the two scaled copies; the third set of patches is of the picture itself."""
 
-GRID = 10
+POSITION_GRID_SIDE = 10
 """Side of the table of positions, which patches of any picture are hashed to."""
 
-STEM = 64
+STEM_CHANNELS = 64
 """Channels of the stem; the patch features have four times as many, on an 8 x 8 map."""
 
 FRAMES_PER_BATCH = 4
@@ -42,13 +42,13 @@ def load(weights: str, device: str) -> Loaded:
     network = Musiq(**read_model_config(file))
     load_weights(network, file, "MUSIQ")
     network.eval().to(device)
-    scores = torch.inference_mode()(lambda frames: network(pictures(frames, device)))
+    scores = torch.inference_mode()(lambda frames: network(preprocess_frames(frames, device)))
     return Loaded(lambda prompt: FramePass("score", scores, FRAMES_PER_BATCH))
 
 
-def pictures(frames: Frames, device: str) -> Tensor:
+def preprocess_frames(frames: Frames, device: str) -> Tensor:
     """Returns frames [T, H, W, 3] as the network takes them, float32 [T, 3, h, w], 0..1."""
-    pixels = uploaded(frames, device).float()
+    pixels = frames_to_tensor(frames, device).float()
     height, width = pixels.shape[-2:]
     longest = max(height, width)
     if longest > LONGEST_SIDE:
@@ -65,10 +65,10 @@ class Musiq(nn.Module):
 
     def __init__(self, width: int = 384, mlp: int = 1152, heads: int = 6, depth: int = 14) -> None:
         super().__init__()
-        self.conv_root = _StandardisedConv(3, STEM, 7, 2)
-        self.gn_root = nn.GroupNorm(32, STEM, eps=1e-6)
+        self.conv_root = _StandardizedConv(3, STEM_CHANNELS, 7, 2)
+        self.gn_root = nn.GroupNorm(32, STEM_CHANNELS, eps=1e-6)
         self.block1 = _Bottleneck()
-        self.embedding = nn.Linear(4 * STEM * (PATCH // 4) ** 2, width)
+        self.embedding = nn.Linear(4 * STEM_CHANNELS * (PATCH_SIDE // 4) ** 2, width)
         self.transformer_encoder = _Encoder(width, mlp, heads, depth)
         self.head = nn.Linear(width, 1)
 
@@ -83,7 +83,7 @@ class Musiq(nn.Module):
         return scores
 
 
-class _StandardisedConv(nn.Conv2d):
+class _StandardizedConv(nn.Conv2d):
     """A convolution whose filters have mean 0 and (unbiased) standard deviation 1, padded as TensorFlow does."""
 
     def __init__(self, inputs: int, outputs: int, kernel: int, stride: int = 1) -> None:
@@ -98,11 +98,17 @@ class _StandardisedConv(nn.Conv2d):
 class _Bottleneck(nn.Module):
     def __init__(self) -> None:
         super().__init__()
-        wide = 4 * STEM
-        self.conv1, self.gn1 = _StandardisedConv(STEM, STEM, 1), nn.GroupNorm(32, STEM, eps=1e-4)
-        self.conv2, self.gn2 = _StandardisedConv(STEM, STEM, 3), nn.GroupNorm(32, STEM, eps=1e-4)
-        self.conv3, self.gn3 = _StandardisedConv(STEM, wide, 1), nn.GroupNorm(32, wide, eps=1e-4)
-        self.conv_proj, self.gn_proj = _StandardisedConv(STEM, wide, 1), nn.GroupNorm(32, wide, eps=1e-4)
+        wide = 4 * STEM_CHANNELS
+        self.conv1, self.gn1 = (
+            _StandardizedConv(STEM_CHANNELS, STEM_CHANNELS, 1),
+            nn.GroupNorm(32, STEM_CHANNELS, eps=1e-4),
+        )
+        self.conv2, self.gn2 = (
+            _StandardizedConv(STEM_CHANNELS, STEM_CHANNELS, 3),
+            nn.GroupNorm(32, STEM_CHANNELS, eps=1e-4),
+        )
+        self.conv3, self.gn3 = _StandardizedConv(STEM_CHANNELS, wide, 1), nn.GroupNorm(32, wide, eps=1e-4)
+        self.conv_proj, self.gn_proj = _StandardizedConv(STEM_CHANNELS, wide, 1), nn.GroupNorm(32, wide, eps=1e-4)
 
     def forward(self, maps: Tensor) -> Tensor:
         straight = self.gn_proj(self.conv_proj(maps))
@@ -115,7 +121,9 @@ class _Bottleneck(nn.Module):
 class _Encoder(nn.Module):
     def __init__(self, width: int, mlp: int, heads: int, depth: int) -> None:
         super().__init__()
-        self.posembed_input = nn.ParameterDict({"position_emb": torch.zeros(1, GRID * GRID, width)})
+        self.posembed_input = nn.ParameterDict(
+            {"position_emb": torch.zeros(1, POSITION_GRID_SIDE * POSITION_GRID_SIDE, width)}
+        )
         self.scaleembed_input = nn.ParameterDict({"scale_emb": torch.zeros(1 + len(LONG_SIDES), width)})
         self.cls = nn.Parameter(torch.zeros(1, 1, width))
         self.encoder_norm = nn.LayerNorm(width, eps=1e-6)
@@ -172,24 +180,24 @@ def patch_tokens(pictures: Tensor) -> tuple[Tensor, Tensor, Tensor]:
     device = pictures.device
     patches, positions, scales = [], [], []
     for scale, side in enumerate((*LONG_SIDES, None)):
-        scaled = pictures if side is None else _long_side(pictures, side)
-        cut = _patches(scaled)
+        scaled = pictures if side is None else _resize_long_side(pictures, side)
+        cut = _split_into_patches(scaled)
         rows, columns = cut.shape[1:3]
         patches.append(cut.flatten(1, 2))
-        down, across = (torch.arange(cells, device=device) * GRID // cells for cells in (rows, columns))
-        positions.append((down[:, None] * GRID + across).flatten())
+        down, across = (torch.arange(cells, device=device) * POSITION_GRID_SIDE // cells for cells in (rows, columns))
+        positions.append((down[:, None] * POSITION_GRID_SIDE + across).flatten())
         scales.append(torch.full((rows * columns,), scale, device=device))
     return torch.cat(patches, dim=1), torch.cat(positions), torch.cat(scales)
 
 
-def _long_side(pictures: Tensor, side: int) -> Tensor:
+def _resize_long_side(pictures: Tensor, side: int) -> Tensor:
     height, width = pictures.shape[-2:]
     factor = side / max(height, width)
     size = (round(height * factor), round(width * factor))
     return functional.interpolate(pictures, size=size, mode="bicubic", align_corners=False)
 
 
-def _patches(pictures: Tensor) -> Tensor:
+def _split_into_patches(pictures: Tensor) -> Tensor:
     """Returns [N, rows, columns, 3, 32, 32]."""
-    whole: Tensor = pad_same(pictures, (PATCH, PATCH), (PATCH, PATCH))
-    return whole.unfold(2, PATCH, PATCH).unfold(3, PATCH, PATCH).permute(0, 2, 3, 1, 4, 5)
+    whole: Tensor = pad_same(pictures, (PATCH_SIDE, PATCH_SIDE), (PATCH_SIDE, PATCH_SIDE))
+    return whole.unfold(2, PATCH_SIDE, PATCH_SIDE).unfold(3, PATCH_SIDE, PATCH_SIDE).permute(0, 2, 3, 1, 4, 5)

@@ -29,7 +29,7 @@ class NetworkFeature:
 
 @dataclass(frozen=True)
 class DinoFeatures(NetworkFeature):
-    """`image`, float32 [T, D]: the raw features of every frame; `preprocess` as in `metrics.features.dino.pictures`."""
+    """`image`, float32 [T, D]: the raw features of every frame; `preprocess` as in `metrics.features.dino.preprocess_frames`."""
 
     preprocess: Literal["vbench", "long"] = "vbench"
 

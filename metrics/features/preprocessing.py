@@ -13,14 +13,14 @@ if TYPE_CHECKING:
     from torch import Tensor
 
 
-def uploaded(frames: Frames, device: str | torch.device) -> Tensor:
+def frames_to_tensor(frames: Frames, device: str | torch.device) -> Tensor:
     """Returns frames as uint8 [T, 3, H, W] on a device."""
     import torch
 
-    return sent(torch.from_numpy(frames), device).permute(0, 3, 1, 2)
+    return to_device(torch.from_numpy(frames), device).permute(0, 3, 1, 2)
 
 
-def sent(values: Tensor, device: str | torch.device) -> Tensor:
+def to_device(values: Tensor, device: str | torch.device) -> Tensor:
     """Returns a tensor of the CPU on a device. A GPU fetches it from pinned memory without stopping its work."""
     import torch
 
@@ -29,7 +29,7 @@ def sent(values: Tensor, device: str | torch.device) -> Tensor:
     return values.to(device, non_blocking=True)
 
 
-def padded(pixels: Tensor, multiple: int) -> Tensor:
+def pad_to_multiple(pixels: Tensor, multiple: int) -> Tensor:
     """Returns pictures whose sides a number divides, the border repeated as evenly as can be on both sides.
 
     Source: VBench 45e79ec, `vbench/third_party`: RAFT's padder and `amt/utils/utils.py:55-66`.
@@ -43,13 +43,15 @@ def padded(pixels: Tensor, multiple: int) -> Tensor:
     return functional.pad(pixels.float(), sides, mode="replicate").to(pixels.dtype)
 
 
-def normalised(pixels: Tensor, mean: Sequence[float], std: Sequence[float]) -> Tensor:
+def normalize_pixels(pixels: Tensor, mean: Sequence[float], std: Sequence[float]) -> Tensor:
     """Returns pictures of 0..255 divided by 255, minus the mean, over the standard deviation, by channel."""
-    return (pixels / 255 - _by_channel(tuple(mean), pixels.device)) / _by_channel(tuple(std), pixels.device)
+    return (pixels / 255 - _to_channel_tensor(tuple(mean), pixels.device)) / _to_channel_tensor(
+        tuple(std), pixels.device
+    )
 
 
 @lru_cache(maxsize=32)
-def _by_channel(values: tuple[float, ...], device: torch.device) -> Tensor:
+def _to_channel_tensor(values: tuple[float, ...], device: torch.device) -> Tensor:
     """Returns a number per channel as a tensor [C, 1, 1], which is sent to a device once."""
     import torch
 

@@ -57,7 +57,7 @@ class ShotBoundariesPass:
 
     def update(self, frames: Frames) -> None:
         for frame in frames:
-            self._held += [squashed(frame)] * (1 if self._count else 1 + MARGIN)
+            self._held += [resize_frame(frame)] * (1 if self._count else 1 + MARGIN)
             self._count += 1
             self._run()
 
@@ -79,7 +79,7 @@ class ShotBoundariesPass:
             del self._held[:STEP]
 
 
-def squashed(frame: NDArray[np.uint8]) -> NDArray[np.uint8]:
+def resize_frame(frame: NDArray[np.uint8]) -> NDArray[np.uint8]:
     """Returns a frame at the network's size, uint8 [27, 48, 3], by libswscale's bicubic filter.
 
     Other filters that look as good move probabilities by up to 0.13.

@@ -23,19 +23,19 @@ from torchvision.transforms.functional import InterpolationMode, center_crop, re
 
 from metrics.api import Frames
 from metrics.features.base import Arrays
-from metrics.features.preprocessing import normalised, uploaded
+from metrics.features.preprocessing import frames_to_tensor, normalize_pixels
 from metrics.runtime.precision import full_float32
 from metrics.runtime.weights import load_weights, read_model_config, require_weights_file
 
-FRAMES, SIDE, PATCH = 8, 224, 14
+NUM_FRAMES, CROP_SIDE, PATCH_SIDE = 8, 224, 14
 """Pictures that the network takes, their side and that of a patch in pixels."""
 
-TOKENS = 32
+MAX_TOKENS = 32
 """Longest text, with a token for its start and one for its end."""
 
-PICTURE_BYTES = SIDE * SIDE * 3
+CROP_BYTES = CROP_SIDE * CROP_SIDE * 3
 
-HELD_FRAMES = 400
+MAX_BUFFERED_FRAMES = 400
 """Pictures that wait on the device and are fetched together; those before them are kept in a file."""
 
 
@@ -43,13 +43,15 @@ def load(weights: str, device: str) -> ViClip:
     """Returns the loaded feature."""
     file = require_weights_file(weights, "ViCLIP", "ViClip-InternVid-10M-FLT.pth", "overall_consistency")
     stated = read_model_config(file)
-    network = ViClip(Sizes(**{size.name: stated[size.name] for size in fields(Sizes) if size.name in stated}))
+    network = ViClip(
+        ViClipConfig(**{size.name: stated[size.name] for size in fields(ViClipConfig) if size.name in stated})
+    )
     load_weights(network, file, "ViCLIP", entry="model")
     return network.eval().to(device)
 
 
 @dataclass(frozen=True)
-class Sizes:
+class ViClipConfig:
     """Sizes of the video tower and, with "text_", of the text tower; both return as many `features`."""
 
     width: int = 1024
@@ -64,11 +66,11 @@ class Sizes:
 class ViClip(nn.Module):
     """Both towers: `vision_encoder` takes pictures, `text_encoder` tokens [N, 32]."""
 
-    def __init__(self, sizes: Sizes) -> None:
+    def __init__(self, sizes: ViClipConfig) -> None:
         super().__init__()
         self.vision_encoder = VideoTower(sizes)
         self.text_encoder = TextTransformer(
-            context_length=TOKENS,
+            context_length=MAX_TOKENS,
             vocab_size=49408,
             width=sizes.text_width,
             heads=sizes.text_heads,
@@ -80,7 +82,7 @@ class ViClip(nn.Module):
 
     @cached_property
     def _tokenizer(self) -> SimpleTokenizer:
-        return SimpleTokenizer(context_length=TOKENS)
+        return SimpleTokenizer(context_length=MAX_TOKENS)
 
     def begin(self, prompt: str) -> ViClipPass:
         return ViClipPass(self, prompt)
@@ -89,14 +91,16 @@ class ViClip(nn.Module):
         """Returns the middles of frames [T, H, W, 3] as the network sees them, uint8 [T, 224, 224, 3] on its device."""
         crops = []
         for number in range(len(frames)):  # one by one: as floats, frames are large
-            pixels = uploaded(frames[number : number + 1], self.temp.device).float()
-            scaled = resize(pixels, [SIDE], InterpolationMode.BICUBIC, antialias=False)
-            crops.append(center_crop(scaled, [SIDE]).clamp(0, 255).round().to(torch.uint8))
+            pixels = frames_to_tensor(frames[number : number + 1], self.temp.device).float()
+            scaled = resize(pixels, [CROP_SIDE], InterpolationMode.BICUBIC, antialias=False)
+            crops.append(center_crop(scaled, [CROP_SIDE]).clamp(0, 255).round().to(torch.uint8))
         return torch.cat(crops).permute(0, 2, 3, 1)
 
     def pictures(self, crops: Frames) -> Tensor:
         """Returns pictures [T, 224, 224, 3] normalised, float32 [T, 3, 224, 224]."""
-        return normalised(uploaded(crops, self.temp.device).float(), OPENAI_DATASET_MEAN, OPENAI_DATASET_STD)
+        return normalize_pixels(
+            frames_to_tensor(crops, self.temp.device).float(), OPENAI_DATASET_MEAN, OPENAI_DATASET_STD
+        )
 
     def video(self, crops: Frames) -> Tensor:
         """Returns the feature [D] of eight pictures [8, 224, 224, 3]; not normalised."""
@@ -115,13 +119,13 @@ class ViClip(nn.Module):
 class VideoTower(nn.Module):
     """Normalised pictures float32 [N, 8, 3, 224, 224] to features float32 [N, D]."""
 
-    def __init__(self, sizes: Sizes) -> None:
+    def __init__(self, sizes: ViClipConfig) -> None:
         super().__init__()
         width = sizes.width
-        self.conv1 = nn.Conv3d(3, width, (1, PATCH, PATCH), (1, PATCH, PATCH), bias=False)
+        self.conv1 = nn.Conv3d(3, width, (1, PATCH_SIDE, PATCH_SIDE), (1, PATCH_SIDE, PATCH_SIDE), bias=False)
         self.class_embedding = nn.Parameter(torch.zeros(width))
-        self.positional_embedding = nn.Parameter(torch.zeros(1 + (SIDE // PATCH) ** 2, width))
-        self.temporal_positional_embedding = nn.Parameter(torch.zeros(1, FRAMES, width))
+        self.positional_embedding = nn.Parameter(torch.zeros(1 + (CROP_SIDE // PATCH_SIDE) ** 2, width))
+        self.temporal_positional_embedding = nn.Parameter(torch.zeros(1, NUM_FRAMES, width))
         self.ln_pre = nn.LayerNorm(width)
         self.transformer = Transformer(width, sizes.layers, sizes.heads, act_layer=QuickGELU)
         self.ln_post = nn.LayerNorm(width)
@@ -153,19 +157,19 @@ class ViClipPass:
     def __init__(self, network: ViClip, prompt: str) -> None:
         self._network, self._prompt = network, prompt
         self._held: list[Tensor] = []
-        self._waiting = SpooledTemporaryFile[bytes](max_size=HELD_FRAMES * PICTURE_BYTES)
+        self._waiting = SpooledTemporaryFile[bytes](max_size=MAX_BUFFERED_FRAMES * CROP_BYTES)
         finalize(self, self._waiting.close)  # also where a video breaks off
         self._count = 0
 
     def update(self, frames: Frames) -> None:
         self._held.append(self._network.crops(frames))
         self._count += len(frames)
-        if sum(map(len, self._held)) >= HELD_FRAMES:
+        if sum(map(len, self._held)) >= MAX_BUFFERED_FRAMES:
             self._fetch()
 
     def arrays(self) -> Arrays:
         self._fetch()
-        chosen = np.stack([self._crop(index) for index in middle_frames(self._count)])
+        chosen = np.stack([self._crop(index) for index in sample_frame_indices(self._count)])
         self._waiting.close()
         text, truncated = self._network.text(self._prompt)
         return {
@@ -180,16 +184,16 @@ class ViClipPass:
             self._held.clear()
 
     def _crop(self, index: int) -> Frames:
-        self._waiting.seek(index * PICTURE_BYTES)
-        return np.frombuffer(self._waiting.read(PICTURE_BYTES), np.uint8).reshape(SIDE, SIDE, 3)
+        self._waiting.seek(index * CROP_BYTES)
+        return np.frombuffer(self._waiting.read(CROP_BYTES), np.uint8).reshape(CROP_SIDE, CROP_SIDE, 3)
 
 
-def middle_frames(num_frames: int) -> list[int]:
+def sample_frame_indices(num_frames: int) -> list[int]:
     """Returns the middle frame of each eighth of a video; of a shorter one every frame, the last one repeated.
 
     Source: VBench 45e79ec, `vbench/utils.py` (`get_frame_indices`, sampling "middle").
     """
-    if num_frames < FRAMES:
-        return [min(index, num_frames - 1) for index in range(FRAMES)]
-    edges = [index * num_frames // FRAMES for index in range(FRAMES + 1)]
+    if num_frames < NUM_FRAMES:
+        return [min(index, num_frames - 1) for index in range(NUM_FRAMES)]
+    edges = [index * num_frames // NUM_FRAMES for index in range(NUM_FRAMES + 1)]
     return [(start + stop - 1) // 2 for start, stop in pairwise(edges)]

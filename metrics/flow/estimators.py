@@ -11,10 +11,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from metrics.errors import SettingError, WeightsError
-from metrics.flow import VBENCH_ESTIMATORS, deciding_library
+from metrics.flow import VBENCH_ESTIMATORS, get_library_versions
 from metrics.flow.api import FlowEstimator, FlowPairs, FlowStream
 from metrics.flow.dis import DenseInverseSearch
-from metrics.flow.raft import FILES, RELEASES, load_raft, load_released_raft
+from metrics.flow.raft import MODEL_FILES, RELEASES, load_pretrained_raft, load_raft
 from metrics.runtime.library_logging import mute_logging
 from metrics.runtime.weights import fingerprint_files
 
@@ -25,9 +25,9 @@ if TYPE_CHECKING:
 
 __all__ = [
     "ESTIMATORS",
+    "PTLFLOW_INSTALL_HINT",
     "RAFT_UPDATES",
     "VBENCH_UPDATES",
-    "WITHOUT_PTLFLOW",
     "PairFlow",
     "PairwiseFlow",
     "load_estimator",
@@ -45,7 +45,7 @@ RAFT_UPDATES = 12
 VBENCH_UPDATES = 20
 """The same for VBench. Source: VBench 45e79ec, `vbench/dynamic_degree.py`."""
 
-WITHOUT_PTLFLOW = (
+PTLFLOW_INSTALL_HINT = (
     "needs an extra, and ptlflow itself without the second OpenCV that it asks for: "
     "pip install 'longvideo-bench[ptlflow]' && pip install --no-deps ptlflow"
 )
@@ -64,13 +64,13 @@ def load_estimator(flow: str, weights: str = "", device: str = "cpu", precision:
         precision: see `metrics.flow.raft_streaming.PRECISIONS`; only networks of torchvision know more than "float32".
     """
     if flow == "dis":
-        return PairwiseFlow(_dis, "cpu")
+        return PairwiseFlow(_create_dis, "cpu")
     if flow.startswith("ptlflow:"):
-        found = _ptlflow(flow.removeprefix("ptlflow:"), weights, device)
+        found = _load_ptlflow(flow.removeprefix("ptlflow:"), weights, device)
         return PairwiseFlow(lambda: found, device)
     if flow not in ESTIMATORS:
         raise SettingError(f"no flow estimator is called {flow!r}: choose one of {', '.join(ESTIMATORS)}")
-    return _raft(flow, weights, device, precision, RAFT_UPDATES)
+    return _load_raft_estimator(flow, weights, device, precision, RAFT_UPDATES)
 
 
 def load_vbench_raft(flow: str, weights: str, device: str, precision: str) -> RaftFlow:
@@ -79,13 +79,15 @@ def load_vbench_raft(flow: str, weights: str, device: str, precision: str) -> Ra
         raise SettingError(
             f"the dynamic degree is measured by {' or '.join(map(repr, VBENCH_ESTIMATORS))}, not {flow!r}"
         )
-    return _raft("raft_things" if flow == "raft_large" else flow, weights, device, precision, VBENCH_UPDATES)
+    return _load_raft_estimator(
+        "raft_things" if flow == "raft_large" else flow, weights, device, precision, VBENCH_UPDATES
+    )
 
 
-def _raft(network: str, weights: str, device: str, precision: str, updates: int) -> RaftFlow:
+def _load_raft_estimator(network: str, weights: str, device: str, precision: str, updates: int) -> RaftFlow:
     """Returns a network of torchvision; a miniature one has its own number of updates."""
     if network != "mini":
-        model = load_released_raft(network, weights)
+        model = load_pretrained_raft(network, weights)
     elif weights:
         model, updates = load_raft(weights)
     else:
@@ -107,10 +109,10 @@ def weights_identity(flow: str, weights: str) -> str:
     The SHA-256 of each file that is named, or the published start of it for the default release; for DIS, which has
     none, the version of its library.
     """
-    if library := deciding_library(flow):
+    if library := get_library_versions(flow):
         return " ".join(f"{name} {version}" for name, version in library.items())
     if flow == "mini":
-        return fingerprint_files(*(Path(weights) / name for name in FILES))
+        return fingerprint_files(*(Path(weights) / name for name in MODEL_FILES))
     if weights:
         return fingerprint_files(Path(weights))
     return RELEASES[flow].sha256_prefix if flow in ("raft_large", "raft_small") else ""
@@ -141,7 +143,7 @@ class _PairwiseStream:
         return iter(())
 
 
-def _dis() -> PairFlow:
+def _create_dis() -> PairFlow:
     """Returns dense inverse search as a function of tensors."""
     import torch
 
@@ -153,22 +155,22 @@ def _dis() -> PairFlow:
     return flow
 
 
-def _ptlflow(name: str, checkpoint: str, device: str) -> PairFlow:
+def _load_ptlflow(name: str, checkpoint: str, device: str) -> PairFlow:
     """Returns a network of the ptlflow collection, through its extra, with a checkpoint that lies on this machine."""
     import torch
 
     try:
-        with _quietly():
+        with _mute_ptlflow():
             import ptlflow
     except ImportError as error:
-        raise WeightsError(f"flow 'ptlflow:{name}' {WITHOUT_PTLFLOW}") from error
+        raise WeightsError(f"flow 'ptlflow:{name}' {PTLFLOW_INSTALL_HINT}") from error
     if not Path(checkpoint).is_file():
         raise WeightsError(
             f"flow 'ptlflow:{name}' has no checkpoint at \"{checkpoint}\": download one from the releases of "
             "hmorimitsu/ptlflow and name the file as `flow_weights` (--flow-weights FILE); nothing is fetched"
         )
     try:
-        with _quietly():
+        with _mute_ptlflow():
             model: Any = ptlflow.get_model(name)
         state = torch.load(checkpoint, map_location="cpu", weights_only=True)["state_dict"]
     except (ValueError, KeyError, TypeError, RuntimeError, pickle.UnpicklingError) as error:
@@ -190,7 +192,7 @@ def _ptlflow(name: str, checkpoint: str, device: str) -> PairFlow:
 
 
 @contextlib.contextmanager
-def _quietly() -> Iterator[None]:
+def _mute_ptlflow() -> Iterator[None]:
     """Keeps off the terminal what ptlflow's networks log, print and warn of while they are imported or built."""
     from loguru import logger
 

@@ -40,7 +40,7 @@ RAFT_MINI: Mapping[str, Any] = MappingProxyType(
 
 Three updates, because more do not lower its held-out error, measured by `python -m bench validate`."""
 
-FILES = ("config.json", "model.safetensors")
+MODEL_FILES = ("config.json", "model.safetensors")
 """What the folder of a network holds; either changes its flow."""
 
 
@@ -76,7 +76,7 @@ RELEASES = MappingProxyType(
         "raft_things": RaftRelease("raft_large_C_T_V1-22a6c225.pth", 20.1, "dynamic_degree"),
     }
 )
-"""The checkpoints that `released` returns, described here so that they can be located without importing torch."""
+"""The checkpoints that `get_torchvision_weights` returns, described here so that they can be located without importing torch."""
 
 
 def build_raft(config: Mapping[str, Any]) -> RAFT:
@@ -123,10 +123,10 @@ def load_raft(folder: str | Path) -> tuple[RAFT, int]:
 
     Keys of its `config.json` that start with "_" are notes.
     """
-    config_file, weights = (Path(folder) / name for name in FILES)
+    config_file, weights = (Path(folder) / name for name in MODEL_FILES)
     for file in (config_file, weights):
         if not file.is_file():
-            raise WeightsError(f"no {file.name} in {folder}: a RAFT folder holds {' and '.join(FILES)}")
+            raise WeightsError(f"no {file.name} in {folder}: a RAFT folder holds {' and '.join(MODEL_FILES)}")
     entries = json.loads(config_file.read_text(encoding="utf-8"))
     if not isinstance(entries, dict):
         raise WeightsError(f"{config_file} holds no JSON object")
@@ -154,7 +154,7 @@ def save_raft(model: RAFT, config: Mapping[str, Any], folder: str | Path) -> Non
     (folder / "config.json").write_text(json.dumps(dict(config), indent=1), encoding="utf-8")
 
 
-def released(network: str) -> WeightsEnum:
+def get_torchvision_weights(network: str) -> WeightsEnum:
     """Returns the release of a network of torchvision: "raft_large", "raft_small", or "raft_things", which is VBench's.
 
     Source: torchvision, `models/optical_flow/raft.py`; C_T_V1 is "ported from" the authors' `raft-things.pth`.
@@ -168,8 +168,8 @@ def released(network: str) -> WeightsEnum:
     }[network]
 
 
-def load_released_raft(network: str, weights: str = "") -> RAFT:
-    """Returns a released RAFT in evaluation mode; arguments as for `released` and `require_torchvision_file`."""
+def load_pretrained_raft(network: str, weights: str = "") -> RAFT:
+    """Returns a released RAFT in evaluation mode; arguments as for `get_torchvision_weights` and `require_torchvision_file`."""
     release = RELEASES[network]
     fetch = f"run `python -m bench fetch {release.metric}` where there is a network, or " if release.metric else ""
     advice = (

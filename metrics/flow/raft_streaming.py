@@ -40,7 +40,7 @@ Source: pytorch/pytorch issue 88380.
 CELL_SIDE = 8
 """Side of the square of pixels that one cell of RAFT's feature maps covers."""
 
-SMALL_FRAME = 128 * 128
+MAX_CPU_BATCHED_PIXELS = 128 * 128
 """Largest frame, in pixels, whose pairs are batched on a CPU: there, calling an operator costs more than its work."""
 
 
@@ -76,10 +76,10 @@ class RaftFlow:
         self._correlate(features, next_features)
         hidden, context = self._context(frames)
         steady = [gru.context_terms(context) for gru in self._grus]
-        start = cells_of(features)
-        coordinates, window = start, window_of(model.corr_block.radius, frames.device)
+        start = make_coordinate_grid(features)
+        coordinates, window = start, make_window_offsets(model.corr_block.radius, frames.device)
         for _ in range(self._updates):
-            looked_up = look_up(model.corr_block.corr_pyramid, coordinates, window)
+            looked_up = look_up_correlations(model.corr_block.corr_pyramid, coordinates, window)
             motion = model.update_block.motion_encoder(coordinates - start, looked_up)
             for gru, terms in zip(self._grus, steady, strict=True):
                 hidden = gru.step(hidden, motion, terms)
@@ -138,7 +138,7 @@ class _ContextFreeGru:
         return torch.lerp(hidden, candidate.add_(terms[1]).tanh_(), update)
 
 
-def look_up(pyramid: Sequence[Tensor], places: Tensor, window: Tensor) -> Tensor:
+def look_up_correlations(pyramid: Sequence[Tensor], places: Tensor, window: Tensor) -> Tensor:
     """Returns the correlations in a window around a place for every cell, [N, levels * k * k, h, w]; 0 outside.
 
     torchvision's own function sends its window to the device anew in every update.
@@ -168,13 +168,13 @@ def _sample(maps: Tensor, grid: Tensor) -> Tensor:
     return parts[0] if len(parts) == 1 else torch.cat(parts)
 
 
-def window_of(radius: int, device: torch.device) -> Tensor:
+def make_window_offsets(radius: int, device: torch.device) -> Tensor:
     """Returns the x and y of the cells around a place, float32 [2 r + 1, 2 r + 1, 2], x changing by row."""
     steps = torch.arange(-radius, radius + 1, dtype=torch.float32, device=device)
     return torch.stack(torch.meshgrid(steps, steps, indexing="ij"), dim=-1)
 
 
-def cells_of(maps: Tensor) -> Tensor:
+def make_coordinate_grid(maps: Tensor) -> Tensor:
     """Returns the x and y of every cell of maps [N, C, h, w], float32 [N, 2, h, w]."""
     n, _, height, width = maps.shape
     x = torch.arange(width, dtype=torch.float32, device=maps.device).expand(height, width)
@@ -278,7 +278,7 @@ def _check_size(frames: Tensor, network: RaftFlow) -> None:
 def _pairs_per_batch(frames: Tensor) -> int:
     """Returns the number of frame pairs that go through the network together."""
     pixels = frames.shape[-2] * frames.shape[-1]
-    if not frames.is_cuda and pixels > SMALL_FRAME:
+    if not frames.is_cuda and pixels > MAX_CPU_BATCHED_PIXELS:
         return 1
     cells = pixels // CELL_SIDE**2
     return max(1, min(PAIRS_PER_BATCH, MAX_SAMPLER_BATCH // cells))

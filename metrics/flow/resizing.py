@@ -19,7 +19,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from metrics.api import Frames
-from metrics.features.preprocessing import uploaded
+from metrics.features.preprocessing import frames_to_tensor
 
 if TYPE_CHECKING:
     import torch
@@ -28,13 +28,13 @@ if TYPE_CHECKING:
 NEAR_HALF = 1e-3
 """Distance to a half grey level below which the order of summing may decide the rounding."""
 
-ACCURATE = 1e-4
+MAX_OPENCV_ERROR = 1e-4
 """Grey levels that OpenCV's interpolation may be off for its roundings to be trusted beyond `NEAR_HALF`."""
 
-ORDER = ((0, 1), (0, 0), (1, 0), (1, 1))
+SUMMATION_ORDER = ((0, 1), (0, 0), (1, 0), (1, 1))
 """Order in which the four pixels around a value are summed, as (lower, right): from the upper right one to the left."""
 
-Neighbours = tuple[NDArray[np.float32], NDArray[np.int64]]
+Neighbors = tuple[NDArray[np.float32], NDArray[np.int64]]
 """Weights and places of the two pixels that each of n lies between, [2, n] both."""
 
 
@@ -49,7 +49,7 @@ def resize_frames(frames: Frames, size: int | tuple[int, int], device: str | tor
     Source: StreamingT2V, `mawe.py:62` (torchvision `F.resize`, antialias off, on x86 with AVX-512).
     """
     resized = resize_frame_array(frames, size)
-    tensor = uploaded(resized, device)
+    tensor = frames_to_tensor(resized, device)
     return tensor if resized is not frames and tensor.device.type == "cpu" else tensor.contiguous()
 
 
@@ -58,10 +58,10 @@ def resize_frame_array(frames: Frames, size: int | tuple[int, int]) -> Frames:
     height, width = (size, size) if isinstance(size, int) else size
     if size == 0 or frames.shape[1:3] == (height, width):
         return frames
-    return _resized(frames, height, width)
+    return _resize(frames, height, width)
 
 
-def _resized(frames: Frames, height: int, width: int) -> Frames:
+def _resize(frames: Frames, height: int, width: int) -> Frames:
     import cv2
 
     resized = np.empty((len(frames), height, width, 3), np.uint8)
@@ -71,24 +71,26 @@ def _resized(frames: Frames, height: int, width: int) -> Frames:
     for frame, larger in zip(frames, resized, strict=True):
         if trusted:
             np.copyto(picture, frame)
-            _opencv(picture, height, width, values)
+            _resize_with_opencv(picture, height, width, values)
             cv2.convertScaleAbs(values, dst=larger, beta=NEAR_HALF)
             cv2.convertScaleAbs(values, dst=smaller, beta=-NEAR_HALF)
         undecided = np.flatnonzero(larger != smaller) if trusted else np.arange(larger.size)
-        larger.reshape(-1)[undecided] = np.rint(summed(frame, undecided, height, width))
+        larger.reshape(-1)[undecided] = np.rint(interpolate_exactly(frame, undecided, height, width))
     return resized
 
 
-def summed(frame: NDArray[np.uint8], places: NDArray[np.int64], height: int, width: int) -> NDArray[np.float32]:
+def interpolate_exactly(
+    frame: NDArray[np.uint8], places: NDArray[np.int64], height: int, width: int
+) -> NDArray[np.float32]:
     """Returns the values at some places of the flattened result [height, width, 3], summed in the order spelt out.
 
     Products of two float32 are exact in float64, so each step rounds once.
     """
     rows = places // (3 * width)
     columns = places - rows * (3 * width)
-    (down, upper), (across, left) = _neighbours(frame.shape[:2], (height, width))
+    (down, upper), (across, left) = _find_neighbors(frame.shape[:2], (height, width))
     pixels, total = frame.reshape(-1), np.zeros(len(places), np.float32)
-    for lower, right in ORDER:
+    for lower, right in SUMMATION_ORDER:
         if not (down[lower].any() and across[right].any()):  # a side keeps its length: its second pixel never weighs
             continue
         weights = (down[lower].take(rows) * across[right].take(columns)).astype(np.float64)
@@ -98,14 +100,14 @@ def summed(frame: NDArray[np.uint8], places: NDArray[np.int64], height: int, wid
 
 
 @lru_cache(maxsize=32)
-def _neighbours(before: tuple[int, int], after: tuple[int, int]) -> tuple[Neighbours, Neighbours]:
+def _find_neighbors(before: tuple[int, int], after: tuple[int, int]) -> tuple[Neighbors, Neighbors]:
     """Returns the pixels around each row, and around each value of a row, as offsets into a flattened frame."""
-    (down, rows), (across, columns) = map(_between, before, after)
+    (down, rows), (across, columns) = map(_find_axis_neighbors, before, after)
     channels = 3 * columns.repeat(3, axis=1) + np.tile(np.arange(3), after[1])
     return (down, 3 * before[1] * rows), (across.repeat(3, axis=1), channels)
 
 
-def _between(before: int, after: int) -> Neighbours:
+def _find_axis_neighbors(before: int, after: int) -> Neighbors:
     """Returns the pixels around each one of a side that is resized from one length to another."""
     scale = np.float64(np.float32(before) / np.float32(after))
     place = np.maximum((scale * (np.arange(after) + 0.5) - 0.5).astype(np.float32), 0)
@@ -121,12 +123,14 @@ def opencv_agrees(before: tuple[int, int], after: tuple[int, int]) -> bool:
     Its code differs between processors and releases, so a picture of black and white pixels is tried once per size.
     """
     picture = np.random.default_rng(0).integers(0, 2, (*before, 3), np.uint8) * np.uint8(255)
-    found = _opencv(picture.astype(np.float32), *after)
-    expected = summed(picture, np.arange(3 * after[0] * after[1]), *after)
-    return found.shape[:2] == after and float(np.abs(found.ravel() - expected).max()) < ACCURATE
+    found = _resize_with_opencv(picture.astype(np.float32), *after)
+    expected = interpolate_exactly(picture, np.arange(3 * after[0] * after[1]), *after)
+    return found.shape[:2] == after and float(np.abs(found.ravel() - expected).max()) < MAX_OPENCV_ERROR
 
 
-def _opencv(picture: NDArray[np.float32], height: int, width: int, into: NDArray[np.float32] | None = None) -> Any:
+def _resize_with_opencv(
+    picture: NDArray[np.float32], height: int, width: int, into: NDArray[np.float32] | None = None
+) -> Any:
     """Returns a picture interpolated by OpenCV, float32 [height, width, 3]; its size may be off by a pixel."""
     import cv2
 

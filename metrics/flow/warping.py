@@ -39,7 +39,7 @@ def forward_warp(image: Tensor, flow: Tensor) -> tuple[Tensor, Tensor]:
     Source: StreamingT2V, `mawe.py:25-56`.
     """
     n, channels, height, width = image.shape
-    source, target = _links(flow)
+    source, target = _compute_warp_indices(flow)
     winner = torch.full((n, height * width + 1), -1, dtype=torch.int64, device=flow.device)
     winner.scatter_reduce_(1, target, source.expand_as(target), reduce="amax")
     winner = winner[:, :-1]
@@ -49,7 +49,7 @@ def forward_warp(image: Tensor, flow: Tensor) -> tuple[Tensor, Tensor]:
     return warped.view_as(image), known.view(n, height, width)
 
 
-def _links(flow: Tensor) -> tuple[Tensor, Tensor]:
+def _compute_warp_indices(flow: Tensor) -> tuple[Tensor, Tensor]:
     """Returns the flat index of every source pixel [1, H*W] and of its target cell [N, H*W]; H*W means none."""
     n, _, height, width = flow.shape
     x = torch.arange(width, device=flow.device, dtype=flow.dtype)

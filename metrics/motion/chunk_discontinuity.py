@@ -17,8 +17,8 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from metrics.api import Frames, Part, Score, Series, metric
-from metrics.features.base import listed
-from metrics.flow import NO_FLOW
+from metrics.features.base import to_json_list
+from metrics.flow import NON_FINITE_FLOW_REASON
 from metrics.vbench.dynamic_degree import FastestFlow, VBenchFlow
 
 if TYPE_CHECKING:
@@ -84,7 +84,7 @@ class _MotionAccumulator:
     def compute(self, seams: Sequence[int] = ()) -> Score:
         motion = self._flow.lengths()
         jumps = self._metric.jumps or len(seams) or max(1, round(len(motion) / PAIRS_PER_CHUNK))
-        series: dict[str, list[float | None]] = {"motion": listed(motion), "jumps": [float(jumps)]}
+        series: dict[str, list[float | None]] = {"motion": to_json_list(motion), "jumps": [float(jumps)]}
         parts: dict[str, Part] = {"jumps": jumps, "pairs": len(motion), "flow": self._metric.flow}
         value = self._metric.window(series, 0, self._flow.count)
         return Score(value, parts, series, "" if value is not None else self._why_undefined(series))
@@ -93,5 +93,5 @@ class _MotionAccumulator:
         if self._flow.count and self._flow.too_small:
             return f"the frames are too small: the flow model needs at least {self._flow.least} pixels per side"
         if None in series["motion"]:
-            return NO_FLOW
+            return NON_FINITE_FLOW_REASON
         return "the video has no motion" if series["motion"] else "measuring motion needs at least two frames"

@@ -24,7 +24,7 @@ from numpy.typing import NDArray
 
 from metrics.api import Part, Score, metric, row_means
 from metrics.errors import SettingError
-from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, listed
+from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, to_json_list
 from metrics.features.flow_statistics import FlowSettings
 from metrics.per_frame import Columns, WindowedMetric
 
@@ -81,7 +81,7 @@ class Mawe(FlowSettings, WindowedMetric, FeatureReader):
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
         pairs = tables[self.flow_feature()]
         series: dict[str, list[float | None]] = {
-            name: listed(pairs[name]) for name in ("warp_error", "motion", "motion_squared", "known")
+            name: to_json_list(pairs[name]) for name in ("warp_error", "motion", "motion_squared", "known")
         }
         value = self.window(series, 0, video.num_frames)
         coeff = self.coeff if self.mode == "official" else None

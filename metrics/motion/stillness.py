@@ -19,7 +19,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from metrics.api import Part, Score, metric
-from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, listed
+from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, to_json_list
 from metrics.features.flow_statistics import FlowSettings
 from metrics.features.frame_statistics import FrameStatistics, frame_columns
 from metrics.per_frame import SeriesMean
@@ -120,8 +120,8 @@ class Stillness(FlowSettings, SeriesMean, FeatureReader):
             finite = motion[np.isfinite(motion)]
             parts["motion_floor"] = float(np.percentile(finite, FLOOR_PERCENTILE)) if len(finite) else None
         series = {
-            "difference": listed(statistics["difference"]),
-            "correlation": listed(consecutive_correlations(statistics["thumbnail"]).round(2)),
+            "difference": to_json_list(statistics["difference"]),
+            "correlation": to_json_list(consecutive_correlations(statistics["thumbnail"]).round(2)),
         }
         return replace(score, parts=parts, series={**score.series, **series})
 

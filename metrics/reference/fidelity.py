@@ -25,7 +25,7 @@ from numpy.typing import NDArray
 
 from metrics.api import REFERENCE_INPUTS, AssumedFps, Frames, Part, Score, metric
 from metrics.errors import WeightsError
-from metrics.features.base import FrameBuffer, batches
+from metrics.features.base import FrameBuffer, iter_batches
 from metrics.features.buffers import FrameRows
 from metrics.per_frame import FRAMES_PER_BATCH, SeriesMean
 from metrics.runtime.weights import read_tensors, require_torchvision_file
@@ -153,7 +153,7 @@ class Comparison:
         if self._buffer is None:
             size = max(1, min(FRAMES_PER_BATCH, PIXELS_PER_BATCH // frames[0, :, :, 0].size))
             self._buffer = FrameBuffer(size)
-            self._reference = batches(self._chunks, size)
+            self._reference = iter_batches(self._chunks, size)
         if not self.refused:
             self._compare(self._buffer.push(frames))
 

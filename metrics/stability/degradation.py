@@ -20,7 +20,7 @@ import numpy as np
 
 from metrics.api import AssumedFps, Part, Score, Series, metric
 from metrics.decoding import DEFAULT_FPS
-from metrics.features.base import Arrays, Feature, FeaturePass, FeatureReader, VideoFacts, listed
+from metrics.features.base import Arrays, Feature, FeaturePass, FeatureReader, VideoFacts, to_json_list
 from metrics.stability.calibration import (
     Calibration,
     combine_distances,
@@ -88,7 +88,9 @@ class VideoChanges:
             name: float(curve[worst].mean()) / calibration.scales[name] for name, curve in self.pixels.signals.items()
         }
         evidence = weigh_kinds(change, float(np.mean(self.pixels.layout_change[worst])))
-        return Assessment(variant, {"frame": list(self.frames), "severity": listed(severity)}, select_kinds(evidence))
+        return Assessment(
+            variant, {"frame": list(self.frames), "severity": to_json_list(severity)}, select_kinds(evidence)
+        )
 
 
 @dataclass

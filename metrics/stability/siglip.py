@@ -17,7 +17,7 @@ from metrics.decoding import DEFAULT_FPS
 from metrics.errors import WeightsError
 from metrics.features.base import Arrays
 from metrics.features.buffers import FrameRows
-from metrics.features.hub_models import folder_of
+from metrics.features.hub_models import find_model_folder
 from metrics.runtime.weights import fingerprint_files, load_pretrained
 from metrics.stability.sampling import SAMPLES_PER_SECOND, FrameSampler, Image
 from metrics.stability.variants import SIGLIP, SIGLIP_FILES, SIGLIP_REVISION, SIGLIP_SHA256
@@ -48,7 +48,7 @@ def find_checkpoint(model: str) -> Path:
     """
     advice = "Run `python -m bench fetch degradation`, or set the metric's `model` to 'pixels'."
     names = [f"{SIGLIP}@{SIGLIP_REVISION}", model] if model == SIGLIP else [model]
-    for folder in map(folder_of, names):
+    for folder in map(find_model_folder, names):
         if folder is not None and all((folder / name).is_file() for name in SIGLIP_FILES):
             if fingerprint_files(folder / "model.safetensors") != SIGLIP_SHA256:
                 raise WeightsError(f"{folder} is not the SigLIP checkpoint that `degradation` was fitted for. {advice}")

@@ -19,7 +19,7 @@ import numpy as np
 
 from metrics.api import AssumedFps, Part, Score, Series, metric
 from metrics.decoding import DEFAULT_FPS
-from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, listed
+from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, to_json_list
 from metrics.stability.calibration import load_calibration
 from metrics.stability.image_statistics import ImageStatistics
 from metrics.stability.layout import layout_vectors
@@ -88,7 +88,7 @@ class Stagnation(FeatureReader):
         """Return the score for the result of `measure_similarity` and a similarity threshold."""
         # A soft threshold on the log ratio of the layout change, so that the score does not jump with small changes.
         stagnant = (1 / (1 + ((1 - similarity) / (1 - threshold)) ** 4)).round(4)
-        series: Series = {"frame": list(frames), "stagnant": listed(stagnant)}
+        series: Series = {"frame": list(frames), "stagnant": to_json_list(stagnant)}
         onset = find_stagnation_onset(frames, stagnant, video.num_frames)
         parts: dict[str, Part] = {"onset_frame": onset, "onset_seconds": None if onset is None else onset / video.fps}
         return Score(self.window(series, 0, video.num_frames), parts, series)

@@ -14,7 +14,7 @@ from typing import Protocol, TypeVar
 
 from metrics.api import Part, Score, Series
 from metrics.errors import SettingError
-from metrics.features.hub_models import HUB
+from metrics.features.hub_models import HUB_PREFIX
 
 PIXELS = "pixels"
 SIGLIP = "hub:google/siglip-base-patch16-224"
@@ -56,7 +56,9 @@ def variant_of(model: str) -> str:
     """
     if model == PIXELS:
         return PIXELS
-    is_path = not model.startswith(HUB) and (Path(model).is_absolute() or (Path(model) / "config.json").is_file())
+    is_path = not model.startswith(HUB_PREFIX) and (
+        Path(model).is_absolute() or (Path(model) / "config.json").is_file()
+    )
     if is_path or model.partition("@")[0] == SIGLIP:
         return SIGLIP
     raise SettingError(

@@ -23,7 +23,7 @@ from numpy.typing import NDArray
 from metrics.alignment.clip import ZERO_NORM_REASON, l2_normalize
 from metrics.api import Part, Score, metric, row_means
 from metrics.appearance.directional_change import directional_change
-from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, listed
+from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, to_json_list
 from metrics.features.clip import ClipFeatures, ClipSettings
 from metrics.features.networks import DinoFeatures
 from metrics.per_frame import Columns, WindowedMetric
@@ -61,7 +61,7 @@ class _Consistency(WindowedMetric, FeatureReader):
         if len(features) < 2:
             return Score(None, {}, {"previous": [], "first": []}, "consistency compares frames and needs two of them")
         found = similarities(features)
-        series = {name: listed(values) for name, values in found.items()}
+        series = {name: to_json_list(values) for name, values in found.items()}
         value = self.window(series, 0, video.num_frames)
         parts: dict[str, Part] = {f"lag_{lag}": cosine for lag, cosine in lag_curve(features).items()}
         parts |= _collapse_parts(found["first"])
@@ -108,7 +108,7 @@ class SubjectConsistency(_Consistency):
             return score
         lengths = np.linalg.norm(features, axis=1, keepdims=True)
         gone = directional_change(features / np.maximum(lengths, np.finfo(np.float32).tiny))
-        return replace(score, series={**score.series, "one_way": listed(gone[1:].round(DIGITS))})
+        return replace(score, series={**score.series, "one_way": to_json_list(gone[1:].round(DIGITS))})
 
 
 @metric(

@@ -18,10 +18,10 @@ import numpy as np
 from numpy.typing import NDArray
 
 from metrics.api import AssumedFps, Frames, MetricInfo, Part, Score, Series, mean_or_none, metric
-from metrics.features.base import Arrays, Loaded, listed
+from metrics.features.base import Arrays, Loaded, to_json_list
 from metrics.features.buffers import DeviceRows
-from metrics.features.preprocessing import padded, uploaded
-from metrics.flow import NO_FLOW, VBENCH_ESTIMATORS
+from metrics.features.preprocessing import frames_to_tensor, pad_to_multiple
+from metrics.flow import NON_FINITE_FLOW_REASON, VBENCH_ESTIMATORS
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -36,18 +36,18 @@ __all__ = [
     "StaticPairs",
     "StaticPairsPass",
     "VBenchFlow",
-    "decision",
+    "is_dynamic",
     "is_static",
+    "mean_top_magnitudes",
+    "passes_static_filter",
     "sampling_step",
-    "stands_still",
     "threshold",
-    "top_means",
 ]
 
 SAMPLED_FPS = 8
 """Rate to which frames are thinned out. Source: VBench 45e79ec, `vbench/dynamic_degree.py`."""
 
-STATIC_SHARE, STATIC_PIXELS = 0.02, 3.0
+STATIC_TOP_FRACTION, STATIC_PIXELS = 0.02, 3.0
 """Of the static filter: share of the flow that counts, and length of flow from which on a pair moves, at 256 pixels.
 Source: VBench 45e79ec, `vbench/cli/static_filter.py:40-84`."""
 
@@ -102,7 +102,7 @@ class FastestFlow:
         """Takes the next frames, uint8 [T, H, W, 3]."""
         self.count, self.size = self.count + len(frames), (int(frames.shape[1]), int(frames.shape[2]))
         for frame in () if self.too_small else frames:
-            self._take(self._stream.push(padded(uploaded(frame[None].copy(), self._device), 8)))
+            self._take(self._stream.push(pad_to_multiple(frames_to_tensor(frame[None].copy(), self._device), 8)))
 
     def lengths(self) -> NDArray[Any]:
         """Returns a length per pair, float32; NaN where a vector is. Called once."""
@@ -112,10 +112,10 @@ class FastestFlow:
 
     def _take(self, batches: Iterable[FlowPairs]) -> None:
         for pairs in batches:
-            self._lengths.append(top_means(pairs.flow, self._share))
+            self._lengths.append(mean_top_magnitudes(pairs.flow, self._share))
 
 
-def top_means(flows: Tensor, share: float) -> Tensor:
+def mean_top_magnitudes(flows: Tensor, share: float) -> Tensor:
     """Returns the mean length of the longest vectors of each flow [N, 2, H, W], [N]; NaN where one is NaN.
 
     Example: of two vectors, (3, 4) is the longer half.
@@ -185,7 +185,7 @@ class _SampledFlow:
         tops: list[float] = lengths.tolist()
         limit = threshold(*self._fastest.size) if self._count else None
         series: dict[str, list[float | None]] = {
-            "top5": listed(lengths),
+            "top5": to_json_list(lengths),
             "frame": [float(i * (self._step or 1)) for i in range(len(tops))],
             "step": [float(self._step or 1)],
             "threshold": [limit],
@@ -199,9 +199,9 @@ class _SampledFlow:
         if limit is None or not tops:
             return Score(None, parts, series, self._why_undefined())
         if None in series["top5"]:
-            return Score(None, parts, series, NO_FLOW)
+            return Score(None, parts, series, NON_FINITE_FLOW_REASON)
         above = sum(top > limit for top in tops)
-        parts |= {"dynamic": decision(tops, self._fastest.count, limit), "moving_share": above / len(tops)}
+        parts |= {"dynamic": is_dynamic(tops, self._fastest.count, limit), "moving_share": above / len(tops)}
         return Score(self._metric.window(series, 0, self._count), parts, series)
 
     def _why_undefined(self) -> str:
@@ -236,7 +236,7 @@ def threshold(height: int, width: int, pixels: float = 6.0) -> float:
     return pixels * min(height, width) / 256
 
 
-def decision(tops: Sequence[float], num_frames: int, limit: float) -> bool:
+def is_dynamic(tops: Sequence[float], num_frames: int, limit: float) -> bool:
     """Returns whether VBench calls a video dynamic: a quarter as many pairs as frames exceed the threshold.
 
     With two frames no pair needs to, so the answer is yes; with one frame there is no pair, and it is no.
@@ -279,7 +279,7 @@ class StaticPairsPass:
     """
 
     def __init__(self, network: RaftFlow) -> None:
-        self._pairs, self._wrap = FastestFlow(network, STATIC_SHARE), FastestFlow(network, STATIC_SHARE)
+        self._pairs, self._wrap = FastestFlow(network, STATIC_TOP_FRACTION), FastestFlow(network, STATIC_TOP_FRACTION)
         self._ends: list[Frames] = []
 
     def update(self, frames: Frames) -> None:
@@ -293,7 +293,7 @@ class StaticPairsPass:
         return {"pairs": pairs, "wrap": wrap, "size": np.array(self._pairs.size)}
 
 
-def stands_still(arrays: Arrays) -> bool | None:
+def passes_static_filter(arrays: Arrays) -> bool | None:
     """Returns whether a video passes the filter, None where its frames are too small or it has no pair."""
     tops, wrap, (height, width) = (arrays[name].tolist() for name in ("pairs", "wrap", "size"))
     return is_static(tops, wrap, len(tops) + 1, threshold(height, width, STATIC_PIXELS)) if wrap else None

@@ -17,7 +17,7 @@ from metrics.api import Part, Score, metric
 from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts
 from metrics.features.frame_statistics import FrameStatistics, frame_columns
 from metrics.per_frame import SeriesMean
-from metrics.vbench.dynamic_degree import StaticPairs, stands_still
+from metrics.vbench.dynamic_degree import StaticPairs, passes_static_filter
 
 __all__ = ["Flickering"]
 
@@ -71,7 +71,7 @@ class Flickering(SeriesMean, FeatureReader):
         score = self.scored(frame_columns(tables, "difference")["difference"])
         if score.value is None or not self.static_filter:
             return score
-        static = stands_still(tables[self._filter()])
+        static = passes_static_filter(tables[self._filter()])
         parts: dict[str, Part] = {"static": static, "unfiltered": score.value}
         if static:
             return replace(score, parts=parts)

@@ -21,11 +21,11 @@ import numpy as np
 from metrics.alignment.clip import ZERO_NORM_REASON
 from metrics.api import AssumedFps, Part, Score, Series, mean_or_none, metric
 from metrics.errors import SettingError
-from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, listed
+from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, to_json_list
 from metrics.features.clip import ClipFeatures, ClipSettings
 from metrics.features.networks import DinoFeatures
 from metrics.vbench.consistency import consistency, similarities
-from metrics.vbench.dynamic_degree import decision
+from metrics.vbench.dynamic_degree import is_dynamic
 from metrics.vbench.long_tables import BACKGROUND, SUBJECT
 
 __all__ = [
@@ -35,9 +35,9 @@ __all__ = [
     "BackgroundConsistencyLong",
     "SubjectConsistencyLong",
     "clip_spans",
-    "fused",
-    "moving_clips",
-    "remapped",
+    "count_dynamic_clips",
+    "fuse_scores",
+    "remap_score",
 ]
 
 CLIP_SECONDS = 2
@@ -84,7 +84,7 @@ class _LongConsistency(FeatureReader):
             np.array([series["clip_previous"][i] for i in later], dtype=np.float64),
             np.array([series["clip_first"][i] for i in later], dtype=np.float64),
         )
-        return None if within is None else fused(within, between, self.table, self.published_zero)
+        return None if within is None else fuse_scores(within, between, self.table, self.published_zero)
 
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
         within, between = tables[self._within()]["image"], tables[self._between()]["image"]
@@ -100,8 +100,8 @@ class _LongConsistency(FeatureReader):
             "clip_start": [float(start) for start, _ in spans],
             "clip_stop": [float(stop) for _, stop in spans],
             "in_clip": [consistency(**similarities(within[start:stop])) for start, stop in spans],
-            "clip_previous": listed(first_frames["previous"]),
-            "clip_first": listed(first_frames["first"]),
+            "clip_previous": to_json_list(first_frames["previous"]),
+            "clip_first": to_json_list(first_frames["first"]),
         }
         value = self.window(series, 0, video.num_frames)
         clip_to_clip = consistency(**first_frames)
@@ -109,7 +109,7 @@ class _LongConsistency(FeatureReader):
             "clips": len(spans),
             "in_clip": mean_or_none(series["in_clip"]),
             "clip_to_clip": clip_to_clip,
-            "mapped": None if clip_to_clip is None else remapped(clip_to_clip, self.table),
+            "mapped": None if clip_to_clip is None else remap_score(clip_to_clip, self.table),
         }
         reason = "" if value is not None else ZERO_NORM_REASON
         return Score(value, parts, series, reason)
@@ -208,7 +208,7 @@ def clip_spans(num_frames: int, fps: float) -> list[tuple[int, int]]:
     return spans if spans[-1][1] == num_frames else [*spans, (num_frames - length, num_frames)]
 
 
-def moving_clips(series: Series, num_frames: int, fps: float) -> tuple[int, int]:
+def count_dynamic_clips(series: Series, num_frames: int, fps: float) -> tuple[int, int]:
     """Returns how many two-second clips VBench calls dynamic, and how many clips there are; (0, 0) without flow.
 
     VBench samples every clip from its own first frame. A clip that begins between two sampled frames, as the last one
@@ -229,10 +229,10 @@ def moving_clips(series: Series, num_frames: int, fps: float) -> tuple[int, int]
     every, spans = int(step), clip_spans(num_frames, fps)
     inside = (tops[-(-start // every) : (stop - 1) // every] for start, stop in spans)
     counts = (-(-(stop - start) // every) for start, stop in spans)
-    return sum(decision(own, count, limit) for own, count in zip(inside, counts, strict=True)), len(spans)
+    return sum(is_dynamic(own, count, limit) for own, count in zip(inside, counts, strict=True)), len(spans)
 
 
-def remapped(score: float, table: tuple[float, ...]) -> float:
+def remap_score(score: float, table: tuple[float, ...]) -> float:
     """Returns a clip-to-clip score on the scale of in-clip ones: linear between 101 points, clamped at the ends.
 
     Example:
@@ -242,7 +242,7 @@ def remapped(score: float, table: tuple[float, ...]) -> float:
     return float(np.interp(score, np.linspace(0, 1, len(table)), table))
 
 
-def fused(within: float, between: float | None, table: tuple[float, ...], published_zero: bool = False) -> float:
+def fuse_scores(within: float, between: float | None, table: tuple[float, ...], published_zero: bool = False) -> float:
     """Returns 0.5 * within + 0.5 * remapped(between); `within` alone for a single clip, whose `between` is None.
 
     Example:
@@ -251,7 +251,7 @@ def fused(within: float, between: float | None, table: tuple[float, ...], publis
     """
     if between is None:
         return within
-    mapped = remapped(between, table)
+    mapped = remap_score(between, table)
     if published_zero and mapped == 0:
         return within
     return WEIGHT_IN_CLIP * within + WEIGHT_CLIP_TO_CLIP * mapped

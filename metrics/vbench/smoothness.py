@@ -63,10 +63,10 @@ class MotionSmoothness(SeriesMean, FeatureReader):
     def read(self, tables: Mapping[Feature, Arrays], video: VideoFacts) -> Score:
         found = tables[InterpolationErrors(self.weights, self.device)]
         score = self.scored(found["error"])
-        return score if score.value is not None else replace(score, reason=_why_undefined(found, video.num_frames))
+        return score if score.value is not None else replace(score, reason=_explain_undefined(found, video.num_frames))
 
 
-def _why_undefined(found: Arrays, num_frames: int) -> str:
+def _explain_undefined(found: Arrays, num_frames: int) -> str:
     height, width, smallest = found["size"]
     if num_frames < 3:
         return f"a frame is guessed from its two neighbours, and the video has {num_frames} frames"

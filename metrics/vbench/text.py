@@ -13,7 +13,7 @@ from dataclasses import dataclass
 
 from metrics.alignment.clip import ZERO_NORM_REASON, l2_normalize
 from metrics.api import Part, PromptSchedule, Score, Series, StyledPrompt, metric
-from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, listed
+from metrics.features.base import Arrays, Feature, FeatureReader, VideoFacts, to_json_list
 from metrics.features.clip import ClipSettings
 from metrics.features.networks import ViClipFeatures
 from metrics.per_frame import SeriesMean
@@ -61,7 +61,7 @@ class OverallConsistency(FeatureReader):
             return Score(None, parts, nothing, "ViCLIP compares the video with a prompt, and there is none")
         if isinstance(video.prompt, PromptSchedule):
             return Score(None, parts, nothing, "the prompt changes on the way, and ViCLIP compares the whole with one")
-        cosine = listed((l2_normalize(found["video"]) @ l2_normalize(found["text"])).reshape(1))
+        cosine = to_json_list((l2_normalize(found["video"]) @ l2_normalize(found["text"])).reshape(1))
         series: Series = {"cosine": cosine, "frames": [float(video.num_frames)]}
         return Score(cosine[0], parts, series, "" if cosine[0] is not None else ZERO_NORM_REASON)
 

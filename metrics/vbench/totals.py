@@ -15,7 +15,7 @@ from types import MappingProxyType
 
 from metrics.aggregation.totals import Formula
 
-__all__ = ["DIMENSIONS", "LONG", "QUALITY", "SEMANTIC", "weighted"]
+__all__ = ["DIMENSIONS", "LONG", "QUALITY", "SEMANTIC", "build_total_formula"]
 
 DIMENSIONS: Mapping[str, tuple[float, float]] = MappingProxyType(
     {
@@ -50,7 +50,7 @@ LONG = tuple(name for name in QUALITY if name != "temporal_flickering")
 """Dimensions that VBench-Long offers for any prompt."""
 
 
-def weighted(name: str, dimensions: tuple[str, ...], full: float = 1.0) -> Formula:
+def build_total_formula(name: str, dimensions: tuple[str, ...], full: float = 1.0) -> Formula:
     """Returns the formula of a mean over stretched dimensions with VBench's weights: half for the dynamic degree."""
     weights = {dimension: 0.5 if dimension == "dynamic_degree" else 1.0 for dimension in dimensions}
     ranges = {dimension: (full * low, full * high) for dimension, (low, high) in DIMENSIONS.items()}

@@ -43,9 +43,9 @@ def test_cuts_extra_counts_shot_boundaries() -> None:
 
 @pytest.mark.skipif(find_spec("ptlflow") is None, reason="ptlflow is not installed")
 def test_ptlflow_extra_works_with_our_opencv(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    from metrics.flow.estimators import _quietly
+    from metrics.flow.estimators import _mute_ptlflow
 
-    with _quietly():
+    with _mute_ptlflow():
         import ptlflow
 
         torch.manual_seed(0)

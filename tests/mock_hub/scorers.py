@@ -34,7 +34,7 @@ SmallMusiq = partial(musiq.Musiq, width=32, mlp=48, heads=2, depth=1)
 
 
 @dataclass(frozen=True)
-class SmallSizes(viclip.Sizes):
+class SmallSizes(viclip.ViClipConfig):
     """Sizes of a small ViCLIP."""
 
     width: int = 32
@@ -112,7 +112,7 @@ def patch_small_metric_models(patch: pytest.MonkeyPatch) -> None:
     for name in ("ViT-B-32-quickgelu", "ViT-L-14-quickgelu"):
         patch.setitem(open_clip.factory._MODEL_CONFIGS, name, {**CLIP_CONFIG, "vision_cfg": VISION, "text_cfg": TEXT})
     patch.setattr(musiq, "Musiq", SmallMusiq)
-    patch.setattr(viclip, "Sizes", SmallSizes)
+    patch.setattr(viclip, "ViClipConfig", SmallSizes)
     patch.setattr("torchvision.models.optical_flow.raft_large", lambda weights: build_raft(RAFT_MINI))
 
     def download(url: str, file: str, hash_prefix: str, progress: bool) -> None:

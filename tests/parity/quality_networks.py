@@ -10,7 +10,7 @@ from tests.conftest import golden
 NETWORKS = json.loads(golden("quality", "networks.json", travels=False).read_text(encoding="utf-8"))
 
 
-def fill_quality():
+def load_fill_module():
     """Returns the module that fills networks by rule."""
     spec = importlib.util.spec_from_file_location("fill_quality", golden("quality", "fill_quality.py", travels=False))
     rule = importlib.util.module_from_spec(spec)
@@ -18,9 +18,9 @@ def fill_quality():
     return rule
 
 
-def filled(module, name, prefix=""):
+def fill_golden_weights(module, name, prefix=""):
     """Returns the module with the weights of a golden network; `prefix` stands before its names when they are drawn."""
-    rule = fill_quality()
+    rule = load_fill_module()
     network = NETWORKS[name]
     holder = torch.nn.Module()
     target = holder

@@ -34,7 +34,7 @@ from generators.streaming_t2v.network import NetworkConfig, StreamingNetwork
 from generators.streaming_t2v.refiner import pad_rows_when_downsampling
 from generators.streaming_t2v.unet import VideoUNetConfig
 from metrics.features.amt import AmtS
-from metrics.features.viclip import Sizes, ViClip
+from metrics.features.viclip import ViClip, ViClipConfig
 from tests.parity.goldens import block_types, resize_temporal_parts
 
 FILE = Path(__file__).resolve().parents[1] / "golden" / "seeded" / "outputs.safetensors"
@@ -171,7 +171,7 @@ def amt_s() -> Tensor:
 
 
 def viclip() -> Tensor:
-    sizes = Sizes(width=32, layers=2, heads=2, text_width=16, text_layers=2, text_heads=2, features=24)
+    sizes = ViClipConfig(width=32, layers=2, heads=2, text_width=16, text_layers=2, text_heads=2, features=24)
     network = fill(ViClip(sizes), "viclip")
     assert isinstance(network, ViClip)
     tokens = torch.zeros(1, 32, dtype=torch.long)

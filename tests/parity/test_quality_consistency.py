@@ -9,15 +9,15 @@ import torch
 from safetensors.torch import save_file
 
 from metrics.decoding import probe, read_frames
-from metrics.features.dino import VisionTransformer, pictures
+from metrics.features.dino import VisionTransformer, preprocess_frames
 from metrics.features.networks import DinoFeatures
 from metrics.scoring import VideoScorer
 from metrics.vbench.consistency import BackgroundConsistency, SubjectConsistency, consistency, similarities
-from metrics.vbench.long import BackgroundConsistencyLong, SubjectConsistencyLong, clip_spans, fused, remapped
+from metrics.vbench.long import BackgroundConsistencyLong, SubjectConsistencyLong, clip_spans, fuse_scores, remap_score
 from metrics.vbench.long_tables import BACKGROUND, SUBJECT
 from tests.conftest import golden
 from tests.parity.clips import clip_path, clips_in, named
-from tests.parity.quality_networks import NETWORKS, filled
+from tests.parity.quality_networks import NETWORKS, fill_golden_weights
 
 LONG = json.loads(golden("quality", "vbench_long.json", travels=False).read_text(encoding="utf-8"))
 TABLES = json.loads(golden("quality", "vbench_long_tables.json", travels=False).read_text(encoding="utf-8"))
@@ -51,7 +51,7 @@ def transformers(tmp_path_factory):
             net["mlp_ratio"] * net["embed_dim"],
             scaled=net.get("layer_scale", False),
         )
-        network, (digest, _), facts = filled(transformer, name)
+        network, (digest, _), facts = fill_golden_weights(transformer, name)
         if name == "dino":  # DINOv2's fingerprint counts its mask token, which nothing here reads
             assert digest == facts["weights_sha256"]
         folder = tmp_path_factory.mktemp(name)
@@ -80,7 +80,7 @@ def clip_tower(folder, name):
     config = {"embed_dim": net["embed_dim"], "vision_cfg": vision, "text_cfg": text, "quick_gelu": True}
     torch.manual_seed(0)
     model = open_clip.CLIP(**config)
-    filled(model.visual, name, prefix="visual")
+    fill_golden_weights(model.visual, name, prefix="visual")
     (folder / "open_clip_config.json").write_text(json.dumps({"model_cfg": config, "preprocess_cfg": {}}))
     save_file(
         {k: v.contiguous() for k, v in model.state_dict().items() if k != "attn_mask"},
@@ -121,7 +121,7 @@ def test_background_consistency(clip_folder, clip):
 
 def test_pixels_that_the_networks_see(clip_folder):
     for file, see in (
-        ("subject.npz", lambda frames: pictures(frames, "vbench", "cpu")),
+        ("subject.npz", lambda frames: preprocess_frames(frames, "vbench", "cpu")),
         ("background.npz", BackgroundConsistency(weights=clip_folder).features()[0].load().pixels),
     ):
         expected = load(file)
@@ -151,14 +151,14 @@ def test_remapping_and_fusion(name, table):
     np.testing.assert_allclose(table, TABLES[name], atol=1e-8)
     case = LONG["remap"][f"{name}_consistency"]
     for clip_to_clip, mapped, both in case["rows_clip2clip_mapped_fused"]:
-        assert remapped(clip_to_clip, table) == pytest.approx(mapped, abs=1e-6)
-        assert fused(case["inclip"], clip_to_clip, table, published_zero=True) == pytest.approx(both, abs=1e-6)
+        assert remap_score(clip_to_clip, table) == pytest.approx(mapped, abs=1e-6)
+        assert fuse_scores(case["inclip"], clip_to_clip, table, published_zero=True) == pytest.approx(both, abs=1e-6)
 
 
 def test_a_total_collapse_between_clips_is_not_missing():
-    assert fused(0.9, 0.0, SUBJECT) == pytest.approx(0.45)
-    assert fused(0.9, 0.0, SUBJECT, published_zero=True) == 0.9
-    assert fused(0.9, None, SUBJECT) == 0.9
+    assert fuse_scores(0.9, 0.0, SUBJECT) == pytest.approx(0.45)
+    assert fuse_scores(0.9, 0.0, SUBJECT, published_zero=True) == 0.9
+    assert fuse_scores(0.9, None, SUBJECT) == 0.9
 
 
 @pytest.mark.slow

@@ -9,19 +9,19 @@ import torch
 from torchvision.models.optical_flow import raft_large
 
 from metrics.decoding import probe, read_frames
-from metrics.features.preprocessing import padded
+from metrics.features.preprocessing import pad_to_multiple
 from metrics.flow.estimators import VBENCH_UPDATES
 from metrics.flow.raft_streaming import RaftFlow
 from metrics.vbench.dynamic_degree import (
     DynamicDegree,
     StaticPairsPass,
     _SampledFlow,
-    decision,
+    is_dynamic,
     is_static,
+    mean_top_magnitudes,
+    passes_static_filter,
     sampling_step,
-    stands_still,
     threshold,
-    top_means,
 )
 from tests.conftest import golden
 from tests.parity.clips import clip_path, clips_in, named, read_clip
@@ -43,7 +43,7 @@ def expected():
 def test_scores_of_given_flow(expected, clip):
     with np.load(golden("metrics", "mawe", f"{clip}.npz")) as file:
         flows = torch.from_numpy(file["flow"].astype(np.float32))
-    top5, top2 = (top_means(flows, share).tolist() for share in (0.05, 0.02))
+    top5, top2 = (mean_top_magnitudes(flows, share).tolist() for share in (0.05, 0.02))
     np.testing.assert_allclose(top5, expected[f"given__{clip}__top5"], rtol=1e-6, atol=1e-9)
     np.testing.assert_allclose(top2, expected[f"given__{clip}__top2"], rtol=1e-6, atol=1e-9)
     height, width = flows.shape[-2:]
@@ -52,7 +52,7 @@ def test_scores_of_given_flow(expected, clip):
         taken = top5[::every]
         assert threshold(height, width) == pytest.approx(limit)
         assert round(4 * (len(taken) + 1) / 16) == needed
-        answer = decision(taken, len(taken) + 1, threshold(height, width))
+        answer = is_dynamic(taken, len(taken) + 1, threshold(height, width))
         assert answer == bool(expected[f"given__{clip}__every{every}__decision"])
     static = is_static(top2, (0.0, 0.0), len(top2) + 1, threshold(height, width, 3))
     assert static == bool(expected[f"given__{clip}__static_without_wrap_pairs"])
@@ -69,7 +69,7 @@ def test_sampling_thresholds_and_decisions():
         assert round(2 * frames / 16) == static_count
     for scores, frames, answer in SAMPLING["dynamic_decisions_256"]:
         tops = [float("nan") if score is None else score for score in scores]
-        assert decision(tops, frames, threshold(256, 256)) == answer
+        assert is_dynamic(tops, frames, threshold(256, 256)) == answer
 
 
 @pytest.fixture(scope="module")
@@ -99,8 +99,8 @@ def test_raft_end_to_end(expected, network, clip):
     limit, _ = expected[f"raft__{clip}__threshold_count"]
     assert score.parts["threshold"] == pytest.approx(limit)
     assert score.value == pytest.approx(np.mean(score.series["top5"]) / limit)
-    assert score.parts["dynamic"] == decision(tops[:PAIRS], PAIRS + 1, limit)
-    assert decision(tops, len(tops) + 1, limit) == bool(expected[f"raft__{clip}__decision"])
+    assert score.parts["dynamic"] == is_dynamic(tops[:PAIRS], PAIRS + 1, limit)
+    assert is_dynamic(tops, len(tops) + 1, limit) == bool(expected[f"raft__{clip}__decision"])
 
 
 @pytest.mark.slow
@@ -108,7 +108,7 @@ def test_flow_of_the_first_pair(expected, network):
     for clip in named("raft__(.+)__flow_pair0", expected):
         path = clip_path(clip)
         frames = np.concatenate(list(read_frames(path)))[:: sampling_step(probe(path).fps)][:2]
-        pixels = padded(torch.from_numpy(frames).permute(0, 3, 1, 2), 8)
+        pixels = pad_to_multiple(torch.from_numpy(frames).permute(0, 3, 1, 2), 8)
         assert tuple(pixels.shape[-2:]) == tuple(expected[f"raft__{clip}__padded_hw"])
         stream = network.stream()
         pairs = [*stream.push(pixels), *stream.flush()]
@@ -126,7 +126,7 @@ def test_the_static_filter_through_the_network(expected, network):
         arrays = pass_.arrays()
         np.testing.assert_allclose(arrays["pairs"][: PAIRS - 1], tops[: PAIRS - 1], rtol=1e-4)
         np.testing.assert_allclose(arrays["wrap"], tops[-2:], rtol=1e-4)
-        assert stands_still(arrays | {"pairs": tops[:-2]}) == bool(expected[f"raft__{clip}__static"])
+        assert passes_static_filter(arrays | {"pairs": tops[:-2]}) == bool(expected[f"raft__{clip}__static"])
 
 
 def test_frames_too_small_for_the_network_are_undefined_and_not_static(network):
@@ -148,7 +148,7 @@ def test_one_sampled_frame_has_no_motion(network):
 
 def test_borders_are_repeated_on_both_sides():
     frames = torch.arange(3 * 5 * 6, dtype=torch.uint8).view(1, 3, 5, 6)
-    wide = padded(frames, 8)
+    wide = pad_to_multiple(frames, 8)
     assert tuple(wide.shape) == (1, 3, 8, 8)
     assert torch.equal(wide[..., 1:6, 1:7], frames)
     assert torch.equal(wide[..., 0, 1:7], frames[..., 0, :])

@@ -13,7 +13,7 @@ from metrics.features.musiq import Musiq, patch_tokens
 from metrics.vbench.quality import AestheticQuality, ImagingQuality
 from tests.conftest import golden
 from tests.parity.clips import clip_path, clips_in
-from tests.parity.quality_networks import NETWORKS, filled
+from tests.parity.quality_networks import NETWORKS, fill_golden_weights
 from tests.parity.test_quality_consistency import clip_tower
 
 
@@ -27,7 +27,7 @@ def musiq_file(tmp_path_factory):
     folder = tmp_path_factory.mktemp("musiq")
     net = NETWORKS["musiq"]["net"]
     sizes = {"width": net["hidden_size"], "mlp": net["mlp_dim"], "heads": net["num_heads"], "depth": net["num_layers"]}
-    network, (digest, _), facts = filled(Musiq(**sizes), "musiq")
+    network, (digest, _), facts = fill_golden_weights(Musiq(**sizes), "musiq")
     assert digest == facts["weights_sha256"]
     save_file(network.state_dict(), folder / "model.safetensors")
     (folder / "config.json").write_text(json.dumps(sizes))
@@ -44,7 +44,7 @@ def test_imaging_quality(musiq_file, clip):
     score = accumulator.compute()
     np.testing.assert_allclose(score.series["score"], expected[f"{clip}__per_frame"], atol=1e-2)
     assert score.value == pytest.approx(float(expected[f"{clip}__score_0_100"]), abs=1e-2)
-    pictures = musiq.pictures(frames[:1], "cpu")
+    pictures = musiq.preprocess_frames(frames[:1], "cpu")
     assert tuple(pictures.shape) == tuple(expected[f"{clip}__input_shape"])
     found = (float(pictures.mean()), float(pictures.std(correction=0)))
     assert found == pytest.approx(expected[f"{clip}__input_mean_std"].tolist(), abs=1e-4)
@@ -61,7 +61,9 @@ def test_imaging_quality(musiq_file, clip):
 def aesthetic(tmp_path_factory):
     folder = tmp_path_factory.mktemp("aesthetic")
     net = NETWORKS["aesthetic_head"]["net"]
-    head, (digest, _), facts = filled(torch.nn.Linear(net["in_features"], net["out_features"]), "aesthetic_head")
+    head, (digest, _), facts = fill_golden_weights(
+        torch.nn.Linear(net["in_features"], net["out_features"]), "aesthetic_head"
+    )
     assert digest == facts["weights_sha256"]
     file = folder / "head.pth"
     torch.save(head.state_dict(), file)

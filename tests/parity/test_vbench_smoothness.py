@@ -7,9 +7,9 @@ import pytest
 import torch
 from safetensors.torch import load_file
 
-from metrics.features.amt import Step
+from metrics.features.amt import LevelEstimate
 from metrics.features.networks import InterpolationErrors
-from metrics.features.preprocessing import padded
+from metrics.features.preprocessing import pad_to_multiple
 from metrics.scoring import VideoScorer
 from metrics.vbench.smoothness import MotionSmoothness
 from tests.conftest import golden
@@ -33,7 +33,7 @@ def amt():
 
 
 def pictures(frames):
-    return padded(frames.permute(0, 3, 1, 2), 16).float() / 255
+    return pad_to_multiple(frames.permute(0, 3, 1, 2), 16).float() / 255
 
 
 @pytest.fixture(scope="module")
@@ -56,7 +56,7 @@ def found(io, amt):
     seen["mid.correlation_3"] = correlation.forward[3][:, 0]
     seen["mid.correlation_back_0"] = correlation.backward[0][FIRST_ROW:, 0]
     for name, (_, output) in out.items():
-        if isinstance(output, Step):
+        if isinstance(output, LevelEstimate):
             seen |= {f"mid.{name}_flows": output.flows, f"mid.{name}_features": output.features}
     for level in (4, 3, 2):
         seen[f"mid.lookup{level}"] = out[f"update{level}.convc1"][0][0]

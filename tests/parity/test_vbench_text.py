@@ -12,7 +12,7 @@ from safetensors.torch import load_file
 from metrics.api import StyledPrompt
 from metrics.decoding import read_frames
 from metrics.features.networks import ViClipFeatures
-from metrics.features.viclip import ViClip, middle_frames
+from metrics.features.viclip import ViClip, sample_frame_indices
 from metrics.scoring import VideoScorer
 from metrics.vbench.text import AppearanceStyle, OverallConsistency
 from tests.conftest import golden
@@ -54,7 +54,7 @@ def viclip(weights) -> ViClip:
 @pytest.mark.parametrize("clip", CONFIG["clips"])
 def test_pixels_and_features(io, viclip, clip):
     frames = frames_of(clip, io)
-    crops = viclip.crops(frames[middle_frames(len(frames))]).numpy()
+    crops = viclip.crops(frames[sample_frame_indices(len(frames))]).numpy()
     step = STEPS[f"{clip}.resized0"]
     np.testing.assert_array_equal(crops[0].transpose(2, 0, 1)[:, ::step, ::step], io[f"{clip}.resized0"])
     pixels = viclip.pictures(crops)
@@ -90,7 +90,7 @@ def test_intermediates(io, viclip):
     for clip in CONFIG["clips"]:
         frames, out = frames_of(clip, io), {}
         with inputs_and_outputs(parts, out):
-            viclip.video(viclip.crops(frames[middle_frames(len(frames))]).numpy())
+            viclip.video(viclip.crops(frames[sample_frame_indices(len(frames))]).numpy())
         ran.append(out | {"patches": out["patches"][1][0, :, :, ::step, ::step]})
     out = min(ran, key=lambda out: relative(out["patches"], io["mid.patches"]))
     assert_near(out["patches"], io["mid.patches"], LIMITS["rel_l2"])
@@ -116,7 +116,7 @@ def test_overall_consistency(io, weights, clip):
 def test_chosen_frames(case):
     clip, frames = case.removesuffix(" frames)").split(" (")
     assert clip in CONFIG["clips"]
-    assert middle_frames(int(frames)) == CONFIG["frame_indices"][case]
+    assert sample_frame_indices(int(frames)) == CONFIG["frame_indices"][case]
 
 
 APPEARANCE = CONFIG["appearance_style"]

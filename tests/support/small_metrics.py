@@ -20,7 +20,7 @@ from metrics.continuity.seams import Seams
 from metrics.continuity.tcuts import TransNetCuts
 from metrics.features.musiq import Musiq
 from metrics.features.networks import transnet_version
-from metrics.features.viclip import Sizes, ViClip
+from metrics.features.viclip import ViClip, ViClipConfig
 from metrics.motion.mawe import Mawe
 from metrics.motion.stillness import Stillness
 from metrics.stability.degradation import Degradation
@@ -35,14 +35,14 @@ from metrics.vbench.text import AppearanceStyle, OverallConsistency
 
 CLIP, ENCODER, RAFT = (str(resolve_weights(f"mini:{name}")) for name in ("clip_score", "svd/image_encoder", "raft"))
 
-OWN_TESTS = {"motion_smoothness", "motion_drift", "chunk_discontinuity", "color_drift", *GROUPS["fidelity"]}
+TESTED_SEPARATELY = {"motion_smoothness", "motion_drift", "chunk_discontinuity", "color_drift", *GROUPS["fidelity"]}
 """Metrics with tests of their own: they need larger frames, given motion or a second video."""
 
 
 def small_metrics(folder: Path) -> Mapping[str, Metric]:
     """Returns the metrics by name; the heads of the judges and ViCLIP are drawn, and written into the folder.
 
-    TransNetV2 only where its extra is installed, as it is by the README's test line; none of `OWN_TESTS`.
+    TransNetV2 only where its extra is installed, as it is by the README's test line; none of `TESTED_SEPARATELY`.
     """
     torch.manual_seed(0)
     sizes = {"width": 24, "mlp": 32, "heads": 2, "depth": 1}
@@ -51,7 +51,9 @@ def small_metrics(folder: Path) -> Mapping[str, Metric]:
     torch.save(torch.nn.Linear(96, 1).state_dict(), folder / "head.pth")
     small = {"width": 28, "layers": 1, "heads": 2, "text_width": 8, "text_layers": 1, "text_heads": 2, "features": 12}
     (folder / "viclip").mkdir()
-    torch.save({"model": drawn(ViClip(Sizes(**small))).state_dict()}, folder / "viclip" / "model.pth")
+    torch.save(
+        {"model": randomize_weights(ViClip(ViClipConfig(**small))).state_dict()}, folder / "viclip" / "model.pth"
+    )
     (folder / "viclip" / "config.json").write_text(json.dumps(small))
     made = [
         Mawe(flow="dis", size=0),
@@ -78,11 +80,11 @@ def small_metrics(folder: Path) -> Mapping[str, Metric]:
         AppearanceStyle(weights=CLIP),
     ]
     found = {metric.info.name: metric for metric in made}
-    assert set(BUILT_IN) - set(found) <= {"tcuts", *OWN_TESTS}
+    assert set(BUILT_IN) - set(found) <= {"tcuts", *TESTED_SEPARATELY}
     return found
 
 
-def drawn(network: torch.nn.Module) -> torch.nn.Module:
+def randomize_weights(network: torch.nn.Module) -> torch.nn.Module:
     """Returns the network with random weights where it starts with zeros."""
     for parameter in network.parameters():
         torch.nn.init.normal_(parameter, std=0.2)

@@ -31,7 +31,7 @@ from bench.planning.common_format import VideoSpec, common_spec, nearly_equal, s
 from bench.store.external_videos import stated_rate
 from bench.store.records import Record
 from metrics.api import MetricInfo
-from metrics.features.hub_models import HUB
+from metrics.features.hub_models import HUB_PREFIX
 
 MAX_TIED_FRACTION = 0.5
 """If a larger fraction of the ranked models shares the best mean, none is marked as best."""
@@ -383,7 +383,7 @@ def _describe_substitute_models(columns: Sequence[MetricInfo], finished: Sequenc
         if name == "clip" and any(str(entry.get("weights")).startswith(TOY_WEIGHTS_PREFIX) for entry in settings):
             yield f"{column.title} uses our toy model, which knows only the synthetic dataset."
         models = {str(entry.get("model")) for entry in settings} if name == "clip" else set()
-        if others := sorted(model for model in models if model.startswith(HUB)):
+        if others := sorted(model for model in models if model.startswith(HUB_PREFIX)):
             yield f"{column.title} uses {join_words(others)}; papers use OpenAI's CLIP."
 
 

@@ -18,7 +18,7 @@ from bench.store.external_videos import stated_rate
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import RunInfo
 from metrics.api import MetricInfo, mean_or_none
-from metrics.vbench.long import moving_clips
+from metrics.vbench.long import count_dynamic_clips
 
 DYNAMIC_DEGREE = "dynamic_degree"
 """The metric whose series shows which clips move."""
@@ -100,7 +100,7 @@ def _add_moving_fraction(record: Record) -> Record:
     rate = stated_rate(record)
     if record.status != "ok" or score is None or not score.series or not rate:
         return record
-    moving, clips = moving_clips(score.series, record.num_frames, rate)
+    moving, clips = count_dynamic_clips(score.series, record.num_frames, rate)
     if clips < 2:
         return record
     fraction = StoredScore(

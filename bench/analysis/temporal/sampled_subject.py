@@ -10,7 +10,7 @@ import cv2
 import numpy as np
 
 from metrics.api import Accumulator, Frames, Metric, MetricInfo, Score, Series
-from metrics.features.base import listed
+from metrics.features.base import to_json_list
 from metrics.features.networks import DinoFeatures
 from metrics.vbench.consistency import SubjectConsistency
 
@@ -72,7 +72,7 @@ class _SampledAccumulator:
         series = {name: interpolate_series(values, list(samples)) for name, values in score.series.items()}
         if len(samples) > 1:  # the similarity to the first frame starts at 1
             similarity = np.array([1.0, *score.series["first"]], dtype=np.float64)
-            series["first"] = listed(np.interp(np.arange(1, self._num_frames), list(samples), similarity))
+            series["first"] = to_json_list(np.interp(np.arange(1, self._num_frames), list(samples), similarity))
         return replace(score, series=series)
 
 
@@ -85,7 +85,7 @@ def interpolate_series(values: Sequence[float | None], indices: Sequence[int]) -
     """
     if not len(values):
         return []
-    return listed(np.interp(np.arange(1, indices[-1] + 1), indices[1:], np.array(values, dtype=np.float64)))
+    return to_json_list(np.interp(np.arange(1, indices[-1] + 1), indices[1:], np.array(values, dtype=np.float64)))
 
 
 def _shrink(frame: Frames) -> Frames:

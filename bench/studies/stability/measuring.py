@@ -12,7 +12,7 @@ from bench.studies.stability.labels import Label
 from metrics.api import Metric
 from metrics.decoding import VideoReader
 from metrics.features.base import VideoFacts
-from metrics.features.cache import FeatureCache, KeptFeatures, content_hash
+from metrics.features.cache import CachedFeatures, FeatureCache, content_hash
 from metrics.files import score_file
 from metrics.motion.stillness import Stillness
 from metrics.registry import resolve_metrics
@@ -45,7 +45,7 @@ def measure_video(folder: Path, label: Label, metric: Degradation, cache: Featur
     probe = reader.probe()
     if not probe.fps_known:
         raise ConfigError(f"{path} has no frame rate, so its onset cannot be compared with a label. Use a video file.")
-    kept = KeptFeatures(cache, content_hash(path), prompt="")
+    kept = CachedFeatures(cache, content_hash(path), prompt="")
     features = metric.features_at(probe.fps)
     tables = kept.find({"degradation": metric}, probe.fps)
     length = cache.get(kept.content, FRAME_COUNT)

@@ -30,7 +30,7 @@ from generators.weights.table import weights_table
 from metrics.features.amt import AmtS
 from metrics.features.dino import VisionTransformer
 from metrics.features.musiq import Musiq
-from metrics.features.viclip import Sizes, ViClip
+from metrics.features.viclip import ViClip, ViClipConfig
 
 HEADS = {"cross_attention_dim": 1024, "attention_head_dim": 64}
 IMAGE_VAE = {"block_out_channels": (128, 256, 512, 512), "layers_per_block": 2}
@@ -90,7 +90,7 @@ T5 = {"d_model": 4096, "d_ff": 10240, "num_layers": 24, "num_heads": 64, "feed_f
         pytest.param(lambda: open_clip.CLIP(**open_clip.get_model_config("ViT-B-32-quickgelu")), 4, 605, id="CLIP"),
         pytest.param(Musiq, 4, 108, id="MUSIQ"),
         pytest.param(AmtS, 4, 12, id="AMT-S"),
-        pytest.param(lambda: ViClip(Sizes()), 4, 1710, id="ViCLIP"),
+        pytest.param(lambda: ViClip(ViClipConfig()), 4, 1710, id="ViCLIP"),
         pytest.param(lambda: VisionTransformer(768, 12, 12, 16, 14, 3072), 4, 343, id="DINO"),
     ],
 )

@@ -12,7 +12,7 @@ from generators.weights import resolve_weights
 from metrics.aggregation.drift import DRIFTS, bind_window
 from metrics.errors import WeightsError
 from metrics.features.base import VideoFacts
-from metrics.features.dino import VisionTransformer, load_dino, position_table, sizes_of
+from metrics.features.dino import VisionTransformer, infer_architecture, interpolate_positions, load_dino
 from metrics.features.networks import DinoFeatures
 from metrics.scoring import VideoScorer
 from metrics.vbench.consistency import BackgroundConsistency, SubjectConsistency, consistency, lag_curve, similarities
@@ -121,16 +121,16 @@ def test_negative_cosines_count_as_zero():
 
 def test_architecture_is_inferred_from_the_checkpoint():
     sizes = {"width": 64, "depth": 2, "heads": 1, "patch": 8, "table": 4, "mlp": 96, "scaled": True}
-    assert sizes_of(VisionTransformer(**sizes).state_dict()) == sizes
+    assert infer_architecture(VisionTransformer(**sizes).state_dict()) == sizes
 
 
 def test_position_table_is_interpolated_unless_the_image_fits():
     table = torch.randn(1, 1 + 16, 8, generator=torch.Generator().manual_seed(0))
-    assert position_table(table, 4, 4, square=True) is table
-    shifted = position_table(table, 4, 4, square=False)
+    assert interpolate_positions(table, 4, 4, square=True) is table
+    shifted = interpolate_positions(table, 4, 4, square=False)
     assert shifted.shape == table.shape
     assert not torch.allclose(shifted, table)
-    assert position_table(table, 4, 7, square=False).shape == (1, 1 + 28, 8)
+    assert interpolate_positions(table, 4, 7, square=False).shape == (1, 1 + 28, 8)
 
 
 def test_background_consistency_uses_vbench_preprocessing(tmp_path):

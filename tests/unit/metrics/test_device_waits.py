@@ -16,7 +16,7 @@ from baselines.opensora_plan.continuation import denoise
 from generators.streaming_t2v.method import StreamingT2VRefined
 from metrics.alignment.clip import ClipScore
 from metrics.features.musiq import patch_tokens
-from metrics.features.viclip import Sizes, ViClip
+from metrics.features.viclip import ViClip, ViClipConfig
 from metrics.motion.mawe import Mawe
 from metrics.motion.stillness import Stillness
 from metrics.scoring import VideoScorer
@@ -42,7 +42,7 @@ def write_tiny_viclip(folder: Path) -> str:
     sizes = {"width": 28, "layers": 1, "heads": 2, "text_width": 8, "text_layers": 1, "text_heads": 2, "features": 12}
     (folder / "config.json").write_text(json.dumps(sizes))
     torch.manual_seed(0)
-    save_file(ViClip(Sizes(**sizes)).state_dict(), folder / "viclip.safetensors")
+    save_file(ViClip(ViClipConfig(**sizes)).state_dict(), folder / "viclip.safetensors")
     return str(folder / "viclip.safetensors")
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from metrics.api import AssumedFps
 from metrics.errors import SettingError, WeightsError
-from metrics.features.cache import FeatureCache, KeptFeatures
+from metrics.features.cache import CachedFeatures, FeatureCache
 from metrics.scoring import VideoScorer
 from metrics.stability import siglip
 from metrics.stability.degradation import Degradation
@@ -141,7 +141,7 @@ def test_cached_features_are_not_reused_at_another_frame_rate(tmp_path):
     scorer = VideoScorer(metrics, "", FPS)
     scorer.update(make_still(0, 2))
     scorer.compute()
-    kept = KeptFeatures(FeatureCache(tmp_path), "video", "")
+    kept = CachedFeatures(FeatureCache(tmp_path), "video", "")
     kept.keep(scorer.tables, {})
     assert kept.find(metrics, FPS).keys() == scorer.tables.keys()
     assert kept.find(metrics, 2 * FPS) == {}

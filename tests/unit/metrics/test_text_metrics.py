@@ -14,7 +14,7 @@ from metrics.api import PromptSchedule, StyledPrompt
 from metrics.errors import WeightsError
 from metrics.features import viclip
 from metrics.features.networks import ViClipFeatures
-from metrics.features.viclip import Sizes, ViClip, middle_frames
+from metrics.features.viclip import ViClip, ViClipConfig, sample_frame_indices
 from metrics.scoring import VideoScorer
 from metrics.vbench.text import AppearanceStyle, OverallConsistency
 from tests.parity.seeded import fill
@@ -27,7 +27,7 @@ SIZES = {"width": 28, "layers": 1, "heads": 2, "text_width": 8, "text_layers": 1
 def checkpoint(tmp_path_factory):
     """A tiny checkpoint in the official format, with its sizes in config.json."""
     folder = tmp_path_factory.mktemp("viclip")
-    torch.save({"model": fill(ViClip(Sizes(**SIZES)), "viclip").state_dict()}, folder / "released.pth")
+    torch.save({"model": fill(ViClip(ViClipConfig(**SIZES)), "viclip").state_dict()}, folder / "released.pth")
     (folder / "config.json").write_text(json.dumps(SIZES | {"model_type": "of someone else"}))
     return str(folder / "released.pth")
 
@@ -48,15 +48,15 @@ def test_score_does_not_depend_on_chunking_or_spooling(checkpoint, monkeypatch):
     metric, frames = OverallConsistency(checkpoint), make_moving_frames(20)
     whole = compute_scores({"it": metric}, "a red ball", frames)[0]["it"]
     assert -1 < whole.value < 1
-    monkeypatch.setattr(viclip, "HELD_FRAMES", 3)
+    monkeypatch.setattr(viclip, "MAX_BUFFERED_FRAMES", 3)
     assert compute_scores({"it": metric}, "a red ball", frames, 3)[0]["it"] == whole
-    chosen = frames[middle_frames(20)]
+    chosen = frames[sample_frame_indices(20)]
     assert compute_scores({"it": metric}, "a red ball", chosen)[0]["it"].value == whole.value
     assert compute_scores({"it": metric}, "a red ball", frames[::-1])[0]["it"].value != whole.value
 
 
 def test_buffered_frames_are_spooled_to_disk(checkpoint, monkeypatch):
-    monkeypatch.setattr(viclip, "HELD_FRAMES", 3)
+    monkeypatch.setattr(viclip, "MAX_BUFFERED_FRAMES", 3)
     running = ViClipFeatures(checkpoint).load().begin("")
     running.update(make_moving_frames(2))
     assert len(running._held) == 1

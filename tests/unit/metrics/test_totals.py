@@ -3,7 +3,7 @@
 import pytest
 
 from metrics.aggregation.totals import Formula, totals
-from metrics.vbench.totals import DIMENSIONS, LONG, SEMANTIC, weighted
+from metrics.vbench.totals import DIMENSIONS, LONG, SEMANTIC, build_total_formula
 from tests.support.vbench_totals import compute_vbench_totals
 
 MAX_SCORES = {name: high for name, (_, high) in DIMENSIONS.items()}
@@ -37,7 +37,7 @@ def test_a_missing_dimension_leaves_no_total_and_is_named():
 
 def test_the_total_of_six_dimensions():
     printed = dict(zip(LONG, (96.43, 96.59, 98.91, 39.86, 50.76, 58.65), strict=True))
-    total = weighted("total", LONG, 100)
+    total = build_total_formula("total", LONG, 100)
     assert round(totals(printed, [total])["total"].value, 2) == 75.94  # arXiv:2512.04678, Table 2, SkyReels-V2
     assert totals({**printed, "motion_smoothness": None}, [total])["total"].missing == ("motion_smoothness",)
 

@@ -28,7 +28,7 @@ from bench.reporting.tables.protocol import format_protocol_text
 from bench.store.records import ChunkTime, StoredScore
 from bench.store.store import Store
 from metrics.api import MetricInfo
-from metrics.vbench.long import moving_clips
+from metrics.vbench.long import count_dynamic_clips
 from metrics.vbench.totals import DIMENSIONS
 from tests.conftest import handed
 from tests.support.stores import PROMPTS, info, record
@@ -378,8 +378,8 @@ def test_exported_results_can_be_imported(tmp_path: Path) -> None:
 def test_vbench_longs_dynamic_degree_is_read_from_the_stored_series(tmp_path: Path) -> None:
     pairs = [9.0] * 16 + [1.0] * 15  # 32 frames, 8 a second: the first of two clips moves
     series = {"top5": pairs, "frame": list(range(31)), "step": [1.0], "threshold": [6.0]}
-    assert moving_clips(series, 32, 8.0) == (1, 2)
-    assert moving_clips({**series, "threshold": [None]}, 32, 8.0) == (0, 0)
+    assert count_dynamic_clips(series, 32, 8.0) == (1, 2)
+    assert count_dynamic_clips({**series, "threshold": [None]}, 32, 8.0) == (0, 0)
     store = write_scored_run(tmp_path / "a")
     about = store.info()
     store.open(replace(about, metrics=(MetricInfo("dynamic_degree", "Dynamic", "", "higher", "3"),)))

@@ -21,7 +21,7 @@ from bench.store.records import Record, StoredScore
 from metrics.api import Score, metric
 from metrics.errors import WeightsError
 from metrics.features.base import FeatureReader
-from metrics.features.cache import FeatureCache, KeptFeatures
+from metrics.features.cache import CachedFeatures, FeatureCache
 
 FRAMES = np.full((6, 8, 8, 3), 7, np.uint8)
 PASSES: list[str] = []
@@ -85,7 +85,7 @@ class Faulty(Brightness):
 CATALOG = Catalog({}, {cls.info.name: Plugin(cls, cls.info, "here") for cls in (Brightness, Faulty)}, {})
 
 
-def scored(metrics: dict[str, dict[str, Any]], features: KeptFeatures | None = None) -> dict[str, StoredScore]:
+def scored(metrics: dict[str, dict[str, Any]], features: CachedFeatures | None = None) -> dict[str, StoredScore]:
     board = Scorer(CATALOG).begin(metrics, "a ball", 8.0, features)
     board.update(FRAMES[:4])
     board.update(FRAMES[4:])
@@ -104,7 +104,7 @@ def scored(metrics: dict[str, dict[str, Any]], features: KeptFeatures | None = N
 def test_a_metric_that_fails_keeps_the_others(
     tmp_path: Path, where: str, status: str, reason: str, cached: bool
 ) -> None:
-    features = KeptFeatures(FeatureCache(tmp_path), "content", "a ball") if cached else None
+    features = CachedFeatures(FeatureCache(tmp_path), "content", "a ball") if cached else None
     scores = scored({"faulty": {"where": where}, "brightness": {}}, features)
     assert list(scores) == ["faulty", "brightness"]
     assert (scores["faulty"].status, scores["faulty"].value) == (status, None)
@@ -116,10 +116,10 @@ def test_a_metric_that_fails_keeps_the_others(
 def test_cached_features_are_not_computed_again(tmp_path: Path) -> None:
     PASSES.clear()
     cache = FeatureCache(tmp_path)
-    first = scored({"brightness": {}}, KeptFeatures(cache, "content", "a ball"))
-    assert scored({"brightness": {}}, KeptFeatures(cache, "content", "a ball")) == first
+    first = scored({"brightness": {}}, CachedFeatures(cache, "content", "a ball"))
+    assert scored({"brightness": {}}, CachedFeatures(cache, "content", "a ball")) == first
     assert len(PASSES) == 1
-    scored({"brightness": {}}, KeptFeatures(cache, "another video", "a ball"))
+    scored({"brightness": {}}, CachedFeatures(cache, "another video", "a ball"))
     scored({"brightness": {}})
     assert len(PASSES) == 3
 

@@ -24,7 +24,7 @@ from metrics.continuity.seams import Seams
 from metrics.errors import WeightsError
 from metrics.features.flow_statistics import DisStatisticsPass, FlowStatisticsPass
 from metrics.flow.estimators import load_estimator
-from metrics.flow.raft import RELEASES, released
+from metrics.flow.raft import RELEASES, get_torchvision_weights
 from metrics.motion.stillness import Stillness
 from metrics.runtime import availability
 
@@ -141,7 +141,7 @@ def test_dis_without_torch_equals_dis_with_torch(size):
 
 @pytest.mark.parametrize("network", RELEASES)
 def test_raft_checkpoints_are_those_of_torchvision(network):
-    official = released(network)
+    official = get_torchvision_weights(network)
     assert (RELEASES[network].url, RELEASES[network].megabytes) == (official.url, round(official.meta["_file_size"], 1))
 
 

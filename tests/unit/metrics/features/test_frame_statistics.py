@@ -7,7 +7,13 @@ import numpy as np
 import pytest
 
 from metrics.features.area_resize import downscale_area
-from metrics.features.frame_statistics import LUMA, THUMBNAIL, FrameStatistics, exposures, thumbnail
+from metrics.features.frame_statistics import (
+    LUMA_WEIGHTS,
+    THUMBNAIL_SIDE,
+    FrameStatistics,
+    make_thumbnail,
+    measure_exposure,
+)
 
 SIZES = [(480, 832), (512, 512), (300, 304), (48, 32), (17, 40)]
 """Height and width, pixels: shrunk by fractions, by whole numbers and not at all."""
@@ -33,8 +39,8 @@ def test_frames_are_measured_together_as_one_by_one(size: tuple[int, int]) -> No
 @pytest.mark.parametrize("size", [*SIZES, (32, 32), (64, 32), (8, 8), (720, 1280)])
 def test_thumbnails_are_those_of_opencv(size: tuple[int, int]) -> None:
     for frame in frames_of(*size)[:2]:
-        expected = cv2.resize(frame, (THUMBNAIL, THUMBNAIL), interpolation=cv2.INTER_AREA)
-        np.testing.assert_array_equal(thumbnail(frame), expected)
+        expected = cv2.resize(frame, (THUMBNAIL_SIDE, THUMBNAIL_SIDE), interpolation=cv2.INTER_AREA)
+        np.testing.assert_array_equal(make_thumbnail(frame), expected)
 
 
 @pytest.mark.parametrize("size", [*SIZES, (129, 7), (2, 3)])
@@ -44,10 +50,10 @@ def test_exposure_is_that_of_whole_frames_at_once(size: tuple[int, int]) -> None
     for frame in frames:
         largest, smallest = frame.max(axis=2), frame.min(axis=2)
         saturation = cv2.mean(cv2.divide(largest - smallest, np.maximum(largest, 1), dtype=cv2.CV_32F))[0]
-        luma = cv2.transform(frame.astype(np.float32), np.array([LUMA], np.float32))
-        mean, contrast = np.dot(LUMA, cv2.mean(frame)[:3]), cv2.meanStdDev(luma)[1][0, 0]
+        luma = cv2.transform(frame.astype(np.float32), np.array([LUMA_WEIGHTS], np.float32))
+        mean, contrast = np.dot(LUMA_WEIGHTS, cv2.mean(frame)[:3]), cv2.meanStdDev(luma)[1][0, 0]
         expected = (mean / 255, saturation, (largest >= 252).mean(), (largest <= 3).mean(), contrast / 255)
-        assert exposures(frame[None])[0] == expected
+        assert measure_exposure(frame[None])[0] == expected
 
 
 @pytest.mark.parametrize("short", [257, 288, 320, 384, 480, 512, 576, 704, 720, 1080])

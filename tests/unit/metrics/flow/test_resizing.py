@@ -9,7 +9,7 @@ import torch
 from torch.nn import functional
 
 from metrics.flow import resizing
-from metrics.flow.resizing import resize_frames, summed
+from metrics.flow.resizing import interpolate_exactly, resize_frames
 
 # Of the frames below, first noise, then black and white, as release 56d0f12 resized them with one thread of torch.
 RELEASED = {
@@ -58,7 +58,7 @@ def test_opencv_and_the_spelt_out_sum_agree(size):
     for frames in drawn((60, 90), seed=1):
         assert resizing.opencv_agrees((60, 90), size)
         places = np.arange(3 * size[0] * size[1], dtype=np.int32)
-        plain = np.stack([np.rint(summed(frame, places, *size)).reshape(*size, 3) for frame in frames])
+        plain = np.stack([np.rint(interpolate_exactly(frame, places, *size)).reshape(*size, 3) for frame in frames])
         plain = torch.from_numpy(plain.astype(np.uint8)).permute(0, 3, 1, 2)
         assert torch.equal(resize_frames(frames, size), plain)
         near = functional.interpolate(torch.from_numpy(frames).permute(0, 3, 1, 2).float(), size, mode="bilinear")
