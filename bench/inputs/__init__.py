@@ -1,1 +1,1 @@
-"""Videos made elsewhere: the files, lists and manifests that people bring."""
+"""Finds and reads user input: external videos, manifests and prompt lists."""

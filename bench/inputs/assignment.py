@@ -1,6 +1,6 @@
-"""Assigns a row, a prompt and a seed to each external video.
+"""Assigns a model, a prompt and a seed to each external video.
 
-Prompts and seeds come from a manifest or a prompt file; rows from the manifest, the command or the folder.
+Prompts and seeds come from a manifest or a prompt list. The model comes from the manifest, `--method` or the folder.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from metrics.decoding.sources import absolute_path
 
 @dataclass(frozen=True)
 class Assignment:
-    """Row, prompt and seed of an external video."""
+    """An external video with its model, prompt and seed. `row` is the model's method name."""
 
     video: VideoEntry
     row: str
@@ -34,7 +34,7 @@ class Assignment:
 
     @property
     def by_position(self) -> tuple[Positional, ...]:
-        """Which of the prompt and the seed follow from the video's position only."""
+        """The fields, out of prompt and seed, that were inferred only from the order of the files."""
         positional: list[Positional] = []
         if self.video.in_list_order:
             positional.append("prompt")
@@ -43,139 +43,168 @@ class Assignment:
         return tuple(positional)
 
 
-def assign_to_run(named: Sequence[tuple[VideoEntry, str]], run: RunInfo) -> tuple[list[Assignment], tuple[str, ...]]:
-    """Returns the placement of the videos whose prompt and seed the run has, and a note about the others.
+def assign_to_run(videos: Sequence[tuple[VideoEntry, str]], run: RunInfo) -> tuple[list[Assignment], tuple[str, ...]]:
+    """Assign external videos to the prompts and seeds of an existing run.
 
-    A prompt is found by its id, or by its text, spacing aside; several that begin with the same text, by their ids
-    alone. Seeds that are not stated are taken in order.
+    A prompt is matched by its id, or by its text with whitespace normalized. Prompts that begin with the same text are
+    matched by id only. Videos without a stated seed take the run's seeds in order.
+
+    Args:
+        videos: each video with its method name.
+        run: the run that the videos join.
+
+    Returns:
+        The assignments, and a note about the videos that were skipped, if any.
+
+    Raises:
+        ConfigError: no video matches a prompt and a seed of the run.
     """
-    texts = Counter(normalize_prompt(prompt.text) for prompt in run.prompts)
-    by_text = {
-        normalize_prompt(prompt.text): prompt for prompt in run.prompts if texts[normalize_prompt(prompt.text)] == 1
-    }
+    text_counts = Counter(normalize_prompt(prompt.text) for prompt in run.prompts)
+    by_text = {normalize_prompt(prompt.text): prompt for prompt in run.prompts}
+    by_text = {text: prompt for text, prompt in by_text.items() if text_counts[text] == 1}
     by_id = {prompt.id: prompt for prompt in run.prompts}
-    places, left_out, taken = [], [], Counter[tuple[str, str]]()
-    for video, row in _apply_seed_hints(named, run.seeds):
+    seed_by_sample = dict(enumerate(run.seeds, start=1))
+    sample_counts: Counter[tuple[str, str]] = Counter()
+    assignments = []
+    skipped = []
+    for video, method in _apply_seed_hints(videos, run.seeds):
         text = video.prompt.strip()
         prompt = (
             by_id.get(text) or by_text.get(normalize_prompt(text)) or by_text.get(normalize_prompt(video.score_prompt))
         )
         if prompt is None:
-            left_out.append(
-                f"{escape_text(video.path)} ({f'prompt {escape_text(text)[:60]!r}' if text else 'no prompt'})"
-            )
+            reason = f"prompt {escape_text(text)[:60]!r}" if text else "no prompt"
+            skipped.append(f"{escape_text(video.path)} ({reason})")
             continue
-        prompt = replace(_build_prompt(video), id=prompt.id) if video.score_prompt else prompt
-        taken[row, prompt.text_hash] += 1
-        count = taken[row, prompt.text_hash]
-        seed = _parse_stated_seed(video) if video.seed.strip() else dict(enumerate(run.seeds, start=1)).get(count)
+        if video.score_prompt:
+            prompt = replace(_build_prompt(video), id=prompt.id)
+        sample_counts[method, prompt.text_hash] += 1
+        sample = sample_counts[method, prompt.text_hash]
+        seed = _parse_stated_seed(video) if video.seed.strip() else seed_by_sample.get(sample)
         if seed is not None and seed in run.seeds:
-            places.append(Assignment(video, row, prompt, seed))
+            assignments.append(Assignment(video, method, prompt, seed))
         else:
-            left_out.append(f"{escape_text(video.path)} (seed {video.seed.strip() or count})")
-    if not places:
+            skipped.append(f"{escape_text(video.path)} (seed {video.seed.strip() or sample})")
+    if not assignments:
         raise ConfigError(
-            f"none of these videos has a prompt and seed of {run.name} ({run.prompt_set}, seeds "
-            f"{', '.join(map(str, run.seeds))}): {abbreviate(left_out)}. Name the run's prompts, by text or id, with "
-            "--prompts or in a manifest, or choose another folder with --out"
+            f"none of these videos matches a prompt and seed of {run.name} ({run.prompt_set}, seeds "
+            f"{', '.join(map(str, run.seeds))}): {abbreviate(skipped)}. Give the run's prompts, by text or id, with "
+            "--prompts or in a manifest, or choose another results folder with --out"
         )
-    note = f"{len(left_out)} videos have no prompt and seed of {run.name} and are left out: {abbreviate(left_out)}"
-    return places, (note,) if left_out else ()
+    if not skipped:
+        return assignments, ()
+    note = f"skipped {len(skipped)} videos that match no prompt and seed of {run.name}: {abbreviate(skipped)}"
+    return assignments, (note,)
 
 
-def assign_standalone(named: Sequence[tuple[VideoEntry, str]], run: RunInfo | None) -> list[Assignment]:
-    """Returns the placement of every video; prompts get the ids they have in the folder, or numbers in order.
+def assign_standalone(videos: Sequence[tuple[VideoEntry, str]], run: RunInfo | None) -> list[Assignment]:
+    """Assign prompt ids and seeds to videos whose results folder has only external videos.
 
-    Seeds that are not stated are counted: the second video of a row and prompt has seed 1.
+    A prompt keeps the id that it already has in `run`, and new prompts are numbered in order. A video without a prompt
+    uses its file name as the id. Videos without a stated seed are counted from 0, per model and prompt.
+
+    Args:
+        videos: each video with its method name.
+        run: the run in the results folder, or None if the folder is new.
     """
-    named = _apply_seed_hints(named)
+    videos = _apply_seed_hints(videos)
     ids = {prompt.text_hash: prompt.id for prompt in run.prompts} if run is not None else {}
-    prompts, unknown = [_build_prompt(video) for video, _ in named], defaultdict[str, list[str]](list)
-    for (video, row), prompt in zip(named, prompts, strict=True):
+    prompts = [_build_prompt(video) for video, _ in videos]
+    paths_without_prompt: dict[str, list[str]] = defaultdict(list)
+    for (video, method), prompt in zip(videos, prompts, strict=True):
         if not prompt.text:
-            unknown[row].append(video.path)
-    names = {row: _choose_unique_names(paths) for row, paths in unknown.items()}
-    places, taken = [], Counter[tuple[str, str]]()
-    for (video, row), prompt in zip(named, prompts, strict=True):
-        name = ids.setdefault(prompt.text_hash, f"p{len(ids) + 1:03d}") if prompt.text else names[row][video.path]
-        seed = _parse_stated_seed(video) if video.seed.strip() else taken[row, prompt.text_hash]
-        taken[row, prompt.text_hash] += bool(prompt.text)  # a video whose prompt is unknown has no sibling
-        places.append(Assignment(video, row, replace(prompt, id=name), seed))
-    return places
+            paths_without_prompt[method].append(video.path)
+    names = {method: _choose_unique_names(paths) for method, paths in paths_without_prompt.items()}
+
+    sample_counts: Counter[tuple[str, str]] = Counter()
+    assignments = []
+    for (video, method), prompt in zip(videos, prompts, strict=True):
+        seed = _parse_stated_seed(video) if video.seed.strip() else sample_counts[method, prompt.text_hash]
+        if prompt.text:
+            prompt_id = ids.setdefault(prompt.text_hash, f"p{len(ids) + 1:03d}")
+            sample_counts[method, prompt.text_hash] += 1
+        else:  # Videos without a prompt are not samples of a common prompt, so they are not counted.
+            prompt_id = names[method][video.path]
+        assignments.append(Assignment(video, method, replace(prompt, id=prompt_id), seed))
+    return assignments
 
 
 def _apply_seed_hints(
-    named: Sequence[tuple[VideoEntry, str]], allowed: Collection[int] | None = None
+    videos: Sequence[tuple[VideoEntry, str]], allowed: Collection[int] | None = None
 ) -> list[tuple[VideoEntry, str]]:
-    """Return the videos with their seed hints as seeds, for each row and prompt whose videos all have different hints.
+    """Use seed hints as seeds, for each model and prompt whose videos all have different hints.
 
     Args:
-        named: each video with its row.
-        allowed: the seeds of the run that the videos join; None if any seed is allowed.
+        videos: each video with its method name.
+        allowed: the seeds of the run that the videos join, or None if any seed is allowed.
     """
-    samples: dict[tuple[str, str], list[int]] = defaultdict(list)
-    for index, (video, row) in enumerate(named):
+    groups: dict[tuple[str, str], list[int]] = defaultdict(list)
+    for index, (video, method) in enumerate(videos):
         if video.prompt:
-            samples[row, normalize_prompt(video.score_prompt or video.prompt)].append(index)
-    seeded = list(named)
-    for indices in samples.values():
-        videos = [named[index][0] for index in indices]
-        hints = {video.seed_hint for video in videos if video.seed_hint is not None and not video.seed.strip()}
-        if len(hints) == len(videos) and (allowed is None or hints <= set(allowed)):
-            for index, video in zip(indices, videos, strict=True):
-                seeded[index] = (replace(video, seed=str(video.seed_hint)), named[index][1])
+            groups[method, normalize_prompt(video.score_prompt or video.prompt)].append(index)
+    seeded = list(videos)
+    for (method, _), indices in groups.items():
+        samples = [videos[index][0] for index in indices]
+        hints = {video.seed_hint for video in samples if video.seed_hint is not None and not video.seed.strip()}
+        if len(hints) == len(samples) and (allowed is None or hints <= set(allowed)):
+            for index, video in zip(indices, samples, strict=True):
+                seeded[index] = (replace(video, seed=str(video.seed_hint)), method)
     return seeded
 
 
 def _build_prompt(video: VideoEntry) -> Prompt:
-    """Returns the prompt of a video without an id; changes begin at frames by now (`bench.planning.external`)."""
-    score_prompt, text = video.score_prompt.strip(), video.prompt.strip()
-    changes = tuple(TextChange(int(later.at), later.text) for later in video.texts[1:])
-    scored_by = score_prompt if score_prompt != text else ""
-    return Prompt("", text or score_prompt, video.tags, changes, scored_by, video.style.strip())
+    """Return a video's prompt, without an id. `bench.planning.external` has converted its switch times to frames."""
+    text = video.prompt.strip()
+    score_prompt = video.score_prompt.strip()
+    changes = tuple(TextChange(int(segment.at), segment.text) for segment in video.texts[1:])
+    distinct_score_prompt = score_prompt if score_prompt != text else ""
+    return Prompt("", text or score_prompt, video.tags, changes, distinct_score_prompt, video.style.strip())
 
 
 def _choose_unique_names(paths: Sequence[str]) -> dict[str, str]:
-    """Returns a name for every video of a row without prompts by path: the stem, or more of the path."""
-    places = {path: absolute_path(path) for path in paths}
-    shared = os.path.commonpath([place.parent for place in places.values()])
-    below = {path: place.relative_to(shared).as_posix() for path, place in places.items()}
+    """Return the shortest unique name for each path: its stem, or as much more of the path as is needed."""
+    absolute = {path: absolute_path(path) for path in paths}
+    root = os.path.commonpath([file.parent for file in absolute.values()])
+    relative = {path: file.relative_to(root).as_posix() for path, file in absolute.items()}
     names: dict[str, str] = {}
-    for form in (
+    for candidates in (
         {path: Path(path).stem for path in paths},
-        {path: str(Path(name).with_suffix("")) for path, name in below.items()},
-        below,
+        {path: str(Path(name).with_suffix("")) for path, name in relative.items()},
+        relative,
         {path: path for path in paths},
     ):
-        counts, taken = Counter(form.values()), set(names.values())
-        free = {path: name for path, name in form.items() if counts[name] == 1 and name not in taken}
-        names |= {path: name for path, name in free.items() if path not in names}
+        counts = Counter(candidates.values())
+        used = set(names.values())
+        for path, name in candidates.items():
+            if counts[name] == 1 and name not in used:
+                names.setdefault(path, name)
     return {path: escape_text(names.get(path, path)) for path in paths}
 
 
 def _parse_stated_seed(video: VideoEntry) -> int:
-    word = video.seed.strip()
-    seed = parse_seed(word)
+    text = video.seed.strip()
+    seed = parse_seed(text)
     if seed is None:
         raise ConfigError(
-            f"{escape_text(video.path)}: seed {word!r} is no whole number from 0 to {LARGEST_SEED}; write one, or leave "
-            "it out"
+            f"{escape_text(video.path)}: seed {text!r} is not an integer from 0 to {LARGEST_SEED}. Correct it, or "
+            "leave it empty"
         )
     return seed
 
 
-def reject_duplicates(places: Sequence[Assignment]) -> None:
-    """Raise ConfigError if two videos have the same row, prompt and seed."""
+def reject_duplicates(assignments: Sequence[Assignment]) -> None:
+    """Raise ConfigError if two videos have the same model, prompt and seed."""
     seen: dict[tuple[str, str, int], VideoEntry] = {}
-    for place in places:
-        slot = (place.row, place.prompt.text_hash, place.seed)
-        if place.prompt.text and slot in seen:
-            advice = "give them different seeds, or rows of their own"
-            if columns := find_differing_columns([seen[slot], place.video]):
+    for assignment in assignments:
+        key = (assignment.row, assignment.prompt.text_hash, assignment.seed)
+        if assignment.prompt.text and key in seen:
+            advice = "Give them different seeds or different model names"
+            if columns := find_differing_columns([seen[key], assignment.video]):
                 names = join_words([repr(column) for column in columns])
                 advice += f". They differ in {names}: if a column names the model, rename it to `method`"
             raise ConfigError(
-                f"{escape_text(seen[slot].path)} and {escape_text(place.video.path)} are both of row {place.row!r}, prompt "
-                f"{escape_text(place.prompt.text)!r} and seed {place.seed}: {advice}"
+                f"{escape_text(seen[key].path)} and {escape_text(assignment.video.path)} both have model "
+                f"{assignment.row!r}, prompt {escape_text(assignment.prompt.text)!r} and seed {assignment.seed}. "
+                f"{advice}"
             )
-        seen[slot] = place.video
+        seen[key] = assignment.video

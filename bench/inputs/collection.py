@@ -1,7 +1,7 @@
-"""Collects the videos of a command with their prompts.
+"""Collects the videos that a command names, together with their prompts.
 
-`folders` finds the videos of files, folders and patterns, `manifest` those of a table. Prompts come from the manifest,
-from what lies beside the videos, or from a list: then `pairing` finds out whose is which.
+`folders` resolves files, folders and globs, and `manifest` reads tables of videos. Prompts come from the manifest, from
+files next to the videos, from the videos' metadata, or from a prompt list that `pairing` matches to the file names.
 """
 
 from __future__ import annotations
@@ -47,8 +47,8 @@ from bench.inputs.tables.reader import TABLE_EXTENSIONS
 from bench.inputs.unknown_columns import describe_merged_models
 from metrics.decoding.sources import absolute_path, stored_file
 
-KINDS = CATEGORY_COLUMNS | {"group", "kind", "method", "model", "type"}
-"""Names of columns that say which prompts a folder has; others, such as `winner`, may have its name by chance."""
+GROUPING_COLUMNS = CATEGORY_COLUMNS | {"group", "kind", "method", "model", "type"}
+"""Columns that may select a folder's prompts. Other columns, such as `winner`, may contain its name by chance."""
 
 
 def collect(
@@ -58,197 +58,219 @@ def collect(
     score_prompt: str | Sequence[str] = "",
     names: str = "",
 ) -> list[VideoEntry]:
-    """Returns the videos of a command, at least one, in the order they are scored; says what is left out.
+    """Return the videos to score, in scoring order. Skipped files are reported on stderr.
 
     Args:
-        paths: files, folders of pictures, folders of videos, and patterns; or a manifest.
-        prompts: a prompt list, or texts: for the videos of each folder, or one for all; empty for the lists and
-            metadata that lie in the folders.
-        manifest: a file that `read_manifest` reads; empty for none.
-        score_prompt: a second list, whose texts score the videos in place of the prompts; empty for none.
-        names: how names of videos are built, see `bench.inputs.pairing`; empty to find out.
+        paths: video files, folders of frames, folders of videos and globs, or one manifest.
+        prompts: a prompt list, the prompts themselves, or one prompt for all videos. If empty, prompts are taken from
+            files next to the videos or from the videos' metadata.
+        manifest: a table for `read_manifest`, or an empty string.
+        score_prompt: a second list, whose prompts are used for scoring instead of the generation prompts.
+        names: the pattern of the file names (see `bench.inputs.pairing`). If empty, it is inferred.
 
     Raises:
-        ConfigError: nothing to score, a pattern without a match, or prompts that cannot be paired with the videos.
+        ConfigError: there are no videos, a glob matches nothing, or the prompts cannot be paired with the videos.
     """
     tables = [path for path in paths if Path(path).suffix.lower() in TABLE_EXTENSIONS and Path(path).is_file()]
     if not manifest and paths and len(tables) == len(paths):
         manifest, *paths = paths
     if manifest and paths:
-        raise ConfigError(f"{escape_text(manifest)} names the videos and their prompts itself: give no others with it")
+        raise ConfigError(f"{escape_text(manifest)} already lists the videos. Remove the other paths from the command")
     if manifest:
-        return _checked_manifest(_listed(manifest, prompts, score_prompt, names), manifest)
-    words = [discover_videos(word) for word in paths if word not in tables]  # a shell lists tables between videos
-    if not words:
-        raise ConfigError("no videos to score: give files, folders of pictures, globs, or --manifest FILE")
+        return _check_manifest(_collect_manifest(manifest, prompts, score_prompt, names), manifest)
+
+    sources = [discover_videos(path) for path in paths if path not in tables]  # A shell glob may also match tables.
+    if not sources:
+        raise ConfigError("no videos to score: give video files, folders, globs, or --manifest FILE")
     if tables:
-        log_message(f"note: left out, no videos: {_names_of(tables)}")
+        log_message(f"note: skipped files that are not videos: {_format_file_names(tables)}")
     if prompts:
         entries = read_prompts(prompts, score_prompt)
-        return _paired([video for found in words for video in _videos(found, entries)], entries, _label(prompts), names)
-    if score_prompt and not any(found.metadata or found.prompts for found in words):
-        raise ConfigError("--score-prompt goes with --prompts or --manifest, which say what the videos were made from")
-    videos = []
-    for found in words:
-        if found.metadata is not None:
-            listed = _with_metadata(_videos(found), absolute_path(found.word), found.metadata, score_prompt)
-            videos += _checked_manifest(listed, str(found.metadata))
-        elif found.prompts is not None:
-            entries = read_prompts(str(found.prompts), score_prompt)
-            videos += _paired(_videos(found, entries), entries, str(found.prompts), names)
-        else:
-            videos += [apply_pattern_seed(video, names) for video in _captioned(_videos(found))]
-    return videos
+        videos = [video for source in sources for video in _build_entries(source, entries)]
+        return _pair_with_list(videos, entries, _get_list_label(prompts), names)
+    if score_prompt and not any(source.metadata or source.prompts for source in sources):
+        raise ConfigError("--score-prompt requires the generation prompts. Add --prompts or --manifest")
+    return [video for source in sources for video in _collect_with_local_prompts(source, score_prompt, names)]
 
 
-def _videos(found: DiscoveredVideos, prompts: Sequence[ListedPrompt] = ()) -> list[VideoEntry]:
-    """Returns the videos of a word of the command, and says which files beside them are left out."""
-    word, paths = found.word, found.videos
-    if found.metadata is None:
-        check_subfolders(word, paths, [prompt.text for prompt in prompts])
-    if Path(paths[0]).parent == Path(word):
-        captions = [] if prompts or found.metadata else [find_caption_file(Path(path)) for path in paths]
-        used = {found.metadata, found.prompts, *captions, *(stored_file(Path(path)) for path in paths)}
-        if others := [entry for entry in list_visible_entries(Path(word)) if entry not in used]:
-            log_message(f"note: {escape_text(word)}: left out, no videos: {_names_of(others)}")
-    videos = [VideoEntry(path, folder=row) for path, row in zip(paths, find_model_folders(word, paths), strict=True)]
-    return videos if found.metadata and not prompts else attach_metadata(videos)
+def _build_entries(source: DiscoveredVideos, prompts: Sequence[ListedPrompt] = ()) -> list[VideoEntry]:
+    """Return the entries for one path argument, and report the other files in its folder as skipped."""
+    argument = source.argument
+    paths = source.videos
+    if source.metadata is None:
+        check_subfolders(argument, paths, [prompt.text for prompt in prompts])
+    if Path(paths[0]).parent == Path(argument):
+        captions = [] if prompts or source.metadata else [find_caption_file(Path(path)) for path in paths]
+        used = {source.metadata, source.prompts, *captions, *(stored_file(Path(path)) for path in paths)}
+        if unused := [entry for entry in list_visible_entries(Path(argument)) if entry not in used]:
+            log_message(
+                f"note: {escape_text(argument)}: skipped files that are not videos: {_format_file_names(unused)}"
+            )
+    folders = find_model_folders(argument, paths)
+    videos = [VideoEntry(path, folder=folder) for path, folder in zip(paths, folders, strict=True)]
+    return videos if source.metadata and not prompts else attach_metadata(videos)
 
 
-def _label(prompts: str | Sequence[str]) -> str:
-    """Returns what messages call a list."""
+def _get_list_label(prompts: str | Sequence[str]) -> str:
+    """Return the name of a prompt list in messages."""
     return prompts if isinstance(prompts, str) else "prompts"
 
 
-def _names_of(paths: Iterable[str | Path]) -> str:
-    """Returns the names of the first files of many, and how many more there are."""
+def _format_file_names(paths: Iterable[str | Path]) -> str:
     return abbreviate([escape_text(Path(path).name) for path in paths])
 
 
-# -- a manifest --------------------------------------------------------------------------------------------------------
+# -- Videos from a manifest --------------------------------------------------------------------------------------------
 
 
-def _listed(
-    manifest: str, prompts: str | Sequence[str], score_prompt: str | Sequence[str], names: str
+def _collect_manifest(
+    manifest: str, prompts: str | Sequence[str], score_prompt: str | Sequence[str], name_pattern: str
 ) -> list[VideoEntry]:
-    """Returns the videos of a manifest; where it gives no prompts, they have them from a list.
+    """Return the videos of a manifest, with prompts from a list if one is given.
 
-    An `id` in both says whose is which; else those of each row are paired as in a folder.
+    The manifest and the list are joined on `id` if both have one. Otherwise each model's videos are paired by name.
     """
     folder = absolute_path(Path(manifest).parent)
     videos = [replace(video, folder=folder) for video in read_manifest(Path(manifest))]
     if not prompts:
         return attach_score_prompts(score_prompt, videos, "videos")
     if any(video.prompt for video in videos):
-        raise ConfigError(f"{escape_text(manifest)} gives the prompts itself: leave out --prompts")
-    entries, label = read_prompts(prompts, score_prompt), _label(prompts)
-    if given := _by_id(videos, entries, escape_text(label)):
-        if [prompt.id for prompt in given] in ([*map(str, range(n, n + len(given)))] for n in (0, 1)):
-            _refuse_numbers_of_rows(videos, given, [entry.text for entry in entries])
-        listed = len({entry.text for entry in entries})
-        return [_with_prompt(*both, "the ids in the list", listed) for both in zip(videos, given, strict=True)]
-    rows: dict[str, list[VideoEntry]] = {}
+        raise ConfigError(f"{escape_text(manifest)} already contains prompts. Remove --prompts")
+    entries = read_prompts(prompts, score_prompt)
+    label = _get_list_label(prompts)
+    if matched := _match_by_id(videos, entries, escape_text(label)):
+        _check_ids_against_names(videos, matched, [entry.text for entry in entries])
+        list_size = len({entry.text for entry in entries})
+        return [
+            _apply_listed_prompt(video, entry, "the ids in the list", list_size)
+            for video, entry in zip(videos, matched, strict=True)
+        ]
+    by_method: dict[str, list[VideoEntry]] = {}
     for video in videos:
-        rows.setdefault(video.method, []).append(video)
-    return [video for row in rows.values() for video in _paired(row, entries, label, names)]
+        by_method.setdefault(video.method, []).append(video)
+    return [video for group in by_method.values() for video in _pair_with_list(group, entries, label, name_pattern)]
 
 
-def _checked_manifest(videos: Sequence[VideoEntry], manifest: str) -> list[VideoEntry]:
-    """Return the videos of a manifest, with the prompts that their files store where the manifest has none.
+def _check_manifest(videos: Sequence[VideoEntry], manifest: str) -> list[VideoEntry]:
+    """Check a manifest against the videos' metadata, and fill in missing prompts from the metadata.
 
-    Warns if the manifest seems to put several models into one row.
+    A warning is printed if the manifest seems to list several models as one.
 
     Raises:
         ConfigError: the files contradict the manifest's prompts.
     """
-    # A manifest leaves nothing to names, so the seeds in them are not used.
-    videos = [_with_embedded_prompt(replace(video, seed_hint=None)) for video in attach_metadata(videos)]
+    # A manifest is explicit, so seeds in file names are ignored.
+    videos = [_use_embedded_prompt(replace(video, seed_hint=None)) for video in attach_metadata(videos)]
     check_embedded_prompts(videos, inferred=False)
     if warning := describe_merged_models(videos, manifest):
         log_message(f"warning: {warning}")
     return videos
 
 
-def _by_id(videos: Sequence[VideoEntry], prompts: Sequence[ListedPrompt], label: str) -> list[ListedPrompt]:
-    """Returns the prompt of each video by the id that its manifest gives it; nothing if that or the list has none.
+def _match_by_id(videos: Sequence[VideoEntry], prompts: Sequence[ListedPrompt], label: str) -> list[ListedPrompt]:
+    """Return the prompt with each video's id. Return an empty list if the manifest or the list has no ids.
 
-    Ids are compared as they are typed, or else as numbers.
+    Ids are compared as strings first, and then as integers.
+
+    Raises:
+        ConfigError: an id belongs to no prompt, or to several.
     """
-    columns = [{normalize_column_name(name): value for name, value in video.extra} for video in videos]
-    typed = [own.get("promptid") or own.get("id", "") for own in columns]
-    for form in (str, normalize_integer):
-        ids, of = [*map(form, typed)], dict[str, list[ListedPrompt]]()
+    extra_columns = [{normalize_column_name(name): value for name, value in video.extra} for video in videos]
+    raw_ids = [columns.get("promptid") or columns.get("id", "") for columns in extra_columns]
+    for normalize in (str, normalize_integer):
+        video_ids = list(map(normalize, raw_ids))
+        by_id: dict[str, list[ListedPrompt]] = {}
         for prompt in prompts:
-            of.setdefault(form(prompt.id), []).append(prompt)
-        if not any(ids) or not any(of):
+            by_id.setdefault(normalize(prompt.id), []).append(prompt)
+        if not any(video_ids) or not any(by_id):
             return []
-        several = [own for own in ids if len({prompt.compared for prompt in of.get(own, [])}) != 1 or not own]
-        if not several:
-            return [of[own][0] for own in ids]
+        unresolved = [key for key in video_ids if not key or len({p.comparison_key for p in by_id.get(key, [])}) != 1]
+        if not unresolved:
+            return [by_id[key][0] for key in video_ids]
+    problem = "several prompts" if unresolved[0] in by_id else "no prompt"
     raise ConfigError(
-        f"{label} has {'several prompts' if several[0] in of else 'no prompt'} with the id {several[0]!r} of the "
-        "manifest: give each prompt the id that its videos have"
+        f"{label} has {problem} with the id {unresolved[0]!r}, which the manifest uses. Give each prompt the same id "
+        "as its videos"
     )
 
 
-def _refuse_numbers_of_rows(videos: Sequence[VideoEntry], given: Sequence[ListedPrompt], texts: Sequence[str]) -> None:
-    """Raises ConfigError if names say other prompts than ids do, which may only count the rows of the manifest."""
-    said = None
-    with suppress(ConfigError):  # names that can mean several things speak against nothing
-        said = pair_videos(VideoNames("", tuple(Path(video.path).stem for video in videos)), PromptList("", texts))
-    if said is not None and said.rule != IN_ORDER and said.texts != tuple(prompt.text for prompt in given):
+def _check_ids_against_names(videos: Sequence[VideoEntry], matched: Sequence[ListedPrompt], texts: list[str]) -> None:
+    """Raise ConfigError if the ids may be mere row numbers, and the file names indicate other prompts."""
+    row_numberings = [[str(first + index) for index in range(len(matched))] for first in (0, 1)]
+    if [prompt.id for prompt in matched] not in row_numberings:
+        return
+    by_name = None
+    with suppress(ConfigError):  # Ambiguous names are no evidence against the ids.
+        by_name = pair_videos(VideoNames("", tuple(Path(video.path).stem for video in videos)), PromptList("", texts))
+    if by_name is not None and by_name.rule != IN_ORDER and by_name.texts != tuple(prompt.text for prompt in matched):
         raise ConfigError(
-            "the ids in the manifest may only count its rows, since names of videos say other prompts than they do: "
-            "leave them out, or write the prompts into the manifest"
+            "the ids in the manifest seem to be row numbers, because the file names indicate other prompts. Remove the "
+            "id column, or write the prompts into the manifest"
         )
 
 
-# -- what lies beside videos -------------------------------------------------------------------------------------------
+# -- Prompts that are stored with the videos ---------------------------------------------------------------------------
 
 
-def _with_metadata(
+def _collect_with_local_prompts(
+    source: DiscoveredVideos, score_prompt: str | Sequence[str], name_pattern: str
+) -> list[VideoEntry]:
+    """Return the videos of one path argument, with prompts from its metadata table, prompt list or caption files."""
+    if source.metadata is not None:
+        folder = absolute_path(source.argument)
+        videos = _apply_metadata_table(_build_entries(source), folder, source.metadata, score_prompt)
+        return _check_manifest(videos, str(source.metadata))
+    if source.prompts is not None:
+        entries = read_prompts(str(source.prompts), score_prompt)
+        return _pair_with_list(_build_entries(source, entries), entries, str(source.prompts), name_pattern)
+    return [apply_pattern_seed(video, name_pattern) for video in _attach_captions(_build_entries(source))]
+
+
+def _apply_metadata_table(
     videos: Sequence[VideoEntry], folder: Path, metadata: Path, score_prompt: str | Sequence[str]
 ) -> list[VideoEntry]:
-    """Returns the videos that the table in a folder names, then those of the folder that it does not."""
-    named = [
+    """Return the videos that a folder's metadata table lists, followed by the folder's other videos."""
+    listed = [
         replace(video, folder=folder) if folder in absolute_path(video.path).parents else video
         for video in read_manifest(metadata)
     ]
-    known = {absolute_path(entry.path) for entry in named}
-    others = [video for video in videos if absolute_path(video.path) not in known]
-    if others:
-        unnamed = _names_of([video.path for video in others])
-        log_message(f"warning: {escape_text(str(metadata))} does not name {unnamed}: scored without a prompt")
-    return [*attach_score_prompts(score_prompt, named, "videos"), *others]
+    listed_paths = {absolute_path(video.path) for video in listed}
+    unlisted = [video for video in videos if absolute_path(video.path) not in listed_paths]
+    if unlisted:
+        names = _format_file_names(video.path for video in unlisted)
+        log_message(f"warning: {escape_text(str(metadata))} does not list {names}; scoring without a prompt")
+    return [*attach_score_prompts(score_prompt, listed, "videos"), *unlisted]
 
 
-def _captioned(videos: Sequence[VideoEntry]) -> list[VideoEntry]:
-    """Return videos with the prompts in their sidecar files, or else with those that the videos store."""
-    found = []
+def _attach_captions(videos: Sequence[VideoEntry]) -> list[VideoEntry]:
+    """Give each video the prompt in its caption file, or else the prompt in its metadata."""
+    captioned = []
     for video in videos:
         file = find_caption_file(Path(video.path))
-        text = read_caption(file) if file else ""
-        found.append(replace(video, prompt=text, paired_by="the files beside them") if text else video)
-    check_embedded_prompts(found, inferred=False)
-    found = [_with_embedded_prompt(video) for video in found]
-    without = [video.path for video in found if not video.prompt]
-    if 0 < len(without) < len(found):
-        log_message(f"warning: no text beside {_names_of(without)}: scored without a prompt")
-    return found
+        caption = read_caption(file) if file else ""
+        captioned.append(replace(video, prompt=caption, paired_by="caption files") if caption else video)
+    check_embedded_prompts(captioned, inferred=False)
+    captioned = [_use_embedded_prompt(video) for video in captioned]
+    missing = [video.path for video in captioned if not video.prompt]
+    if 0 < len(missing) < len(captioned):
+        log_message(f"warning: no caption file for {_format_file_names(missing)}; scoring without a prompt")
+    return captioned
 
 
-def _with_embedded_prompt(video: VideoEntry) -> VideoEntry:
-    """Return a video without a prompt with the one that its file stores."""
+def _use_embedded_prompt(video: VideoEntry) -> VideoEntry:
+    """Use the prompt in a video's metadata if the video has no other."""
     if video.prompt or not video.embedded_prompt:
         return video
     return replace(video, prompt=video.embedded_prompt, paired_by=BY_METADATA)
 
 
-# -- a list ------------------------------------------------------------------------------------------------------------
+# -- Prompts from a list -----------------------------------------------------------------------------------------------
 
 
-def _with_prompt(video: VideoEntry, entry: ListedPrompt, paired_by: str, listed: int, seed: str = "") -> VideoEntry:
-    """Returns a video with what a list of so many different prompts says of it."""
+def _apply_listed_prompt(
+    video: VideoEntry, entry: ListedPrompt, paired_by: str, list_size: int, seed: str = ""
+) -> VideoEntry:
+    """Copy a list entry into a video. `list_size` is the number of distinct prompts in the list."""
     return replace(
         video,
         prompt=entry.text,
@@ -258,93 +280,103 @@ def _with_prompt(video: VideoEntry, entry: ListedPrompt, paired_by: str, listed:
         style=entry.style or video.style,
         tags=entry.tags,
         paired_by=paired_by,
-        listed=listed,
+        listed=list_size,
     )
 
 
-def _paired(videos: Sequence[VideoEntry], prompts: Sequence[ListedPrompt], label: str, names: str) -> list[VideoEntry]:
-    """Return the videos of one or several models with the prompts of a list, each model's in the order of the list."""
+def _pair_with_list(
+    videos: Sequence[VideoEntry], prompts: Sequence[ListedPrompt], label: str, name_pattern: str
+) -> list[VideoEntry]:
+    """Pair the videos of one or more models with a prompt list. Each model's videos are returned in list order."""
     if len(prompts) == 1:
-        paired = [_with_prompt(video, prompts[0], "one prompt for all", 1) for video in videos]
+        paired = [_apply_listed_prompt(video, prompts[0], "one prompt for all", 1) for video in videos]
         check_embedded_prompts(paired, inferred=True)
-        return [apply_pattern_seed(video, names) for video in paired]
-    texts = _texts_in_names(prompts, [Path(video.path).stem for video in videos])
-    first_line_of = {text: line for line, text in reversed(list(enumerate(texts)))}
+        return [apply_pattern_seed(video, name_pattern) for video in paired]
+    texts = _choose_texts_to_match(prompts, [Path(video.path).stem for video in videos])
+    first_line_by_text = {text: line for line, text in reversed(list(enumerate(texts)))}
     listing = PromptList(label, texts, [prompt.cells for prompt in prompts])
     paired = []
     pairings = []
-    for model, places in _numbered_on(group_by_model(videos, texts), listing):
-        if names:
-            pairing = pair_videos(model, listing, names)
+    for model, indices in _merge_consecutive_folders(group_by_model(videos, texts), listing):
+        if name_pattern:
+            pairing = pair_videos(model, listing, name_pattern)
         else:
-            embedded = [videos[place].embedded_prompt for place in places]
-            pairing = pair_by_embedded_prompts(embedded, model, listing) or _in_category(model, listing)
+            embedded = [videos[index].embedded_prompt for index in indices]
+            pairing = pair_by_embedded_prompts(embedded, model, listing) or _pair_within_category(model, listing)
         pairings.append((model, pairing))
-        lines = [first_line_of[text] for text in pairing.texts]
-        for line, place, seed in sorted(zip(lines, places, pairing.seeds or [""] * len(lines), strict=True)):
-            video = _with_prompt(videos[place], prompts[line], pairing.rule, len(first_line_of), seed)
+        lines = [first_line_by_text[text] for text in pairing.texts]
+        for line, index, seed in sorted(zip(lines, indices, pairing.seeds or [""] * len(lines), strict=True)):
+            video = _apply_listed_prompt(videos[index], prompts[line], pairing.rule, len(first_line_by_text), seed)
             paired.append(replace(video, in_list_order=pairing.by_position))
     check_embedded_prompts(paired, inferred=True)
-    if not names and any(pairing.rule != BY_METADATA for _, pairing in pairings):
+    if not name_pattern and any(pairing.rule != BY_METADATA for _, pairing in pairings):
         check_batches(pairings, listing)
-        _check_joined_list(pairings, listing)
+        _check_concatenated_list(pairings, listing)
     return paired
 
 
-def _check_joined_list(pairings: Sequence[tuple[VideoNames, Pairing]], listing: PromptList) -> None:
+def _check_concatenated_list(pairings: Sequence[tuple[VideoNames, Pairing]], listing: PromptList) -> None:
     """Raise ConfigError if the list may be the concatenation of one list per folder, each numbered from the start."""
     used = [set(pairing.texts) for _, pairing in pairings]
     all_start_at_top = all(texts == set(listing.texts[: len(texts)]) for texts in used)
     if len(used) > 1 and all_start_at_top and sum(map(len, used)) == len(set(listing.texts)):
         folders = [escape_text(model.folder) for model, _ in pairings]
         raise ConfigError(
-            f"{escape_text(listing.label)} has as many prompts as {join_words(folders)} have videos together, and each "
-            f"numbers its own anew: score each by itself with its part of the list (score {folders[0]} --prompts "
-            f"{folders[0]}.txt); or, if they share prompts, give a list of those alone"
+            f"{escape_text(listing.label)} has as many prompts as {join_words(folders)} have videos together, but each "
+            "folder restarts its numbering. Score each folder separately with its part of the list (score "
+            f"{folders[0]} --prompts {folders[0]}.txt). If the folders share their prompts, list only those"
         )
 
 
-def _numbered_on(models: list[tuple[VideoNames, list[int]]], listing: PromptList) -> list[tuple[VideoNames, list[int]]]:
-    """Returns folders as one where the numbers in their names go on from one to the next, through the whole list."""
+def _merge_consecutive_folders(
+    models: list[tuple[VideoNames, list[int]]], listing: PromptList
+) -> list[tuple[VideoNames, list[int]]]:
+    """Treat several folders as one if their numbering continues from folder to folder and covers the whole list."""
     names = tuple(name for model, _ in models for name in model.names)
-    joined = VideoNames(models[0][0].folder, names, tuple(path for model, _ in models for path in model.paths))
-    if len(models) > 1 and len({*names}) == len(names) == len(listing.texts) and numbers_cover_list(joined, listing):
-        return [(joined, [place for _, places in models for place in places])]
+    paths = tuple(path for model, _ in models for path in model.paths)
+    merged = VideoNames(models[0][0].folder, names, paths)
+    if len(models) > 1 and len(set(names)) == len(names) == len(listing.texts) and numbers_cover_list(merged, listing):
+        return [(merged, [index for _, indices in models for index in indices])]
     return models
 
 
-def _in_category(videos: VideoNames, listing: PromptList) -> Pairing:
-    """Returns the prompts of a model's videos; a folder that is called after a value in the list may have those alone.
+def _pair_within_category(videos: VideoNames, listing: PromptList) -> Pairing:
+    """Pair one folder's videos. A folder that is named after a category in the list may cover only that category.
 
     Raises:
-        ConfigError: names fit the whole list and that part, in different ways.
+        ConfigError: the names fit both the whole list and the category, but give different prompts.
     """
-    name = extract_alphanumerics(videos.folder)
-    columns = [
-        [column for column, cell in cells.items() if extract_alphanumerics(cell) == name] for cells in listing.cells
+    folder = extract_alphanumerics(videos.folder)
+    matching_columns = [
+        [column for column, cell in cells.items() if extract_alphanumerics(cell) == folder] for cells in listing.cells
     ]
-    lines = [line for line, own in enumerate(columns) if own]
-    if len(lines) < 2 or len(lines) == len(listing.texts) or name.isdecimal():
+    lines = [line for line, columns in enumerate(matching_columns) if columns]
+    if len(lines) < 2 or len(lines) == len(listing.texts) or folder.isdecimal():
         return pair_videos(videos, listing)
-    part = PromptList(listing.label, [listing.texts[i] for i in lines], [listing.cells[i] for i in lines])
-    readings = []
-    for prompts in (part, listing):
+    category = PromptList(listing.label, [listing.texts[i] for i in lines], [listing.cells[i] for i in lines])
+    pairings = []
+    for candidate in (category, listing):
         with suppress(ConfigError):
-            readings.append(pair_videos(videos, prompts))
-    first, *others = readings or [pair_videos(videos, part)]
-    is_kind = all(normalize_column_name(column) in KINDS for own in columns for column in own)
-    if any(other.texts != first.texts and not (is_kind and first.is_balanced > other.is_balanced) for other in others):
-        both = f"all {len(listing.texts)} prompts, or the {len(lines)} with that word"
-        raise make_ambiguity_error(videos, listing, f"names can count {both}")
-    return replace(first, rule=f"{first.rule}, among those with {videos.folder!r}")
-
-
-def _texts_in_names(prompts: Sequence[ListedPrompt], names: Sequence[str]) -> list[str]:
-    """Returns the text of each prompt that names may hold: many models extend a prompt, and call the video after it."""
-    given = [prompt.text for prompt in prompts]
-    scoring = [prompt.score_prompt or prompt.text for prompt in prompts]
-    return (
-        given
-        if scoring == given
-        else max(given, scoring, key=lambda own: sum(map(bool, find_prompts_in_names(names, own))))
+            pairings.append(pair_videos(videos, candidate))
+    best, *alternatives = pairings or [pair_videos(videos, category)]  # If neither fits, raise the category's error.
+    is_grouping = all(
+        normalize_column_name(name) in GROUPING_COLUMNS for columns in matching_columns for name in columns
     )
+    for other in alternatives:
+        is_clearly_better = is_grouping and best.is_balanced and not other.is_balanced
+        if other.texts != best.texts and not is_clearly_better:
+            choices = f"all {len(listing.texts)} prompts, or only the {len(lines)} labeled with the folder's name"
+            raise make_ambiguity_error(videos, listing, f"the file names could refer to {choices}")
+    return replace(best, rule=f"{best.rule}, among the prompts labeled {videos.folder!r}")
+
+
+def _choose_texts_to_match(prompts: Sequence[ListedPrompt], names: Sequence[str]) -> list[str]:
+    """Return the generation prompts or the score prompts, whichever occur in more file names.
+
+    Many models generate from an extended prompt, but name the video after the original one.
+    """
+    generation = [prompt.text for prompt in prompts]
+    scoring = [prompt.score_prompt or prompt.text for prompt in prompts]
+    if scoring == generation:
+        return generation
+    return max(generation, scoring, key=lambda texts: sum(map(bool, find_prompts_in_names(names, texts))))

@@ -30,13 +30,14 @@ SEARCHED_BYTES = 2**18
 """Bytes at either end of a file that are searched for signs of a graph, before its metadata is parsed."""
 
 MAX_GRAPH_LENGTH = 2**23
-"""Characters of a tag above which it is ignored."""
+"""Maximum length of a metadata tag, in characters. Longer tags are ignored."""
 
 _MARKERS = (b"class_type", b"widgets_values")
 """Keys in the graph, and in the editor's workflow that is stored next to it."""
 
 _CONTAINERS = "mov,mp4,matroska,webm,avi"
-_EXIF_MAKE, _EXIF_MODEL = 0x010F, 0x0110
+_EXIF_MAKE = 0x010F
+_EXIF_MODEL = 0x0110
 
 _POSITIVE_INPUTS = ("positive", "text_embeds", "hyvid_embeds")
 """Inputs through which samplers and guiders receive the prompt."""
@@ -50,15 +51,17 @@ _CONSTANT_NODES = frozenset({"PrimitiveInt", "PrimitiveString", "PrimitiveString
 
 @dataclass(frozen=True)
 class Generation:
-    """How a video was generated. The prompt is empty, and the seed None, unless the graph has exactly one."""
+    """The prompt and seed of a video. Each is empty or None unless the graph has exactly one."""
 
     prompt: str = ""
     seed: int | None = None
 
 
 def read_generation(path: Path) -> Generation:
-    """Return the prompt and seed that ComfyUI stored in a video file. Other files and damaged graphs give neither."""
-    for tag in _read_tags(path) if _may_contain_graph(path) else ():
+    """Return the prompt and seed that ComfyUI stored in a video file. Other files and corrupt graphs give neither."""
+    if not _may_contain_graph(path):
+        return Generation()
+    for tag in _read_tags(path):
         graph = _load_json(tag)
         if isinstance(graph, dict) and "prompt" in graph:  # VideoHelperSuite wraps the graph in a comment.
             graph = _load_json(graph["prompt"])

@@ -24,28 +24,30 @@ from metrics.decoding.sources import absolute_path
 BY_METADATA = "the prompts stored in the files"
 
 METADATA_SAMPLE_SIZE = 16
-"""Videos per row that are searched for metadata before all are, so that planning a large run stays fast."""
+"""Number of videos per model that are probed for metadata first, so that planning a large run stays fast."""
 
 
 def attach_metadata(videos: Sequence[VideoEntry]) -> list[VideoEntry]:
     """Return videos with the prompts that their files store, and the seeds that their names or files mention."""
-    rows: dict[tuple[Path, str], list[str]] = defaultdict(list)
+    paths_by_model: dict[tuple[Path, str], list[str]] = defaultdict(list)
     for video in videos:
-        rows[video.model_folder, video.method].append(video.path)
+        paths_by_model[video.model_folder, video.method].append(video.path)
     generations = {
-        path: generation for paths in rows.values() for path, generation in _read_model_metadata(paths).items()
+        path: generation
+        for paths in paths_by_model.values()
+        for path, generation in _read_model_metadata(paths).items()
     }
-    found = []
+    annotated = []
     for video in videos:
         generation = generations.get(video.path, Generation())
         named_seed = find_labeled_seed(_get_relative_name(video))
         seed = parse_seed(named_seed) if named_seed else generation.seed
-        found.append(replace(video, embedded_prompt=generation.prompt, seed_hint=seed))
-    return found
+        annotated.append(replace(video, embedded_prompt=generation.prompt, seed_hint=seed))
+    return annotated
 
 
 def _read_model_metadata(paths: Sequence[str]) -> dict[str, Generation]:
-    """Return the metadata of a row's videos by path; nothing if a sample of them has none."""
+    """Return the metadata of a model's videos by path, or an empty dict if a sample of them has none."""
     sample = paths[:: math.ceil(len(paths) / METADATA_SAMPLE_SIZE)]
     if all(read_generation(Path(path)) == Generation() for path in sample):
         return {}
@@ -60,7 +62,7 @@ def apply_pattern_seed(video: VideoEntry, pattern: str) -> VideoEntry:
 
 
 def _get_relative_name(video: VideoEntry) -> str:
-    """Return the path of a video below the folder of its row, without the file extension."""
+    """Return the path of a video relative to its model's folder, without the file extension."""
     path = absolute_path(video.path)
     name = path.relative_to(video.model_folder) if video.model_folder in path.parents else Path(path.name)
     return str(name if path.is_dir() else name.with_name(name.stem))
@@ -91,12 +93,12 @@ def check_embedded_prompts(videos: Sequence[VideoEntry], inferred: bool) -> None
     """Reject prompts that contradict those stored in the files.
 
     Args:
-        videos: with their prompts.
+        videos: the videos, with their assigned prompts.
         inferred: whether the pairing was inferred. A user who states each video's prompt may reword it; that gives a
             warning, unless the file stores the prompt of another video.
 
     Raises:
-        ConfigError: a video would be scored with another prompt than it was generated from.
+        ConfigError: a video would be scored with a different prompt than it was generated from.
     """
     with_both = [video for video in videos if video.embedded_prompt and video.prompt]
     assigned = {_normalize_words(video.prompt) for video in videos} if with_both else set()
@@ -109,13 +111,13 @@ def check_embedded_prompts(videos: Sequence[VideoEntry], inferred: bool) -> None
             continue
         if is_swapped or inferred:
             raise ConfigError(
-                f"{escape_text(video.path)} would get the prompt {quote_prompt(video.prompt)}, but the file states that it was "
-                f"generated from {quote_prompt(video.embedded_prompt)}. Correct the prompts, or leave them out to use those "
-                "in the files. To score with reworded prompts, list them in a manifest"
+                f"{escape_text(video.path)} would get the prompt {quote_prompt(video.prompt)}, but the file "
+                f"states that it was generated from {quote_prompt(video.embedded_prompt)}. Correct the prompts, or "
+                "omit them to use the stored ones. To score with reworded prompts, list them in a manifest"
             )
         reworded.append(escape_text(video.path))
     if reworded:
-        log_message(f"warning: these files state other prompts than those they are scored with: {abbreviate(reworded)}")
+        log_message(f"warning: the given prompts differ from the prompts stored in: {abbreviate(reworded)}")
 
 
 def _normalize_words(text: str) -> str:

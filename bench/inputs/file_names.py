@@ -1,12 +1,14 @@
-"""Reads the names of videos: the words and numbers in them, and the prompts that they hold.
+"""Splits video file names into words and numbers, and finds the prompts that they contain.
 
 Example:
-    >>> runs_of("rank1-3-0_ema"), letters("A cart/wagon, Café") == letters("a_cartwagon_cafe")
-    (('rank', '1', '3', '0', 'ema'), True)
+    >>> tokenize_name("rank1-3-0_ema")
+    ('rank', '1', '3', '0', 'ema')
+    >>> extract_alphanumerics("A cart/wagon, Café")
+    'acartwagoncafe'
     >>> prompts = ["a boat on a wild sea", "a cat sleeps", "a cat sleeps now"]
-    >>> held_texts(["a cat sleeps-0", "a boat on a wild se-0"], prompts)
+    >>> find_prompts_in_names(["a cat sleeps-0", "a boat on a wild se-0"], prompts)
     [{'a cat sleeps'}, {'a boat on a wild sea'}]
-    >>> around_text("rank1-a boat on a wild se-0", "a boat on a wild sea")
+    >>> split_around_prompt("rank1-a boat on a wild se-0", "a boat on a wild sea")
     (('rank', '1'), ('0',))
 """
 
@@ -20,186 +22,243 @@ from collections.abc import Collection, Sequence
 from functools import lru_cache
 from itertools import product
 from operator import gt
+from typing import NamedTuple
 from urllib.parse import unquote
 
-SHORTEST = 6
-"""Bytes of letters and digits that a generator leaves at least of a prompt that it cuts off."""
+MIN_TRUNCATED_BYTES = 6
+"""Minimum size of the letters and digits of a truncated prompt in a file name."""
 
-SHORTEST_WHOLE = 3
-"""Bytes of a whole prompt that a name can be: `a.mp4` is no video of "a"."""
+MIN_WHOLE_PROMPT_BYTES = 3
+"""Minimum size of a name that is exactly a prompt: `a.mp4` is not a video of the prompt "a"."""
 
-DROPPED = ("", r"[^\x00-\x7f]", r"[^\x00-\x7f]|[0-9]")
-"""Characters of a prompt that generators drop from file names: none, all but ASCII, or the digits, too."""
+DROPPED_CHAR_PATTERNS = ("", r"[^\x00-\x7f]", r"[^\x00-\x7f]|[0-9]")
+"""The characters that generators may drop from a prompt to form a file name: none, non-ASCII, or digits too."""
 
 PROMPT_LABELS = frozenset({"caption", "id", "idx", "index", "item", "line", "p", "prompt", "text"})
 """Words that precede the number of a prompt."""
 
-_RUN = re.compile(r"\d+(?:\.\d+)?|[^\W\d_]+")
-_SEED = re.compile(r"seed[-_ =/]?(\d+)", re.IGNORECASE)
-_LETTERS = re.compile(r"[^\W_]+")
+_TOKEN = re.compile(r"\d+(?:\.\d+)?|[^\W\d_]+")
+"""A number or a word: `wan2.1_t2v` has the tokens `wan`, `2.1`, `t`, `2` and `v`."""
+
+_LABELED_SEED = re.compile(r"seed[-_ =/]?(\d+)", re.IGNORECASE)
+"""A seed with its label: `seed42`, `Seed_42`."""
+
+_ALPHANUMERICS = re.compile(r"[^\W_]+")
+
+_WORD_END = re.compile(r"(?<=[a-zA-Z0-9])(?![a-zA-Z0-9])")
+"""The position after the last character of an ASCII word."""
+
+_WORD_SEPARATORS = re.compile(r"[\s_/]+")
+"""The characters that generators write in place of a space or a slash."""
+
+_TRUNCATED_URL_ESCAPE = re.compile(r"%[0-9A-Fa-f]?\Z")
+"""The `%2` at the end of `a%20cat%2`."""
+
+_NUMBERED_FOLDER = re.compile(rf"(?:(?P<label>seed|sample|{'|'.join(PROMPT_LABELS)}) )?(?P<number>\d+)")
+"""The space-separated tokens of a folder name such as `0003`, `prompt_3` or `seed42`."""
 
 DATE_PATTERN = r"20\d\d([-_.]?)(?:0[1-9]|1[0-2])\1(?:0[1-9]|[12]\d|3[01])"
-_CLOCK = r"(?:[01]\d|2[0-3])[-_.:h]?[0-5]\d[-_.:m]?[0-5]\d"
-_TIME = re.compile(
-    rf"(?<!\d){DATE_PATTERN}(?:[-_. t]*{_CLOCK})?(?!\d)|(?<![\d.])(?:[01]\d|2[0-3])([-_.:])[0-5]\d\2[0-5]\d(?!\d)"
+"""A date such as `2025-03-01` or `20250301`. Its group must be the first one of any enclosing pattern."""
+
+_CLOCK_PATTERN = r"(?:[01]\d|2[0-3])[-_.:h]?[0-5]\d[-_.:m]?[0-5]\d"
+"""A time of day such as `100722` or `10h07m22`."""
+
+_DATE_OR_TIME = re.compile(
+    rf"(?<!\d){DATE_PATTERN}(?:[-_. t]*{_CLOCK_PATTERN})?(?!\d)"
+    r"|(?<![\d.])(?:[01]\d|2[0-3])([-_.:])[0-5]\d\2[0-5]\d(?!\d)"
 )
-"""A date with the time behind it, or a time alone: their numbers count no prompts."""
+"""A date with an optional time (`2025-03-01_100722`), or a time alone (`10-07-22`). Its parts never count prompts."""
 
 
 @lru_cache(maxsize=100_000)
 def fold_text(text: str) -> str:
-    """Returns text without capitals and accents, in compatible forms (full-width letters, ligatures)."""
+    """Lowercase a text, remove its accents, and replace full-width letters and ligatures with plain letters."""
     if text.isascii():
         return text.lower()
-    plain = unicodedata.normalize("NFKD", unicodedata.normalize("NFKD", text).casefold())
-    return "".join(char for char in plain if not unicodedata.category(char).startswith("M"))
+    decomposed = unicodedata.normalize("NFKD", unicodedata.normalize("NFKD", text).casefold())
+    return "".join(char for char in decomposed if not unicodedata.category(char).startswith("M"))
 
 
 def extract_alphanumerics(text: str, dropped: str = "") -> str:
-    """Returns the letters and digits of a text, folded, without the `dropped` ones: names hold prompts by them."""
-    return "".join(_LETTERS.findall(fold_text(re.sub(dropped, "", text) if dropped else text)))
+    """Return the folded letters and digits of a text, after removing the matches of the pattern `dropped`."""
+    return "".join(_ALPHANUMERICS.findall(fold_text(re.sub(dropped, "", text) if dropped else text)))
 
 
 @lru_cache(maxsize=100_000)
 def tokenize_name(name: str) -> tuple[str, ...]:
-    """Returns the words and the numbers of a name, folded; a date with its time is one number."""
-    without_codes = unquote(re.sub(r"%[0-9A-Fa-f]?\Z", "", name), errors="ignore") if "%" in name else name
-    return tuple(_RUN.findall(_TIME.sub(lambda time: re.sub(r"\D", "", time.group()), fold_text(without_codes))))
+    """Split a name into folded words and numbers. URL escapes are decoded, and a timestamp is a single number."""
+    if "%" in name:
+        name = unquote(_TRUNCATED_URL_ESCAPE.sub("", name), errors="ignore")
+    joined_times = _DATE_OR_TIME.sub(lambda time: re.sub(r"\D", "", time.group()), fold_text(name))
+    return tuple(_TOKEN.findall(joined_times))
 
 
 def extract_keywords(text: str) -> set[str]:
-    """Returns the words by which names and prompts are compared: longer than an article."""
-    return {run for run in tokenize_name(text) if len(run) > 2 and run.isalpha()}
+    """Return the words of a name or a prompt that have at least three letters."""
+    return {token for token in tokenize_name(text) if len(token) > 2 and token.isalpha()}
 
 
 def find_labeled_seed(name: str) -> str:
     """Return the last number that a name labels as a seed, without leading zeros; empty if there is none.
 
     Example:
-        >>> seed_in("kite_seed042_480p"), seed_in("kite_42")
+        >>> find_labeled_seed("kite_seed042_480p"), find_labeled_seed("kite_42")
         ('42', '')
     """
-    seeds: list[str] = _SEED.findall(name)
+    seeds: list[str] = _LABELED_SEED.findall(name)
     return (seeds[-1].lstrip("0") or "0") if seeds else ""
 
 
 def find_prompts_in_names(names: Sequence[str], prompts: Sequence[str]) -> list[set[str]]:
-    """Returns the prompts that each name can hold, whole or cut off; nothing for names that hold none."""
-    readings = []
-    for dropped in DROPPED:
-        readings.append(_indexed(tuple(prompts), dropped).held_by(names))
-        if all(readings[-1]):
+    """Return, for each name, the prompts that it may contain in full or truncated."""
+    results = []
+    for dropped in DROPPED_CHAR_PATTERNS:
+        results.append(_build_index(tuple(prompts), dropped).search(names))
+        if all(results[-1]):
             break
-    return max(readings, key=lambda held: sum(map(bool, held)))
+    return max(results, key=lambda matches: sum(map(bool, matches)))
 
 
 def split_around_prompt(name: str, prompt: str) -> tuple[Sequence[str], Sequence[str]]:
-    """Returns the runs of a name before and behind its prompt."""
-    runs, best = tokenize_name(name), (0, 0, 0)
-    for key, start in product({extract_alphanumerics(prompt, dropped) for dropped in DROPPED}, range(len(runs))):
-        taken, stop = 0, start
-        while stop < len(runs) and key.startswith(runs[stop], taken):
-            taken, stop = taken + len(runs[stop]), stop + 1
-        best = max(best, (taken, -start, stop))
-    return runs[: -best[1]], runs[best[2] :]
+    """Return the tokens of a name before and after the longest prefix of the prompt that it contains."""
+    tokens = tokenize_name(name)
+    keys = {extract_alphanumerics(prompt, dropped) for dropped in DROPPED_CHAR_PATTERNS}
+    best = (0, 0, 0)  # The longest match wins, and then the earliest one.
+    for key, start in product(keys, range(len(tokens))):
+        length = 0
+        stop = start
+        while stop < len(tokens) and key.startswith(tokens[stop], length):
+            length += len(tokens[stop])
+            stop += 1
+        best = max(best, (length, -start, stop))
+    _, negated_start, stop = best
+    return tokens[:-negated_start], tokens[stop:]
 
 
 def select_prompt_folders(names: Collection[str], prompts: Sequence[str]) -> set[str]:
-    """Returns the names of folders that a prompt, its number or a seed gave them: `a cat`, `0003`, `seed42`."""
-    return {name for name in names if _says_number(name, len(prompts)) or is_prompt_name(name, prompts)}
+    """Return the folder names that are a prompt, a prompt's number or a seed: `a cat`, `0003`, `seed42`."""
+    return {name for name in names if _is_prompt_or_seed_number(name, len(prompts)) or is_prompt_name(name, prompts)}
 
 
 def is_prompt_name(name: str, prompts: Sequence[str]) -> bool:
-    """Returns whether a name is a prompt, whole or cut off, with numbers around it and no other word."""
-    (held,) = find_prompts_in_names([name], prompts)
-    return any(not any(run.isalpha() for part in split_around_prompt(name, text) for run in part) for text in held)
+    """Return True if a name is a full or truncated prompt, with nothing but numbers around it."""
+    (candidates,) = find_prompts_in_names([name], prompts)
+    for prompt in candidates:
+        before, after = split_around_prompt(name, prompt)
+        if not any(token.isalpha() for token in (*before, *after)):
+            return True
+    return False
 
 
-def _says_number(name: str, count: int) -> bool:
-    found = re.fullmatch(rf"((?:seed|sample|{'|'.join(PROMPT_LABELS)}) |)(\d+)", " ".join(tokenize_name(name)))
-    return found is not None and (found[1] in ("seed ", "sample ") or int(found[2]) <= count)
+def _is_prompt_or_seed_number(name: str, num_prompts: int) -> bool:
+    match = _NUMBERED_FOLDER.fullmatch(" ".join(tokenize_name(name)))
+    return match is not None and (match["label"] in ("seed", "sample") or int(match["number"]) <= num_prompts)
 
 
-Size = tuple[int, ...]
-"""How much of a prompt stands in a name, by all that generators cut it by: characters, letters, bytes and words."""
+class _PrefixSize(NamedTuple):
+    """The length of a prompt's prefix, in each unit by which generators truncate."""
+
+    chars: int
+    alphanumerics: int
+    num_bytes: int
+    words: int
 
 
-class _Index:
-    """Prompts by the letters and digits that a generator keeps of them."""
+class _PromptIndex:
+    """A prefix index of prompts. A prompt's key is the letters and digits that a generator keeps in a file name."""
 
     def __init__(self, prompts: Sequence[str], dropped: str) -> None:
         self._dropped = dropped
-        self._of: dict[str, set[str]] = defaultdict(set)
+        self._prompts_by_key: dict[str, set[str]] = defaultdict(set)
         for prompt in prompts:
             key = extract_alphanumerics(prompt, dropped)
-            if any(map(str.isalpha, key)) and 2 * len(key) > len(extract_alphanumerics(prompt)):
-                self._of[key].add(prompt)
-        self._keys = sorted(self._of)
+            keeps_most = 2 * len(key) > len(extract_alphanumerics(prompt))
+            if any(map(str.isalpha, key)) and keeps_most:
+                self._prompts_by_key[key].add(prompt)
+        self._keys = sorted(self._prompts_by_key)
 
-    def held_by(self, names: Sequence[str]) -> list[set[str]]:
-        """Returns the prompts that each name can hold.
+    def search(self, names: Sequence[str]) -> list[set[str]]:
+        """Return the prompts that each name may contain.
 
-        Names of one folder are cut at one length: a prompt that stands there whole is meant, and not a longer one, if
-        other names hold so much that more of the longer one would be there.
+        A generator truncates all names at the same length, so the longest match is a lower bound for that length. A
+        shorter match is therefore not a truncation of a longer prompt.
         """
-        parts = [self._longest_in(tokenize_name(name)) for name in names]
-        sizes = [self._size(min(self._of[self._beginning_with(own[0])[0]]), len(own[0])) for own in parts if own]
-        longest = tuple(map(max, zip(*sizes, strict=True)))
-        return [_as_written(name, self._meant(own, longest)) for name, own in zip(names, parts, strict=True)]
+        prefixes_by_name = [self._find_longest_prefixes(tokenize_name(name)) for name in names]
+        sizes = []
+        for prefixes in filter(None, prefixes_by_name):
+            key = self._find_keys(prefixes[0])[0]
+            sizes.append(self._measure_prefix(min(self._prompts_by_key[key]), len(prefixes[0])))
+        if not sizes:
+            return [set() for _ in names]
+        longest = _PrefixSize(*map(max, zip(*sizes, strict=True)))
+        return [
+            _prefer_verbatim(name, self._resolve_prefixes(prefixes, longest))
+            for name, prefixes in zip(names, prefixes_by_name, strict=True)
+        ]
 
-    def _beginning_with(self, text: str) -> list[str]:
-        return self._keys[bisect_left(self._keys, text) : bisect_left(self._keys, text + chr(0x10FFFF))]
+    def _find_keys(self, prefix: str) -> list[str]:
+        """Return the keys that start with a prefix."""
+        return self._keys[bisect_left(self._keys, prefix) : bisect_left(self._keys, prefix + chr(0x10FFFF))]
 
-    def _longest_in(self, runs: Sequence[str]) -> list[str]:
-        """Returns the longest text of whole runs that begins a prompt, then the same without numbers at its end."""
-        if len(runs) == 1 and len(runs[0].encode()) < SHORTEST_WHOLE:
+    def _find_longest_prefixes(self, tokens: Sequence[str]) -> list[str]:
+        """Return the longest run of tokens that starts a key, followed by its variants without trailing numbers.
+
+        A trailing number may be a seed that matches the prompt by chance. Very short matches give an empty list.
+        """
+        if len(tokens) == 1 and len(tokens[0].encode()) < MIN_WHOLE_PROMPT_BYTES:
             return []
         best: list[str] = []
-        for start in range(len(runs)):
-            texts: list[str] = []
-            for run in runs[start:]:
-                text = "".join(texts[:1]) + run.replace(".", "")
-                if not self._beginning_with(text):
+        for start in range(len(tokens)):
+            prefixes: list[str] = []
+            for token in tokens[start:]:
+                prefix = "".join(prefixes[:1]) + token.replace(".", "")
+                if not self._find_keys(prefix):
                     break
-                texts = [text, *texts] if not run.isalpha() and texts and not texts[-1].isdecimal() else [text]
-            best = max(best, texts, key=lambda own: len("".join(own[:1])))
-        is_long = bool(best) and len(best[-1].encode()) >= SHORTEST
-        return best if is_long or any(text in self._of for text in best) else []
+                is_trailing_number = not token.isalpha() and prefixes and not prefixes[-1].isdecimal()
+                prefixes = [prefix, *prefixes] if is_trailing_number else [prefix]
+            if prefixes and (not best or len(prefixes[0]) > len(best[0])):
+                best = prefixes
+        is_long_enough = bool(best) and len(best[-1].encode()) >= MIN_TRUNCATED_BYTES
+        return best if is_long_enough or any(prefix in self._prompts_by_key for prefix in best) else []
 
-    def _meant(self, parts: Sequence[str], longest: Size) -> set[str]:
-        """Returns the prompts that end or are cut off where a name's text does; else those that a long text begins."""
-        found = {
+    def _resolve_prefixes(self, prefixes: Sequence[str], longest: _PrefixSize) -> set[str]:
+        """Return the prompts that end, or may be truncated, exactly where one of a name's prefixes ends."""
+        prompts = {
             prompt
-            for text in parts
-            for key in self._beginning_with(text)
-            for prompt in self._of[key]
-            if key == text or self._may_be_cut(prompt, text, longest)
+            for prefix in prefixes
+            for key in self._find_keys(prefix)
+            for prompt in self._prompts_by_key[key]
+            if key == prefix or self._may_be_truncated(prompt, prefix, longest)
         }
-        if not found and parts and 2 * len(parts[-1]) > longest[1] > SHORTEST:  # marks and digits went before the cut
-            return {prompt for key in self._beginning_with(parts[0]) for prompt in self._of[key]}
-        return found
+        if not prompts and prefixes and 2 * len(prefixes[-1]) > longest.alphanumerics > MIN_TRUNCATED_BYTES:
+            # The generator may have removed punctuation and digits before truncating, so accept any long prefix.
+            return {prompt for key in self._find_keys(prefixes[0]) for prompt in self._prompts_by_key[key]}
+        return prompts
 
-    def _may_be_cut(self, prompt: str, text: str, longest: Size) -> bool:
-        """Returns whether a prompt, up to the end of the word behind a text, is longer than any name's."""
-        end = self._size(prompt, len(text))[0]
-        stop = end + len(re.split(r"(?<=[a-zA-Z0-9])(?![a-zA-Z0-9])", prompt[end:], maxsplit=1)[0])
-        longer = self._size(prompt, max(len(text) + 1, len(extract_alphanumerics(prompt[:stop], self._dropped))))
-        return len(text.encode()) >= SHORTEST and any(map(gt, longer, longest))
+    def _may_be_truncated(self, prompt: str, prefix: str, longest: _PrefixSize) -> bool:
+        """Return True if the prompt, up to the end of the word after the prefix, exceeds the longest match."""
+        prefix_end = self._measure_prefix(prompt, len(prefix)).chars
+        word_end = prefix_end + len(_WORD_END.split(prompt[prefix_end:], maxsplit=1)[0])
+        extended_length = max(len(prefix) + 1, len(extract_alphanumerics(prompt[:word_end], self._dropped)))
+        extended = self._measure_prefix(prompt, extended_length)
+        return len(prefix.encode()) >= MIN_TRUNCATED_BYTES and any(map(gt, extended, longest))
 
-    def _size(self, prompt: str, count: int) -> Size:
-        """Returns the size of a prompt up to its first letters."""
+    def _measure_prefix(self, prompt: str, num_alphanumerics: int) -> _PrefixSize:
+        """Measure the shortest prefix of a prompt that has this many letters and digits."""
         end = bisect_left(
-            range(len(prompt)), count, key=lambda stop: len(extract_alphanumerics(prompt[:stop], self._dropped))
+            range(len(prompt)), num_alphanumerics, key=lambda n: len(extract_alphanumerics(prompt[:n], self._dropped))
         )
-        return end, count, len(prompt[:end].encode(errors="replace")), len(prompt[:end].split())
+        prefix = prompt[:end]
+        return _PrefixSize(end, num_alphanumerics, len(prefix.encode(errors="replace")), len(prefix.split()))
 
 
-_indexed = lru_cache(maxsize=len(DROPPED))(_Index)
-"""Every folder of a command is compared with the same list."""
+_build_index = lru_cache(maxsize=len(DROPPED_CHAR_PATTERNS))(_PromptIndex)
+"""A cached constructor, because all folders of a command are matched against the same list."""
 
 
-def _as_written(name: str, prompts: set[str]) -> set[str]:
-    """Returns the prompts that a name holds letter for letter, where some differ in capitals or marks only."""
-    blanks = re.compile(r"[\s_/]+")  # all that generators write in place of one
-    exact = [prompt for prompt in prompts if blanks.sub(" ", prompt) in blanks.sub(" ", name)]
-    return {max(exact, key=len)} if exact and len({*map(extract_alphanumerics, prompts)}) == 1 else prompts
+def _prefer_verbatim(name: str, prompts: set[str]) -> set[str]:
+    """If the prompts differ only in case or punctuation, keep the longest one that the name contains verbatim."""
+    verbatim = [prompt for prompt in prompts if _WORD_SEPARATORS.sub(" ", prompt) in _WORD_SEPARATORS.sub(" ", name)]
+    if verbatim and len(set(map(extract_alphanumerics, prompts))) == 1:
+        return {max(verbatim, key=len)}
+    return prompts

@@ -1,12 +1,12 @@
-"""Finds the videos that a word of the command stands for, a file, a folder or a pattern, and what lies beside them.
+"""Resolves a path argument (a file, a folder or a glob) to videos, and finds the tables next to them.
 
 Example:
     >>> import tempfile
     >>> folder = Path(tempfile.mkdtemp())
     >>> for name in ("2.mp4", "10.ts", "prompts.txt", "notes.md"):
     ...     (folder / name).touch()
-    >>> found = find(str(folder))
-    >>> [Path(video).name for video in found.videos], found.prompts.name
+    >>> source = discover_videos(str(folder))
+    >>> [Path(video).name for video in source.videos], source.prompts.name
     (['2.mp4', '10.ts'], 'prompts.txt')
 """
 
@@ -39,217 +39,233 @@ VIDEO_EXTENSIONS = frozenset(
         *(".obu", ".ogv", ".ts", ".vob", ".webm", ".wmv", ".y4m"),
     ]
 )
-"""File name endings of the videos that a folder stands for; any other file is scored where it is named."""
+"""Extensions that count as videos when a folder is scanned. Other files are scored only if they are named directly."""
 
 ANIMATED_IMAGE_EXTENSIONS = frozenset({".png", ".webp"})
-"""Endings of pictures that can move; a folder of such files holds videos, not the frames of one."""
+"""Extensions of images that may be animated. A folder of animated images contains videos, not the frames of one."""
 
 ARCHIVE_EXTENSIONS = frozenset({".7z", ".gz", ".rar", ".tar", ".tgz", ".zip"})
 
-METADATA, PROMPTS = ("metadata", "manifest"), ("prompts", "prompt", "captions")
-"""Names, without their endings, of the files that describe the videos beside them."""
+METADATA_STEMS = ("metadata", "manifest")
+"""Names, without the extension, of a manifest inside a folder of videos."""
+
+PROMPT_LIST_STEMS = ("prompts", "prompt", "captions")
+"""Names, without the extension, of a prompt list inside a folder of videos."""
 
 
 @dataclass(frozen=True)
 class DiscoveredVideos:
-    """The videos of a word of the command, at least one, in their natural order.
+    """The videos that one path argument refers to.
 
     Attributes:
-        metadata: a table in their folder that names them; None for none.
-        prompts: a list of prompts in their folder; None for none.
+        argument: the file, folder or glob as the user wrote it.
+        videos: at least one path, in natural sort order.
+        metadata: the manifest in the folder, if there is one.
+        prompts: the prompt list in the folder, if there is one.
     """
 
-    word: str
+    argument: str
     videos: Sequence[str]
     metadata: Path | None = None
     prompts: Path | None = None
 
 
-def discover_videos(word: str) -> DiscoveredVideos:
-    """Returns what a word of the command stands for.
+def discover_videos(argument: str) -> DiscoveredVideos:
+    """Resolve a file, a folder or a glob to videos.
 
-    A file that is called like a video may be away for a while, and a folder of other files may be meant as frames: they
-    are videos that fail.
+    A missing file with a video extension may be temporarily unavailable, and a folder of unrecognized files may be
+    meant as frames. Both are returned as videos, and fail individually during scoring.
 
     Raises:
-        ConfigError: the word is mistyped, or names an archive, an empty folder, or one of videos and pictures.
+        ConfigError: the path is mistyped, an archive, an empty folder, or a folder with both videos and images.
     """
-    path = Path(word)
-    if videos := _matches(word) if _is_pattern(word) else _videos_in(path):
-        return DiscoveredVideos(word, _unpack_arrays(videos), _table_in(path, METADATA), _table_in(path, PROMPTS))
-    if _is_pattern(word):
-        raise ConfigError(f"no videos to score: nothing matches {escape_text(word)}")
+    path = Path(argument)
+    videos = _expand_glob(argument) if _is_glob(argument) else _scan_folder(path)
+    if videos:
+        return DiscoveredVideos(
+            argument, _unpack_arrays(videos), _find_table(path, METADATA_STEMS), _find_table(path, PROMPT_LIST_STEMS)
+        )
+    if _is_glob(argument):
+        raise ConfigError(f"no videos to score: nothing matches {escape_text(argument)}. Check the pattern")
     if path.suffix.lower() in ARCHIVE_EXTENSIONS and path.is_file():
-        raise ConfigError(f"{escape_text(word)} is an archive: unpack it, and name the folder")
-    others = [
-        entry
-        for entry in list_visible_entries(path)
-        if not entry.is_dir() and entry.suffix.lower() not in TABLE_EXTENSIONS
-    ]
-    if not others and path.suffix.lower() not in VIDEO_EXTENSIONS | ANIMATED_IMAGE_EXTENSIONS:
-        check_video_path(word)
-    return DiscoveredVideos(word, _unpack_arrays([word]))
+        raise ConfigError(f"{escape_text(argument)} is an archive. Unpack it, and pass the folder")
+    may_hold_frames = any(
+        not entry.is_dir() and entry.suffix.lower() not in TABLE_EXTENSIONS for entry in list_visible_entries(path)
+    )
+    if not may_hold_frames and path.suffix.lower() not in VIDEO_EXTENSIONS | ANIMATED_IMAGE_EXTENSIONS:
+        check_video_path(argument)
+    return DiscoveredVideos(argument, _unpack_arrays([argument]))
 
 
 def _unpack_arrays(videos: Iterable[str]) -> list[str]:
     """Return the paths, with each NumPy file replaced by the videos in it."""
     unpacked = []
     for video in videos:
-        inside = [video]
+        contents = [video]
         if Path(video).suffix.lower() in ARRAY_EXTENSIONS:
             with suppress(VideoError):  # Scoring reports this error for the file.
-                inside = list(map(str, array_videos(Path(video))))
-        unpacked += inside
+                contents = list(map(str, array_videos(Path(video))))
+        unpacked += contents
     return unpacked
 
 
 def check_video_path(path: str) -> None:
-    """Raises ConfigError if a path leads to no file and to no folder of pictures."""
+    """Raise ConfigError unless a path is an existing file or a folder of images."""
     if not os.path.lexists(stored_file(Path(path))):
         raise ConfigError(f"no such file or folder: {escape_text(path)}; check the path")
-    if Path(path).is_dir() and not _holds_pictures(Path(path)):
-        raise ConfigError(f"{escape_text(path)} holds no videos; check the path")
+    if Path(path).is_dir() and not _contains_images(Path(path)):
+        raise ConfigError(f"{escape_text(path)} contains no videos; check the path")
 
 
 def list_visible_entries(folder: Path) -> list[Path]:
-    """Returns what lies in a folder and is not hidden, sorted; nothing for a path that is no folder."""
-    is_folder = os.path.isdir(folder)  # noqa: PTH112 - Path.is_dir raises where a name is too long for the disk
+    """Return the sorted entries of a folder, without hidden ones. A path that is not a folder has no entries."""
+    is_folder = os.path.isdir(folder)  # noqa: PTH112 - Path.is_dir raises if the name is too long.
     return sorted(entry for entry in folder.iterdir() if is_visible(entry.name)) if is_folder else []
 
 
-def _videos_in(folder: Path) -> Sequence[str]:
-    """Returns the videos of a folder, else those of its folders; nothing if it holds the frames of one video."""
+def _scan_folder(folder: Path) -> Sequence[str]:
+    """Return the videos in a folder, or else in its subfolders. A folder with the frames of one video has none."""
     entries = list_visible_entries(folder)
     files = [entry for entry in entries if not entry.is_dir()]
-    videos = [
-        file for file in files if file.suffix.lower() in VIDEO_EXTENSIONS or (file.is_symlink() and not file.exists())
-    ]
-    covered = {video.stem for video in videos}
-    pictures = [file for file in files if file.suffix.lower() in IMAGE_EXTENSIONS and file.stem not in covered]
-    if videos and pictures:
-        endings = " ".join(sorted({f"'{folder}/*{video.suffix}'" for video in videos}))
+    videos = [file for file in files if file.suffix.lower() in VIDEO_EXTENSIONS or _is_broken_link(file)]
+    video_stems = {video.stem for video in videos}  # An image with the same name as a video is its thumbnail.
+    images = [file for file in files if file.suffix.lower() in IMAGE_EXTENSIONS and file.stem not in video_stems]
+    if videos and images:
+        globs = " ".join(sorted({f"'{folder}/*{video.suffix}'" for video in videos}))
         raise ConfigError(
-            f"{escape_text(str(folder))} holds videos ({len(videos)}) and pictures ({len(pictures)}): name the videos, "
-            f"{escape_text(endings)}; or, if the pictures are the frames of one video, name the folder in a --manifest"
+            f"{escape_text(str(folder))} contains both videos ({len(videos)}) and images ({len(images)}). To score the "
+            f"videos, pass {escape_text(globs)}. If the images are the frames of one video, list the folder in a "
+            "--manifest"
         )
-    if pictures and not (pictures[0].suffix.lower() in ANIMATED_IMAGE_EXTENSIONS and _moves(pictures[0])):
+    if images and not (images[0].suffix.lower() in ANIMATED_IMAGE_EXTENSIONS and _is_animated(images[0])):
         return []
-    found = [*map(str, videos or pictures or filter(_holds_pictures, entries))]
-    found = found or [video for entry in entries for video in _videos_in(entry)]
-    # Arrays next to other videos are usually latents or features, so they count only if there is nothing else.
-    return natural_order(found or [str(file) for file in files if file.suffix.lower() in ARRAY_EXTENSIONS]).names
+    paths = list(map(str, videos or images or filter(_contains_images, entries)))
+    if not paths:
+        paths = [video for entry in entries for video in _scan_folder(entry)]
+    if not paths:  # Arrays next to other videos are usually latents or features, so they are the last resort.
+        paths = [str(file) for file in files if file.suffix.lower() in ARRAY_EXTENSIONS]
+    return natural_order(paths).names
 
 
-def _moves(picture: Path) -> bool:
+def _is_broken_link(path: Path) -> bool:
+    return path.is_symlink() and not path.exists()
+
+
+def _is_animated(path: Path) -> bool:
     from PIL import Image
 
-    with suppress(OSError, Image.DecompressionBombError), Image.open(picture) as opened:
-        return bool(getattr(opened, "is_animated", False))
+    with suppress(OSError, Image.DecompressionBombError), Image.open(path) as image:
+        return bool(getattr(image, "is_animated", False))
     return False
 
 
-def _holds_pictures(folder: Path) -> bool:
+def _contains_images(folder: Path) -> bool:
     return any(entry.suffix.lower() in IMAGE_EXTENSIONS for entry in list_visible_entries(folder))
 
 
-def _table_in(folder: Path, names: Collection[str]) -> Path | None:
-    """Returns the table in a folder that has one of these names; None for none."""
-    found = [
-        file
-        for file in list_visible_entries(folder)
-        if file.stem.lower() in names and file.suffix.lower() in TABLE_EXTENSIONS
-    ]
-    if len(found) > 1:
-        both = " and ".join(escape_text(str(file)) for file in found)
-        raise ConfigError(f"{both} both describe the videos beside them: keep one, or name it on the command line")
-    return found[0] if found else None
+def _find_table(folder: Path, stems: Collection[str]) -> Path | None:
+    """Return the table in a folder whose name, without the extension, is one of `stems`."""
+    files = list_visible_entries(folder)
+    tables = [file for file in files if file.stem.lower() in stems and file.suffix.lower() in TABLE_EXTENSIONS]
+    if len(tables) > 1:
+        names = " and ".join(escape_text(str(file)) for file in tables)
+        raise ConfigError(f"{names} both describe the videos in their folder. Keep only one of them there")
+    return tables[0] if tables else None
 
 
-# -- patterns ----------------------------------------------------------------------------------------------------------
+# -- Globs -------------------------------------------------------------------------------------------------------------
 
 
-def _is_pattern(word: str) -> bool:
-    """Returns whether a word stands for the files that it matches, and not for a file or folder of this very name."""
-    return glob.has_magic(word) and not os.path.lexists(word)
+def _is_glob(argument: str) -> bool:
+    """Return True if an argument has wildcards and is not the literal name of a file or folder."""
+    return glob.has_magic(argument) and not os.path.lexists(argument)
 
 
-def _split(word: str) -> tuple[Path, tuple[str, ...]]:
-    """Returns a word up to its first wildcard, and the parts from there on; a folder that exists has none."""
-    root, parts = Path(), Path(word).parts
+def _split_glob(argument: str) -> tuple[Path, tuple[str, ...]]:
+    """Split a path into its literal prefix and the parts from the first wildcard on. Existing names are literal."""
+    root = Path()
+    parts = Path(argument).parts
     while parts and (not glob.has_magic(parts[0]) or os.path.lexists(root / parts[0])):
-        root, parts = root / parts[0], parts[1:]
+        root /= parts[0]
+        parts = parts[1:]
     return root, parts
 
 
-def _matches(word: str) -> Sequence[str]:
-    """Returns what a pattern matches, in its natural order."""
-    root, wild = _split(word)
-    found = glob.glob(str(Path(glob.escape(str(root)), *wild)), recursive=True)  # noqa: PTH207 - Path.glob is relative
-    return natural_order([path for path in found if all(map(is_visible, Path(path).relative_to(root).parts))]).names
+def _expand_glob(argument: str) -> Sequence[str]:
+    """Return the visible paths that match a glob, in natural sort order."""
+    root, wildcards = _split_glob(argument)
+    pattern = str(Path(glob.escape(str(root)), *wildcards))
+    paths = glob.glob(pattern, recursive=True)  # noqa: PTH207 - Path.glob takes relative patterns only.
+    return natural_order([path for path in paths if all(map(is_visible, Path(path).relative_to(root).parts))]).names
 
 
-def expand_folder_globs(words: Iterable[str]) -> list[str]:
-    """Returns the words of a command, with the folders of videos that a pattern matches in its place.
+def expand_folder_globs(arguments: Iterable[str]) -> list[str]:
+    """Replace each glob that matches folders of videos with its matches.
 
-    So each is a row, as it is where the shell expands the pattern: quotes and Python change nothing.
+    Each folder then becomes one model, whether the glob is expanded by the shell, quoted, or passed from Python.
     """
-    found: list[str] = []
-    for word in words:
-        names = _matches(word) if _is_pattern(word) and "**" not in word else ()
-        found += names if any(_videos_in(Path(name)) for name in names) else [word]
-    return found
+    expanded: list[str] = []
+    for argument in arguments:
+        matches = _expand_glob(argument) if _is_glob(argument) and "**" not in argument else ()
+        expanded += matches if any(_scan_folder(Path(match)) for match in matches) else [argument]
+    return expanded
 
 
-# -- folders of models -------------------------------------------------------------------------------------------------
+# -- Folders of models -------------------------------------------------------------------------------------------------
 
 
-def find_model_folders(word: str, videos: Sequence[str]) -> list[Path]:
-    """Returns the folder after which the row of each video of a word is called.
+def find_model_folders(argument: str, videos: Sequence[str]) -> list[Path]:
+    """Return the folder that names the model of each video of a path argument.
 
-    That is the folder that it names, or the part of a pattern before its wildcards; where these stand for folders of
-    several models, with several videos each, it is the model's.
+    This is the folder argument itself, or the literal prefix of a glob. If a glob's wildcards match the folders of
+    several models, and some contain several videos, it is the matched folder.
     """
-    root, depth = absolute_path(_split(word)[0]), _depth_of_models(word)
+    root = absolute_path(_split_glob(argument)[0])
     if root not in absolute_path(videos[0]).parents:
         return [absolute_path(video).parent for video in videos]
-    models = [root.joinpath(*absolute_path(video).relative_to(root).parts[:depth]) for video in videos] if depth else []
-    return models if len({*models}) < len(models) else [root] * len(videos)
+    if depth := _find_model_depth(argument):
+        folders = [root.joinpath(*absolute_path(video).relative_to(root).parts[:depth]) for video in videos]
+        if len(set(folders)) < len(folders):
+            return folders
+    return [root] * len(videos)
 
 
-def _depth_of_models(word: str) -> int:
-    """Returns how many folders below its literal part a pattern goes down to those of single models; 0 for none.
+def _find_model_depth(argument: str) -> int:
+    """Return the depth below a glob's literal prefix at which folders are models, or 0 if it covers one model.
 
-    `model*/*.mp4` and `*/samples/*.mp4` name folders of models; `ours/*/*.mp4` is all that one model made.
+    `model*/*.mp4` and `*/samples/*.mp4` match the folders of several models. `ours/*/*.mp4` is one model.
     """
-    parts = _split(word)[1][:-1]
-    for depth, part in enumerate(parts, start=1):
-        if glob.has_magic(part) and (part != "*" or not all(map(glob.has_magic, parts[depth:]))):
+    folders = _split_glob(argument)[1][:-1]
+    for depth, part in enumerate(folders, start=1):
+        if glob.has_magic(part) and (part != "*" or not all(map(glob.has_magic, folders[depth:]))):
             return 0 if part == "**" else depth
     return 0
 
 
-def check_subfolders(word: str, videos: Sequence[str], prompts: Sequence[str]) -> None:
-    """Says how to make a row of each folder below a word, unless they are called after prompts: they may be models.
+def check_subfolders(argument: str, videos: Sequence[str], prompts: Sequence[str]) -> None:
+    """Guard against scoring the subfolders of several models as one model.
 
-    One folder alone is no question: `ours/videos`, or `ours/ours` as archives are unpacked.
+    Subfolders that are named after prompts are accepted. So is a single subfolder, such as `ours/videos`, or
+    `ours/ours` from an unpacked archive. A glob explicitly asks for one model, so it only gets a note.
 
     Raises:
-        ConfigError: the word is a folder, and no pattern that asks for one row.
+        ConfigError: the argument is a folder whose subfolders may be different models.
     """
     parents = {stored_file(Path(video)).parent for video in videos}
-    root = Path(os.path.commonpath([*parents]))
-    folders = {parent.relative_to(root).parts[0] for parent in parents - {root}}
-    of_prompts = select_prompt_folders(folders, prompts) == folders
-    each = escape_text(f"{shlex.quote(f'{root}/') if root.parts else ''}*")
-    if folders and not _is_pattern(word) and not (prompts and of_prompts):
-        first = Path(videos[0]).relative_to(word)
-        one = escape_text(repr(str(Path(word, *["*"] * (len(first.parts) - 1), f"*{first.suffix}"))))
+    root = Path(os.path.commonpath(list(parents)))
+    subfolders = {parent.relative_to(root).parts[0] for parent in parents - {root}}
+    are_prompts = select_prompt_folders(subfolders, prompts) == subfolders
+    prefix = shlex.quote(f"{root}/") if root.parts else ""
+    model_per_folder = escape_text(f"{prefix}*")
+    if subfolders and not _is_glob(argument) and not (prompts and are_prompts):
+        first = Path(videos[0]).relative_to(argument)
+        single_model = escape_text(repr(str(Path(argument, *["*"] * (len(first.parts) - 1), f"*{first.suffix}"))))
         raise ConfigError(
-            f"{escape_text(word)} holds folders of videos: if each is a model's, name them, {each}; if one model made "
-            f"all, name the videos, {one}"
+            f"{escape_text(argument)} contains subfolders of videos. If each subfolder is a model, pass "
+            f"{model_per_folder}. If one model generated all videos, pass {single_model}"
         )
-    if len(folders) > 1 and not of_prompts and not _depth_of_models(word):
-        line = f"python -m bench score {each}"
+    if len(subfolders) > 1 and not are_prompts and not _find_model_depth(argument):
         log_message(
-            f"note: {word} makes one row of {len(folders)} folders; if each is a model's, make a row of each: {line}"
+            f"note: {argument} scores {len(subfolders)} folders as one model. If each folder is a model, run: "
+            f"python -m bench score {model_per_folder}"
         )

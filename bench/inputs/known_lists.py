@@ -1,10 +1,10 @@
-"""Recognises the prompt lists of published benchmarks, which are not ours to ship.
+"""Recognizes the prompt lists of published benchmarks, which this package may not redistribute.
 
-`load_known_lists.json` has the `prompts_fingerprint` of each list and, where its texts could be read, a mark of every
-prompt: the first digits of its own fingerprint. Marks show the first prompts of a list, and prompts in another order.
+`known_lists.json` stores the `prompts_fingerprint` of each list. If the prompts were available, it also stores a short
+hash of each prompt (`marks`), which identifies a reordered list or its first prompts.
 
 Example:
-    >>> known_label([["a red ball"], ["a blue ball"]])
+    >>> identify_known_list([["a red ball"], ["a blue ball"]])
     ''
 """
 
@@ -20,74 +20,75 @@ from importlib import resources
 from bench.config.prompt import PAPER_LABEL, PAPER_SHA256, prompts_fingerprint
 
 SHORT_HASH_DIGITS = 6
-"""Digits of a mark."""
 
 MIN_PREFIX_PROMPTS = 4
-"""Marks that show the beginning of a list; fewer prompts may have them by chance."""
+"""Minimum number of prompts that identify the beginning of a list. Fewer could match by chance."""
 
 
 @dataclass(frozen=True)
 class KnownList:
-    """A published list of prompts.
+    """A published prompt list.
 
     Attributes:
-        name: what tables call it.
-        sha256: its `prompts_fingerprint`; prompts that change count with all their texts.
-        first: the same of its first prompts, by their number, where papers use those.
-        marks: of its prompts, each once; empty where only fingerprints are known.
+        name: its name in reports.
+        sha256: its `prompts_fingerprint`. A prompt schedule contributes all of its prompts.
+        prefix_fingerprints: the fingerprint of its first N prompts by N, for the subsets that papers use.
+        short_hashes: one per distinct prompt, or empty if only the fingerprints are known.
     """
 
     name: str
     sha256: str
-    first: Mapping[str, str]
+    prefix_fingerprints: Mapping[str, str]
     short_hashes: tuple[str, ...]
 
-    def is_whole(self, sha256: str, found: Sequence[str]) -> bool:
-        """Returns whether prompts with this fingerprint and these marks are all of the list."""
-        return sha256 == self.sha256 or (self.short_hashes != () and {*found} == {*self.short_hashes})
+    def matches(self, sha256: str, short_hashes: Sequence[str]) -> bool:
+        """Return True if the prompts with these hashes are the whole list, in any order."""
+        return sha256 == self.sha256 or (bool(self.short_hashes) and set(short_hashes) == set(self.short_hashes))
 
-    def begins_with(self, sha256: str, found: Sequence[str]) -> bool:
-        """Returns whether prompts with this fingerprint and these marks are the first ones of the list."""
-        by_mark = len(found) >= MIN_PREFIX_PROMPTS and {*found} == {*self.short_hashes[: len(found)]}
-        return by_mark or sha256 in self.first.values()
+    def starts_with(self, sha256: str, short_hashes: Sequence[str]) -> bool:
+        """Return True if the prompts with these hashes are the first prompts of the list."""
+        count = len(short_hashes)
+        is_prefix = count >= MIN_PREFIX_PROMPTS and set(short_hashes) == set(self.short_hashes[:count])
+        return is_prefix or sha256 in self.prefix_fingerprints.values()
 
 
-def identify_known_list(videos: Iterable[Sequence[str]]) -> str:
-    """Returns the name of the published list that these prompts are, such as "first 16 of VBench"; empty for none.
+def identify_known_list(schedules: Iterable[Sequence[str]]) -> str:
+    """Return the name of the published list, such as "VBench" or "first 16 of VBench", or an empty string.
 
     Args:
-        videos: the text of each prompt; all texts of one that changes.
+        schedules: the prompts of each video. There is one per video unless the prompt changes.
     """
-    videos = [*videos]
-    texts = [text for video in videos for text in video]
-    found = prompts_fingerprint(texts), compute_short_hashes(texts)
-    whole = (known.name for known in load_known_lists() if known.is_whole(*found))
-    begun = (f"first {len(videos)} of {known.name}" for known in load_known_lists() if known.begins_with(*found))
-    return next(whole, "") or next(begun, "")
+    schedules = list(schedules)
+    texts = [text for schedule in schedules for text in schedule]
+    sha256 = prompts_fingerprint(texts)
+    short_hashes = compute_short_hashes(texts)
+    for known in load_known_lists():
+        if known.matches(sha256, short_hashes):
+            return known.name
+    for known in load_known_lists():
+        if known.starts_with(sha256, short_hashes):
+            return f"first {len(schedules)} of {known.name}"
+    return ""
 
 
 def fingerprint_prompt_list(texts: Sequence[str]) -> str:
-    """Returns the `prompts_fingerprint` of prompts; those of a known list have its own in any order, repeats or not."""
-    sha256, found = prompts_fingerprint(texts), compute_short_hashes(texts)
-    return next((known.sha256 for known in load_known_lists() if known.is_whole(sha256, found)), sha256)
+    """Return the `prompts_fingerprint` of a list. A known list keeps its fingerprint if reordered or deduplicated."""
+    sha256 = prompts_fingerprint(texts)
+    short_hashes = compute_short_hashes(texts)
+    return next((known.sha256 for known in load_known_lists() if known.matches(sha256, short_hashes)), sha256)
 
 
 def compute_short_hashes(texts: Iterable[str]) -> tuple[str, ...]:
-    """Returns the first digits of each prompt's fingerprint, each once."""
+    """Return the first digits of each prompt's fingerprint, without duplicates."""
     return tuple(dict.fromkeys(prompts_fingerprint([text])[:SHORT_HASH_DIGITS] for text in texts))
 
 
 @functools.cache
 def load_known_lists() -> tuple[KnownList, ...]:
-    """Returns the list behind the published Table 1, and those of `load_known_lists.json`."""
+    """Return the list of StreamingT2V's Table 1, followed by the lists in `known_lists.json`."""
     file = resources.files("bench.inputs").joinpath("known_lists.json")
-    others = (
-        KnownList(
-            known["name"],
-            known["sha256"],
-            known.get("first", {}),
-            tuple(textwrap.wrap(known["marks"], SHORT_HASH_DIGITS)),
-        )
-        for known in json.loads(file.read_text(encoding="utf-8"))
-    )
-    return (KnownList(PAPER_LABEL, PAPER_SHA256, {}, ()), *others)
+    lists = [KnownList(PAPER_LABEL, PAPER_SHA256, {}, ())]
+    for entry in json.loads(file.read_text(encoding="utf-8")):
+        short_hashes = tuple(textwrap.wrap(entry["marks"], SHORT_HASH_DIGITS))
+        lists.append(KnownList(entry["name"], entry["sha256"], entry.get("first", {}), short_hashes))
+    return tuple(lists)

@@ -1,4 +1,4 @@
-r"""Reads manifests: tables that name videos, their prompts, rows and seeds.
+r"""Reads manifests: tables that list videos with their prompts, models and seeds.
 
 Example:
     >>> import tempfile
@@ -31,43 +31,48 @@ from bench.inputs.tables.text_prompts import is_file_name
 from metrics.decoding.sources import absolute_path
 
 CORE_COLUMNS = ("path", "prompt", "method", "seed")
-"""The columns of a manifest that every release reads by these names; all others are carried along."""
+"""The columns that every release reads by these names. All other columns are copied to `VideoEntry.extra`."""
 
 MANIFEST_SCHEMA = TableSchema(
     "manifest", (*CORE_COLUMNS, "prompts", "score_prompt", "fps", "style", *CHUNK_COLUMNS), ("path",)
 )
 
-SIDE_BY_SIDE = replace(MANIFEST_SCHEMA, needed=("prompt", "method"))
-"""Those of a sheet with a column of videos for each model, seed or prompt."""
+WIDE_MANIFEST_SCHEMA = replace(MANIFEST_SCHEMA, required=("prompt", "method"))
+"""The schema of a manifest in wide format, with one column of videos per model, seed or prompt."""
 
-_SAMPLE = re.compile(r"(?:(.*?)[\W_]*(?:seed|sample)[\W_]*)?(\d+)", re.IGNORECASE)
-"""The head of a column with the videos of one seed, such as `0`, `seed 0` or `Wan, seed 0`."""
+_PATH_WORDS = frozenset(COLUMN_ALIASES["path"]["words"])
+_PATH_MODIFIERS = frozenset(COLUMN_ALIASES["path"]["modifiers"])
+_METHOD_WORDS = frozenset(COLUMN_ALIASES["method"]["words"])
 
-_LINK = re.compile(r"(?:https?|file)://([^?#]+)", re.IGNORECASE)
+_SEED_TITLE = re.compile(r"(?:(?P<method>.*?)[\W_]*(?:seed|sample)[\W_]*)?(?P<seed>\d+)", re.IGNORECASE)
+"""The title of a column with the videos of one seed, such as `0`, `seed 0` or `Wan, seed 0`."""
+
+_URL = re.compile(r"(?:https?|file)://([^?#]+)", re.IGNORECASE)
+"""A URL such as `https://a.org/1.mp4?x=1`. Group 1 is the host and the path."""
 
 
 @dataclass(frozen=True)
 class VideoEntry:
-    """One video made elsewhere.
+    """One external video, as the user's input describes it. Unknown values are empty.
 
     Attributes:
-        path: video file or folder of pictures. A name that is not UTF-8 holds surrogates, as Python gives it:
-            `bench._system.console.escape_text` makes it fit to print, `bench.store.files.write_json` writes it.
-        prompt: text it was made from; empty if unknown.
-        method: group it is averaged in; empty if unknown.
-        seed: as the manifest gives it.
-        extra: further columns, as (name, text), in the order of the manifest.
-        score_prompt: text that scores it in place of the prompt; empty for the prompt.
-        fps: frames per second as the manifest states them; 0 for those of the file.
-        texts: all texts of a prompt that changes, `prompt` included; empty for one that does not.
-        style: phrase that names the style of the prompt; empty for none.
-        tags: those of the prompt in its list.
-        folder: after which its row is called where the manifest does not say it; None for the one in which it lies.
-        paired_by: what gave it its prompt, a few words; empty if it has none.
-        listed: different prompts in the list from which it has its own; 0 where no list gave it.
-        seed_hint: a seed that its name or its file mentions. It is used if `seed` is empty and the hint fits.
-        embedded_prompt: the prompt that its file stores; empty if there is none.
-        in_list_order: whether its prompt follows from the order of the files alone.
+        path: a video file or a folder of frames. A name that is not valid UTF-8 contains surrogates, so print it with
+            `bench._system.console.escape_text` and store it with `bench.store.files.write_json`.
+        prompt: the prompt that the video was generated from.
+        method: the model that generated the video.
+        seed: the seed, as written in the manifest or the file name.
+        extra: the manifest's other columns, as (name, value) pairs in their original order.
+        score_prompt: the text that the video is scored against, if it is not `prompt`.
+        fps: the frame rate that the manifest states, or 0 to use the file's frame rate.
+        texts: the whole schedule, including `prompt`, if the prompt changes during the video.
+        style: the phrase that names the prompt's style.
+        tags: the prompt's tags in the prompt list.
+        folder: the folder that names the model if `method` is empty. Defaults to the video's parent folder.
+        paired_by: a short description of the source of the prompt, for the user.
+        listed: the number of distinct prompts in the list that supplied the prompt, or 0 if no list did.
+        seed_hint: a seed in the file's name or metadata. It is used if `seed` is empty and the hints are consistent.
+        embedded_prompt: the prompt in the file's metadata.
+        in_list_order: True if the prompt was inferred only from the order of the files.
     """
 
     path: str
@@ -89,174 +94,193 @@ class VideoEntry:
 
     @property
     def model_folder(self) -> Path:
-        """The folder after which its row is called."""
+        """The folder that names the video's model."""
         return self.folder or absolute_path(self.path).parent
 
 
 def read_manifest(path: Path) -> list[VideoEntry]:
-    """Returns the videos of a table, in its order; paths in it are relative to its folder.
+    """Return the videos of a manifest, in its order. Relative paths are resolved against the manifest's folder.
 
     Raises:
-        ConfigError: what `read_table` raises, or a row without a path; with the row.
+        ConfigError: the table cannot be read, is empty, or has an invalid row.
     """
-    rows, name = _rows(path), f"manifest {escape_text(str(path))}"
+    name = f"manifest {escape_text(str(path))}"
+    rows = _read_rows(path)
     if not rows:
-        raise ConfigError(f"{name} names no videos: write one a row")
-    videos = [_video(row) for row in rows]
-    paths = _found(videos, path.parent, name)
-    return [replace(video, path=own, paired_by=path.name) for video, own in zip(videos, paths, strict=True)]
+        raise ConfigError(f"{name} lists no videos. Add one row per video")
+    videos = [_parse_row(row) for row in rows]
+    files = _resolve_paths(videos, path.parent, name)
+    return [replace(video, path=file, paired_by=path.name) for video, file in zip(videos, files, strict=True)]
 
 
-def _rows(path: Path) -> Sequence[Row]:
-    """Returns the rows of a manifest, one a video; where it has columns of videos, one for each of their cells."""
+def _read_rows(path: Path) -> Sequence[Row]:
+    """Return one row per video. A table without a `path` column is tried as a manifest in wide format."""
     try:
         return read_table(path, MANIFEST_SCHEMA).rows
     except UnknownColumnsError:
         with suppress(UnknownColumnsError):
-            if rows := _one_video_a_row(read_table(path, SIDE_BY_SIDE).rows, path.parent):
+            if rows := _unpivot(read_table(path, WIDE_MANIFEST_SCHEMA).rows, path.parent):
                 return rows
         raise
 
 
-def _video(row: Row) -> VideoEntry:
-    """Returns the video of a row, its path as it is written."""
+def _parse_row(row: Row) -> VideoEntry:
+    """Convert a row to a video entry. The path stays as written."""
     values = {}
     for name, value in row.known.items():
-        if name not in ("prompt", "prompts", *CHUNK_COLUMNS):
-            if isinstance(value, bool) or not isinstance(value, str | int | float):
-                raise ConfigError(f"{row.where}: `{name}` must be a text, not {value!r}")
-            values[name] = str(value) if name == "path" else str(value).strip(PADDING_CHARS)
+        if name in ("prompt", "prompts", *CHUNK_COLUMNS):
+            continue
+        if isinstance(value, bool) or not isinstance(value, str | int | float):
+            raise ConfigError(f"{row.where}: `{name}` must be a string, not {value!r}")
+        values[name] = str(value) if name == "path" else str(value).strip(PADDING_CHARS)
     if not values.get("path", "").strip(PADDING_CHARS):
-        raise ConfigError(f"{row.where}: no `path`")
+        raise ConfigError(f"{row.where}: no `path`. Enter the video's file name, or delete the row")
     if "\0" in values["path"]:
-        raise ConfigError(f"{row.where}: `path` holds a zero byte, which no file name does")
-    texts = parse_schedule(row.known, row.where)
-    further = {
-        name: value
-        for name, value in row.columns.items()
-        if value is not None and normalize_column_name(name) not in CORE_COLUMNS
-    }
+        raise ConfigError(f"{row.where}: `path` contains a NUL byte, which is invalid in a file name. Remove it")
+    schedule = parse_schedule(row.known, row.where)
     return VideoEntry(
-        values["path"],
-        texts[0].text.strip(PADDING_CHARS) if texts else "",
-        values.get("method", ""),
-        normalize_integer(values.get("seed", "")),
-        tuple((name, _cell(value)) for name, value in further.items()),
-        values.get("score_prompt", ""),
-        parse_frame_rate(values.get("fps", ""), f"{row.where}: `fps`"),
-        texts if len(texts) > 1 else (),
-        values.get("style", ""),
+        path=values["path"],
+        prompt=schedule[0].text.strip(PADDING_CHARS) if schedule else "",
+        method=values.get("method", ""),
+        seed=normalize_integer(values.get("seed", "")),
+        extra=tuple(
+            (name, _format_extra_value(value))
+            for name, value in row.columns.items()
+            if value is not None and normalize_column_name(name) not in CORE_COLUMNS
+        ),
+        score_prompt=values.get("score_prompt", ""),
+        fps=parse_frame_rate(values.get("fps", ""), f"{row.where}: `fps`"),
+        texts=schedule if len(schedule) > 1 else (),
+        style=values.get("style", ""),
     )
 
 
-def _cell(value: object) -> str:
-    """Returns a further value as text; lists and objects as JSON."""
+def _format_extra_value(value: object) -> str:
+    """Convert a value to a valid UTF-8 string. Lists and objects become JSON."""
     text = json.dumps(value, ensure_ascii=False) if isinstance(value, dict | list) else str(value)
     return text.encode("utf-8", "backslashreplace").decode()
 
 
-# -- where the videos are ----------------------------------------------------------------------------------------------
+# -- Locating the files ------------------------------------------------------------------------------------------------
 
 
-def _found(videos: Sequence[VideoEntry], folder: Path, name: str) -> list[str]:
-    r"""Returns where the paths of a manifest lead; one written with `\`, or among blanks, is found here, too.
+def _resolve_paths(videos: Sequence[VideoEntry], folder: Path, name: str) -> list[str]:
+    """Return the local file for each path in a manifest. Backslashes and surrounding spaces are tolerated.
 
-    In place of links, and of all paths if none of them is here, stand the files beside the manifest that end like them;
-    bare names of one model's videos may be those in one folder beside it.
+    A manifest may come from another machine. URLs are therefore replaced by the files near the manifest whose paths
+    end the same way, and so are all paths if none of them exists. If the manifest has only bare file names and no
+    model column, the files may also be in one subfolder.
 
     Raises:
-        ConfigError: a link has no such file, or two paths have the same.
+        ConfigError: a URL has no local file, or two paths resolve to the same file.
     """
-    stated, paths = [video.path.strip(PADDING_CHARS) for video in videos], []
-    are_bare = not any(re.search(r"[\\/]", own) or _beside(folder, own) for own in stated)
-    if are_bare and not any(video.method for video in videos):
-        below = [entry for entry in folder.iterdir() if entry.is_dir() and _beside(entry, stated[0])]
-        if len(below) == 1:
-            (folder,) = below
-            log_message(f"note: videos are taken from {escape_text(str(folder))}")
-    for video, own in zip(videos, stated, strict=True):
-        ways = [str(folder / way) for way in (video.path, own, own.replace("\\", "/"))]
-        paths.append(next(filter(_exists, ways), ways[0]))
-    lost = not any(map(_exists, paths))
-    found = {own: file for own in stated if (lost or _LINK.match(own)) and (file := _beside(folder, own))}
-    if away := [own for own in stated if _LINK.match(own) and own not in found]:
-        raise ConfigError(
-            f"{name}: {escape_text(away[0])} is a link: download it, and put the file beside the manifest"
-        )
-    if len({*found.values()}) < len(found):
-        raise ConfigError(f"{name}: several videos are called alike: put them into folders as the manifest has them")
-    if found:
-        own, file = next(iter(found.items()))
+    stated = [video.path.strip(PADDING_CHARS) for video in videos]
+    are_bare_and_missing = not any(re.search(r"[\\/]", path) or _find_by_path_tail(folder, path) for path in stated)
+    if are_bare_and_missing and not any(video.method for video in videos):
+        subfolders = [entry for entry in folder.iterdir() if entry.is_dir() and _find_by_path_tail(entry, stated[0])]
+        if len(subfolders) == 1:
+            folder = subfolders[0]
+            log_message(f"note: using the videos in {escape_text(str(folder))}")
+    files = []
+    for video, path in zip(videos, stated, strict=True):
+        candidates = [str(folder / spelling) for spelling in (video.path, path, path.replace("\\", "/"))]
+        files.append(next(filter(_exists, candidates), candidates[0]))
+
+    all_missing = not any(map(_exists, files))
+    relocated = {}
+    for path in stated:
+        is_url = bool(_URL.match(path))
+        if (all_missing or is_url) and (file := _find_by_path_tail(folder, path)):
+            relocated[path] = file
+        elif is_url:
+            raise ConfigError(f"{name}: {escape_text(path)} is a URL. Download the file into the manifest's folder")
+    if len(set(relocated.values())) < len(relocated):
+        raise ConfigError(f"{name}: several paths resolve to the same file. Arrange the videos in the listed folders")
+    if relocated:
+        path, file = next(iter(relocated.items()))
         log_message(
-            f"note: {name}: videos are taken from beside it, such as {escape_text(file)} for {escape_text(own)}"
+            f"note: {name}: using the videos in the manifest's folder, such as {escape_text(file)} for "
+            f"{escape_text(path)}"
         )
-    return [found.get(own, path) for path, own in zip(paths, stated, strict=True)]
+    return [relocated.get(path, file) for path, file in zip(stated, files, strict=True)]
 
 
-def _beside(folder: Path, path: str) -> str:
-    """Returns the file in a folder that ends as a path or link does, the longest such end first; empty for none."""
-    link = _LINK.match(path)
-    parts = [part for part in re.split(r"[\\/]+", unquote(link[1] if link else path.strip("\"'"))) if part]
-    ends = [""] if path.lower().endswith(tuple(VIDEO_EXTENSIONS)) else ["", *sorted(VIDEO_EXTENSIONS)]
-    ways = (str(folder.joinpath(*parts[start:])) + end for start in range(len(parts)) for end in ends)
-    return next(filter(_exists, ways), "")
+def _find_by_path_tail(folder: Path, path: str) -> str:
+    """Return the file below a folder that matches the longest tail of a path or URL, or an empty string."""
+    url = _URL.match(path)
+    parts = [part for part in re.split(r"[\\/]+", unquote(url[1] if url else path.strip("\"'"))) if part]
+    extensions = [""] if path.lower().endswith(tuple(VIDEO_EXTENSIONS)) else ["", *sorted(VIDEO_EXTENSIONS)]
+    tails = (str(folder.joinpath(*parts[start:])) for start in range(len(parts)))
+    return next(filter(_exists, (tail + extension for tail in tails for extension in extensions)), "")
 
 
 def _exists(path: str) -> bool:
-    return os.path.exists(path)  # noqa: PTH110 - Path.exists raises for long names
+    return os.path.exists(path)  # noqa: PTH110 - Path.exists raises if the name is too long.
 
 
-# -- a column of videos for each model ---------------------------------------------------------------------------------
+# -- Manifests in wide format ------------------------------------------------------------------------------------------
 
 
-def _one_video_a_row(rows: Sequence[Row], folder: Path) -> list[Row]:
-    """Returns a row for every cell that names a video; nothing if it cannot be known which columns hold them.
+def _unpivot(rows: Sequence[Row], folder: Path) -> list[Row]:
+    """Return one row per cell that names a video. Return no rows if the meaning of the columns is unclear.
 
-    Videos that others were made from are left out. Beside the table, in `folder`, one that is called after a column may
-    hold its videos.
+    Columns of conditioning or reference videos are skipped. A column's videos may be in the subfolder of `folder` that
+    is named after the column.
     """
-    columns = dict.fromkeys(title for row in rows for title in row.columns)
-    files = [title for title in columns if any(_is_video(row.columns.get(title)) for row in rows)]
-    titles = [title for title in files if not {*tokenize_name(title)} & INPUT_COLUMN_WORDS]
-    inputs = any(is_file_name(row.columns.get(title)) for row in rows for title in columns if title not in titles)
-    is_plain = len(titles) == 1 and bool(
-        {*tokenize_name(titles[0])} & {*COLUMN_ALIASES["path"]["words"], *COLUMN_ALIASES["path"]["beside"]}
-    )
-    if len(titles) == 1 and not (is_plain or inputs):  # a word for "file" that we do not know
+    titles = dict.fromkeys(title for row in rows for title in row.columns)
+    video_titles = [
+        title
+        for title in titles
+        if any(_is_video(row.columns.get(title)) for row in rows)
+        and INPUT_COLUMN_WORDS.isdisjoint(tokenize_name(title))
+    ]
+    other_titles = [title for title in titles if title not in video_titles]
+    has_input_files = any(is_file_name(row.columns.get(title)) for row in rows for title in other_titles)
+    is_single_column = len(video_titles) == 1
+    is_path_column = is_single_column and not (_PATH_WORDS | _PATH_MODIFIERS).isdisjoint(tokenize_name(video_titles[0]))
+    if is_single_column and not (is_path_column or has_input_files):
+        return []  # The title may be an unknown word for "file" rather than the name of a model.
+
+    present = {column for row in rows for column in row.known}
+    implied = {
+        title: {} if is_path_column else _interpret_title(title, video_titles, present) for title in video_titles
+    }
+    if not is_path_column and not all(values and present.isdisjoint(values) for values in implied.values()):
         return []
-    known = {column for row in rows for column in row.known}
-    heads = {title: {} if is_plain else _said_by(title, titles, known) for title in titles}
-    if not all(is_plain or (head and not head.keys() & known) for head in heads.values()):
-        return []
-    own = {extract_alphanumerics(entry.name): entry.name for entry in folder.iterdir() if entry.is_dir()}
-    found = []
-    for title in titles:
-        for row in (row for row in rows if _is_video(row.columns.get(title))):
+    subfolders = {extract_alphanumerics(entry.name): entry.name for entry in folder.iterdir() if entry.is_dir()}
+    unpivoted = []
+    for title in video_titles:
+        for row in rows:
+            if not _is_video(row.columns.get(title)):
+                continue
             video = str(row.columns[title])
-            inside = str(Path(own.get(extract_alphanumerics(title), ""), video))
-            path = inside if _exists(str(folder / inside)) else video
-            others = {name: cell for name, cell in row.columns.items() if name not in titles}
-            found.append(Row(row.where, {**row.known, **heads[title], **_model_of(row, title), "path": path}, others))
-    return found
+            in_subfolder = str(Path(subfolders.get(extract_alphanumerics(title), ""), video))
+            path = in_subfolder if _exists(str(folder / in_subfolder)) else video
+            known = {**row.known, **implied[title], **_find_companion_model(row, title), "path": path}
+            others = {name: cell for name, cell in row.columns.items() if name not in video_titles}
+            unpivoted.append(Row(row.where, known, others))
+    return unpivoted
 
 
-def _model_of(row: Row, title: str) -> dict[str, str]:
-    """Returns the method that a column such as `left_model` or `Model A` gives the video in `left` or `Video A`."""
-    side, models = {*tokenize_name(title)} - {*COLUMN_ALIASES["path"]["words"]}, {*COLUMN_ALIASES["method"]["words"]}
+def _find_companion_model(row: Row, title: str) -> dict[str, str]:
+    """Return the `method` for a video column from its companion: `left_model` for `left`, `Model A` for `Video A`."""
+    side = set(tokenize_name(title)) - _PATH_WORDS
     for name, cell in row.columns.items():
-        if models & {*tokenize_name(name)} and {*tokenize_name(name)} - models == side:
+        words = set(tokenize_name(name))
+        if words & _METHOD_WORDS and words - _METHOD_WORDS == side:
             return {"method": str(cell)}
     return {}
 
 
-def _said_by(title: str, titles: Collection[str], known: Collection[str]) -> dict[str, str]:
-    """Returns what a head says of its videos: a seed (`Wan, seed 0`), or the model or prompt that rows lack."""
-    if (sample := _SAMPLE.fullmatch(title)) and all(map(_SAMPLE.fullmatch, titles)):
-        return {"seed": sample[2], **({"method": sample[1]} if sample[1] else {})}
-    return next(({column: title} for column in ("method", "prompt") if column not in known), {})
+def _interpret_title(title: str, video_titles: Collection[str], present: Collection[str]) -> dict[str, str]:
+    """Return the values that a video column's title implies: a seed, or the model or prompt that the rows lack."""
+    match = _SEED_TITLE.fullmatch(title)
+    if match and all(map(_SEED_TITLE.fullmatch, video_titles)):
+        return {column: match[column] for column in ("seed", "method") if match[column]}
+    return next(({column: title} for column in ("method", "prompt") if column not in present), {})
 
 
 def _is_video(cell: object) -> bool:
-    """Returns whether a cell is the name of a video file or a link."""
+    """Return True if a cell is a URL or the name of a video file."""
     text = cell.strip().lower() if isinstance(cell, str) else ""
     return text.startswith(("http://", "https://")) or text.endswith(tuple(VIDEO_EXTENSIONS))

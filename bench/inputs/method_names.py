@@ -1,9 +1,11 @@
-"""Names the rows of external videos: after the manifest, the command, or their folder.
+"""Names the models of external videos, after the manifest, `--method`, or their folder.
+
+A model has a title, which reports show, and a method name, which is used on the command line and on disk.
 
 Example:
-    >>> row_name("Ours (24 fps)")
+    >>> make_method_name("Ours (24 fps)")
     'ours_24_fps'
-    >>> row_name("Ours (w/o α)"), row_name("Ours (w/o β)")
+    >>> make_method_name("Ours (w/o α)"), make_method_name("Ours (w/o β)")
     ('ours_w_o_4c44aafc', 'ours_w_o_4629b67f')
 """
 
@@ -24,165 +26,181 @@ from bench.inputs.pairing import VideoNames
 from metrics.decoding.sources import absolute_path
 
 MAX_NAME_LENGTH = 64
-"""Letters that the name of a row may have; it names a folder."""
+"""Maximum length of a method name, which is also the name of a folder."""
 
-UNNAMED = "videos"
-"""Title of the row of a folder without a name, such as the root of a disk."""
+ROOT_FOLDER_TITLE = "videos"
+"""The title for videos in the root of a file system, which has no name."""
 
-_JOB = re.compile(r"(?=.*\d)[0-9a-f]{8}[0-9a-f-]{3,}")
-"""A UUID, or a long number."""
+_JOB_ID = re.compile(r"(?=.*\d)[0-9a-f]{8}[0-9a-f-]{3,}")
+"""A UUID or a long number, such as `0a1b2c3d-1111-4222-a333-444455556666`."""
 
 
 def choose_model_titles(
     videos: Sequence[VideoEntry], method: str = "", taken: Mapping[str, Collection[Path]] = MappingProxyType({})
 ) -> list[str]:
-    """Returns the title of every video's row: from the manifest, the command's `method`, or its folder.
+    """Return the title of each video's model.
 
-    `taken` says where the videos of each row lie that the results hold already, by the row's name and by its title.
+    Args:
+        videos: the videos. Their `method`, or else their folder, names the model.
+        method: the value of `--method`, which names all videos.
+        taken: the video paths of the models that are already in the results folder, by method name and by title.
 
     Raises:
-        ConfigError: both the manifest and the command name rows.
+        ConfigError: both the manifest and `--method` name models.
     """
     if method and any(video.method for video in videos):
-        raise ConfigError("the manifest names the rows in its column `method`: leave out --method")
+        raise ConfigError("the manifest already names the models in its `method` column. Remove --method")
     titles = [to_one_line(method or video.method) for video in videos]
     if all(titles):
         return titles
-    return [title or folder for title, folder in zip(titles, _folder_titles(videos, taken), strict=True)]
+    return [title or default for title, default in zip(titles, _choose_folder_titles(videos, taken), strict=True)]
 
 
-def _folder_titles(videos: Sequence[VideoEntry], taken: Mapping[str, Collection[Path]]) -> list[str]:
-    """Returns the title of each video's row after its folder; no row of another folder is replaced."""
-    folders = _above_prompts([video.model_folder for video in videos], videos)
+def _choose_folder_titles(videos: Sequence[VideoEntry], taken: Mapping[str, Collection[Path]]) -> list[str]:
+    """Return a title for each video's folder. A title that a different folder already uses gets more of the path."""
+    folders = _skip_prompt_folders([video.model_folder for video in videos], videos)
     files: dict[Path, set[Path]] = defaultdict(set)
     for video, folder in zip(videos, folders, strict=True):
         files[folder].add(absolute_path(video.path))
-    titles = _told_apart(sorted(set(folders)))
+    titles = _disambiguate_folders(sorted(set(folders)))
     for folder, title in titles.items():
-        others = {titles[other] for other in titles if other != folder}
-        parts = _parts(folder)
-        longer = ["/".join(parts[start:]) for start in reversed(range(len(parts)))]
-        forms = [form for form in (title, *longer) if form not in others]
-        places = {form: taken.get(form) or taken.get(make_method_name(form), ()) for form in forms}
-        # A row has videos of a folder, or these files, which a manifest may name from elsewhere.
-        own = [form for form in forms if any(folder in at.parents or at in files[folder] for at in places[form])]
-        titles[folder] = next(iter((*own, *(form for form in forms if not places[form]))), title)
+        other_titles = {titles[other] for other in titles if other != folder}
+        parts = _split_folder(folder)
+        path_tails = ["/".join(parts[start:]) for start in reversed(range(len(parts)))]
+        candidates = [candidate for candidate in (title, *path_tails) if candidate not in other_titles]
+        stored = {name: taken.get(name) or taken.get(make_method_name(name), ()) for name in candidates}
+        # A stored model is the same model if it has videos from this folder, or these very files: a manifest may list
+        # files from anywhere.
+        same_model = [
+            name for name in candidates if any(folder in path.parents or path in files[folder] for path in stored[name])
+        ]
+        unused = [name for name in candidates if not stored[name]]
+        titles[folder] = (same_model or unused or [title])[0]
     return [titles[folder] for folder in folders]
 
 
-def _above_prompts(folders: list[Path], videos: Sequence[VideoEntry]) -> list[Path]:
-    """Returns the folder above for videos of several folders that are called after prompts, as the shell lists them."""
-    prompts_in: dict[Path, set[str]] = defaultdict(set)
+def _skip_prompt_folders(folders: list[Path], videos: Sequence[VideoEntry]) -> list[Path]:
+    """Replace per-prompt folders with the model's folder above them. A shell glob such as `ours/*/*` produces them."""
+    prompts_by_folder: dict[Path, set[str]] = defaultdict(set)
     for folder, video in zip(folders, videos, strict=True):
-        prompts_in[folder].add(video.prompt)
-    # A mere number is a model's if its folder has several prompts.
-    models = {folder.name for folder, own in prompts_in.items() if len(own) > 1 and folder.name.isdigit()}
-    names = {name for folder in prompts_in for name in folder.parts} - models
-    of_prompts = select_prompt_folders(names, sorted({video.prompt for video in videos} - {""}))
-    if sum(folder.name in of_prompts for folder in prompts_in) < 2:
+        prompts_by_folder[folder].add(video.prompt)
+    # A folder with a numeric name is a model if it contains videos of several prompts.
+    models = {folder.name for folder, texts in prompts_by_folder.items() if len(texts) > 1 and folder.name.isdigit()}
+    names = {name for folder in prompts_by_folder for name in folder.parts} - models
+    prompt_folders = select_prompt_folders(names, sorted({video.prompt for video in videos} - {""}))
+    if sum(folder.name in prompt_folders for folder in prompts_by_folder) < 2:
         return folders
-    return [_first_above(folder, of_prompts) for folder in folders]
+    return [_find_ancestor(folder, skip=prompt_folders) for folder in folders]
 
 
-def _parts(folder: Path) -> list[str]:
-    return [to_one_line(part) for part in folder.resolve().parts[1:]] or [UNNAMED]
+def _split_folder(folder: Path) -> list[str]:
+    return [to_one_line(part) for part in folder.resolve().parts[1:]] or [ROOT_FOLDER_TITLE]
 
 
-def _told_apart(folders: Sequence[Path]) -> dict[Path, str]:
-    """Returns a title for each folder: its name, or the part of its path by which it differs from one of that name."""
-    parts = {folder: _parts(folder) for folder in folders}
-    names = Counter(own[-1] for own in parts.values())
-    alike = {folder: own for folder, own in parts.items() if names[own[-1]] > 1}
-    while alike and len({own[-1] for own in alike.values()}) == 1 and all(len(own) > 1 for own in alike.values()):
-        alike = {folder: own[:-1] for folder, own in alike.items()}
-    titles = {folder: own[-1] for folder, own in parts.items()}
-    for length in range(1, max(map(len, parts.values())) + 1):
-        titles |= {folder: "/".join(own[-length:]) for folder, own in alike.items()}
+def _disambiguate_folders(folders: Sequence[Path]) -> dict[Path, str]:
+    """Return a unique title for each folder: its name, or the part of its path that differs from its namesakes'."""
+    parts_by_folder = {folder: _split_folder(folder) for folder in folders}
+    titles = {folder: parts[-1] for folder, parts in parts_by_folder.items()}
+    counts = Counter(titles.values())
+    namesakes = {folder: parts for folder, parts in parts_by_folder.items() if counts[parts[-1]] > 1}
+    # Drop the tail that all namesakes share: `wan/samples` and `pika/samples` become `wan` and `pika`.
+    while len({parts[-1] for parts in namesakes.values()}) == 1 and all(len(parts) > 1 for parts in namesakes.values()):
+        namesakes = {folder: parts[:-1] for folder, parts in namesakes.items()}
+    for length in range(1, max(map(len, parts_by_folder.values())) + 1):
+        titles |= {folder: "/".join(parts[-length:]) for folder, parts in namesakes.items()}
         if len(set(titles.values())) == len(titles):
             break
     return titles
 
 
-def assign_method_names(titles: Sequence[str], known: Mapping[str, str]) -> dict[str, str]:
-    """Returns the name of the row of each title: different titles never share one.
+def assign_method_names(titles: Sequence[str], stored: Mapping[str, str]) -> dict[str, str]:
+    """Return the method name for each title. Different titles never share a name.
 
-    `known` has the titles of the rows that the folder has, by name; each keeps its name, by which it may be called too.
+    Args:
+        titles: the titles of the models to score.
+        stored: the titles of the models that are already in the results folder, by method name. These models keep
+            their names, and can be referred to by title or by name.
     """
     names: dict[str, str] = {}
-    of_title = {title: name for name, title in known.items()}
+    name_by_title = {title: name for name, title in stored.items()}
     for title in dict.fromkeys(titles):
-        found = of_title.get(title) or next((n for n in (title, _plain(title)) if _is_row(n, title, known)), "")
-        name = found or make_method_name(title)
-        taken = name in names.values() or (not found and name in known and not _is_row(name, title, known))
-        names[title] = _hashed(name, title) if taken else name
+        spellings = (name for name in (title, _make_unhashed_name(title)) if _refers_to_stored(name, title, stored))
+        existing = name_by_title.get(title) or next(spellings, "")
+        name = existing or make_method_name(title)
+        belongs_to_other = not existing and name in stored and not _refers_to_stored(name, title, stored)
+        names[title] = _append_hash(name, title) if name in names.values() or belongs_to_other else name
     return names
 
 
-def _is_row(name: str, title: str, known: Mapping[str, str]) -> bool:
-    """Returns whether a row of the folder was called by this name, or got its title from `--title`."""
-    return name in known and (name == title or _plain(known[name]) != name)
+def _refers_to_stored(name: str, title: str, stored: Mapping[str, str]) -> bool:
+    """Return True if `title` means the stored model `name`: it is that name, or `--title` retitled the model."""
+    return name in stored and (name == title or _make_unhashed_name(stored[name]) != name)
 
 
 def make_method_name(title: str) -> str:
-    """Returns the name of a row on the command line and on disk: lower case letters, digits, underscores.
+    """Convert a title to a method name of lowercase ASCII letters, digits and underscores.
 
-    Where letters are lost, of other scripts or behind the 64th, a hash of the title tells it from others.
+    If the title is too long or has non-ASCII letters, a hash is appended to keep the name unique.
     """
     title = normalize_nfc(title)
-    whole = re.sub(r"[^a-z0-9]+", "_", title.lower()).strip("_")
-    lost = len(whole) > MAX_NAME_LENGTH or any(char.isalnum() and not char.isascii() for char in title)
-    return _hashed(whole, title) if lost and whole else _plain(title)
+    slug = _slugify(title)
+    loses_letters = len(slug) > MAX_NAME_LENGTH or any(char.isalnum() and not char.isascii() for char in title)
+    return _append_hash(slug, title) if loses_letters and slug else _make_unhashed_name(title)
 
 
-def _plain(title: str) -> str:
-    """Returns the name of a title without a hash, as rows of earlier releases have it."""
-    name = re.sub(r"[^a-z0-9]+", "_", title.lower()).strip("_")[:MAX_NAME_LENGTH]
-    return name or f"given_{_digest(title)}"
+def _make_unhashed_name(title: str) -> str:
+    """Return the method name that earlier releases gave a title."""
+    return _slugify(title)[:MAX_NAME_LENGTH] or f"given_{_hash_title(title)}"
 
 
-def _hashed(name: str, title: str) -> str:
-    digest = _digest(title)
+def _slugify(title: str) -> str:
+    return re.sub(r"[^a-z0-9]+", "_", title.lower()).strip("_")
+
+
+def _append_hash(name: str, title: str) -> str:
+    digest = _hash_title(title)
     return f"{name[: MAX_NAME_LENGTH - len(digest) - 1]}_{digest}"
 
 
-def _digest(title: str) -> str:
+def _hash_title(title: str) -> str:
     return hashlib.sha256(title.encode()).hexdigest()[:8]
 
 
-# -- folders of models -------------------------------------------------------------------------------------------------
+# -- Grouping videos by model ------------------------------------------------------------------------------------------
 
 
 def group_by_model(videos: Sequence[VideoEntry], prompts: Sequence[str]) -> list[tuple[VideoNames, list[int]]]:
-    """Returns the videos of each model, and their places among those of the command.
+    """Return the video names of each model, and the indices of these videos in `videos`.
 
-    A folder that is called after a prompt, its number, or a job is no model's: its name is a part of those of its
-    videos.
+    A folder that is named after a prompt, a prompt's number or a job is not a model. It becomes part of the names.
     """
-    rows = {video.model_folder for video in videos}
-    names = {name for folder in rows for name in folder.parts}
-    of_prompts = select_prompt_folders(names, prompts) | {name for name in names if _JOB.fullmatch(name)}
-    if len(rows) == 1:  # one folder such as `p1` or `2024` has all videos, and not those of a prompt
-        of_prompts = {name for name in names if is_prompt_name(name, prompts)}
-    places: dict[Path, list[int]] = {}
-    for i, video in enumerate(videos):
-        places.setdefault(_first_above(video.model_folder, of_prompts), []).append(i)
-    paths = {folder: [absolute_path(videos[i].path) for i in own] for folder, own in places.items()}
-    return [
-        (VideoNames(folder.name, _names(own, folder, prompts), tuple(map(str, own))), places[folder])
-        for folder, own in paths.items()
-    ]
+    folders = {video.model_folder for video in videos}
+    names = {name for folder in folders for name in folder.parts}
+    if len(folders) == 1:  # A single folder such as `p1` or `2024` has all videos, not those of one prompt.
+        non_models = {name for name in names if is_prompt_name(name, prompts)}
+    else:
+        non_models = select_prompt_folders(names, prompts) | {name for name in names if _JOB_ID.fullmatch(name)}
+    indices_by_folder: dict[Path, list[int]] = defaultdict(list)
+    for index, video in enumerate(videos):
+        indices_by_folder[_find_ancestor(video.model_folder, skip=non_models)].append(index)
+    models = []
+    for folder, indices in indices_by_folder.items():
+        paths = [absolute_path(videos[index].path) for index in indices]
+        relative_names = _make_relative_names(paths, folder, prompts)
+        models.append((VideoNames(folder.name, relative_names, tuple(map(str, paths))), indices))
+    return models
 
 
-def _first_above(folder: Path, names: Collection[str]) -> Path:
-    """Returns the folder, or the first one above it that has none of the names."""
-    return next((above for above in (folder, *folder.parents) if above.name not in names), folder)
+def _find_ancestor(folder: Path, skip: Collection[str]) -> Path:
+    """Return the folder itself or its nearest ancestor whose name is not in `skip`."""
+    return next((ancestor for ancestor in (folder, *folder.parents) if ancestor.name not in skip), folder)
 
 
-def _names(paths: Sequence[Path], folder: Path, prompts: Sequence[str]) -> tuple[str, ...]:
-    """Returns paths below a folder without their endings, and without a last part that all share: `3/video`."""
-    parts = [[*path.relative_to(folder).parts[:-1], path.name if path.is_dir() else path.stem] for path in paths]
-    while len(parts) > 1 and all(len(own) > 1 for own in parts) and len({own[-1] for own in parts}) == 1:
-        if find_prompts_in_names([parts[0][-1]], prompts)[0]:
+def _make_relative_names(paths: Sequence[Path], folder: Path, prompts: Sequence[str]) -> tuple[str, ...]:
+    """Return paths relative to a folder, without extensions or a shared last part: `3/video.mp4` becomes `3`."""
+    names = [[*path.relative_to(folder).parts[:-1], path.name if path.is_dir() else path.stem] for path in paths]
+    while len(names) > 1 and all(len(parts) > 1 for parts in names) and len({parts[-1] for parts in names}) == 1:
+        if find_prompts_in_names([names[0][-1]], prompts)[0]:  # The shared part is the prompt.
             break
-        parts = [own[:-1] for own in parts]
-    return tuple("/".join(own) for own in parts)
+        names = [parts[:-1] for parts in names]
+    return tuple("/".join(parts) for parts in names)

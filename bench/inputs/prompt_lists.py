@@ -1,6 +1,6 @@
-"""Reads prompts: packaged lists, users' files and folders, and texts.
+"""Reads prompts from packaged sets, files, folders and strings.
 
-Lists of published benchmarks are not packaged; a file that holds one is recognised by its content.
+The prompt lists of published benchmarks are not packaged. A file that contains one is recognized by its content.
 
 Example:
     >>> suite = load_prompts("long50")
@@ -40,7 +40,7 @@ from bench.store.files import is_visible
 from metrics.decoding.natural_order import natural_order
 
 INLINE_PROMPTS_LABEL = "own prompts"
-"""Label of prompts that a caller gives as texts."""
+"""The label of prompts that are passed as strings. It is stored with the run."""
 
 PROMPT_LIST_SCHEMA = TableSchema(
     "prompt list",
@@ -51,31 +51,30 @@ PROMPT_LIST_SCHEMA = TableSchema(
     ("prompt", "prompts"),
 )
 
-VIDEOS = "videos.txt"
-"""A file that names the video of each line of the list beside it, as data sets for training have it."""
+VIDEO_LIST_FILE = "videos.txt"
+"""A file next to a prompt list that names the video of each line, as in many training datasets."""
 
-SETTINGS = (".json", ".yaml", ".yml")
-"""Endings of files in which programs keep the settings of a video, its prompt among them."""
+SETTINGS_EXTENSIONS = (".json", ".yaml", ".yml")
+"""Extensions of the files in which generators store a video's settings, including its prompt."""
 
-LONGEST_NAME = 255
-"""Characters of the longest value that may name a file."""
+MAX_FILE_NAME_LENGTH = 255
 
-_ENDING = re.compile(r"\.[A-Za-z]\w{1,4}$")
-"""What the name of a file ends with, and a sentence does not."""
+_FILE_EXTENSION = re.compile(r"\.[A-Za-z]\w{1,4}$")
+"""An extension such as `.mp4` or `.jsonl`, which tells a file name from a sentence."""
 
 
 @dataclass(frozen=True)
 class ListedPrompt:
-    """One entry of a list.
+    """One entry of a prompt list.
 
     Attributes:
-        texts: what the video shows, one text after the other; nearly always one.
-        id: its name in the list; empty for none.
-        tags: what it exercises.
-        score_prompt: text that scores its videos; empty for the prompt itself.
-        where: of the entry, for messages.
-        style: phrase that names the style; empty for none.
-        cells: short values beside the text, by column: one of them may name its video.
+        texts: the prompt schedule. It has one element unless the prompt changes during the video.
+        id: the entry's id in the list, or an empty string.
+        tags: the prompt's categories, such as "camera:static".
+        score_prompt: the text that the videos are scored against, if it is not the prompt itself.
+        where: the entry's location, for error messages.
+        style: the phrase that names the style, or an empty string.
+        cells: the entry's other short values, by column. One of them may name its video.
     """
 
     texts: tuple[TimedText, ...]
@@ -88,22 +87,22 @@ class ListedPrompt:
 
     @property
     def text(self) -> str:
-        """The first text."""
+        """The first prompt of the schedule."""
         return self.texts[0].text
 
     @property
-    def compared(self) -> tuple[str, ...]:
-        """What makes it another prompt: the text that scores, or all texts with their moments."""
+    def comparison_key(self) -> tuple[str, ...]:
+        """A key that is equal for duplicate entries: the score prompt if there is one, otherwise the schedule."""
         if self.score_prompt:
             return (normalize_prompt(self.score_prompt),)
-        return tuple(part for text in self.texts for part in (text.at, normalize_prompt(text.text)))
+        return tuple(part for segment in self.texts for part in (segment.at, normalize_prompt(segment.text)))
 
 
-Scored = TypeVar("Scored", ListedPrompt, VideoEntry)
+EntryT = TypeVar("EntryT", ListedPrompt, VideoEntry)
 
 
 def list_packaged_sets() -> tuple[str, ...]:
-    """Returns the names of the packaged prompt sets, sorted."""
+    """Return the sorted names of the packaged prompt sets."""
     files = (entry.name for entry in resources.files("prompts").iterdir())
     return tuple(sorted(name.removesuffix(".jsonl") for name in files if name.endswith(".jsonl")))
 
@@ -115,236 +114,259 @@ def load_prompts(
     score_prompt: str | Sequence[str] = "",
     num_frames: int = 240,
 ) -> PromptSet:
-    """Returns the prompts to make videos of: those of a list, each once.
+    """Load the distinct prompts of a list, for generating videos.
 
     Args:
-        source: as for `read_prompts`.
-        fps: frames per second of the videos, for texts that change after seconds.
-        switch_every: how long each text of a changing prompt is shown where the list does not say it.
-        score_prompt: a second list whose texts score the videos, as for `read_prompts`.
-        num_frames: of the videos, for texts that change with their chunks.
+        source: see `read_prompts`.
+        fps: the frame rate of the videos, which converts switch times in seconds to frames.
+        switch_every: the duration of each prompt in a schedule that states no times, such as "10s" or "160".
+        score_prompt: see `read_prompts`.
+        num_frames: the length of the videos, which converts switch times in chunks to frames.
 
     Raises:
-        ConfigError: as `read_prompts`, or two prompts have one id.
+        ConfigError: the list cannot be read, or two prompts have the same id.
     """
-    found = read_prompts(source, score_prompt)
-    label = _label(source, found)
-    once = {entry.compared: entry for entry in reversed(found)}
-    entries = [entry for entry in found if once[entry.compared] is entry]
-    if repeats := len(found) - len(entries):
-        log_message(f"note: {label} repeats {repeats} of its prompts: each is made once, and --seeds makes more of it")
-    if not switch_every and (guessed := describe_default_interval(entry.texts for entry in entries)):
-        log_message(f"note: {label}: {guessed}")
+    all_entries = read_prompts(source, score_prompt)
+    label = _choose_label(source, all_entries)
+    first_occurrences = {entry.comparison_key: entry for entry in reversed(all_entries)}
+    entries = [entry for entry in all_entries if first_occurrences[entry.comparison_key] is entry]
+    if num_repeats := len(all_entries) - len(entries):
+        log_message(
+            f"note: {label} repeats {num_repeats} of its prompts. Each is generated once; use --seeds for more samples"
+        )
+    if not switch_every and (note := describe_default_interval(entry.texts for entry in entries)):
+        log_message(f"note: {label}: {note}")
     prompts: dict[str, Prompt] = {}
     for number, entry in enumerate(entries, start=1):
-        name = _short(entry.id) or f"p{number:03d}"
-        if name in prompts and any(entry.id == other.id for other in entries[: number - 1]):
-            raise ConfigError(
-                f"{entry.where}: the id {entry.id!r} has another prompt, too: make ids unique, or say with a column "
-                "`prompt_index` that they are texts of one video"
-            )
-        name = f"{name}-{number}" if name in prompts else name
+        prompt_id = _sanitize_id(entry.id) or f"p{number:03d}"
+        if prompt_id in prompts:
+            if any(entry.id == earlier.id for earlier in entries[: number - 1]):
+                raise ConfigError(
+                    f"{entry.where}: the id {entry.id!r} is already used by another prompt. Make the ids unique, or "
+                    "add a `prompt_index` column if these prompts belong to one video"
+                )
+            prompt_id = f"{prompt_id}-{number}"  # Two different ids became equal when they were sanitized.
         changes = compute_text_changes(entry.texts, fps, switch_every, entry.where, num_frames)
-        prompts[name] = Prompt(name, entry.text, entry.tags, changes, entry.score_prompt, entry.style)
+        prompts[prompt_id] = Prompt(prompt_id, entry.text, entry.tags, changes, entry.score_prompt, entry.style)
     return PromptSet(label, tuple(prompts.values()))
 
 
 def read_prompts(source: str | Sequence[str], score_prompt: str | Sequence[str] = "") -> tuple[ListedPrompt, ...]:
-    """Returns the entries of a packaged set, of a user's file, or of a list of texts, repeats included.
+    """Return all entries of a prompt list, including duplicates.
 
     Args:
-        source: a name from `list_packaged_sets()`, the path of a table that `bench.inputs.tables.reader` reads or of a folder with
-            a text
-            for each video, one text of several words, or a list of texts.
-        score_prompt: a second such list: its n-th text scores the videos of the n-th prompt. Empty for none.
+        source: the name of a packaged set, the path of a table, a folder with one `.txt` file per prompt, one prompt
+            of several words, or a sequence of prompts.
+        score_prompt: an optional second list. The videos of the n-th prompt are scored against its n-th entry.
 
     Raises:
-        ConfigError: an unknown name, a file that cannot be read, no prompts, or lists of different lengths.
+        ConfigError: the source is unknown, unreadable or empty, or the two lists differ in length.
     """
-    entries = _entries(_rows(source), source if isinstance(source, str) else INLINE_PROMPTS_LABEL)
+    entries = _parse_rows(_read_rows(source), source if isinstance(source, str) else INLINE_PROMPTS_LABEL)
     return tuple(attach_score_prompts(score_prompt, entries, "prompts"))
 
 
-def attach_score_prompts(source: str | Sequence[str], scored: Sequence[Scored], kind: str) -> list[Scored]:
-    """Returns prompts or videos, as `kind` says, with the texts of a second list; as they are without one.
+def attach_score_prompts(source: str | Sequence[str], entries: Sequence[EntryT], noun: str) -> list[EntryT]:
+    """Give each entry the score prompt, tags and style from the same line of a second list.
+
+    Args:
+        source: the second list. If it is empty, the entries are returned unchanged.
+        entries: prompts or videos.
+        noun: "prompts" or "videos", for error messages.
 
     Raises:
-        ConfigError: it has more or fewer, one of them changes, or what `read_prompts` raises.
+        ConfigError: the list cannot be read, has a different length, or contains a prompt schedule.
     """
     if not source:
-        return list(scored)
-    entries = read_prompts(source)
-    if len(entries) != len(scored):
-        raise ConfigError(f"--score-prompt has {len(entries)} texts for {len(scored)} {kind}: one for each")
-    if changing := [entry.where for entry in entries if len(entry.texts) > 1]:
-        raise ConfigError(f"{changing[0]}: this text changes, and --score-prompt takes one text for each video")
+        return list(entries)
+    score_prompts = read_prompts(source)
+    if len(score_prompts) != len(entries):
+        raise ConfigError(
+            f"--score-prompt has {len(score_prompts)} prompts for {len(entries)} {noun}. Give exactly one for each"
+        )
+    for prompt in score_prompts:
+        if len(prompt.texts) > 1:
+            raise ConfigError(f"{prompt.where}: --score-prompt does not support changing prompts. Give one per video")
     return [
-        replace(own, score_prompt=by.text, tags=tuple(dict.fromkeys(own.tags + by.tags)), style=by.style or own.style)
-        for own, by in zip(scored, entries, strict=True)
+        replace(
+            entry,
+            score_prompt=prompt.text,
+            tags=tuple(dict.fromkeys(entry.tags + prompt.tags)),
+            style=prompt.style or entry.style,
+        )
+        for entry, prompt in zip(entries, score_prompts, strict=True)
     ]
 
 
-def _label(source: str | Sequence[str], entries: Sequence[ListedPrompt]) -> str:
-    """Returns what tables call a list: its packaged name, that of a published list, or the name of the file."""
-    if not isinstance(source, str) or _is_text(source):
+def _choose_label(source: str | Sequence[str], entries: Sequence[ListedPrompt]) -> str:
+    """Return the list's name in reports: the packaged name, the name of a published list, or the file name."""
+    if not isinstance(source, str) or _is_inline_prompt(source):
         return INLINE_PROMPTS_LABEL
     if source in list_packaged_sets():
         return source
-    return identify_known_list([text.text for text in entry.texts] for entry in entries) or Path(source).name
+    return identify_known_list([segment.text for segment in entry.texts] for entry in entries) or Path(source).name
 
 
-def _rows(source: str | Sequence[str]) -> Sequence[Row]:
+def _read_rows(source: str | Sequence[str]) -> Sequence[Row]:
     if not isinstance(source, str):
-        return [
-            build_row(f"prompt {n}", {"prompt": text}, {"prompt": "prompt"}) for n, text in enumerate(source, start=1)
-        ]
+        return [build_row(f"prompt {n}", {"prompt": text}, {"prompt": "prompt"}) for n, text in enumerate(source, 1)]
     if source in list_packaged_sets():
         with resources.as_file(resources.files("prompts").joinpath(f"{source}.jsonl")) as file:
             return read_table(file, PROMPT_LIST_SCHEMA).rows
     path = Path(source)
-    if path.is_dir() and (texts := [file for file in path.glob("*.txt") if is_visible(file.name)]):
-        files = map(Path, natural_order([str(file) for file in texts]).names)
+    if path.is_dir() and (captions := [str(file) for file in path.glob("*.txt") if is_visible(file.name)]):
         return [
             Row(str(file), {"prompt": read_caption(file), "id": file.stem}, {"id": file.stem, "video": file.name})
-            for file in files
+            for file in map(Path, natural_order(captions).names)
         ]
     if path.suffix.lower() in TABLE_EXTENSIONS:
-        return _with_videos(read_table(path, PROMPT_LIST_SCHEMA).rows, path.with_name(VIDEOS))
-    if _is_text(source):
+        return _attach_video_names(read_table(path, PROMPT_LIST_SCHEMA).rows, path.with_name(VIDEO_LIST_FILE))
+    if _is_inline_prompt(source):
         log_message(f"note: one prompt for all: {escape_text(source)}")
-        return _rows([source])
+        return _read_rows([source])
     if path.is_file():
-        raise ConfigError(f"unknown prompts {source!r}: save the file as .txt with one prompt a line, or as .csv")
+        raise ConfigError(
+            f"unknown prompts {source!r}: unsupported file extension. Save it as .txt with one prompt per line, or .csv"
+        )
     raise ConfigError(
-        f"unknown prompts {source!r}: give one of {', '.join(list_packaged_sets())}, a file ({', '.join(TABLE_EXTENSIONS)}), or one text "
-        "of several words"
+        f"unknown prompts {source!r}: give one of {', '.join(list_packaged_sets())}, a file "
+        f"({', '.join(TABLE_EXTENSIONS)}), or one prompt of several words"
     )
 
 
-def _with_videos(rows: Sequence[Row], file: Path) -> Sequence[Row]:
-    names = decode_text(read_file_bytes(file, VIDEOS), VIDEOS)[0].split("\n") if file.is_file() else []
-    names = [name.strip() for name in names if name.strip()]
+def _attach_video_names(rows: Sequence[Row], file: Path) -> Sequence[Row]:
+    """Add the lines of `file` as an extra column, if the file exists and has one line per row."""
+    text = decode_text(read_file_bytes(file, VIDEO_LIST_FILE), VIDEO_LIST_FILE)[0] if file.is_file() else ""
+    names = [line.strip() for line in text.split("\n") if line.strip()]
     if len(names) != len(rows):
         return rows
-    return [replace(row, columns={**row.columns, VIDEOS: name}) for row, name in zip(rows, names, strict=True)]
+    return [replace(row, columns={**row.columns, VIDEO_LIST_FILE: name}) for row, name in zip(rows, names, strict=True)]
 
 
-def _is_text(source: str) -> bool:
-    """Returns whether a word of the command is a prompt, and not the name of a file that is mistyped or no list."""
-    one_line = len(source.strip().splitlines()) == 1
-    return one_line and len(source.split()) > 1 and not _ENDING.search(source) and not os.path.lexists(source)
+def _is_inline_prompt(source: str) -> bool:
+    """Return True if an argument is itself a prompt, rather than the (possibly mistyped) name of a file."""
+    is_sentence = len(source.strip().splitlines()) == 1 and len(source.split()) > 1
+    return is_sentence and not _FILE_EXTENSION.search(source) and not os.path.lexists(source)
 
 
-def _entries(rows: Sequence[Row], source: str) -> list[ListedPrompt]:
-    """Returns the prompts of a table; several rows may be the texts of one video.
+def _parse_rows(rows: Sequence[Row], source: str) -> list[ListedPrompt]:
+    """Convert the rows of a table to entries. Several rows may form the schedule of one video.
 
-    Lists repeat a prompt for another use: each has the tags and the style of all that have its text.
+    Benchmarks repeat a prompt under several categories, so duplicates share their tags and their style.
     """
     if any({"group", "prompt_index"} & row.known.keys() or {"at", "id"} <= row.known.keys() for row in rows):
-        rows = _joined(rows)
-    entries = [_entry(row) for row in rows]
+        rows = _merge_schedule_rows(rows)
+    entries = [_parse_row(row) for row in rows]
     if not entries:
-        raise ConfigError(f"{source} holds no prompts: write one a line")
-    if all(" " not in entry.text and _ENDING.search(entry.text) for entry in entries):
+        raise ConfigError(f"{source} contains no prompts. Write one prompt per line")
+    if all(" " not in entry.text and _FILE_EXTENSION.search(entry.text) for entry in entries):
         raise ConfigError(
-            f"{source} names files, such as {entries[0].text[:40]!r}, and no prompts: give a list of those"
+            f"{source} lists files, such as {entries[0].text[:40]!r}, instead of prompts. Give a list of prompts"
         )
-    repeats = defaultdict(list)
+    tags: dict[tuple[TimedText, ...], dict[str, None]] = defaultdict(dict)  # The inner dicts are ordered sets.
     for entry in entries:
-        repeats[entry.texts].append(entry)
-    tags = {texts: tuple(dict.fromkeys(tag for entry in own for tag in entry.tags)) for texts, own in repeats.items()}
+        tags[entry.texts] |= dict.fromkeys(entry.tags)
     styles = {entry.texts: entry.style for entry in reversed(entries) if entry.style}
-    return [replace(own, tags=tags[own.texts], style=own.style or styles.get(own.texts, "")) for own in entries]
+    return [
+        replace(entry, tags=tuple(tags[entry.texts]), style=entry.style or styles.get(entry.texts, ""))
+        for entry in entries
+    ]
 
 
-def _joined(rows: Sequence[Row]) -> list[Row]:
-    """Returns one row for all rows of a video, their texts in the order of `prompt_index`."""
-    videos: dict[str, list[tuple[int, Row]]] = {}
+def _merge_schedule_rows(rows: Sequence[Row]) -> list[Row]:
+    """Merge the rows of each video into one row, with its prompts in the order of `prompt_index`."""
+    rows_by_video: dict[str, list[tuple[int, Row]]] = {}
     for row in rows:
         video = row.known.get("group", row.known.get("id"))
         if video is None:
-            raise ConfigError(f"{row.where}: no `id`, which says of which video this text is")
+            raise ConfigError(f"{row.where}: no `id`. Add the id of the video that this prompt belongs to")
         index = normalize_integer(str(row.known.get("prompt_index", "0")))
         if not (index.isascii() and index.isdigit()):
-            raise ConfigError(f"{row.where}: `prompt_index` counts the texts of a video: give a whole number")
-        parts = videos.setdefault(normalize_prompt(str(video)), [])
-        if "prompt_index" in row.known and any(int(index) == other for other, _ in parts):
-            raise ConfigError(f"{row.where}: the video {video!r} has another text with this `prompt_index`")
-        parts.append((int(index), row))
-    joined = []
-    for parts in videos.values():
-        parts.sort(key=lambda part: part[0])
-        texts = [{"text": row.known.get("prompt"), "at": row.known.get("at", "")} for _, row in parts]
-        first = parts[0][1]
-        joined.append(replace(first, known={**first.known, "prompts": texts}))
-    return joined
+            raise ConfigError(f"{row.where}: `prompt_index` must be an integer, the prompt's position in its video")
+        segments = rows_by_video.setdefault(normalize_prompt(str(video)), [])
+        if "prompt_index" in row.known and any(int(index) == other for other, _ in segments):
+            raise ConfigError(f"{row.where}: the video {video!r} already has this `prompt_index`. Use each index once")
+        segments.append((int(index), row))
+    merged = []
+    for segments in rows_by_video.values():
+        segments.sort(key=lambda segment: segment[0])
+        schedule = [{"text": row.known.get("prompt"), "at": row.known.get("at", "")} for _, row in segments]
+        first_row = segments[0][1]
+        merged.append(replace(first_row, known={**first_row.known, "prompts": schedule}))
+    return merged
 
 
-def _entry(row: Row) -> ListedPrompt:
-    texts = parse_schedule(row.known, row.where)
-    if not texts:
-        raise ConfigError(f"{row.where}: no `prompt`: give a sentence")
-    texts = tuple(replace(text, text=text.text.strip()) for text in texts)
-    tags = row.known.get("tags", [])
-    tags = [tags] if isinstance(tags, str) else tags
-    if not isinstance(tags, list) or not all(isinstance(tag, str) for tag in tags):
-        raise ConfigError(f"{row.where}: `tags` must be a list of strings")
-    dimensions = row.known.get("dimension", [])
-    tags = [
-        *tags,
-        *(f"{DIMENSION_PREFIX}{name}" for name in (dimensions if isinstance(dimensions, list) else [dimensions])),
-    ]
-    style = _style(row)
-    if style and len(texts) > 1:
-        raise ConfigError(f"{row.where}: `style` names that of one text, and this prompt changes: leave it out")
+def _parse_row(row: Row) -> ListedPrompt:
+    schedule = tuple(replace(segment, text=segment.text.strip()) for segment in parse_schedule(row.known, row.where))
+    if not schedule:
+        raise ConfigError(f"{row.where}: no `prompt`. Enter one, or delete the entry")
+    tags = _parse_tags(row)
+    style = _parse_style(row)
+    if style and len(schedule) > 1:
+        raise ConfigError(f"{row.where}: `style` is not supported for a prompt that changes. Remove it")
     cells = {name: str(value) for name, value in row.columns.items() if isinstance(value, str | int)}
     return ListedPrompt(
-        texts,
-        str(row.known.get("id", "")),
-        tuple(tags),
-        str(row.known.get("score_prompt", "")).strip(),
-        row.where,
-        style,
-        {name: cell for name, cell in cells.items() if len(cell) <= LONGEST_NAME and cell != texts[0].text},
+        texts=schedule,
+        id=str(row.known.get("id", "")),
+        tags=tags,
+        score_prompt=str(row.known.get("score_prompt", "")).strip(),
+        where=row.where,
+        style=style,
+        cells={
+            name: cell for name, cell in cells.items() if len(cell) <= MAX_FILE_NAME_LENGTH and cell != schedule[0].text
+        },
     )
 
 
-def _style(row: Row) -> str:
-    """Returns the phrase that names the style, which VBench keeps two levels deep."""
-    about = row.known.get("auxiliary_info")
-    inner = about.get("appearance_style") if isinstance(about, dict) else None
-    style = inner.get("appearance_style") if isinstance(inner, dict) else None
-    return str(row.known.get("style") or style or "").strip()
+def _parse_tags(row: Row) -> tuple[str, ...]:
+    """Return a row's tags, plus one tag for each VBench dimension."""
+    tags = row.known.get("tags", [])
+    if isinstance(tags, str):
+        tags = [tags]
+    if not isinstance(tags, list) or not all(isinstance(tag, str) for tag in tags):
+        raise ConfigError(f"{row.where}: `tags` must be a list of strings")
+    dimensions = row.known.get("dimension", [])
+    if not isinstance(dimensions, list):
+        dimensions = [dimensions]
+    return (*tags, *(f"{DIMENSION_PREFIX}{name}" for name in dimensions))
 
 
-def _short(name: str) -> str:
-    """Returns an id as tables and file names can show it; empty where nothing of it is left."""
-    return re.sub(r"[^A-Za-z0-9._-]+", "-", normalize_prompt(name)).strip("-")[:64]
+def _parse_style(row: Row) -> str:
+    """Return the `style` column, or VBench's `auxiliary_info.appearance_style.appearance_style`."""
+    auxiliary = row.known.get("auxiliary_info")
+    appearance = auxiliary.get("appearance_style") if isinstance(auxiliary, dict) else None
+    vbench_style = appearance.get("appearance_style") if isinstance(appearance, dict) else None
+    return str(row.known.get("style") or vbench_style or "").strip()
 
 
-# -- texts beside videos -----------------------------------------------------------------------------------------------
+def _sanitize_id(prompt_id: str) -> str:
+    """Reduce an id to at most 64 characters that are safe in file names. The result may be empty."""
+    return re.sub(r"[^A-Za-z0-9._-]+", "-", normalize_prompt(prompt_id)).strip("-")[:64]
+
+
+# -- Caption files -----------------------------------------------------------------------------------------------------
 
 
 def find_caption_file(video: Path) -> Path | None:
-    """Returns where the text of a video stands: `a.txt`, `a.mp4.txt`, `a.caption` or `a.json`; None for none."""
-    ways = (video.with_suffix(ending) for ending in (".txt", f"{video.suffix}.txt", ".caption", *SETTINGS))
-    return next((way for way in ways if way.is_file()), None)
+    """Return the caption file of `a.mp4`, if there is one: `a.txt`, `a.mp4.txt`, `a.caption`, `a.json` or `a.yaml`."""
+    extensions = (".txt", f"{video.suffix}.txt", ".caption", *SETTINGS_EXTENSIONS)
+    return next((file for file in map(video.with_suffix, extensions) if file.is_file()), None)
 
 
 def read_caption(file: Path) -> str:
-    """Returns the prompt in a file that holds no other; empty for settings or other data without a clear prompt.
+    """Return the prompt in a caption file. A settings file without exactly one prompt gives an empty string.
 
     Raises:
-        ConfigError: a text cannot be read, or is too long for a prompt.
+        ConfigError: a text file is unreadable, or too long for a prompt.
     """
-    if file.suffix.lower() in SETTINGS:
-        with suppress(ConfigError):  # programs keep anything in such files
+    if file.suffix.lower() in SETTINGS_EXTENSIONS:
+        with suppress(ConfigError):  # Such files may contain arbitrary data.
             rows = read_table(file, PROMPT_LIST_SCHEMA, quiet=True).rows
             prompt = rows[0].known.get("prompt") if len(rows) == 1 else None
             return " ".join(prompt.split()) if isinstance(prompt, str) else ""
         return ""
-    name = f"text of a video {escape_text(str(file))}"
+    name = f"caption file {escape_text(str(file))}"
     text, _ = decode_text(read_file_bytes(file, name), name)
     if len(text) > MAX_TEXT_LENGTH:
-        raise ConfigError(f"{name} has {len(text):,} characters; at most {MAX_TEXT_LENGTH:,} are read")
+        raise ConfigError(f"{name} has {len(text):,} characters, but the limit is {MAX_TEXT_LENGTH:,}. Shorten it")
     return " ".join(text.split())

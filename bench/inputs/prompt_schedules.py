@@ -1,8 +1,8 @@
-"""Texts that change during a video, and the moments at which they do, in frames or seconds.
+"""Parses prompt schedules (prompts that change during a video), frame rates and resolutions.
 
 Example:
-    >>> texts = texts_of({"prompt": [{"at": 0, "text": "rain"}, {"at": "2s", "text": "sun"}]}, "line 1")
-    >>> text_changes(texts, fps=16, every="", where="line 1")
+    >>> schedule = parse_schedule({"prompt": [{"at": 0, "text": "rain"}, {"at": "2s", "text": "sun"}]}, "line 1")
+    >>> compute_text_changes(schedule, fps=16, every="", where="line 1")
     (TextChange(at=32, text='sun'),)
 """
 
@@ -20,161 +20,185 @@ from bench.inputs.tables.file_formats import parse_json
 from generators.api import TextChange
 
 DEFAULT_SWITCH_INTERVAL = "10s"
-"""How long each text is shown where neither the list nor the command says it: LongLive's and MemFlow's lists."""
+"""The duration of each prompt if neither the list nor `--switch-every` states it, as in LongLive and MemFlow."""
 
 CHUNK_COLUMNS = ("switch_chunks", "n_chunks")
-"""Columns that count moments in chunks: those that begin another text, and how many the video has."""
+"""Columns that give switch times in chunks: the chunks at which the prompt changes, and the total number of chunks."""
 
-_MOMENT = re.compile(r"(\d{1,9})|(\d{1,9}(?:\.\d{1,9})?) ?s|(\d{1,6})/(\d{1,6})", re.ASCII)
+_SWITCH_TIME = re.compile(
+    r"(?P<frames>\d{1,9})|(?P<seconds>\d{1,9}(?:\.\d{1,9})?) ?s|(?P<numerator>\d{1,6})/(?P<denominator>\d{1,6})",
+    re.ASCII,
+)
+"""A time in frames (`160`), in seconds (`2.5s`), or as a fraction of the video (`3/6`)."""
+
+_EXPORTED_INTEGER = re.compile(r"(?P<digits>\d+)(?:[.,]0{1,2}|[eE]\+?(?P<exponent>\d{1,2}))?")
+"""An integer as spreadsheets and pandas may write it: `42`, `42.0`, `42,00`, `1e3`."""
 
 
 @dataclass(frozen=True)
 class TimedText:
-    """One text of a video.
+    """One prompt of a schedule.
 
     Attributes:
-        at: when it begins, in frames ("160"), seconds ("10s") or as a share of the video ("3/6"); empty where the list
-            does not say.
-        text: what the video shows from there on.
+        at: the start time in frames ("160"), in seconds ("10s") or as a fraction of the video ("3/6"). Empty if the
+            list states no time.
+        text: the prompt from that time on.
     """
 
     at: str
     text: str
 
 
-def parse_schedule(known: Mapping[str, Any], where: str) -> tuple[TimedText, ...]:
-    """Returns the texts that a row says in `prompts` or `prompt`: none, one, or those of a prompt that changes.
+def parse_schedule(values: Mapping[str, Any], where: str) -> tuple[TimedText, ...]:
+    """Return the schedule in a row's `prompts` or `prompt` column. It is empty if the row has no prompt.
 
-    A changing one is a list such as ["rain", "sun"] or [{"at": 0, "text": "rain"}, {"at": "10s", "text": "sun"}]; a
-    cell holds it as JSON, or as Python writes it.
+    A changing prompt is a list such as `["rain", "sun"]` or `[{"at": 0, "text": "rain"}, {"at": "10s", "text":
+    "sun"}]`. A table cell contains the list as JSON or as a Python literal.
+
+    Args:
+        values: the row's values by canonical column name.
+        where: the row's location, for error messages.
 
     Raises:
-        ConfigError: it is another value.
+        ConfigError: the value is neither a string nor a valid schedule.
     """
-    value = known.get("prompts", known.get("prompt", ""))
-    if isinstance(value, str) and "prompts" in known and value.startswith("["):
-        (_, value), *more = parse_json(value, f"{where}: `prompts`")
-        if more:
-            raise ConfigError(f'{where}: `prompts` is not one list such as ["rain", "sun"]')
+    value = values.get("prompts", values.get("prompt", ""))
+    if isinstance(value, str) and "prompts" in values and value.startswith("["):
+        (_, value), *surplus = parse_json(value, f"{where}: `prompts`")
+        if surplus:
+            raise ConfigError(f'{where}: `prompts` must be a single list such as ["rain", "sun"]')
     if isinstance(value, list):
-        texts = tuple(_timed_text(entry, where) for entry in value)
+        schedule = tuple(_parse_segment(item, where) for item in value)
     elif isinstance(value, bool) or not isinstance(value, str | int | float):
-        raise ConfigError(f"{where}: `prompt` must be a text, not {value!r}")
+        raise ConfigError(f"{where}: `prompt` must be a string, not {value!r}")
     else:
-        texts = (TimedText("", str(value)),) if str(value).strip() else ()
-    if any(text.at for text in texts) and not all(text.at for text in texts[1:]):
-        raise ConfigError(f"{where}: give `at` for every text, or for none")
-    if texts and texts[0].at and convert_to_frame(texts[0].at, 1, where) != 0:
-        raise ConfigError(f"{where}: `at` counts from the first frame: it is 0 for the first text, not {texts[0].at}")
-    return _by_chunks(texts, known, where) if CHUNK_COLUMNS[0] in known else texts
+        schedule = (TimedText("", str(value)),) if str(value).strip() else ()
+    if any(segment.at for segment in schedule) and not all(segment.at for segment in schedule[1:]):
+        raise ConfigError(f"{where}: only some prompts have a start time. Give `at` for all of them, or for none")
+    if schedule and schedule[0].at and convert_to_frame(schedule[0].at, 1, where) != 0:
+        raise ConfigError(f"{where}: `at` must be 0 for the first prompt, not {schedule[0].at}")
+    return _apply_chunk_times(schedule, values, where) if "switch_chunks" in values else schedule
 
 
-def _timed_text(entry: Any, where: str) -> TimedText:
-    part = {"text": entry} if isinstance(entry, str) else entry
-    if isinstance(part, dict) and part.keys() <= {"at", "text", "prompt"}:
-        text, at = part.get("text", part.get("prompt")), part.get("at", "")
+def _parse_segment(item: Any, where: str) -> TimedText:
+    fields = {"text": item} if isinstance(item, str) else item
+    if isinstance(fields, dict) and fields.keys() <= {"at", "text", "prompt"}:
+        text = fields.get("text", fields.get("prompt"))
+        at = fields.get("at", "")
         if isinstance(text, str) and text.strip() and isinstance(at, str | int | float) and at is not True:
             return TimedText(str(at).strip(), text.strip())
     raise ConfigError(
-        f'{where}: a changing text is a list of texts, or of objects such as {{"at": "10s", "text": "rain"}}, not '
-        f"{str(entry)[:60]}"
+        f'{where}: a changing prompt must be a list of strings, or of objects such as {{"at": "10s", "text": "rain"}}, '
+        f"not {str(item)[:60]}"
     )
 
 
-def _by_chunks(texts: Sequence[TimedText], known: Mapping[str, Any], where: str) -> tuple[TimedText, ...]:
-    """Returns texts that begin with chunks of a video, `"switch_chunks": [3]` for the second one, of `n_chunks`."""
-    begins, count = (
-        re.findall(r"\d+", str(known[CHUNK_COLUMNS[0]])),
-        normalize_integer(str(known.get(CHUNK_COLUMNS[1], ""))),
-    )
-    if len(begins) != len(texts) - 1 or not count.isdecimal() or not all(0 < int(n) < int(count) for n in begins):
+def _apply_chunk_times(schedule: Sequence[TimedText], values: Mapping[str, Any], where: str) -> tuple[TimedText, ...]:
+    """Set start times from chunk indices: `"switch_chunks": [3], "n_chunks": 6` starts the second prompt at "3/6"."""
+    starts = re.findall(r"\d+", str(values["switch_chunks"]))
+    num_chunks = normalize_integer(str(values.get("n_chunks", "")))
+    are_in_range = num_chunks.isdecimal() and all(0 < int(start) < int(num_chunks) for start in starts)
+    if len(starts) != len(schedule) - 1 or not are_in_range:
         raise ConfigError(
-            f"{where}: `switch_chunks` has the first chunk of each text but the first, counted from 0, and `n_chunks` "
-            f"how many chunks the video has: {len(texts)} texts, {known[CHUNK_COLUMNS[0]]} of {count or 'unknown'}"
+            f"{where}: `switch_chunks` must list the 0-based first chunk of each prompt after the first, and "
+            f"`n_chunks` the total number of chunks. Got {len(schedule)} prompts, {values['switch_chunks']} of "
+            f"{num_chunks or 'unknown'}"
         )
-    return tuple(TimedText(f"{n}/{count}", text.text) for n, text in zip([0, *begins], texts, strict=True))
+    return tuple(
+        TimedText(f"{start}/{num_chunks}", segment.text) for start, segment in zip([0, *starts], schedule, strict=True)
+    )
 
 
-def describe_default_interval(prompts: Iterable[Sequence[TimedText]]) -> str:
-    """Returns a sentence about when texts change whose lists do not say it; empty if all do."""
-    unsaid = any(len(texts) > 1 and not texts[1].at for texts in prompts)
-    return f"prompts change every {DEFAULT_SWITCH_INTERVAL}; --switch-every says otherwise" if unsaid else ""
+def describe_default_interval(schedules: Iterable[Sequence[TimedText]]) -> str:
+    """Return a note about the default switch interval if any schedule lacks times, otherwise an empty string."""
+    if any(len(schedule) > 1 and not schedule[1].at for schedule in schedules):
+        return f"prompts change every {DEFAULT_SWITCH_INTERVAL}; set another interval with --switch-every"
+    return ""
 
 
 def compute_text_changes(
-    texts: Sequence[TimedText], fps: float, every: str, where: str, num_frames: int = 0
+    schedule: Sequence[TimedText], fps: float, every: str, where: str, num_frames: int = 0
 ) -> tuple[TextChange, ...]:
-    """Returns the texts of a video behind the first one with their first frames.
+    """Return the prompts after the first one, each with its first frame.
 
-    `every` says how long each is shown where the texts do not; `num_frames` is for those that begin at a share of it.
+    Args:
+        schedule: all prompts of the video.
+        fps: the frame rate, for times in seconds.
+        every: the duration of each prompt if the schedule has no times. Empty for `DEFAULT_SWITCH_INTERVAL`.
+        where: the schedule's location, for error messages.
+        num_frames: the length of the video, for times that are fractions.
 
     Raises:
-        ConfigError: the moments do not ascend.
+        ConfigError: a time is invalid, or the times do not increase.
     """
-    length = convert_to_frame(every or DEFAULT_SWITCH_INTERVAL, fps, "--switch-every")
-    if length < 1:
+    interval = convert_to_frame(every or DEFAULT_SWITCH_INTERVAL, fps, "--switch-every")
+    if interval < 1:
         raise ConfigError(f"--switch-every {every}: give at least one frame")
-    later = [
-        (convert_to_frame(t.at, fps, where, num_frames) if t.at else n * length, t.text)
-        for n, t in enumerate(texts)
-        if n
-    ]
-    frames = [0, *(frame for frame, _ in later)]
-    if any(after <= before for before, after in pairwise(frames)):
-        raise ConfigError(f"{where}: `at` counts frames: each is above the one before, not {frames}")
-    return tuple(TextChange(frame, text) for frame, text in later)
+    frames = [0]
+    for index, segment in enumerate(schedule[1:], start=1):
+        frames.append(convert_to_frame(segment.at, fps, where, num_frames) if segment.at else index * interval)
+    if any(frame <= previous for previous, frame in pairwise(frames)):
+        raise ConfigError(f"{where}: the times in `at` must increase, but they fall on the frames {frames}")
+    return tuple(TextChange(frame, segment.text) for frame, segment in zip(frames[1:], schedule[1:], strict=True))
 
 
-def convert_to_frame(moment: str, fps: float, where: str, num_frames: int = 0) -> int:
-    """Returns the frame at a moment such as "160" (frames), "10s" (seconds) or "3/6" (half of `num_frames`).
+def convert_to_frame(time: str, fps: float, where: str, num_frames: int = 0) -> int:
+    """Convert a time such as "160" (frames), "10s" (seconds) or "3/6" (a fraction of `num_frames`) to a frame index.
 
     Raises:
-        ConfigError: it is another word.
+        ConfigError: the time has none of these forms.
     """
-    match = _MOMENT.fullmatch(normalize_integer(moment))
+    match = _SWITCH_TIME.fullmatch(normalize_integer(time))
     if match is None:
-        raise ConfigError(f'{where}: {moment!r} is no moment: give frames (160) or seconds ("10s")')
-    if match[3]:
-        return round(int(match[3]) * num_frames / int(match[4]))
-    return int(match[1]) if match[1] else round(float(match[2]) * fps)
+        raise ConfigError(f'{where}: {time!r} is not a valid time. Give frames (160) or seconds ("10s")')
+    if match["numerator"]:
+        return round(int(match["numerator"]) * num_frames / int(match["denominator"]))
+    return int(match["frames"]) if match["frames"] else round(float(match["seconds"]) * fps)
 
 
 def parse_frame_rate(text: str, where: str) -> float:
-    """Returns frames per second from a text such as "16", "23.976" or "24000/1001"; 0 for an empty one.
+    """Parse a frame rate such as "16", "23.976" or "24000/1001". An empty string gives 0.
 
     Raises:
-        ConfigError: it is no rate from 0.01 to 1000.
+        ConfigError: the text is not a number from 0.01 to 1000.
     """
-    frames, parted, seconds = text.strip().replace(",", ".").partition("/")
+    numerator, slash, denominator = text.strip().replace(",", ".").partition("/")
     try:
-        rate = float(frames) / float(seconds if parted else 1) if frames else 0.0
+        fps = float(numerator) / float(denominator if slash else 1) if numerator else 0.0
     except (ValueError, ZeroDivisionError):
-        rate = -1.0
-    if rate and not 0.01 <= rate <= 1000:
-        raise ConfigError(f"{where}: {text[:40]!r} is no frame rate: give frames per second, such as 16")
-    return rate
+        fps = -1.0
+    if fps and not 0.01 <= fps <= 1000:
+        raise ConfigError(
+            f"{where}: {text[:40]!r} is not a valid frame rate. Give 0.01 to 1000 frames per second, such as 16"
+        )
+    return fps
 
 
 def parse_resolution(text: str, where: str) -> tuple[int, int]:
-    """Returns width and height from a text such as "576x320"; zeros for an empty one.
+    """Parse a resolution such as "576x320" into width and height. An empty string gives (0, 0).
 
     Raises:
-        ConfigError: it is no size from 16 to 8192 pixels.
+        ConfigError: the text is not two sizes from 16 to 8192 pixels.
     """
     sides = [int(side) for side in re.split("[x*×]", text.strip().lower()) if re.fullmatch(r"\d{1,6}", side, re.ASCII)]
     if text.strip() and not (len(sides) == 2 and all(16 <= side <= 8192 for side in sides)):
-        raise ConfigError(f"{where}: {text[:40]!r} is no size: give width and height in pixels, such as 576x320")
+        raise ConfigError(
+            f"{where}: {text[:40]!r} is not a valid resolution. Give width and height, each 16 to 8192 pixels, such as "
+            "576x320"
+        )
     return (sides[0], sides[1]) if sides else (0, 0)
 
 
 def normalize_integer(text: str) -> str:
-    """Returns a whole number as digits, however a program saved it; any other text as it is.
+    """Rewrite an integer as plain digits. Return any other text unchanged.
 
-    Three zeros behind a point may be thousands, and a power of ten behind a point has lost digits: both stay.
+    "1.000" may contain a thousands separator, and "4.2E+07" has lost digits, so both stay unchanged.
 
     Example:
-        >>> [whole_number(text) for text in ("42.0", "1e3", "7", "1.000", "4.2E+07")]
+        >>> [normalize_integer(text) for text in ("42.0", "1e3", "7", "1.000", "4.2E+07")]
         ['42', '1000', '7', '1.000', '4.2E+07']
     """
-    match = re.fullmatch(r"(\d+)(?:[.,]0{1,2}|[eE]\+?(\d{1,2}))?", unicodedata.normalize("NFKC", text.strip()))
-    return str(int(match[1]) * 10 ** int(match[2] or 0)) if match and len(match[1]) < 100 else text
+    match = _EXPORTED_INTEGER.fullmatch(unicodedata.normalize("NFKC", text.strip()))
+    if match is None or len(match["digits"]) >= 100:
+        return text
+    return str(int(match["digits"]) * 10 ** int(match["exponent"] or 0))

@@ -19,17 +19,17 @@ def add_reference_paths(paths: Sequence[str], reference: str) -> list[str]:
 
 
 def select_reference_videos(reference: str, videos: Iterable[str]) -> list[str]:
-    """Return the videos that `reference` names or contains; none if it is the name of a row."""
+    """Return the videos that `reference` names or contains; none if it is the name of a model."""
     if not _names_files(reference):
         return []
     named = [reference] if os.path.lexists(reference) else discover_videos(reference).videos
-    places = {_resolve_folders(Path(path)) for path in named}
+    targets = {_resolve_folders(Path(path)) for path in named}
     resolved = {video: _resolve_folders(Path(video)) for video in videos}
-    return [video for video, path in resolved.items() if not places.isdisjoint((path, *path.parents))]
+    return [video for video, path in resolved.items() if not targets.isdisjoint((path, *path.parents))]
 
 
 def _names_files(reference: str) -> bool:
-    """Return whether `reference` is a path or a glob with a match. A row's title may contain brackets, too."""
+    """Return whether `reference` is a path or a glob with a match. A model's title may contain brackets, too."""
     if not reference or os.path.lexists(reference):
         return bool(reference)
     return next(glob.iglob(reference, recursive=True), None) is not None  # noqa: PTH207 - Path.glob is relative

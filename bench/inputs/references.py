@@ -46,7 +46,8 @@ class VideoIdentity:
     """The facts by which a video can be matched.
 
     Attributes:
-        key: the key of its cell.
+        key: the video's key.
+        row: the method name of its model.
         prompt: the hash of its prompt; empty if the prompt is unknown.
         path: the absolute path of an external video; empty for a generated video.
         by_position: which of prompt and seed follow from its position only; None if an earlier release stored it.
@@ -76,10 +77,10 @@ class VideoIdentity:
 
 
 def match_all_models(videos: Iterable[VideoIdentity], reference_row: str) -> dict[str, str]:
-    """Return the key of each video's partner in the reference row. Videos without a partner are left out."""
-    rows = _group(videos, lambda video: video.row)
-    references = rows.pop(reference_row, [])
-    return {key: partner for row in rows.values() for key, partner in match_references(row, references).items()}
+    """Return the key of each video's partner among the reference model's videos. Unmatched videos are omitted."""
+    models = _group(videos, lambda video: video.row)
+    references = models.pop(reference_row, [])
+    return {key: partner for model in models.values() for key, partner in match_references(model, references).items()}
 
 
 def match_references(videos: Sequence[VideoIdentity], references: Sequence[VideoIdentity]) -> dict[str, str]:
@@ -104,9 +105,9 @@ class _Matcher:
     def __init__(self, videos: Sequence[VideoIdentity], references: Sequence[VideoIdentity]) -> None:
         self.samples = _group(videos, lambda video: video.prompt)
         self.reference_samples = _group(references, lambda video: video.prompt)
-        self._names = _comparable_names(videos, references)
-        self.same_name = _match_by(videos, references, self._name)
-        self._bare_names = self._without_model_words(videos) | self._without_model_words(references)
+        self._names = _make_comparable_names(videos, references)
+        self.same_name = _match_by(videos, references, self._get_name)
+        self._bare_names = self._strip_model_words(videos) | self._strip_model_words(references)
         groups = [*self.samples.items(), *self.reference_samples.items()]
         self._one_per_prompt = all(len(samples) == 1 for prompt, samples in groups if prompt)
 
@@ -115,7 +116,7 @@ class _Matcher:
         both = [*videos, *references]
         if not all(video.path for video in both):
             return self._match_with_generated(videos, references)
-        by_name = _match_by(videos, references, self._name)
+        by_name = _match_by(videos, references, self._get_name)
         if self.same_name and any("prompt" in (video.by_position or ()) for video in both):
             return by_name  # The folders share a naming scheme, which is better evidence than the order of files.
         if not any(_has_counted_seeds(side, names_agree=bool(by_name)) for side in (videos, references)):
@@ -140,15 +141,18 @@ class _Matcher:
             return {}
         return _match_by(videos, references, lambda video: video.seed)
 
-    def _name(self, video: VideoIdentity) -> Name | None:
+    def _get_name(self, video: VideoIdentity) -> Name | None:
         return self._names.get(video.key)
 
-    def _without_model_words(self, row: Sequence[VideoIdentity]) -> dict[str, Name | None]:
-        """Return names without the words that all videos of a row share, such as `int4` in `kite_0_int4`."""
+    def _strip_model_words(self, row: Sequence[VideoIdentity]) -> dict[str, Name | None]:
+        """Return names without the words that all videos of a model share, such as `int4` in `kite_0_int4`."""
         words = {video.key: re.findall(r"[^\W_]+", "/".join(self._names.get(video.key, ()))) for video in row}
         shared = set[str].intersection(*map(set, words.values()))
         model_words = {word for word in shared if not word.isdecimal()}
-        return {key: tuple(word for word in own if word not in model_words) or None for key, own in words.items()}
+        return {
+            key: tuple(word for word in name_words if word not in model_words) or None
+            for key, name_words in words.items()
+        }
 
 
 def _has_counted_seeds(samples: Sequence[VideoIdentity], names_agree: bool) -> bool:
@@ -161,13 +165,13 @@ def _has_counted_seeds(samples: Sequence[VideoIdentity], names_agree: bool) -> b
     return any("seed" in (video.by_position or ()) for video in samples)
 
 
-def _comparable_names(videos: Sequence[VideoIdentity], references: Sequence[VideoIdentity]) -> dict[str, Name]:
-    """Return the name of each external video by key, with as many folders as either row needs to tell videos apart.
+def _make_comparable_names(videos: Sequence[VideoIdentity], references: Sequence[VideoIdentity]) -> dict[str, Name]:
+    """Return the name of each external video by key, with as many folders as either model needs to be unique.
 
-    If the rows have no subfolder in common and no file name repeats, the file name alone is the name.
+    If the models have no subfolder in common and no file name repeats, the file name alone is the name.
     """
-    rows = [{video.key: _path_parts(video.path) for video in row if video.path} for row in (videos, references)]
-    shared_depths = [_num_shared_folders(row.values()) for row in rows]
+    rows = [{video.key: _split_path(video.path) for video in row if video.path} for row in (videos, references)]
+    shared_depths = [_count_shared_folders(row.values()) for row in rows]
     depths = [max(map(len, row.values()), default=0) - shared for row, shared in zip(rows, shared_depths, strict=True)]
     names = [
         {key: parts[max(0, shared - (max(depths) - depth)) :] for key, parts in row.items()}
@@ -180,13 +184,13 @@ def _comparable_names(videos: Sequence[VideoIdentity], references: Sequence[Vide
     return names[0] | names[1]
 
 
-def _num_shared_folders(paths: Iterable[Name]) -> int:
+def _count_shared_folders(paths: Iterable[Name]) -> int:
     """Return how many leading folders all paths have in common."""
     levels = zip(*(parts[:-1] for parts in paths), strict=False)
     return len(list(takewhile(lambda folders: len(set(folders)) == 1, levels)))
 
 
-def _path_parts(path: str) -> Name:
+def _split_path(path: str) -> Name:
     """Return the parts of a path without the file extension. A folder of frames keeps its dots, as in `cfg7.5`."""
     file = PurePosixPath(normalize_nfc(path))
     is_extension = file.suffix.lower() in VIDEO_EXTENSIONS | ANIMATED_IMAGE_EXTENSIONS or file.suffix[1:].isalpha()
@@ -194,21 +198,21 @@ def _path_parts(path: str) -> Name:
 
 
 def _match_by(
-    videos: Iterable[VideoIdentity], references: Iterable[VideoIdentity], value_of: Callable[[VideoIdentity], Hashable]
+    videos: Iterable[VideoIdentity], references: Iterable[VideoIdentity], get_value: Callable[[VideoIdentity], Hashable]
 ) -> dict[str, str]:
-    """Match the videos and references that are alone in their row with a value. None matches nothing."""
-    candidates = _group(references, value_of)
+    """Match the videos and references that are the only ones on their side with a value. None matches nothing."""
+    candidates = _group(references, get_value)
     return {
         group[0].key: candidates[value][0].key
-        for value, group in _group(videos, value_of).items()
+        for value, group in _group(videos, get_value).items()
         if value is not None and len(group) == 1 and len(candidates.get(value, ())) == 1
     }
 
 
 def _group(
-    videos: Iterable[VideoIdentity], value_of: Callable[[VideoIdentity], Value]
+    videos: Iterable[VideoIdentity], get_value: Callable[[VideoIdentity], Value]
 ) -> dict[Value, list[VideoIdentity]]:
     groups: dict[Value, list[VideoIdentity]] = defaultdict(list)
     for video in videos:
-        groups[value_of(video)].append(video)
+        groups[get_value(video)].append(video)
     return dict(groups)

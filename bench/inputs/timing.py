@@ -1,4 +1,4 @@
-r"""Reads when the chunks of videos made elsewhere were ready, and finds the video of each.
+r"""Reads the times at which the chunks of external videos were ready, and matches them to the videos.
 
 Example:
     >>> import tempfile
@@ -29,82 +29,91 @@ from metrics.decoding.sources import absolute_path
 
 TIMING_SCHEMA = TableSchema("list of chunk times", ("path", "seconds", "frames", "hardware"), ("path",))
 
-LONGEST_WAIT = 24 * 3600.0
-"""Seconds that a first chunk can take; clocks count from 1970, or from when the machine was started."""
+MAX_FIRST_CHUNK_SECONDS = 24 * 3600.0
+"""A larger time for the first chunk is a raw clock reading, counted from 1970 or from system start."""
 
 
 @dataclass(frozen=True)
 class Timing:
-    """When the chunks of a video were ready, and the hardware that made them; empty where the list does not say."""
+    """The chunk times of one video, and the hardware that generated it (empty if unknown)."""
 
     chunks: tuple[ChunkTime, ...]
     hardware: str = ""
 
 
 def match_timings(file: Path, cells: Iterable[Cell]) -> dict[str, Timing]:
-    """Returns what a list says of the videos of these cells, by their paths.
+    """Read a table of chunk times, and return the timing of each listed external video by its path.
 
-    The list names a video by its path, seen from the list or from here, or by the end of it, such as "ours/fox.mp4";
-    the ending may be left out. Names of other videos are said on standard error.
+    The table may name a video by a path relative to the table or to the working directory, or by the end of its path,
+    such as "ours/fox.mp4". The file extension is optional. Names that match no video give a warning.
 
     Raises:
-        ConfigError: what `read_timing` raises, or a name may be of several videos, or none is of any.
+        ConfigError: the table is invalid, a name is ambiguous, or no name matches a video.
     """
-    called: defaultdict[PurePath, set[str]] = defaultdict(set)
+    videos_by_tail: dict[PurePath, set[str]] = defaultdict(set)
     for video in (cell.external.path for cell in cells if cell.external is not None):
         *folders, name = PurePath(video).parts
         for start, last in product(range(len(folders) + 1), (name, PurePath(name).stem)):
-            called[PurePath(*folders[start:], last)].add(video)
-    found, strange = dict[str, Timing](), list[str]()
+            videos_by_tail[PurePath(*folders[start:], last)].add(video)
+
+    source = f"{TIMING_SCHEMA.kind} {escape_text(str(file))}"
+    timings: dict[str, Timing] = {}
+    unmatched = []
     for name, timing in read_timing(file).items():
-        wanted = PurePath(name.replace("\\", "/"))
-        whole = {str(absolute_path(file.parent / wanted)), str(absolute_path(str(wanted)))}
-        fits = sorted(whole & called[PurePath(wanted.name)] or called[wanted])
-        where = f"{TIMING_SCHEMA.kind} {escape_text(str(file))}: {escape_text(name)!r}"
-        if len(fits) > 1:
-            raise ConfigError(f"{where} may be {escape_text(' and '.join(fits[:2]))}: write more of its path")
-        if not fits:
-            strange.append(escape_text(name))
-        elif found.setdefault(fits[0], timing) is not timing:
-            raise ConfigError(f"{where} is a second name of {escape_text(fits[0])}: call it the same in every row")
-    if strange:
-        problem = f"{TIMING_SCHEMA.kind} {escape_text(str(file))}: not among the videos that are scored: {abbreviate(strange)}"
-        if not found:
-            raise ConfigError(f"{problem}; name them as they are called")
+        path = PurePath(name.replace("\\", "/"))
+        full_paths = {str(absolute_path(file.parent / path)), str(absolute_path(str(path)))}
+        matches = sorted(full_paths & videos_by_tail[PurePath(path.name)] or videos_by_tail[path])
+        where = f"{source}: {escape_text(name)!r}"
+        if len(matches) > 1:
+            raise ConfigError(f"{where} matches both {escape_text(' and '.join(matches[:2]))}. Write more of its path")
+        if not matches:
+            unmatched.append(escape_text(name))
+        elif timings.setdefault(matches[0], timing) is not timing:
+            raise ConfigError(f"{where} is a second name of {escape_text(matches[0])}. Use the same name in every row")
+    if unmatched:
+        problem = f"{source}: not among the videos that are scored: {abbreviate(unmatched)}"
+        if not timings:
+            raise ConfigError(f"{problem}. Use the videos' file names")
         log_message(f"warning: {problem}")
-    return found
+    return timings
 
 
 def read_timing(file: Path) -> dict[str, Timing]:
-    """Returns the chunk times of a table by the names of its videos; rows of one video are in the order of its chunks.
+    """Return the chunk times in a table by video name. The rows of each video must be in chunk order.
 
     Raises:
-        ConfigError: what `read_table` raises, or a row says no time, no number of frames, or contradicts another.
+        ConfigError: the table cannot be read, or a row is incomplete or contradicts an earlier row.
     """
-    rows: defaultdict[str, list[Row]] = defaultdict(list)
+    rows_by_video: dict[str, list[Row]] = defaultdict(list)
     for row in read_table(file, TIMING_SCHEMA).rows:
-        if not (name := str(row.known.get("path", "")).strip(PADDING_CHARS)):
-            raise ConfigError(f"{row.where}: no `video`")
-        rows[name].append(row)
-    if not rows:
-        raise ConfigError(f"{TIMING_SCHEMA.kind} {escape_text(str(file))} is empty: write one chunk a row")
-    return {name: _timing(name, own) for name, own in rows.items()}
+        name = str(row.known.get("path", "")).strip(PADDING_CHARS)
+        if not name:
+            raise ConfigError(f"{row.where}: no `video`. Enter the video's file name")
+        rows_by_video[name].append(row)
+    if not rows_by_video:
+        raise ConfigError(f"{TIMING_SCHEMA.kind} {escape_text(str(file))} is empty. Add one row per chunk")
+    return {name: _parse_timing(name, rows) for name, rows in rows_by_video.items()}
 
 
-def _timing(name: str, rows: Sequence[Row]) -> Timing:
-    chunks, hardware = list[ChunkTime](), [to_one_line(str(row.known.get("hardware", ""))) for row in rows]
-    for row, made_on in zip(rows, hardware, strict=True):
-        seconds, frames = _number(row, "seconds"), _number(row, "frames")
-        if made_on not in ("", hardware[0]):
-            problem = f"{escape_text(name)!r} was made on {hardware[0] or 'other hardware'} above"
+def _parse_timing(name: str, rows: Sequence[Row]) -> Timing:
+    hardware = [to_one_line(str(row.known.get("hardware", ""))) for row in rows]
+    chunks: list[ChunkTime] = []
+    for row, row_hardware in zip(rows, hardware, strict=True):
+        seconds = _parse_number(row, "seconds")
+        frames = _parse_number(row, "frames")
+        if row_hardware not in ("", hardware[0]):
+            problem = (
+                f"the first row of {escape_text(name)!r} has {hardware[0] or 'no hardware'}. Use the same `hardware` "
+                "in all rows of a video"
+            )
         elif not 0 <= seconds < math.inf:
-            problem = "`seconds` must say when the chunk was ready, such as 2.5"
+            problem = "`seconds` must be the time at which the chunk was ready, such as 2.5"
         elif not 1 <= frames <= MAX_STORED_INT or frames != int(frames):
-            problem = "`frames` must say how many frames the chunk has, such as 16"
-        elif not chunks and seconds > LONGEST_WAIT:
-            problem = f"`seconds` is {seconds:.10g}, a time of the clock: write the seconds since the method began"
+            problem = "`frames` must be the number of frames in the chunk, such as 16"
+        elif not chunks and seconds > MAX_FIRST_CHUNK_SECONDS:
+            problem = f"`seconds` is {seconds:.10g}, which looks like a timestamp. Count from the start of generation"
         elif chunks and seconds < chunks[-1].seconds:
-            problem = "`seconds` fall: they count from the moment the method begins, not from the chunk before"
+            problem = "`seconds` must not decrease. Count from the start of generation, not from the previous chunk"
         else:
             chunks.append(ChunkTime(seconds, int(frames)))
             continue
@@ -112,8 +121,8 @@ def _timing(name: str, rows: Sequence[Row]) -> Timing:
     return Timing(tuple(chunks), hardware[0])
 
 
-def _number(row: Row, column: str) -> float:
-    """Returns a number as any program writes it; NaN for no number."""
+def _parse_number(row: Row, column: str) -> float:
+    """Parse a number with a decimal point or a decimal comma. Return NaN if the cell is not a number."""
     try:
         return float(normalize_integer(str(row.known.get(column, ""))).replace(",", "."))
     except ValueError:

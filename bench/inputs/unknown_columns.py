@@ -25,7 +25,7 @@ def find_differing_columns(videos: Sequence[VideoEntry]) -> list[str]:
 
 
 def describe_merged_models(videos: Sequence[VideoEntry], manifest: str) -> str:
-    """Return a warning if videos of one row and prompt differ in an extra column; empty otherwise."""
+    """Return a warning if videos of one model and prompt differ in an extra column; empty otherwise."""
     groups: dict[tuple[str, str], list[VideoEntry]] = defaultdict(list)
     for video in videos:
         if video.prompt:

@@ -15,24 +15,24 @@ from bench.inputs.pairing.numbers import GENERIC_WORDS, NON_PROMPT_LABELS, SAMPL
 from bench.inputs.pairing.types import BY_LIST, Pairing, PromptList, VideoNames
 
 MAX_QUOTED_LENGTH = 40
-"""Characters of a prompt that a message shows."""
+"""Maximum number of characters of a prompt in a message."""
 
 
-def make_ambiguity_error(videos: VideoNames, listing: PromptList, why: str) -> ConfigError:
-    """Return an error that shows the ways that always work: a pattern, the list's order, or file names in the list."""
+def make_ambiguity_error(videos: VideoNames, listing: PromptList, problem: str) -> ConfigError:
+    """Return an error that shows the explicit alternatives: a pattern, list order, or file names in the list."""
     for path in videos.paths:  # A mistyped path is the more likely cause.
         check_video_path(path)
     name = PurePath(videos.names[0]).name
     extension = PurePath(videos.paths[0]).suffix if videos.paths else ".mp4"
     likeliest = max(listing.texts, key=lambda text: len(extract_keywords(name) & extract_keywords(text)))
-    ways = []
+    remedies = []
     if pattern := _suggest_pattern(videos.names):
-        legend = "{n} counts the prompts from 1, {n0} from 0, and {_} is anything"
-        ways.append(f"say how names are built: --names {escape_text(pattern)!r}, where {legend}")
+        legend = "{n} counts the prompts from 1, {n0} counts from 0, and {_} matches anything"
+        remedies.append(f"describe the file names with --names {escape_text(pattern)!r}, where {legend}")
     if len(videos.names) == len(listing.texts):
-        ways.append("take the order of the list: --names '*'")
-    ways.append(f"write names into the list: {escape_text(name + extension)}|{escape_text(likeliest)}")
-    return ConfigError(f"{escape_text(videos.folder)}: {why}; {'; or '.join(ways)}")
+        remedies.append("pair them in list order with --names '*'")
+    remedies.append(f"add the file names to the list, as in {escape_text(name + extension)}|{escape_text(likeliest)}")
+    return ConfigError(f"{escape_text(videos.folder)}: {problem}. To fix this, {'; or '.join(remedies)}")
 
 
 def quote_prompt(prompt: str) -> str:
@@ -46,7 +46,7 @@ def check_pairing(videos: VideoNames, listing: PromptList, pairing: Pairing, alt
         for name, text, other_text in zip(videos.names, pairing.texts, other.texts, strict=True):
             if other_text and text != other_text:
                 both = f"{quote_prompt(text)} by {pairing.rule}, and {quote_prompt(other_text)} by {other.rule}"
-                raise make_ambiguity_error(videos, listing, f"{escape_text(name)!r} can be {both}")
+                raise make_ambiguity_error(videos, listing, f"{escape_text(name)!r} could have the prompt {both}")
     if pairing.rule != BY_LIST:
         _check_keywords(videos, listing, pairing)
         _check_single_model(videos, pairing)
@@ -66,39 +66,50 @@ def check_batches(pairings: Sequence[tuple[VideoNames, Pairing]], listing: Promp
     for videos, pairing in pairings:
         for name, text in zip(videos.names, pairing.texts, strict=True):
             if batched.get(name, text) != text:
-                both = f"{quote_prompt(text)} here, and {quote_prompt(batched[name])} in a folder that is numbered in batches"
-                raise make_ambiguity_error(videos, listing, f"{escape_text(name)!r} would get {both}")
+                problem = (
+                    f"{escape_text(name)!r} would get the prompt {quote_prompt(text)} here, but "
+                    f"{quote_prompt(batched[name])} in a folder that is numbered in batches"
+                )
+                raise make_ambiguity_error(videos, listing, problem)
 
 
 def _check_keywords(videos: VideoNames, listing: PromptList, pairing: Pairing) -> None:
     """Raise ConfigError if a name has words of the list, but none of the prompt that it would get."""
-    words_of = {text: extract_keywords(text) for text in listing.texts}
-    vocabulary = set[str]().union(*words_of.values())
+    keywords_by_prompt = {text: extract_keywords(text) for text in listing.texts}
+    vocabulary = set[str]().union(*keywords_by_prompt.values())
     shared = set[str].intersection(*map(extract_keywords, videos.names))
     # Words in all names are the model's name, unless a few videos may all show the prompt that has these words.
     names_the_model = len(videos.names) > SMALL_SET_SIZE or bool(shared - vocabulary - GENERIC_WORDS)
     ignored = shared if names_the_model else GENERIC_WORDS
     for name, text in zip(videos.names, pairing.texts, strict=True):
         keywords = (extract_keywords(name) - ignored) & vocabulary
-        if keywords and not keywords & words_of[text]:
-            problem = f"{escape_text(name)!r} would get {quote_prompt(text)} by {pairing.rule}, and says something else"
+        if keywords and not keywords & keywords_by_prompt[text]:
+            problem = (
+                f"{escape_text(name)!r} would get the prompt {quote_prompt(text)} by {pairing.rule}, but its words "
+                "belong to another prompt"
+            )
             raise make_ambiguity_error(videos, listing, problem)
 
 
 def _check_single_model(videos: VideoNames, pairing: Pairing) -> None:
     """Raise ConfigError if every prompt occurs with several sets of extra words, as in `fox_wan` and `fox_ours`."""
-    prompts_of: dict[str, set[str]] = defaultdict(set)
+    prompts_by_extra_words: dict[str, set[str]] = defaultdict(set)
     for name, text in zip(videos.names, pairing.texts, strict=True):
         extra_words = [
             word for part in split_around_prompt(name, text) for word in part if len(word) > 1 and word.isalpha()
         ]
-        prompts_of[" ".join(extra_words)].add(text)
+        prompts_by_extra_words[" ".join(extra_words)].add(text)
     prompts = set(pairing.texts)
-    if len(prompts_of) > 1 and len(prompts) > 1 and all(texts == prompts for texts in prompts_of.values()):
-        one, other = sorted(prompts_of, reverse=True)[:2]
+    if (
+        len(prompts_by_extra_words) > 1
+        and len(prompts) > 1
+        and all(texts == prompts for texts in prompts_by_extra_words.values())
+    ):
+        first, second = sorted(prompts_by_extra_words, reverse=True)[:2]
         raise ConfigError(
-            f"names say {escape_text(one)!r} and {escape_text(other) or 'nothing'!r} for the same prompts: if these "
-            "are models, give each a folder of its own"
+            f"{escape_text(videos.folder)}: the file names contain {escape_text(first)!r} and "
+            f"{escape_text(second) or 'nothing'!r} for the same prompts. If these are different models, put each in "
+            "its own folder"
         )
 
 

@@ -19,12 +19,12 @@ from metrics.decoding.images import IMAGE_EXTENSIONS
 Key = TypeVar("Key")
 
 ColumnKind = Literal["own", "other", "input"]
-"""What a column names: these videos, the files of another folder, or the inputs that videos were generated from."""
+"""The kind of files in a column: these videos, the files of another folder, or the inputs that videos were generated from."""
 
 _ID_COLUMN = re.compile(
     r"(?:id|idx|index|key|line|video|clip|file|scene|shot|#|№|编号|序号|番号|\bn|no|nr|num|number)\.?\Z"
 )
-"""The end of the name of a column that numbers the prompts."""
+"""The end of the name of a column that numbers the prompts, such as `prompt id`, `Nr.` or `#`."""
 
 
 @dataclass(frozen=True)
@@ -45,7 +45,7 @@ def pair_by_list(videos: VideoNames, listing: PromptList) -> dict[ColumnKind, li
 
     Among the columns of one kind, those that match the most parts of the videos' paths are kept.
     """
-    found: dict[ColumnKind, dict[int, list[Pairing]]] = {
+    pairings: dict[ColumnKind, dict[int, list[Pairing]]] = {
         "own": defaultdict(list),
         "other": defaultdict(list),
         "input": defaultdict(list),
@@ -59,8 +59,8 @@ def pair_by_list(videos: VideoNames, listing: PromptList) -> dict[ColumnKind, li
         elif _is_input_column(column, cells):
             kind = "input"
         if any(pairing.texts):
-            found[kind][matched_parts].append(pairing)
-    return {kind: by_parts[max(by_parts, default=0)] for kind, by_parts in found.items()}
+            pairings[kind][matched_parts].append(pairing)
+    return {kind: by_parts[max(by_parts, default=0)] for kind, by_parts in pairings.items()}
 
 
 def find_id_columns(listing: PromptList) -> Iterator[IdColumn]:
@@ -88,9 +88,9 @@ def _pair_by_files(
     files = [(_list_path_tails(cell), text) for cell, text in zip(cells, texts, strict=True) if is_file_name(cell)]
     if not files:
         return None
-    prompt_of = _map_unique_prompts((suffix, text) for suffixes, text in files for suffix in suffixes)
+    prompt_by_key = _map_unique_prompts((suffix, text) for suffixes, text in files for suffix in suffixes)
     matches = [
-        next((suffix for suffix in _list_path_tails(path) if suffix in prompt_of), ())
+        next((suffix for suffix in _list_path_tails(path) if suffix in prompt_by_key), ())
         for path in videos.paths or videos.names
     ]
     matched = set(matches) - {()}
@@ -99,7 +99,7 @@ def _pair_by_files(
     matched_parts = min(map(len, matched))
     whole_paths = {suffixes[0] for suffixes, _ in files}
     kind: ColumnKind = "own" if matched_parts > 1 or matched <= whole_paths else "other"
-    return Pairing(tuple(prompt_of.get(match, "") for match in matches), (), BY_LIST), matched_parts, kind
+    return Pairing(tuple(prompt_by_key.get(match, "") for match in matches), (), BY_LIST), matched_parts, kind
 
 
 def _pair_by_ids(videos: VideoNames, cells: Sequence[str], texts: Sequence[str]) -> Pairing:
@@ -108,19 +108,19 @@ def _pair_by_ids(videos: VideoNames, cells: Sequence[str], texts: Sequence[str])
     Ids that are plain numbers are left to `by_number`.
     """
     ids = (" ".join(tokenize_name(_get_stem(cell))) for cell in cells)
-    prompt_of = _map_unique_prompts(zip(ids, texts, strict=True))
-    if "" in prompt_of or len(prompt_of) < 2 or all(key.replace(" ", "").isdecimal() for key in prompt_of):
+    prompt_by_key = _map_unique_prompts(zip(ids, texts, strict=True))
+    if "" in prompt_by_key or len(prompt_by_key) < 2 or all(key.replace(" ", "").isdecimal() for key in prompt_by_key):
         return Pairing(())
     prompts = []
     seeds = []
     templates = set()
-    for runs in map(tokenize_name, videos.names):
-        spans = [(a, b) for a, b in combinations(range(len(runs) + 1), 2) if " ".join(runs[a:b]) in prompt_of]
+    for tokens in map(tokenize_name, videos.names):
+        spans = [(a, b) for a, b in combinations(range(len(tokens) + 1), 2) if " ".join(tokens[a:b]) in prompt_by_key]
         start, stop = max(spans, key=lambda span: span[1] - span[0], default=(0, 0))
-        trailing_numbers = [run for run in runs[stop:] if run.isdecimal()]
-        prompts.append(prompt_of.get(" ".join(runs[start:stop]), ""))
+        trailing_numbers = [token for token in tokens[stop:] if token.isdecimal()]
+        prompts.append(prompt_by_key.get(" ".join(tokens[start:stop]), ""))
         seeds.append(trailing_numbers[0] if len(trailing_numbers) == 1 else "")
-        templates.add(tuple("#" if run.isdecimal() else run for run in (*runs[:start], "", *runs[stop:])))
+        templates.add(tuple("#" if token.isdecimal() else token for token in (*tokens[:start], "", *tokens[stop:])))
     if len(templates) > 1:  # `clip` and `clip (3)` are not two samples of the id `clip`.
         return Pairing(())
     return Pairing(tuple(prompts), tuple(seeds) if all(seeds) else (), BY_LIST)
@@ -128,10 +128,10 @@ def _pair_by_ids(videos: VideoNames, cells: Sequence[str], texts: Sequence[str])
 
 def _map_unique_prompts(pairs: Iterable[tuple[Key, str]]) -> dict[Key, str]:
     """Return the prompt of each key. A key with several prompts gets an empty one."""
-    found: dict[Key, str] = {}
+    prompts: dict[Key, str] = {}
     for key, text in pairs:
-        found[key] = text if found.get(key, text) == text else ""
-    return found
+        prompts[key] = text if prompts.get(key, text) == text else ""
+    return prompts
 
 
 def _is_input_column(column: str, cells: Sequence[str]) -> bool:

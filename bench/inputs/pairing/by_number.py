@@ -54,7 +54,7 @@ def _relabel_batches_as_prompts(fields: list[NumberField]) -> list[NumberField]:
 def _restarts_per_job(names: Sequence[Tokens], fields: Sequence[NumberField]) -> bool:
     """Return whether some names differ only in the number of a job, as `gpu0_1` and `gpu1_1` do."""
     job_positions = {field.position for field in fields if field.label in JOB_LABELS}
-    without_jobs = {tuple(run for index, run in enumerate(name) if index not in job_positions) for name in names}
+    without_jobs = {tuple(token for index, token in enumerate(name) if index not in job_positions) for name in names}
     return len(without_jobs) < len(names)
 
 
@@ -83,7 +83,7 @@ def _pair_by_prompt_number(
     if not fitting:
         return []
     (field, pairings), *later = fitting
-    rivals = [pairing for other, found in later if other.padded and not field.padded for pairing in found]
+    rivals = [pairing for other, others in later if other.padded and not field.padded for pairing in others]
     complete = [pairing for pairing in (*pairings, *rivals) if pairing.is_balanced]
     if follows_shared_number(field, fields):
         # With a short list, `3_0` to `3_4` may be five samples of prompt 3.
@@ -119,12 +119,12 @@ def _pair_by_field(field: NumberField, fields: Sequence[NumberField], listing: P
     """Yield a pairing for each numbering of the list that has all values of a field."""
     samples = Counter(field.values)
     trailing = [other for other in fields if other.position > field.position]
-    for description, prompt_of in _list_numberings(listing, field):
-        texts = tuple(prompt_of.get(value, "") for value in field.values)
+    for description, prompt_by_number in _list_numberings(listing, field):
+        texts = tuple(prompt_by_number.get(value, "") for value in field.values)
         if all(texts):
-            whole = len(samples) == len(prompt_of) and len(set(samples.values())) == 1
+            is_balanced = len(samples) == len(prompt_by_number) and len(set(samples.values())) == 1
             yield Pairing(
-                texts, read_seeds(fields, trailing, texts), f"the number in their names, {description}", whole
+                texts, read_seeds(fields, trailing, texts), f"the number in their names, {description}", is_balanced
             )
 
 
@@ -173,7 +173,7 @@ def _pair_by_running_number(values: Sequence[int], prompts: Sequence[str]) -> It
     if is_consecutive and per_prompt > 1 and not remainder:
         texts = tuple(prompts[(value - first) // per_prompt] for value in values)
         seeds = tuple(str((value - first) % per_prompt) for value in values)
-        rule = f"the number in their names, from {first}, {per_prompt} in a row for each prompt"
+        rule = f"the number in their names, from {first}, {per_prompt} consecutive videos per prompt"
         yield Pairing(texts, seeds, rule, by_position=True)
 
 

@@ -17,7 +17,7 @@ from metrics.decoding.natural_order import natural_order
 _TIMESTAMP = re.compile(
     rf"(?<!\d)(?:{DATE_PATTERN}[-_. T]*[0-2]\d[-_.:h]?[0-5]\d(?:[-_.:m]?[0-5]\d)?|1\d{{9}})(?:\.\d+)?(?!\d)"
 )
-"""A date with a time, or a Unix time. Seconds and their fraction are optional."""
+"""A date with a time (`20250301_100722`), or a Unix time (`1730000000`). Seconds and their fraction are optional."""
 
 
 def pair_by_order(videos: VideoNames, listing: PromptList) -> Iterator[Pairing]:
@@ -52,25 +52,23 @@ def pair_in_list_order(videos: VideoNames, listing: PromptList, requested: bool 
     """
     if len(videos.names) != len(listing.texts):
         raise ConfigError(
-            f"{escape_text(listing.label)} has {len(listing.texts)} prompts for {len(videos.names)} videos: give one for "
-            "each in order"
+            f"{escape_text(listing.label)} has {len(listing.texts)} prompts for {len(videos.names)} videos. "
+            "Pairing in order requires exactly one prompt per video"
         )
     order = natural_order(videos.names)
     if order.doubt or (order.names != videos.names and not requested):
-        raise make_ambiguity_error(
-            videos, listing, order.doubt or "the videos do not stand in the order of their numbers"
-        )
-    prompt_of = dict(zip(order.names, listing.texts, strict=True))
-    return Pairing(tuple(prompt_of[name] for name in videos.names), (), IN_ORDER, by_position=True)
+        raise make_ambiguity_error(videos, listing, order.doubt or "the videos are not given in numeric order")
+    prompt_by_name = dict(zip(order.names, listing.texts, strict=True))
+    return Pairing(tuple(prompt_by_name[name] for name in videos.names), (), IN_ORDER, by_position=True)
 
 
 def _join_digits(timestamp: re.Match[str]) -> str:
     return re.sub(r"\D", "", timestamp.group())
 
 
-def _make_template(runs: Sequence[str]) -> list[str]:
+def _make_template(tokens: Sequence[str]) -> list[str]:
     """Return a name with placeholders for its numbers and single letters."""
-    return ["#" if run.isdecimal() else run if len(run) > 1 else "letter" for run in runs]
+    return ["#" if token.isdecimal() else token if len(token) > 1 else "letter" for token in tokens]
 
 
 def _define_order(varying: Sequence[NumberField]) -> bool:

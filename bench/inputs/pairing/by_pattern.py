@@ -12,6 +12,7 @@ from bench.inputs.file_names import find_prompts_in_names
 from bench.inputs.pairing.types import Pairing, PromptList, VideoNames
 
 _PLACEHOLDER = re.compile(r"\{(\w+)\}")
+"""A placeholder such as `{seed}`."""
 
 _PLACEHOLDER_REGEXES = {
     "n": r"(?P<n>\d+)",
@@ -48,12 +49,16 @@ def read_fields(name: str, pattern: str) -> dict[str, str]:
     regex = "".join(_PLACEHOLDER_REGEXES[part] if index % 2 else re.escape(part) for index, part in enumerate(parts))
     match = re.fullmatch(regex, name) or re.fullmatch(regex, PurePath(name).name)
     if match is None:
-        raise ConfigError(f"--names {pattern} does not fit {escape_text(name)!r}")
+        raise ConfigError(
+            f"--names {pattern} does not match {escape_text(name)!r}. Omit the file extension, and use {{_}} for any text"
+        )
     return match.groupdict()
 
 
 def _make_pattern_error(pattern: str) -> ConfigError:
-    return ConfigError(f"--names {pattern}: write {{n}}, {{n0}} or {{prompt}}, and {{seed}} or {{_}} for the rest")
+    return ConfigError(
+        f"--names {pattern} is invalid. Use {{n}}, {{n0}} or {{prompt}}, and optionally {{seed}} or {{_}}"
+    )
 
 
 def _look_up_prompt(fields: Mapping[str, str], texts: Sequence[str], name: str) -> str:
@@ -61,10 +66,15 @@ def _look_up_prompt(fields: Mapping[str, str], texts: Sequence[str], name: str) 
         (candidates,) = find_prompts_in_names([fields["prompt"]], texts)
         if len(candidates) != 1:
             count = len(candidates) or "no"
-            raise ConfigError(f"--names: {escape_text(fields['prompt'])!r} begins {count} prompts of the list")
+            raise ConfigError(
+                f"--names: {escape_text(fields['prompt'])!r} matches {count} prompts of the list, but must match exactly one"
+            )
         return candidates.pop()
     first = 0 if "n0" in fields else 1
     number = int(fields["n0"] if "n0" in fields else fields["n"])
     if not 0 <= number - first < len(texts):
-        raise ConfigError(f"--names: {escape_text(name)!r} says number {number}, of {len(texts)} prompts")
+        raise ConfigError(
+            f"--names: {escape_text(name)!r} refers to prompt {number}, but the list has {len(texts)} prompts. {{n}} "
+            "counts from 1, and {n0} from 0"
+        )
     return texts[number - first]

@@ -27,9 +27,9 @@ def pair_by_text(videos: VideoNames, listing: PromptList) -> Iterator[Pairing]:
         candidates = _narrow_by_number(candidates, videos, listing)
     for name, texts in zip(videos.names, candidates, strict=True):
         if len(texts) > 1:
-            both = " and of ".join(map(quote_prompt, sorted(texts, key=listing.texts.index)[:2]))
+            both = " or ".join(map(quote_prompt, sorted(texts, key=listing.texts.index)[:2]))
             raise make_ambiguity_error(
-                videos, listing, f"{escape_text(name)!r} can be a video of {both}, which begin alike"
+                videos, listing, f"{escape_text(name)!r} could be a video of {both}, which start with the same words"
             )
     prompts = tuple(next(iter(texts)) for texts in candidates)
     surroundings = [split_around_prompt(name, text) for name, text in zip(videos.names, prompts, strict=True)]
@@ -53,15 +53,15 @@ def pair_by_keywords(videos: VideoNames, listing: PromptList) -> Iterator[Pairin
 
     A word may match by chance, so every prompt must get the same number of videos.
     """
-    words_of = {text: extract_keywords(text) for text in listing.texts}
-    vocabulary = set[str]().union(*words_of.values())
+    keywords_by_prompt = {text: extract_keywords(text) for text in listing.texts}
+    vocabulary = set[str]().union(*keywords_by_prompt.values())
     prompts = []
     for name in videos.names:
         keywords = extract_keywords(name) & vocabulary
-        fitting = [text for text, words in words_of.items() if keywords and keywords <= words]
+        fitting = [text for text, words in keywords_by_prompt.items() if keywords and keywords <= words]
         if len(fitting) != 1:
             return
         prompts.append(fitting[0])
     counts = Counter(prompts)
-    if len({counts[text] for text in words_of}) == 1:
+    if len({counts[text] for text in keywords_by_prompt}) == 1:
         yield Pairing(tuple(prompts), (), "the words in their names")

@@ -33,6 +33,7 @@ MAX_SAMPLE_NUMBER = 9999
 """A larger number without a label is a timestamp, not the number of a sample."""
 
 _STANDALONE_NUMBER = re.compile(r"(?<![^\W_])\d+(?![^\W_])")
+"""A number that touches no letter: the `3` in `wan_3_480p`, but not the `480`."""
 
 
 @dataclass(frozen=True)
@@ -89,15 +90,15 @@ def find_number_fields(names: Sequence[Sequence[str]], first_name: str = "") -> 
     standalone = set(_STANDALONE_NUMBER.findall(first_name))
     fields = []
     label = ""
-    for position, runs in enumerate(zip(*names, strict=False)):
-        if all(run.isdecimal() for run in runs):
-            padded = any(len(run) > 1 and run.startswith("0") for run in runs)
-            fields.append(NumberField(position, label, tuple(map(int, runs)), padded, runs[0] in standalone))
+    for position, tokens in enumerate(zip(*names, strict=False)):
+        if all(token.isdecimal() for token in tokens):
+            padded = any(len(token) > 1 and token.startswith("0") for token in tokens)
+            fields.append(NumberField(position, label, tuple(map(int, tokens)), padded, tokens[0] in standalone))
             label = ""
-        elif len(set(runs)) > 1:
+        elif len(set(tokens)) > 1:
             break
         else:
-            label = runs[0]
+            label = tokens[0]
     return fields
 
 

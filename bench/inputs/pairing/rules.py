@@ -46,11 +46,9 @@ def pair_videos(videos: VideoNames, listing: PromptList, pattern: str = "") -> P
             return best
     if partial:
         omitted = videos.names[partial[0].texts.index("")]
-        raise make_ambiguity_error(
-            videos, listing, f"the list does not name {escape_text(omitted)!r}, as it does others"
-        )
+        raise make_ambiguity_error(videos, listing, f"the list names other videos, but not {escape_text(omitted)!r}")
     counts = f"{escape_text(listing.label)} has {len(listing.texts)} prompts for {len(videos.names)} videos"
-    raise make_ambiguity_error(videos, listing, f"{counts}, and names do not say which prompt each video is of")
+    raise make_ambiguity_error(videos, listing, f"{counts}, and the file names do not identify the prompts")
 
 
 def _select_complete(pairings: Iterable[Pairing]) -> list[Pairing]:

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 BY_LIST = "the names in the list"
-IN_ORDER = "their order, as their names say nothing"
+IN_ORDER = "file order (the names identify no prompt)"
 
 
 @dataclass(frozen=True)
@@ -57,8 +57,8 @@ class Pairing:
     Attributes:
         texts: the prompt of each video.
         seeds: the seed of each video; empty if the names do not state seeds.
-        by: the rule that produced it, in words for the user.
-        whole: whether every prompt has the same number of videos.
+        rule: a description of the rule that produced it, for the user.
+        is_balanced: whether every prompt has the same number of videos.
         by_position: whether a lost video could shift the prompts of the others.
         batched: whether the names were read as a batch and an index in it.
     """

@@ -1,1 +1,1 @@
-"""TO BE DESCRIBED."""
+"""Reads tables and prompt files from CSV, JSON, YAML, TOML, Parquet, Excel and plain text."""

@@ -1,8 +1,10 @@
-"""Says which column of a table is which: our names, and those that people give them (`columns.toml`).
+"""Maps the column names in a user's table to the canonical names that the readers use.
+
+The synonyms are listed in `columns.toml`.
 
 Example:
-    >>> manifest = Columns("manifest", read=("path", "prompt"), needed=("path",))
-    >>> manifest.assigned(("File Name", "caption", "mood"), "row 1")
+    >>> manifest = TableSchema("manifest", columns=("path", "prompt"), required=("path",))
+    >>> manifest.map_columns(("File Name", "caption", "mood"), "row 1")
     {'path': 'File Name', 'prompt': 'caption'}
 """
 
@@ -15,131 +17,152 @@ import tomllib
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from importlib import resources
+from typing import NamedTuple
 
 from bench._system.console import join_words
 from bench.errors import ConfigError
 
 COLUMN_ALIASES: Mapping[str, Mapping[str, Sequence[str]]] = tomllib.loads(
-    resources.files("bench.inputs").joinpath("columns.toml").read_text(encoding="utf-8")
+    resources.files("bench.inputs.tables").joinpath("columns.toml").read_text(encoding="utf-8")
 )
 
 INPUT_COLUMN_WORDS = frozenset({"gt", "input", "original", "ref", "reference", "source", "src", "start", "truth"})
-"""Words in the name of a column of videos that others were made from, or are compared with."""
+"""Words that mark a column of conditioning or reference videos, as opposed to generated videos."""
 
 CATEGORY_COLUMNS = frozenset({"category", "dimension", "theme", "topic"})
-"""Names of columns that say of what kind prompts are."""
+"""Names of columns that group prompts by category."""
 
-LIKE = 0.8
-"""Share of letters in common from which on a name may be a known one with a slip."""
+TYPO_SIMILARITY = 0.8
+"""Minimum `difflib` similarity at which a name is reported as a possible typo of a known name."""
 
 _WORD = re.compile(r"[A-Z]?[^\W\d_A-Z]+|[A-Z]+|\d+")
+"""One word of a column name: `videoPath_2` has the words `video`, `Path` and `2`."""
+
+_TRAILING_NUMBER_SIGN = re.compile(r"(?<=\w) ?#\Z")
+"""The `#` in `Prompt #`."""
+
+
+class HeaderScore(NamedTuple):
+    """The numbers of schema columns that a header names exactly, and exactly or by their words. Higher is better."""
+
+    exact: int
+    loose: int
 
 
 @dataclass(frozen=True)
 class TableSchema:
-    """The columns of one kind of table.
+    """The columns that one kind of table may have.
 
     Attributes:
-        kind: what messages call a file, such as "manifest".
-        read: names of the columns that are read.
-        needed: a table has one of these.
+        kind: the name of this kind of file in messages, such as "manifest".
+        columns: the canonical names of the columns to read.
+        required: the table must have at least one of these columns.
     """
 
     kind: str
-    read: tuple[str, ...]
-    needed: tuple[str, ...]
+    columns: tuple[str, ...]
+    required: tuple[str, ...]
 
     @property
-    def are_texts(self) -> bool:
-        """Whether rows are prompts and name no videos: a file may hold one a line, without a head."""
-        return "prompt" in self.needed and "path" not in self.read
+    def is_prompt_list(self) -> bool:
+        """True if the rows are prompts rather than videos. Such a file may have one prompt per line and no header."""
+        return "prompt" in self.required and "path" not in self.columns
 
-    def field(self, name: str) -> str:
-        """Returns which column goes by this name; empty for a further one."""
-        return _fields(self.read).get(normalize_column_name(name), "")
+    def match_exact(self, name: str) -> str:
+        """Return the column that has this name or synonym, or an empty string."""
+        return _index_by_synonym(self.columns).get(normalize_column_name(name), "")
 
-    def meaning(self, name: str) -> str:
-        """Returns which column goes by this name, or may be meant by its words, as by "Text Prompt"."""
-        return self.field(name) or self.field(_put_together(name))
+    def match_loose(self, name: str) -> str:
+        """Like `match_exact`, but also accept a name that consists of the column's words, such as "Text Prompt"."""
+        return self.match_exact(name) or self.match_exact(_match_by_words(name))
 
-    def meant(self, names: Collection[str]) -> set[str]:
-        """Returns the columns that these names may mean."""
-        return {*map(self.meaning, names)} - {""}
+    def match_all(self, names: Collection[str]) -> set[str]:
+        """Return the columns that any of the names match loosely."""
+        return set(map(self.match_loose, names)) - {""}
 
-    def fits(self, names: Collection[str]) -> tuple[int, int]:
-        """Returns how many columns these names say, and how many they may mean; 0 where no needed one is among them."""
-        known, meant = {*map(self.field, names)} - {""}, self.meant(names)
-        return len(known) * bool(known & {*self.needed}), len(meant) * bool(meant & {*self.needed})
-
-    def assigned(self, names: Sequence[str], where: str) -> Mapping[str, str]:
-        """Returns the name in the file of every column that is read and there.
-
-        A name of ours wins over its synonyms, and those over names that only may mean the column.
-
-        Raises:
-            ConfigError: two columns may be meant.
-        """
-        found: dict[str, str] = {}
-        for field in self.read:
-            ranks = [(self._rank(name, field), name) for name in names if self.meaning(name) == field]
-            best = [name for rank, name in ranks if rank == max(ranks)[0]]
-            if len(best) == 1:
-                found[field] = best[0]
-            elif best and self.field(best[0]):
-                words = " and ".join(map(repr, best))
-                raise ConfigError(f"{where}: the columns {words} may both be the {field}: call one of them `{field}`")
-        return found
-
-    def _rank(self, name: str, field: str) -> tuple[bool, ...]:
-        gives_way = bool(_words(name).intersection(_names(field, "second")))
-        return (
-            name == field,
-            normalize_column_name(name) == normalize_column_name(field),
-            bool(self.field(name)),
-            not gives_way,
+    def score_header(self, names: Collection[str]) -> HeaderScore:
+        """Count the columns that a candidate header names. A count is 0 unless it includes a required column."""
+        exact = set(map(self.match_exact, names)) - {""}
+        loose = self.match_all(names)
+        return HeaderScore(
+            exact=len(exact) if exact.intersection(self.required) else 0,
+            loose=len(loose) if loose.intersection(self.required) else 0,
         )
 
-    def slips(self, names: Collection[str]) -> Iterator[str]:
-        """Yields a remark for every column whose name is none of the known ones, and nearly that of a missing one."""
-        assigned, fields = self.assigned([*names], ""), _fields(self.read)
-        yield from (f"{name!r} as `{field}`" for field, name in assigned.items() if not self.field(name))
+    def map_columns(self, names: Sequence[str], where: str) -> Mapping[str, str]:
+        """Return the name in the file for each canonical column that is present.
+
+        A canonical name takes precedence over a synonym, and a synonym over a loose match.
+
+        Args:
+            names: the column names in the file.
+            where: the location of the header, for error messages.
+
+        Raises:
+            ConfigError: two names match the same column exactly, and neither takes precedence.
+        """
+        mapping: dict[str, str] = {}
+        for column in self.columns:
+            ranked = [(self._rank(name, column), name) for name in names if self.match_loose(name) == column]
+            best = [name for rank, name in ranked if rank == max(ranked)[0]]
+            if len(best) == 1:
+                mapping[column] = best[0]
+            elif best and self.match_exact(best[0]):
+                candidates = " and ".join(map(repr, best))
+                raise ConfigError(
+                    f"{where}: the columns {candidates} could both be the {column}. Name exactly one of them `{column}`"
+                )
+        return mapping
+
+    def _rank(self, name: str, column: str) -> tuple[bool, ...]:
+        """Return a sort key that is highest for the name that best matches a column."""
+        is_low_priority = bool(_split_words(name).intersection(_get_aliases(column, "low_priority")))
+        is_same_name = normalize_column_name(name) == normalize_column_name(column)
+        return name == column, is_same_name, bool(self.match_exact(name)), not is_low_priority
+
+    def describe_guesses(self, names: Collection[str]) -> Iterator[str]:
+        """Yield a phrase for each name that was matched loosely, or that resembles the name of a missing column."""
+        mapping = self.map_columns(list(names), "")
+        column_by_synonym = _index_by_synonym(self.columns)
+        for column, name in mapping.items():
+            if not self.match_exact(name):
+                yield f"{name!r} as `{column}`"
         for name in names:
-            close = difflib.get_close_matches(normalize_column_name(name), fields, 1, LIKE)
-            like = self.meaning(name) or (fields[close[0]] if close else "")
-            if like and like not in assigned:
-                yield f"{name!r} as a further column, not as `{like}`"
+            similar = difflib.get_close_matches(normalize_column_name(name), column_by_synonym, 1, TYPO_SIMILARITY)
+            column = self.match_loose(name) or (column_by_synonym[similar[0]] if similar else "")
+            if column and column not in mapping:
+                yield f"{name!r} as an extra column, not as `{column}`"
 
-    def wanted(self) -> str:
-        """Returns which names a head must have, for messages."""
-        return join_words([f"`{name}`" for field in self.needed for name in (field, *_names(field))], "or")
+    def describe_required(self) -> str:
+        """Return the accepted names of the required columns as a phrase, for error messages."""
+        names = [name for column in self.required for name in (column, *_get_aliases(column))]
+        return join_words([f"`{name}`" for name in names], "or")
 
 
-@functools.lru_cache(maxsize=10_000)  # every row has the same columns
+@functools.lru_cache(maxsize=10_000)  # Every row has the same columns.
 def normalize_column_name(name: str) -> str:
-    """Returns a name without capitals, blanks, hyphens and underscores, which do not count; `Prompt #` is a number."""
-    return re.sub(r"[\W_]+", "", re.sub(r"(?<=\w) ?#\Z", "number", name.casefold()))
+    """Lowercase a column name and remove spaces and punctuation. `Prompt #` becomes `promptnumber`."""
+    return re.sub(r"[\W_]+", "", _TRAILING_NUMBER_SIGN.sub("number", name.casefold()))
 
 
-def _names(field: str, kind: str = "synonyms") -> Sequence[str]:
-    return COLUMN_ALIASES.get(field, {}).get(kind, ())
+def _get_aliases(column: str, key: str = "synonyms") -> Sequence[str]:
+    return COLUMN_ALIASES.get(column, {}).get(key, ())
 
 
-def _words(name: str) -> set[str]:
+def _split_words(name: str) -> set[str]:
     return {word.casefold() for word in _WORD.findall(name)}
 
 
 @functools.lru_cache(maxsize=10_000)
-def _put_together(name: str) -> str:
-    """Returns the column of whose words a name is put together; empty for none."""
-    words = _words(name)
-    fits = (
-        field
-        for field, own in COLUMN_ALIASES.items()
-        if words & {*own["words"]} and words <= {*own["words"], *own["beside"]}
-    )
-    return next(fits, "")
+def _match_by_words(name: str) -> str:
+    """Return the column whose words and modifiers make up a name, or an empty string."""
+    words = _split_words(name)
+    for column, aliases in COLUMN_ALIASES.items():
+        if words.intersection(aliases["words"]) and words <= {*aliases["words"], *aliases["modifiers"]}:
+            return column
+    return ""
 
 
 @functools.cache
-def _fields(read: Sequence[str]) -> Mapping[str, str]:
-    return {normalize_column_name(name): field for field in read for name in (field, *_names(field))}
+def _index_by_synonym(columns: Sequence[str]) -> Mapping[str, str]:
+    return {normalize_column_name(name): column for column in columns for name in (column, *_get_aliases(column))}

@@ -1,13 +1,13 @@
-r"""Opens files with tables and texts, whatever program saved them: a loader for each format, by the library for it.
+r"""Decodes and parses table files, with one function per file format.
 
-`bench.inputs.tables.reader` gives what comes out its meaning. Every `name` is what error messages call the file.
+`bench.inputs.tables.reader` interprets the results. The argument `name` is the file's name in error messages.
 
 Example:
-    >>> decoded("prompt\na café\n".encode("utf-16"), "list.txt")
+    >>> decode_text("prompt\na café\n".encode("utf-16"), "list.txt")
     ('prompt\na café\n', '')
-    >>> cells_of('a.mp4, "a cat, a dog"', ",", "list.csv")
+    >>> parse_csv('a.mp4, "a cat, a dog"', ",", "list.csv")
     [(1, ['a.mp4', 'a cat, a dog'])]
-    >>> yaml_value("prompts:\n  - a cat at 12:30\n  - yes\n", "list.yaml")
+    >>> parse_yaml("prompts:\n  - a cat at 12:30\n  - yes\n", "list.yaml")
     {'prompts': ['a cat at 12:30', 'yes']}
 """
 
@@ -35,27 +35,24 @@ import yaml
 from bench.errors import ConfigError
 
 MAX_FILE_BYTES = 512 * 2**20
-"""Bytes of the largest file that is read, and of what it unpacks to."""
+"""Maximum size of a file, and of its decompressed content."""
 
 MAX_WORKBOOK_BYTES = 16 * 2**20
-"""Bytes that the sheets of a workbook may have when they are unpacked: about 500,000 cells, coloured ones included."""
+"""Maximum decompressed size of a workbook's sheets: about 500,000 cells, including empty cells with formatting."""
 
 MAX_PARQUET_ROWS = 1_000_000
-"""Rows of a file in Parquet that are read."""
 
 MAX_YAML_DEPTH = 50
-"""Lists within lists that are read of YAML."""
 
 PADDING_CHARS = " \t\r\n\0\xa0\u200b\u200e\u200f\u2060\ufeff"
-"""What is no part of a cell at its ends: exports of fixed width fill cells with zero bytes, and web pages have blanks
-without a width."""
+"""Characters that are stripped from cells. Fixed-width exports pad with NUL, and web pages add zero-width spaces."""
 
 UNCOMPUTED_FORMULA = "#FORMULA!"
-"""Stands for a formula that no program has computed; scripts write such workbooks."""
+"""Placeholder for a formula without a cached result. Workbooks written by scripts contain such formulas."""
 
-QUOTING_HINT = 'put texts with commas in double quotes ("a cat, a dog")'
+QUOTING_HINT = 'Enclose fields that contain commas in double quotes ("a cat, a dog")'
 
-ENCODINGS = {
+LEGACY_ENCODINGS = {
     **{f"cp{number}": f"Windows-{number}" for number in (1252, 1250, 1251, 1253, 1254, 1255, 1256, 1258)},
     "cp932": "Shift JIS",
     "gb18030": "GB 18030",
@@ -64,346 +61,409 @@ ENCODINGS = {
     "cp874": "Windows-874",
     "mac_roman": "Mac Roman",
 }
-"""What spreadsheets and editors save that is not Unicode, the likeliest first, and what people call it."""
+"""Display names of the non-Unicode encodings that spreadsheets and editors write, most common first."""
 
-WIDE = ("cp932", "gb18030", "big5", "cp949")
-"""Encodings with several bytes a letter: text that can be read as one of them is in it, if in no other one."""
+MULTIBYTE_ENCODINGS = ("cp932", "gb18030", "big5", "cp949")
+"""Encodings that text rarely fits by chance. One of them is trusted if it is the only candidate."""
 
-SURE, CLEAR, CLOSE = 0.15, 0.2, 0.05
-"""A guessed encoding is trusted if so large a share of its letters stands in usual pairs, and so much more than with
-any other one whose share of odd characters is as small or nearly so."""
+MIN_COHERENCE = 0.15
+"""Minimum coherence (the fit to the letter statistics of a language) at which a guessed encoding is trusted."""
 
-ENOUGH = 24
-"""Bytes of words with other than English letters that show an encoding."""
+MIN_COHERENCE_LEAD = 0.2
+"""Minimum lead in coherence of a trusted encoding over each competing encoding."""
 
-UNREADABLE = (
+CHAOS_TOLERANCE = 0.05
+"""An encoding competes with the best one if its fraction of implausible characters is higher by less than this."""
+
+MIN_NON_ASCII_BYTES = 24
+"""Minimum total size of the words with non-ASCII letters from which an encoding is guessed."""
+
+WORKBOOK_ERRORS = (
     *(zipfile.BadZipFile, zlib.error, EOFError, OSError),
     *(SyntaxError, KeyError, IndexError, ValueError, TypeError, AttributeError),
 )
-"""What `openpyxl` raises for files that are damaged, or that other programs wrote in their own way."""
+"""The exceptions that `openpyxl` raises for corrupt or nonstandard files."""
 
 NumberedRows = list[tuple[int, list[str]]]
-"""Rows of a table: the number that a spreadsheet shows, and the cells."""
+"""The rows of a table, each as its row number in a spreadsheet and its cells."""
 
-_FOREIGN = re.compile(rb'[^\s,;"]*[\x80-\xff][^\s,;"]*')
-"""A word with other than English letters; no second byte of a Chinese, Japanese or Korean letter parts it."""
+_NON_ASCII_WORD = re.compile(rb'[^\s,;"]*[\x80-\xff][^\s,;"]*')
+"""A word with a non-ASCII byte, such as `café`. Its delimiters never occur as the second byte of a CJK character."""
 
-_FENCE = re.compile(r"(\s*)```[^`\r\n]*([\r\n].*[\r\n])```\s*", re.DOTALL)
-"""A text as it is copied from a chat."""
+_CODE_FENCE = re.compile(r"(\s*)```[^`\r\n]*([\r\n].*[\r\n])```\s*", re.DOTALL)
+"""A whole file inside a Markdown code fence, as copied from a chat. Groups: leading whitespace, content."""
 
-_OTHER_QUOTES = "“[^“”]*”|„[^„“]*“|«[^«»]*»|'[^']*'"
-"""A text in the quotes that word processors and programs put in place of double ones."""
+_NONSTANDARD_QUOTES = "“[^“”]*”|„[^„“]*“|«[^«»]*»|'[^']*'"
+"""A string in typographic or single quotes, such as `“a cat”` or `'a cat'`."""
 
-_VALUE = re.compile(r"[^ \t\n,]")
-"""Matches where a value of JSON begins; commas between values count for none."""
+_QUOTED_CELL = re.compile(r'^\s*"([^"]*(?:(?<=\s)".*)?)"\s*$')
+"""A cell that is quoted as a whole, with unescaped quotes inside: `"a "red" ball"`, but not `"stop" or "go"`."""
 
-_NO_JSON = re.compile(r'("(?:[^"\\\n]|\\.)*")|//[^\n]*|/\*.*?\*/|,(?=\s*[\]}])', re.DOTALL)
-"""A text, which stays; or else a comment, or a comma behind the last entry."""
+_PROSE_COMMA = re.compile(r', +[^ ,"\r\n]')
+"""A comma that is followed by a space and more text, as in `a cat, running`."""
+
+_JSON_VALUE_START = re.compile(r"[^ \t\n,]")
+"""The first character of the next JSON value. Commas between top-level values are skipped."""
+
+_JSON_EXTRAS = re.compile(r'("(?:[^"\\\n]|\\.)*")|//[^\n]*|/\*.*?\*/|,(?=\s*[\]}])', re.DOTALL)
+"""A `// comment`, a `/* comment */` or the trailing comma in `[1,]`. Group 1 matches strings, which must be kept."""
+
+_PYTHON_ASSIGNMENT = re.compile(r"\A\s*\w+\s*=\s*")
+"""The `prompts = ` before a Python literal."""
 
 _VIDEO_LINK = re.compile(r'(?:=HYPERLINK\(")?([^"]+\.(?:avi|gif|m4v|mkv|mov|mp4|webm))(?:".*)?', re.IGNORECASE)
-"""Matches the link of a cell to a video, as an address or as a HYPERLINK formula."""
+"""A cell's link to a video: `wan/1.mp4` or `=HYPERLINK("wan/1.mp4","play")`. Group 1 is the target."""
 
 
 @contextmanager
-def _reading(name: str, kind: str, *errors: type[Exception]) -> Iterator[None]:
-    """Turns the errors of the library for a format into ours."""
+def _translate_errors(name: str, file_format: str, *errors: type[Exception]) -> Iterator[None]:
+    """Convert the exceptions of a parsing library into `ConfigError`."""
     try:
         yield
     except errors as cause:
         problem = str(cause).partition("\n")[0]
-        raise ConfigError(f"{name}: not {kind} that can be read ({problem}): mend it, or give CSV UTF-8") from cause
+        raise ConfigError(
+            f"{name}: invalid {file_format} ({problem}). Fix the file, or export the table as CSV UTF-8"
+        ) from cause
 
 
 def read_file_bytes(path: Path, name: str) -> bytes:
-    """Returns the bytes of a file, unless it is too large or only a pointer to them."""
+    """Return the content of a file.
+
+    Raises:
+        ConfigError: the file is unreadable, too large, or a Git LFS pointer.
+    """
     try:
         if path.stat().st_size > MAX_FILE_BYTES:
-            raise ConfigError(
-                f"{name} is larger than {MAX_FILE_BYTES // 2**20} MiB: split it, or leave out long columns"
-            )
+            raise ConfigError(f"{name} is larger than {MAX_FILE_BYTES // 2**20} MiB. Split it, or remove long columns")
         content = path.read_bytes()
     except OSError as cause:
-        raise ConfigError(f"{name} cannot be read: {cause.strerror}; check the path") from cause
+        raise ConfigError(f"{name} cannot be read: {cause.strerror}. Check the path") from cause
     if content.startswith(b"version https://git-lfs"):
-        raise ConfigError(f"{name} is not here, only its place in Git LFS: fetch it with `git lfs pull`")
+        raise ConfigError(f"{name} is a Git LFS pointer, not the file itself. Fetch it with `git lfs pull`")
     return content
 
 
-# -- texts -------------------------------------------------------------------------------------------------------------
+# -- Text encodings ----------------------------------------------------------------------------------------------------
 
 
 def decode_text(content: bytes, name: str) -> tuple[str, str]:
-    """Returns the text of a file without a fence of Markdown, and the name of its encoding where that was guessed.
+    """Decode a text file and remove an enclosing Markdown code fence.
 
-    UTF-8, UTF-16 and UTF-32 show by their first bytes. Another encoding is taken where its text makes sense and no
-    other one's does.
+    UTF-8, UTF-16 and UTF-32 are detected from the first bytes. Another encoding is accepted only if it is the only one
+    that gives plausible text.
+
+    Returns:
+        The text, and the display name of the encoding if it was guessed (otherwise an empty string).
 
     Raises:
-        ConfigError: the encoding cannot be known; the one that seems to be meant is named.
+        ConfigError: the encoding is uncertain. The message names the most likely one.
     """
-    said = ""
+    guessed_name = ""
     try:
         text = content.decode(json.detect_encoding(content)).removeprefix("\ufeff")
     except UnicodeDecodeError as cause:
-        guess, sure = _guessed_encoding(content)
-        seems = f"it seems to be {ENCODINGS[guess]}; " if guess else ""
-        if not sure:
+        encoding, is_certain = _guess_encoding(content)
+        if not is_certain:
+            hint = f" (it seems to be {LEGACY_ENCODINGS[encoding]})" if encoding else ""
             raise ConfigError(
-                f'{name} is not UTF-8 at byte {cause.start}: {seems}save it as UTF-8 (in spreadsheets: "CSV UTF-8")'
+                f'{name} is not UTF-8 at byte {cause.start}{hint}. Save it as UTF-8 (in a spreadsheet: "CSV UTF-8")'
             ) from cause
-        text, said = content.decode(guess, errors="replace"), ENCODINGS[guess]
-    fenced = _FENCE.fullmatch(text)
-    return (f"{fenced[1]}{fenced[2]}" if fenced else text), said
+        text = content.decode(encoding, errors="replace")
+        guessed_name = LEGACY_ENCODINGS[encoding]
+    if fence := _CODE_FENCE.fullmatch(text):
+        text = fence[1] + fence[2]
+    return text, guessed_name
 
 
-def _guessed_encoding(content: bytes) -> tuple[str, bool]:
-    """Returns the likeliest encoding, empty for none, and whether it is sure.
+def _guess_encoding(content: bytes) -> tuple[str, bool]:
+    """Return the most likely encoding (empty if none fits), and whether it can be trusted.
 
-    Only words with other than English letters are looked at: the others are alike in all encodings, and make a text
-    seem sound whose accents are wrong.
+    Only words with non-ASCII letters are examined. ASCII words are the same in every encoding, so they would make text
+    with wrong accents look plausible.
     """
     from charset_normalizer import from_bytes
 
-    words, names = b" ".join(_FOREIGN.findall(content)), [*ENCODINGS]
-    found = sorted(
-        (round(match.chaos, 3), -match.coherence, min(map(names.index, {*names} & {*match.could_be_from_charset})))
-        for match in from_bytes(words, cp_isolation=names)
-    )
-    if not found:
+    words = b" ".join(_NON_ASCII_WORD.findall(content))
+    encodings = list(LEGACY_ENCODINGS)
+    candidates = []
+    for match in from_bytes(words, cp_isolation=encodings):
+        index = min(map(encodings.index, set(encodings).intersection(match.could_be_from_charset)))
+        candidates.append((round(match.chaos, 3), -match.coherence, index))  # The best candidate sorts first.
+    if not candidates:
         return "", False
-    (odd, usual, place), *others = found
-    name = names[place]
-    if len(words) < ENOUGH or name == "mac_roman":  # which fits nearly any bytes
-        return name, False
-    rivals = [other for chaos, other, _ in others if chaos < odd + CLOSE]
-    clear = usual <= -SURE and all(other >= usual + CLEAR for other in rivals)
-    return name, clear or (not others and name in WIDE)
+    (best_chaos, best_incoherence, index), *others = sorted(candidates)
+    encoding = encodings[index]
+    if len(words) < MIN_NON_ASCII_BYTES or encoding == "mac_roman":  # Mac Roman fits almost any bytes.
+        return encoding, False
+    competitors = [incoherence for chaos, incoherence, _ in others if chaos < best_chaos + CHAOS_TOLERANCE]
+    is_coherent = best_incoherence <= -MIN_COHERENCE
+    has_clear_lead = all(incoherence >= best_incoherence + MIN_COHERENCE_LEAD for incoherence in competitors)
+    return encoding, (is_coherent and has_clear_lead) or (not others and encoding in MULTIBYTE_ENCODINGS)
+
+
+# -- CSV ---------------------------------------------------------------------------------------------------------------
 
 
 def parse_csv(text: str, separator: str, name: str, first: int = 1) -> NumberedRows:
-    """Returns the cells of a text with one row a line, without the blanks around them; rows count from `first`.
+    """Split delimited text into rows of stripped cells. Rows are numbered from `first`.
 
     Raises:
-        ConfigError: quotes that do not match, or a comma that belongs to a text, with the row.
+        ConfigError: a row has unbalanced quotes, or an unquoted comma inside a field.
     """
-    lines = [*io.StringIO(_with_usual_quotes(text, separator), newline="")]
-    rows, found, read = _csv_reader(lines, separator), NumberedRows(), 0
+    lines = list(io.StringIO(_normalize_quotes(text, separator), newline=""))
+    reader = _make_csv_reader(lines, separator)
+    rows: NumberedRows = []
+    lines_read = 0
     try:
-        for number, cells in enumerate(rows, start=first):
-            found.append((number, [cell.strip(PADDING_CHARS) for cell in cells]))
-            if 0 < len(cells) < len(found[0][1]) and _comma_in_text("".join(lines[read : rows.line_num]), lines[0]):
-                raise ConfigError(f"{name}, row {number}: a comma inside a text seems to part it: {QUOTING_HINT}")
-            read = rows.line_num
+        for number, cells in enumerate(reader, start=first):
+            rows.append((number, [cell.strip(PADDING_CHARS) for cell in cells]))
+            is_short = 0 < len(cells) < len(rows[0][1])
+            if is_short and _has_unquoted_comma("".join(lines[lines_read : reader.line_num]), lines[0]):
+                raise ConfigError(f"{name}, row {number}: a field seems to contain an unquoted comma. {QUOTING_HINT}")
+            lines_read = reader.line_num
     except csv.Error as cause:
         raise ConfigError(
-            f"{name}, row {first + len(found)}: not CSV ({cause}), check its double quotes; one inside a text is "
-            'written twice ("")'
+            f"{name}, row {first + len(rows)}: invalid CSV ({cause}). Check the double quotes: a quote inside a field "
+            'must be doubled ("")'
         ) from cause
-    return found
+    return rows
 
 
-def _csv_reader(lines: Iterable[str], separator: str, strict: bool = True) -> Any:
+def _make_csv_reader(lines: Iterable[str], separator: str, strict: bool = True) -> Any:
     csv.field_size_limit(MAX_FILE_BYTES)
     return csv.reader(lines, delimiter=separator, skipinitialspace=True, strict=strict)
 
 
-def _with_usual_quotes(text: str, separator: str) -> str:
-    """Returns a table with its quotes as CSV has them, where there is one way to read them.
+def _normalize_quotes(text: str, separator: str) -> str:
+    """Convert nonstandard quoting to CSV quoting if it is unambiguous. Otherwise return the text unchanged.
 
-    Word processors put others around a text. Inside one, databases write a backslash before a quote; by hand, and with
-    tabs, it stands as it is.
+    Word processors enclose fields in typographic quotes. Databases escape inner quotes with a backslash. Handwritten
+    and tab-separated files do not escape them at all.
     """
-    sign = re.escape(separator)
-    cell = re.compile(f"(^|{sign}) *({_OTHER_QUOTES})(?= *(?:{sign}|[\r\n]|$))")
-    lines = [
-        line if '"' in line else cell.sub(lambda c: f'{c[1]}"{c[2][1:-1]}"' if separator in c[2] else c[0], line)
-        for line in io.StringIO(text, newline="")
-    ]
-    for form in (lines, [line.replace('\\"', '""') for line in lines]):
+    delimiter = re.escape(separator)
+    oddly_quoted_field = re.compile(f"(^|{delimiter}) *({_NONSTANDARD_QUOTES})(?= *(?:{delimiter}|[\r\n]|$))")
+
+    def requote(field: re.Match[str]) -> str:
+        return f'{field[1]}"{field[2][1:-1]}"' if separator in field[2] else field[0]
+
+    lines = [line if '"' in line else oddly_quoted_field.sub(requote, line) for line in io.StringIO(text, newline="")]
+    without_backslashes = [line.replace('\\"', '""') for line in lines]
+    for candidate in (lines, without_backslashes):
         with suppress(csv.Error):
-            list(_csv_reader(form, separator))
-            return "".join(form)
+            list(_make_csv_reader(candidate, separator))
+            return "".join(candidate)
+
+    # Unescaped inner quotes are unambiguous only if no field contains the separator.
     rows = [line.rstrip("\r\n").split(separator) for line in lines]
-    if any(row != [""] and (len(row) != len(rows[0]) or any(cell.count('"') % 2 for cell in row)) for row in rows):
-        return text
-    around = re.compile(r'^\s*"([^"]*(?:(?<=\s)".*)?)"\s*$')  # "a "red" ball", and not "stop" or "go"
-    written = io.StringIO()
-    csv.writer(written, delimiter=separator).writerows([around.sub(r"\1", cell) for cell in row] for row in rows)
-    return written.getvalue()
+    for row in rows:
+        if row != [""] and (len(row) != len(rows[0]) or any(cell.count('"') % 2 for cell in row)):
+            return text
+    output = io.StringIO()
+    csv.writer(output, delimiter=separator).writerows([_QUOTED_CELL.sub(r"\1", cell) for cell in row] for row in rows)
+    return output.getvalue()
 
 
-def _comma_in_text(row: str, head: str) -> bool:
-    """Returns whether a row that lacks cells at its end has a blank behind a comma, as texts do, and the head has none.
+def _has_unquoted_comma(row: str, header: str) -> bool:
+    """Return True if a row has a comma and a space outside quotes, while the header has none.
 
-    Such a row would put the rest of a prompt into the next column.
+    In a row that lacks its last cells, such a comma would silently move the rest of a prompt into the next column.
     """
-    loose = re.compile(r', +[^ ,"\r\n]')
-    return loose.search(re.sub('"[^"]*"', "", row)) is not None and loose.search(head) is None
+    unquoted = re.sub('"[^"]*"', "", row)
+    return _PROSE_COMMA.search(unquoted) is not None and _PROSE_COMMA.search(header) is None
 
 
 def has_columns(text: str, separator: str) -> bool:
-    """Returns whether all rows of a text have the same number of cells, more than one."""
-    lengths = [len(row) for row in _csv_reader(io.StringIO(text, newline=""), separator, strict=False) if row]
-    return len(lengths) > 1 and len({*lengths}) == 1 and lengths[0] > 1
+    """Return True if the text has several rows, all with the same number of cells and at least two."""
+    reader = _make_csv_reader(io.StringIO(text, newline=""), separator, strict=False)
+    lengths = [len(row) for row in reader if row]
+    return len(lengths) > 1 and len(set(lengths)) == 1 and lengths[0] > 1
 
 
-# -- values ------------------------------------------------------------------------------------------------------------
+# -- JSON, YAML, TOML and Parquet --------------------------------------------------------------------------------------
 
 
 def parse_json(text: str, name: str) -> list[tuple[int, Any]]:
-    r"""Returns the values of a JSON text with the lines they begin on: one for a document, one a line for JSON Lines.
+    r"""Parse JSON or JSON Lines, and return each top-level value with the number of its first line.
 
-    Comments and a comma behind the last entry are left out, and lists and objects may be written as Python does.
+    Comments, trailing commas and Python literals are accepted too.
 
     Example:
-        >>> json_values('{"a": 1}\n\n{"a": 2},\n', "x.jsonl")
+        >>> parse_json('{"a": 1}\n\n{"a": 2},\n', "x.jsonl")
         [(1, {'a': 1}), (3, {'a': 2})]
 
     Raises:
-        ConfigError: something is no JSON, with its line.
+        ConfigError: the text is not valid JSON. The message names the line.
     """
     text = text.replace("\r\n", "\n").replace("\r", "\n")
     with suppress(ConfigError):
-        return _strict_values(text, name)
-    for parts in ([re.sub(r"\A\s*\w+\s*=\s*", "", text)], text.split("\n")):
+        return _parse_strict_json(text, name)
+    one_literal = [_PYTHON_ASSIGNMENT.sub("", text)]
+    literal_per_line = text.split("\n")
+    for literals in (one_literal, literal_per_line):
         with suppress(ValueError, SyntaxError, TypeError, RecursionError, MemoryError):
-            return [(line, _python_value(part, name)) for line, part in enumerate(parts, start=1) if part.strip()]
-    return _strict_values(_NO_JSON.sub(lambda found: found[1] or re.sub(".", " ", found[0]), text), name)
+            return [
+                (line, _parse_python_literal(literal, name))
+                for line, literal in enumerate(literals, start=1)
+                if literal.strip()
+            ]
+    # Replace comments and trailing commas with spaces, so that errors report the original positions.
+    blanked = _JSON_EXTRAS.sub(lambda match: match[1] or re.sub(".", " ", match[0]), text)
+    return _parse_strict_json(blanked, name)
 
 
-def _strict_values(text: str, name: str) -> list[tuple[int, Any]]:
+def _parse_strict_json(text: str, name: str) -> list[tuple[int, Any]]:
+    # Very long integers stay strings, because `int` rejects them.
     decoder = json.JSONDecoder(parse_int=lambda digits: int(digits) if len(digits) < 100 else digits)
-    found, line, counted, at = list[tuple[int, Any]](), 1, 0, 0
-    while value_there := _VALUE.search(text, at):
-        line, counted = line + text.count("\n", counted, value_there.start()), value_there.start()
+    values: list[tuple[int, Any]] = []
+    line = 1
+    start = end = 0
+    while match := _JSON_VALUE_START.search(text, end):
+        line += text.count("\n", start, match.start())
+        start = match.start()
         try:
-            value, at = decoder.raw_decode(text, counted)
+            value, end = decoder.raw_decode(text, start)
         except (ValueError, RecursionError) as cause:
-            problem = "lists within lists, too deep" if isinstance(cause, RecursionError) else cause
-            raise ConfigError(f"{name}, line {line}: not JSON that can be read ({problem})") from cause
-        found.append((line, value))
-    return found
+            problem = "nested too deeply" if isinstance(cause, RecursionError) else cause
+            raise ConfigError(f"{name}, line {line}: invalid JSON ({problem}). Check brackets and quotes") from cause
+        values.append((line, value))
+    return values
 
 
-def _python_value(text: str, name: str) -> Any:
-    """Returns a literal of Python as JSON has it; refuses texts without a comma between them, which Python joins."""
+def _parse_python_literal(text: str, name: str) -> Any:
+    """Parse a Python literal into JSON types. Reject adjacent strings, which Python would silently concatenate."""
     value = json.loads(json.dumps(ast.literal_eval(text.strip())))
     tokens = tokenize.generate_tokens(io.StringIO(text).readline)
-    for one, other in pairwise(token for token in tokens if token.type not in (tokenize.COMMENT, tokenize.NL)):
-        if one.type == other.type == tokenize.STRING:
+    for previous, token in pairwise(token for token in tokens if token.type not in (tokenize.COMMENT, tokenize.NL)):
+        if previous.type == token.type == tokenize.STRING:
             raise ConfigError(
-                f"{name}, line {other.start[0]}: no comma before {other.string[:40]}: write one, or join the two texts"
+                f"{name}, line {token.start[0]}: no comma before {token.string[:40]}. Add one, or merge the two strings"
             )
     return value
 
 
 def parse_yaml(text: str, name: str) -> Any:
-    """Returns the value of a file in YAML, whose values are all texts.
+    """Parse YAML. All scalars are returned as strings.
 
     Raises:
-        ConfigError: it is no YAML, too deep, or refers to parts of itself: a few such lines can stand for any size.
+        ConfigError: the YAML is invalid, nested too deeply, or uses aliases, which can expand to any size.
     """
-    loader, depth = getattr(yaml, "CBaseLoader", yaml.BaseLoader), 0
+    loader = getattr(yaml, "CBaseLoader", yaml.BaseLoader)
+    depth = 0
     try:
         for event in yaml.parse(text, Loader=loader):
-            depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
             if isinstance(event, yaml.AliasEvent):
-                raise ConfigError(f"{name}: refers to parts of itself with `*`: write them out, or quote the text")
+                raise ConfigError(f"{name}: YAML aliases (`*`) are not supported. Expand them, or quote the string")
+            if isinstance(event, yaml.CollectionStartEvent):
+                depth += 1
+            elif isinstance(event, yaml.CollectionEndEvent):
+                depth -= 1
             if depth > MAX_YAML_DEPTH:
-                raise ConfigError(f"{name}: not YAML that can be read (lists within lists, too deep)")
-        return yaml.load(text, Loader=loader) or []  # noqa: S506 - a BaseLoader makes texts and no objects
+                raise ConfigError(f"{name}: invalid YAML (nested too deeply). Use at most {MAX_YAML_DEPTH} levels")
+        return yaml.load(text, Loader=loader) or []  # noqa: S506 - BaseLoader builds strings, never objects.
     except yaml.YAMLError as cause:
-        mark, problem = getattr(cause, "problem_mark", None), getattr(cause, "problem", None) or str(cause)
+        mark = getattr(cause, "problem_mark", None)
+        problem = getattr(cause, "problem", None) or str(cause)
         where = f"{name}, line {mark.line + 1}" if mark else name
-        raise ConfigError(f"{where}: not YAML ({problem}); put texts with a colon in quotes") from cause
+        raise ConfigError(f"{where}: invalid YAML ({problem}). Quote strings that contain a colon") from cause
 
 
 def parse_toml(text: str, name: str) -> Any:
-    """Returns the value of a file in TOML."""
-    with _reading(name, "TOML", tomllib.TOMLDecodeError, RecursionError):
+    """Parse TOML with any line endings."""
+    with _translate_errors(name, "TOML", tomllib.TOMLDecodeError, RecursionError):
         return tomllib.loads(text.replace("\r\n", "\n").replace("\r", "\n"))
 
 
 def parse_parquet(content: bytes, name: str) -> Any:
-    """Returns the rows of a file in Parquet, as data sets are kept, unless they are too many or too large."""
+    """Return the rows of a Parquet file as a list of dicts.
+
+    Raises:
+        ConfigError: the file is invalid, has too many rows, or is too large when decompressed.
+    """
     import pyarrow
     from pyarrow import parquet
 
-    with _reading(name, "Parquet", pyarrow.ArrowException, OSError):
+    with _translate_errors(name, "Parquet", pyarrow.ArrowException, OSError):
         file = parquet.ParquetFile(io.BytesIO(content))
-        if file.metadata.num_rows > MAX_PARQUET_ROWS:
-            raise ConfigError(
-                f"{name} has {file.metadata.num_rows:,} rows; at most {MAX_PARQUET_ROWS:,} are read: split it"
-            )
-        rows, size = list[Any](), 0
+        num_rows = file.metadata.num_rows
+        if num_rows > MAX_PARQUET_ROWS:
+            raise ConfigError(f"{name} has {num_rows:,} rows, but the limit is {MAX_PARQUET_ROWS:,}. Split the file")
+        rows: list[Any] = []
+        num_bytes = 0
         for batch in file.iter_batches(1000):
-            columns = (c.dictionary_decode() if pyarrow.types.is_dictionary(c.type) else c for c in batch.columns)
-            size += sum(column.nbytes for column in columns)
-            if size > MAX_FILE_BYTES:  # a text that stands in every row is stored once
-                raise ConfigError(f"{name} unpacks to more than {MAX_FILE_BYTES // 2**20} MiB: leave out long columns")
+            for column in batch.columns:
+                # Dictionary encoding stores a repeated string once, so measure the decoded size.
+                decoded = column.dictionary_decode() if pyarrow.types.is_dictionary(column.type) else column
+                num_bytes += decoded.nbytes
+            if num_bytes > MAX_FILE_BYTES:
+                raise ConfigError(f"{name} unpacks to more than {MAX_FILE_BYTES // 2**20} MiB. Remove long columns")
             rows += batch.to_pylist()
     return rows
 
 
-# -- workbooks ---------------------------------------------------------------------------------------------------------
+# -- Excel workbooks ---------------------------------------------------------------------------------------------------
 
 
 def parse_workbook(content: bytes, name: str) -> dict[str, NumberedRows]:
-    """Returns the cells of every sheet that is not hidden, by name; cells that were joined downwards share their value.
+    """Return the rows of each visible sheet, by sheet name.
 
-    A formula stands for its result, or for `UNCOMPUTED_FORMULA` where no program has computed it yet; a word with a link to a
-    video for that video.
+    Vertically merged cells repeat their value. A formula gives its cached result, or `UNCOMPUTED_FORMULA` if it has
+    none. A short label that links to a video gives the link's target.
 
     Raises:
-        ConfigError: it is no workbook, it has hidden rows, or the package that reads it is missing.
+        ConfigError: the workbook is invalid, too large or has hidden rows, or `openpyxl` is not installed.
     """
     try:
         from openpyxl import load_workbook
     except ImportError as cause:
         raise ConfigError(
-            f"{name}: spreadsheets need a package more: pip install 'longvideo-bench[xlsx]', or save it as CSV UTF-8"
+            f"{name}: reading Excel files requires openpyxl. Run pip install 'longvideo-bench[xlsx]', or save the "
+            "table as CSV UTF-8"
         ) from cause
-    with _reading(name, "a workbook", *UNREADABLE):
-        with zipfile.ZipFile(io.BytesIO(content)) as parts:
-            size = sum(part.file_size for part in parts.infolist() if part.filename.startswith("xl/worksheets/"))
-        if size > MAX_WORKBOOK_BYTES:  # mostly empty cells with a colour or a border
+    with _translate_errors(name, "Excel workbook", *WORKBOOK_ERRORS):
+        with zipfile.ZipFile(io.BytesIO(content)) as archive:
+            size = sum(part.file_size for part in archive.infolist() if part.filename.startswith("xl/worksheets/"))
+        if size > MAX_WORKBOOK_BYTES:  # The usual cause is empty cells with a fill color or a border.
             raise ConfigError(
-                f"{name}: its sheets have {size // 2**20} MiB, and at most {MAX_WORKBOOK_BYTES // 2**20} are read: delete "
-                "empty rows and columns that have a colour, or save it as CSV UTF-8"
+                f"{name}: the sheets take {size // 2**20} MiB, but the limit is {MAX_WORKBOOK_BYTES // 2**20} MiB. "
+                "Delete empty rows and columns that have formatting, or save the table as CSV UTF-8"
             )
-        book, results = (load_workbook(io.BytesIO(content), data_only=computed) for computed in (False, True))
-    seen = [sheet for sheet in book.worksheets if sheet.sheet_state == "visible"]
-    return {sheet.title: _rows_of(sheet, results[sheet.title], name) for sheet in seen}
+        formulas = load_workbook(io.BytesIO(content), data_only=False)
+        results = load_workbook(io.BytesIO(content), data_only=True)
+    visible = [sheet for sheet in formulas.worksheets if sheet.sheet_state == "visible"]
+    return {sheet.title: _read_sheet(sheet, results[sheet.title], name) for sheet in visible}
 
 
-def _rows_of(sheet: Any, results: Any, name: str) -> NumberedRows:
-    """Returns the rows of a sheet that hold something; `results` is the same sheet with those of its formulas.
+def _read_sheet(sheet: Any, results: Any, name: str) -> NumberedRows:
+    """Return the nonempty rows of a sheet. `results` is the same sheet with formulas replaced by their results."""
+    # `openpyxl` has no public way to visit only the cells with a value. Its rows extend to the last formatted cell,
+    # which may be in the far corner of the sheet.
+    filled = {position: cell for position, cell in sorted(sheet._cells.items()) if cell.value is not None}
+    for row, _ in filled:
+        if sheet.row_dimensions[row].hidden:
+            raise ConfigError(
+                f"{name}, sheet {sheet.title!r}: row {row} is hidden. Unhide the rows that should be read, and delete "
+                "the others"
+            )
+    texts = {position: _format_cell(cell, results.cell(*position).value) for position, cell in filled.items()}
+    row_numbers = {row for row, _ in texts}
+    width = max((column for _, column in texts), default=0)
+    for merged in sheet.merged_cells.ranges:
+        value = texts.get((merged.min_row, merged.min_col), "")
+        texts |= {(row, merged.min_col): value for row in row_numbers if merged.min_row < row <= merged.max_row}
+    return [(row, [texts.get((row, column), "") for column in range(1, width + 1)]) for row in sorted(row_numbers)]
 
-    `openpyxl` has no public way to the cells with a value alone: its rows reach to the last one that has a colour,
-    which may be the far corner of the sheet.
-    """
-    filled = {place: cell for place, cell in sorted(sheet._cells.items()) if cell.value is not None}
-    if number := next((number for number, _ in filled if sheet.row_dimensions[number].hidden), 0):
-        raise ConfigError(
-            f"{name}, sheet {sheet.title!r}: row {number} is hidden, and may be meant or not: show the rows that are, "
-            "and delete the others"
-        )
-    texts = {place: _text_of(cell, results.cell(*place).value) for place, cell in filled.items()}
-    numbers, width = {row for row, _ in texts}, max((column for _, column in texts), default=0)
-    for joined in sheet.merged_cells.ranges:
-        first = texts.get((joined.min_row, joined.min_col), "")
-        texts |= {(row, joined.min_col): first for row in numbers if joined.min_row < row <= joined.max_row}
-    return [(row, [texts.get((row, column), "") for column in range(1, width + 1)]) for row in sorted(numbers)]
 
-
-def _text_of(cell: Any, result: object) -> str:
-    """Returns the `result` of a cell as text: dates as ISO 8601, whole numbers without a point."""
+def _format_cell(cell: Any, result: object) -> str:
+    """Return a cell's `result` as a string. Dates use ISO 8601, and integers have no decimal point."""
     if isinstance(result, datetime) and result.time() == time():
         result = result.date()
-    if isinstance(result, float) and result.is_integer() and abs(result) < 2**53:  # beyond, digits are lost
+    if isinstance(result, float) and result.is_integer() and abs(result) < 2**53:  # Larger floats have lost digits.
         result = int(result)
-    shown, is_formula = "" if result is None else str(result).strip(PADDING_CHARS), cell.data_type == "f"
+    text = "" if result is None else str(result).strip(PADDING_CHARS)
+    is_formula = cell.data_type == "f"
     link = _VIDEO_LINK.fullmatch(str(cell.value if is_formula else cell.hyperlink and cell.hyperlink.target))
-    if link and len(shown.split()) <= 2 and "." not in shown and not link[1].startswith("="):  # such as "play"
+    is_short_label = len(text.split()) <= 2 and "." not in text  # Such as "play".
+    if link and is_short_label and not link[1].startswith("="):
         return unquote(link[1]).removeprefix("file:///")
-    return shown or (UNCOMPUTED_FORMULA if is_formula else "")
+    return text or (UNCOMPUTED_FORMULA if is_formula else "")

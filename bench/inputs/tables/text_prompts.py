@@ -1,13 +1,13 @@
-r"""Reads texts that stand one a line, without what people and programs write around them.
+r"""Reads plain text with one prompt per line, and removes the markup around the prompts.
 
-A mark, such as a number or a dash, is taken away only if all lines have it.
+Markup, such as numbering or bullets, is removed only if every line has it.
 
 Example:
-    >>> texts_in("1. a cat\n2. a dog\n", "p.txt")[0]
+    >>> parse_prompt_lines("1. a cat\n2. a dog\n", "p.txt")[0]
     {1: {'prompt': 'a cat'}, 2: {'prompt': 'a dog'}}
-    >>> texts_in("b.mp4 | a cat --seed 4\n", "p.txt")
-    ({1: {'prompt': 'a cat', 'video': 'b.mp4'}}, ['the options behind them'])
-    >>> texts_in("3 cats\n2 dogs\n", "p.txt")[0]
+    >>> parse_prompt_lines("b.mp4 | a cat --seed 4\n", "p.txt")
+    ({1: {'prompt': 'a cat', 'video': 'b.mp4'}}, ['the options'])
+    >>> parse_prompt_lines("3 cats\n2 dogs\n", "p.txt")[0]
     {1: {'prompt': '3 cats'}, 2: {'prompt': '2 dogs'}}
 """
 
@@ -24,294 +24,351 @@ from typing import Any
 from bench.errors import ConfigError
 from bench.inputs.tables.file_formats import PADDING_CHARS
 
-GROUP_END = "###"
-"""A line between the prompts of one video and those of the next."""
+VIDEO_SEPARATOR = "###"
+"""The line that separates the prompts of one video from those of the next."""
 
-SIGNS = ("\t", "@@", "||", "|")
-"""Signs that part a text from what belongs to it, where every line has equally many."""
+FIELD_SEPARATORS = ("\t", "@@", "||", "|")
+"""Strings that separate a prompt from other fields, if every line has equally many."""
 
-QUOTES = ('""', "“”", "„“", "«»", "「」", "''", "``", "{}")
+QUOTE_PAIRS = ('""', "“”", "„“", "«»", "「」", "''", "``", "{}")
 
-NARROWEST = 30
-"""Characters of the longest line of a text that is wrapped."""
+MIN_WRAP_WIDTH = 30
+"""The narrowest line width, in characters, at which text is assumed to be hard-wrapped."""
 
-FIRST_YEAR = 1000
-"""From here on a number before a text may be the year of which it tells."""
+MIN_YEAR = 1000
+"""A leading number of at least this value may be a year that belongs to the prompt."""
 
 Lines = dict[int, str]
-"""Texts by the number of their line."""
+"""The lines of a file, by line number."""
 
-Found = dict[str, list[str]]
-"""Cells of all lines by column, of which `prompt` is what is left of them; empty where a mark is not there."""
+ParsedColumns = dict[str, list[str]]
+"""One value per line for each column. `prompt` holds the remaining text. Empty if a parser does not apply."""
 
-_pattern = partial(re.compile, flags=re.DOTALL | re.IGNORECASE)
+_compile = partial(re.compile, flags=re.DOTALL | re.IGNORECASE)
 
-_ASIDES = {
-    "comments": _pattern(r"#+\s*[^\W\d].*|//.*|;.*"),
-    "titles": _pattern(r"\[[^\[\]]*\]|(?:.*\s)?\**(?:prompts|captions|texts)\**:\**"),
-    "negative prompts": _pattern(r"negative(?:[ _]prompts?)?\s*[:=].*"),
-    "settings": _pattern(r"steps: \d+,.*"),
+_NON_PROMPT_LINES = {
+    "comments": _compile(r"#+\s*[^\W\d].*|//.*|;.*"),  # `# animals`, but not `#1 fan`
+    "titles": _compile(r"\[[^\[\]]*\]|(?:.*\s)?\**(?:prompts|captions|texts)\**:\**"),  # `[animals]`, `My prompts:`
+    "negative prompts": _compile(r"negative(?:[ _]prompts?)?\s*[:=].*"),  # `Negative prompt: blur`
+    "settings": _compile(r"steps: \d+,.*"),  # `Steps: 20, Seed: 4`
 }
-"""Lines that are no prompts, if others are."""
+"""Lines to skip, unless the file has no others."""
 
-_INSIDE = re.compile(r"[a-z(]")
-"""Matches the start of a line that continues a sentence."""
+_MID_SENTENCE = re.compile(r"[a-z(]")
+"""The start of a line that continues a sentence."""
 
-_FOLLOWING = re.compile(r"(?:It|Its|He|She|They|His|Her|Their|Then|The (?:camera|scene|shot|background|light))\b")
-"""Matches the first words of a sentence that continues a paragraph."""
+_MID_PARAGRAPH = re.compile(r"(?:It|Its|He|She|They|His|Her|Their|Then|The (?:camera|scene|shot|background|light))\b")
+"""The start of a sentence that continues a paragraph, such as `It barks.`"""
 
-_FILE = _pattern(r"\S.*\.(?:[a-z]\w|3g)\w{0,3}")
-"""The name of a file, which a sentence is not, nor a model such as Wan-1.3B."""
+_FILE_NAME = _compile(r"\S.*\.(?:[a-z]\w|3g)\w{0,3}")
+"""A file name such as `a.mp4` or `a.3gp`, but not a sentence or a model name such as `Wan-1.3B`."""
 
-_NAME = re.compile(r"(?=\S*\d|\S*\.\w{2,5}\Z)\S+")
-"""A file, an id or a number."""
+_IDENTIFIER = re.compile(r"(?=\S*\d|\S*\.\w{2,5}\Z)\S+")
+"""One word with a digit or a file extension: `7`, `clip_03`, `fox.webm`."""
 
-_NAMED = (
-    _pattern(r"""["']?([^\s,;:|"']+(\.[a-z]\w{1,4}))["']?\s*[\s,;:|]\s*(\S.*)"""),
-    _pattern(r"""["']?(([a-z]{2,}[-_]?)\d{3,})["']?\s*[\s,;:|]\s*(\S.*)"""),
+_FILE_PREFIX = _compile(r"""["']?(?P<video>[^\s,;:|"']+(?P<kind>\.[a-z]\w{1,4}))["']?\s*[\s,;:|]\s*(?P<text>\S.*)""")
+"""A file name before the prompt: `a.mp4 | a cat`. `kind` is the extension."""
+
+_ID_PREFIX = _compile(r"""["']?(?P<video>(?P<kind>[a-z]{2,}[-_]?)\d{3,})["']?\s*[\s,;:|]\s*(?P<text>\S.*)""")
+"""A word with a long number before the prompt: `clip_001: a cat`. `kind` is the word."""
+
+_NUMBER_PREFIX = _compile(
+    r"(?:(?P<label>/?[^\W\d_]{1,12})\s*)?[\[(#]?(?P<number>[①-⑳]|\d+)"
+    r"(?P<delimiter>[)\]、．：）|]+\s*|[.):\],]+(?!\d)\s*|\s+[-–—]\s+|\t\s*|(?<=[①-⑳])\s*|(?<=\d\d\d)[\s_]+)"
+    r"(?P<text>\S.*)"
 )
-"""A file, or a name with a long number, before its text."""
+"""A number before the prompt: `Prompt 1: a cat`, `1) a cat`, `001 a cat`, but not `3 cats`."""
 
-_NUMBERED = _pattern(
-    r"(?:(/?[^\W\d_]{1,12})\s*)?[\[(#]?([①-⑳]|\d+)"
-    r"([)\]、．：）|]+\s*|[.):\],]+(?!\d)\s*|\s+[-–—]\s+|\t\s*|(?<=[①-⑳])\s*|(?<=\d\d\d)[\s_]+)(\S.*)"
+_TIME_PREFIX = _compile(
+    r"[\[(]?(?:(?P<minutes>\d{1,2}):)?(?P<seconds>\d{1,4}(?:\.\d+)?)\s*(?P<unit>s|sec|seconds)?"
+    r"(?:\s*[-–—]\s*(?:\d{1,2}:)?\d{1,4}(?:\.\d+)?\s*(?P<end_unit>s|sec|seconds)?)?"
+    r"[\])]?\s*[:|–—-]?\s+(?P<text>\S.*)"
 )
-"""A word, a number, a sign and the text: `Prompt 1: a cat`, `1) a cat`, `001 a cat`; `3 cats` is a text."""
+"""A start time or a time range before the prompt: `00:05 sun`, `[0-5s] rain`."""
 
-_MOMENT = _pattern(
-    r"[\[(]?(?:(\d{1,2}):)?(\d{1,4}(?:\.\d+)?)\s*(s|sec|seconds)?"
-    r"(?:\s*[-–—]\s*(?:\d{1,2}:)?\d{1,4}(?:\.\d+)?\s*(s|sec|seconds)?)?[\])]?\s*[:|–—-]?\s+(\S.*)"
-)
-"""Minutes, seconds, their unit, the unit of an end, and the text: `[0-5s] rain`, `00:05 sun`."""
+_BULLET_PREFIX = _compile(r"[^\w\s\"'“„«「`({\[<@#/\\]{1,2}\s+(?P<text>\S.*)")
+"""A bullet before the prompt: `- a cat`, `→ a cat`."""
 
-_DASHED = r"[^\w\s\"'“„«「`({\[<@#/\\]{1,2}\s+(\S.*)"
+_BOLD_TITLE_PREFIX = _compile(r"\*\*[^*]+(?::\s*\*\*|\*\*\s*[:–—-])\s+(?P<text>\S.*)")
+"""A bold title before the prompt: `**Cat**: a cat`, `**Cat:** a cat`."""
+
+_EMPHASIS = _compile(r"\*+(?P<text>[^*]+)\*+")
+"""A prompt in Markdown emphasis: `**a cat**`."""
+
+_LABEL_PREFIX = _compile(r"(?:/\w+\s+)?(?:prompt|caption|text)\s*[:=]\s*(?P<text>\S.*)")
+"""A label before the prompt: `prompt: a cat`, `/imagine prompt: a cat`."""
 
 _OPTIONS = re.compile(r"(?i:\A(?:.*?\s)?--prompt[\s=]+)|(?:\s--[a-z][\w-]*(?:[\s=].*)?|\s*\{\s*\".*\})\Z", re.DOTALL)
-"""A command before a text, and settings behind it such as `--seed 4` or `{"seed": 4}`."""
+"""A command before the prompt (`python run.py --prompt `), or settings after it (`--seed 4`, `{"seed": 4}`)."""
 
 
 def parse_prompt_lines(text: str, name: str) -> tuple[dict[int, dict[str, str]], list[str]]:
-    """Returns what each line of a file says, by column, and what was left out, a few words each.
+    """Parse a text with one prompt per line.
 
-    Beside its `prompt` a line may have the `video` that it names, an `id`, a moment `at` which it begins, or the
-    `group` of lines that are of one video.
+    Args:
+        text: the content of the file.
+        name: the file's name in error messages.
+
+    Returns:
+        The fields of each line by line number, and a phrase for each kind of markup that was removed. Besides `prompt`,
+        a line may have a `video` name, an `id`, a start time `at`, and a `group` that the lines of one video share.
 
     Raises:
-        ConfigError: what belongs to a text cannot be known; `name` is what the message calls the file.
+        ConfigError: it is unclear where a prompt begins or ends.
     """
-    typed = {number: line.strip(PADDING_CHARS) for number, line in enumerate(io.StringIO(text, newline=None), start=1)}
-    paragraphs = _joined_paragraphs(typed, name)
-    lines, said = _without_asides(paragraphs or {number: line for number, line in typed.items() if line}, name)
-    said += ["the line breaks in paragraphs"] if paragraphs else []
-    groups = dict(zip(lines, accumulate(int(line == GROUP_END) for line in lines.values()), strict=True))
-    numbers = [number for number, line in lines.items() if line != GROUP_END]
+    raw_lines = {number: line.strip(PADDING_CHARS) for number, line in enumerate(io.StringIO(text, newline=None), 1)}
+    paragraphs = _unwrap_paragraphs(raw_lines, name)
+    nonempty = paragraphs or {number: line for number, line in raw_lines.items() if line}
+    lines, removed = _drop_non_prompt_lines(nonempty, name)
+    if paragraphs:
+        removed.append("the line breaks in paragraphs")
+    groups = dict(zip(lines, accumulate(int(line == VIDEO_SEPARATOR) for line in lines.values()), strict=True))
+    numbers = [number for number, line in lines.items() if line != VIDEO_SEPARATOR]
     if not numbers:
         return {}, []
-    found = {"prompt": [lines[number] for number in numbers]}
+
+    columns = {"prompt": [lines[number] for number in numbers]}
     if any(groups.values()):
-        found["group"] = [str(groups[number]) for number in numbers]
-    found |= _by_file(found["prompt"])
-    found |= _by_sign(found["prompt"], f"{name}, line {numbers[0]}")
-    for kind, mark in _MARKS:
-        if "at" not in found and (taken := mark(found["prompt"])):  # behind a time all is text
-            found |= taken
-            said.append(kind)
-    if "at" not in found and (odd := _unmarked(found["prompt"])):
+        columns["group"] = [str(groups[number]) for number in numbers]
+    columns |= _split_video_names(columns["prompt"])
+    columns |= _split_fields(columns["prompt"], f"{name}, line {numbers[0]}")
+    for description, parse in _MARKUP_PARSERS:
+        if "at" in columns:  # Everything after a start time belongs to the prompt.
+            break
+        if parsed := parse(columns["prompt"]):
+            columns |= parsed
+            removed.append(description)
+    if "at" not in columns and (unmarked := _find_unmarked_lines(columns["prompt"])):
         raise ConfigError(
-            f"{name}, line {numbers[odd[0]]}: does not begin as most lines do: write each text on one line, and # "
-            "before titles"
+            f"{name}, line {numbers[unmarked[0]]}: lacks the number or bullet that most lines have. Write each prompt "
+            "on one line, and start titles with #"
         )
-    return {n: {column: cells[i] for column, cells in found.items() if cells[i]} for i, n in enumerate(numbers)}, said
+    entries = {
+        number: {column: cells[index] for column, cells in columns.items() if cells[index]}
+        for index, number in enumerate(numbers)
+    }
+    return entries, removed
 
 
-def _joined_paragraphs(lines: Lines, name: str) -> Lines:
-    """Returns one text for each paragraph that an editor has wrapped; nothing for a list with a prompt a line.
+def _unwrap_paragraphs(lines: Lines, name: str) -> Lines:
+    """Join each hard-wrapped paragraph into one line. Return an empty dict if the text is not hard-wrapped.
 
-    In such paragraphs lines go on inside a sentence, and each is so full that the next word had no room.
+    In wrapped text, lines break in mid-sentence, and only where the next word does not fit.
 
     Raises:
-        ConfigError: lines seem to go on with the text above them, and it is not clear where a prompt ends.
+        ConfigError: some lines seem to continue the previous one, but it is unclear where each prompt ends.
     """
 
-    def are_full(numbers: Sequence[int]) -> bool:
+    def follow_full_lines(numbers: Sequence[int]) -> bool:
         width = max(len(lines[n - 1]) for n in numbers)
-        return width >= NARROWEST and all(len(f"{lines[n - 1]} {lines[n].split()[0]}") > width for n in numbers)
+        return width >= MIN_WRAP_WIDTH and all(len(f"{lines[n - 1]} {lines[n].split()[0]}") > width for n in numbers)
 
-    parts = [[*part] for filled, part in groupby(lines, lambda number: bool(lines[number])) if filled]
-    if any(_INSIDE.match(lines[part[0]]) for part in parts):  # prompts without capitals
+    paragraphs = [list(group) for has_text, group in groupby(lines, lambda number: bool(lines[number])) if has_text]
+    if any(_MID_SENTENCE.match(lines[paragraph[0]]) for paragraph in paragraphs):  # The prompts are not capitalized.
         return {}
-    later = [number for part in parts for number in part[1:]]
-    unended = [number for number in later if lines[number - 1].rstrip("\"'”)")[-1:] not in ".!?"]
-    inside = [number for number in unended if _INSIDE.match(lines[number])]
-    if inside and len(parts) > 1 and are_full(later):
-        return {part[0]: " ".join(lines[number] for number in part) for part in parts}
-    following = [next((number for number in part if _FOLLOWING.match(lines[number])), 0) for part in parts]
-    wrapped = 1 < len(inside) == len(unended) < len(later) and are_full(inside)
-    if wrapped or (len(parts) > 1 and {*following} <= {*later}):
-        raise ConfigError(
-            f"{name}, line {(inside if wrapped else following)[0]}: seems to go on with the text above it: write each "
-            "prompt on one line; if each line is one, leave out the empty lines"
-        )
-    return {}
+    inner_lines = [number for paragraph in paragraphs for number in paragraph[1:]]
+    after_open_sentence = [number for number in inner_lines if lines[number - 1].rstrip("\"'”)")[-1:] not in ".!?"]
+    mid_sentence = [number for number in after_open_sentence if _MID_SENTENCE.match(lines[number])]
+    if mid_sentence and len(paragraphs) > 1 and follow_full_lines(inner_lines):
+        return {paragraph[0]: " ".join(lines[number] for number in paragraph) for paragraph in paragraphs}
+
+    mid_paragraph = [next((n for n in paragraph if _MID_PARAGRAPH.match(lines[n])), 0) for paragraph in paragraphs]
+    if 1 < len(mid_sentence) == len(after_open_sentence) < len(inner_lines) and follow_full_lines(mid_sentence):
+        suspect = mid_sentence[0]
+    elif len(paragraphs) > 1 and set(mid_paragraph) <= set(inner_lines):
+        suspect = mid_paragraph[0]
+    else:
+        return {}
+    raise ConfigError(
+        f"{name}, line {suspect}: seems to continue the previous line. Write each prompt on one line. If each line "
+        "already is one prompt, remove the empty lines"
+    )
 
 
-def _without_asides(lines: Lines, name: str) -> tuple[Lines, list[str]]:
-    """Returns lines without those that are no texts, and what those are."""
-    kinds = {n: kind for kind, aside in _ASIDES.items() for n, line in lines.items() if aside.fullmatch(line)}
-    kept = [(n, line) for n, line in lines.items() if n not in kinds]
-    rules = [i for i, (_, line) in enumerate(kept) if not re.search(r"\w", line) and line != GROUP_END]
-    if len(rules) == len(kept):
+def _drop_non_prompt_lines(lines: Lines, name: str) -> tuple[Lines, list[str]]:
+    """Remove comments, titles, settings and dividers. Return the other lines, and a phrase for each removed kind."""
+    dropped = {
+        number: kind
+        for kind, pattern in _NON_PROMPT_LINES.items()
+        for number, line in lines.items()
+        if pattern.fullmatch(line)
+    }
+    kept = [(number, line) for number, line in lines.items() if number not in dropped]
+    dividers = [index for index, (_, line) in enumerate(kept) if not re.search(r"\w", line) and line != VIDEO_SEPARATOR]
+    if len(dividers) == len(kept):
         return lines, []
-    if rules and any(after - before > 2 for before, after in pairwise([-1, *rules, len(kept)])):
-        number, rule = kept[rules[0]]
+    if dividers and any(end - start > 2 for start, end in pairwise([-1, *dividers, len(kept)])):
+        number, divider = kept[dividers[0]]
         raise ConfigError(
-            f"{name}, line {number}: {rule[:9]} parts groups of lines: write {GROUP_END} there if each group is of one "
-            "video, or leave it out if each line is"
+            f"{name}, line {number}: {divider[:9]} separates groups of lines. Replace it with {VIDEO_SEPARATOR} if "
+            "each group describes one video, or remove it if each line does"
         )
-    kinds |= {kept[i][0]: "the rules between them" for i in rules}
-    (number, first), *others = [(n, line) for n, line in kept if n not in kinds]
-    if _are_listed([line for _, line in others]) and not (_NUMBERED.fullmatch(first) or _inner(_DASHED, [first])):
-        kinds[number] = "the title"
-    return {n: line for n, line in kept if n not in kinds}, [*dict.fromkeys(kinds.values())]
+    dropped |= {kept[index][0]: "the dividers" for index in dividers}
+    (first_number, first_line), *others = [(number, line) for number, line in kept if number not in dropped]
+    is_list_item = _NUMBER_PREFIX.fullmatch(first_line) or _BULLET_PREFIX.fullmatch(first_line)
+    if _is_marked_list([line for _, line in others]) and not is_list_item:
+        dropped[first_number] = "the title"
+    return {number: line for number, line in kept if number not in dropped}, list(dict.fromkeys(dropped.values()))
 
 
-def _are_listed(texts: Sequence[str]) -> bool:
-    return len(texts) > 1 and bool(_by_number(texts) or _inner(_DASHED, texts))
+def _is_marked_list(texts: Sequence[str]) -> bool:
+    """Return True for a numbered or bulleted list with several items."""
+    return len(texts) > 1 and bool(_strip_numbers(texts) or _extract_text(_BULLET_PREFIX, texts))
 
 
-def _unmarked(texts: Sequence[str]) -> list[int]:
-    """Returns the places of texts without the number or dash that most have: titles, or a text that goes on."""
-    for mark in (_NUMBERED, _pattern(_DASHED)):
-        marked = [*filter(mark.fullmatch, texts)]
-        if len(marked) > len(texts) / 2 and _are_listed(marked):
-            return [place for place, text in enumerate(texts) if not mark.fullmatch(text)]
+def _find_unmarked_lines(texts: Sequence[str]) -> list[int]:
+    """Return the indices of the lines that lack the number or bullet that most lines have."""
+    for marker in (_NUMBER_PREFIX, _BULLET_PREFIX):
+        marked = list(filter(marker.fullmatch, texts))
+        if len(marked) > len(texts) / 2 and _is_marked_list(marked):
+            return [index for index, text in enumerate(texts) if not marker.fullmatch(text)]
     return []
 
 
-# -- what belongs to texts ---------------------------------------------------------------------------------------------
+# -- Other fields on the line of a prompt ------------------------------------------------------------------------------
 
 
-def is_file_name(name: Any) -> bool:
-    """Returns whether a value is the name of a file."""
-    return isinstance(name, str) and _FILE.fullmatch(name) is not None
+def is_file_name(value: Any) -> bool:
+    """Return True if a value is a string that ends in a file extension."""
+    return isinstance(value, str) and _FILE_NAME.fullmatch(value) is not None
 
 
-def infer_header(rows: Sequence[Sequence[str]], of_videos: bool = False) -> list[str]:
-    """Returns names for the columns of a table without a head, by what they hold; nothing if that is unclear.
+def infer_header(rows: Sequence[Sequence[str]], lists_videos: bool = False) -> list[str]:
+    """Infer the column names of a table from its cells. Return an empty list if they are ambiguous.
 
-    Each row must have a text or, in a table `of_videos`, a video.
+    Args:
+        rows: the rows of a table without a header.
+        lists_videos: if True, each row must name a video. Otherwise each row must have a prompt.
 
     Example:
-        >>> head_by_content([["7", "a cat", "x.mp4"], ["9", "a dog", "y.mp4"]])
+        >>> infer_header([["7", "a cat", "x.mp4"], ["9", "a dog", "y.mp4"]])
         ['id', 'prompt', 'video']
     """
-    if len({*map(len, rows)}) != 1:
+    if len(set(map(len, rows))) != 1:
         return []
-    columns = [*zip(*rows, strict=True)]
-    named = [place for place, cells in enumerate(columns) if all(map(_NAME.fullmatch, cells))]
-    texts = [place for place, cells in enumerate(columns) if place not in named and any(cells)]
-    videos = [place for place in named if not all(map(str.isdecimal, columns[place]))]
-    files = [{*map(is_file_name, columns[place])} for place in videos]
-    sure = bool(files) and len(files[0]) == 1 and files.count({True}) < 2
-    if len(texts) > 1 or not (sure if of_videos else texts and named):  # a first text alone may be a head
+    columns = list(zip(*rows, strict=True))
+    id_columns = [index for index, cells in enumerate(columns) if all(map(_IDENTIFIER.fullmatch, cells))]
+    text_columns = [index for index, cells in enumerate(columns) if index not in id_columns and any(cells)]
+    video_columns = [index for index in id_columns if not all(map(str.isdecimal, columns[index]))]
+    if lists_videos:
+        # The first video column must be all files or all ids, and there must be at most one column of files.
+        kinds = [set(map(is_file_name, columns[index])) for index in video_columns]
+        is_clear = bool(kinds) and len(kinds[0]) == 1 and kinds.count({True}) < 2
+    else:
+        is_clear = bool(text_columns and id_columns)  # In a lone text column, the first cell may be a header.
+    if len(text_columns) > 1 or not is_clear:
         return []
-    titles = {0: "id"} if 0 in named else {}
-    titles |= dict.fromkeys(videos[:1], "path" if of_videos else "video") | dict.fromkeys(texts, "prompt")
-    return [titles.get(place, f"column {place + 1}") for place in range(len(columns))]
+    titles = {0: "id"} if 0 in id_columns else {}
+    titles |= dict.fromkeys(video_columns[:1], "path" if lists_videos else "video")
+    titles |= dict.fromkeys(text_columns, "prompt")
+    return [titles.get(index, f"column {index + 1}") for index in range(len(columns))]
 
 
-def _matches(pattern: re.Pattern[str], texts: Sequence[str]) -> list[re.Match[str]]:
-    """Returns the match of every text; nothing if one has none."""
-    found = [match for text in texts if (match := pattern.fullmatch(text))]
-    return found if len(found) == len(texts) else []
+def _match_all(pattern: re.Pattern[str], texts: Sequence[str]) -> list[re.Match[str]]:
+    """Return the match of each text, or an empty list unless all texts match."""
+    matches = [match for text in texts if (match := pattern.fullmatch(text))]
+    return matches if len(matches) == len(texts) else []
 
 
-def _by_file(texts: Sequence[str]) -> Found:
-    """Returns the video before every text, if all have one of one kind."""
-    for parts in (_matches(named, texts) for named in _NAMED):
-        if len({part[1] for part in parts}) == len(texts) and len({part[2].lower() for part in parts}) == 1:
-            return {"prompt": [part[3] for part in parts], "video": [part[1] for part in parts]}
+def _split_video_names(texts: Sequence[str]) -> ParsedColumns:
+    """Split off a leading video name, if every line has a different name of the same kind."""
+    for pattern in (_FILE_PREFIX, _ID_PREFIX):
+        matches = _match_all(pattern, texts)
+        videos = [match["video"] for match in matches]
+        if len(set(videos)) == len(texts) and len({match["kind"].lower() for match in matches}) == 1:
+            return {"prompt": [match["text"] for match in matches], "video": videos}
     return {}
 
 
-def _by_sign(texts: Sequence[str], where: str) -> Found:
-    """Returns the parts of texts that all have equally many of one of the `SIGNS`."""
-    sign = next((sign for sign in SIGNS if len(texts) > 1 and all(sign in text for text in texts)), "")
-    rows = [[cell.strip(PADDING_CHARS) for cell in text.split(sign)] for text in texts] if sign else []
-    if len({*map(len, rows)}) != 1:
+def _split_fields(texts: Sequence[str], where: str) -> ParsedColumns:
+    """Split the lines into fields, if all lines contain one of the `FIELD_SEPARATORS` equally often."""
+    separator = next((candidate for candidate in FIELD_SEPARATORS if all(candidate in text for text in texts)), "")
+    if len(texts) < 2 or not separator:
         return {}
-    if not (head := infer_header(rows)):
+    rows = [[cell.strip(PADDING_CHARS) for cell in text.split(separator)] for text in texts]
+    if len(set(map(len, rows))) != 1:
+        return {}
+    header = infer_header(rows)
+    if not header:
         raise ConfigError(
-            f"{where}: several texts with {sign.strip() or 'a tab'} between them: write their names in a line above, "
-            "such as prompt|note; or `prompt` alone if all is one text"
+            f"{where}: cannot tell which of the fields separated by {separator.strip() or 'tabs'} is the prompt. Add a "
+            "header line such as prompt|note, or the header `prompt` if each whole line is one prompt"
         )
-    return {title: cells for title, *cells in zip(head, *rows, strict=True) if title in ("id", "prompt", "video")}
+    return {title: cells for title, *cells in zip(header, *rows, strict=True) if title in ("id", "prompt", "video")}
 
 
-# -- marks around texts ------------------------------------------------------------------------------------------------
+# -- Markup around prompts ---------------------------------------------------------------------------------------------
 
 
-def _by_time(texts: Sequence[str]) -> Found:
-    """Returns the times before all texts, from 0 on for each video, whose number is their id."""
-    parts = _matches(_MOMENT, texts)
-    times = [60 * int(part[1] or 0) + float(part[2]) for part in parts]
-    falls = any(0 < after <= before for before, after in pairwise(times))
-    if times[:1] != [0] or not any(times) or falls or not all(any(part.group(1, 3, 4)) for part in parts):
+def _split_start_times(texts: Sequence[str]) -> ParsedColumns:
+    """Split off leading start times. Each time of 0 begins a new video, and the videos are numbered in `id`."""
+    matches = _match_all(_TIME_PREFIX, texts)
+    times = [60 * int(match["minutes"] or 0) + float(match["seconds"]) for match in matches]
+    are_ascending = not any(0 < time <= previous for previous, time in pairwise(times))
+    have_units = all(any(match.group("minutes", "unit", "end_unit")) for match in matches)
+    if times[:1] != [0] or not any(times) or not are_ascending or not have_units:
         return {}
-    videos = [str(number) for number in accumulate(int(time == 0) for time in times)]
-    return {"prompt": [part[5] for part in parts], "at": [f"{time:g}s" for time in times], "id": videos}
+    return {
+        "prompt": [match["text"] for match in matches],
+        "at": [f"{time:g}s" for time in times],
+        "id": [str(number) for number in accumulate(int(time == 0) for time in times)],
+    }
 
 
-def _by_number(texts: Sequence[str]) -> Found:
-    """Returns texts without the numbers that count them, from the first again in a new part; or with these as ids."""
-    parts = _matches(_NUMBERED, texts)
-    if len(parts) < 2 or len({part[1] for part in parts}) > 1:
+def _strip_numbers(texts: Sequence[str]) -> ParsedColumns:
+    """Remove consecutive numbering, which may restart. Ascending numbers with gaps are kept as ids."""
+    matches = _match_all(_NUMBER_PREFIX, texts)
+    if len(matches) < 2 or len({match["label"] for match in matches}) > 1:
         return {}
-    numbers = [int(unicodedata.numeric(part[2])) if len(part[2]) == 1 else int(part[2]) for part in parts]
-    counted = all(number == last + 1 or number == numbers[0] <= 1 for last, number in pairwise(numbers))
-    if counted and numbers[0] < FIRST_YEAR:
-        return {"prompt": [part[4] for part in parts]}
-    rising = all(before < after for before, after in pairwise(numbers))
-    if rising and not parts[0][1] and all(part[3][0] in ".)]" for part in parts):  # a part of a numbered list
-        return {"prompt": [part[4] for part in parts], "id": [part[2] for part in parts]}
+    prompts = [match["text"] for match in matches]
+    numerals = [match["number"] for match in matches]
+    numbers = [int(unicodedata.numeric(numeral)) if len(numeral) == 1 else int(numeral) for numeral in numerals]
+    are_consecutive = all(number == previous + 1 or number == numbers[0] <= 1 for previous, number in pairwise(numbers))
+    if are_consecutive and numbers[0] < MIN_YEAR:
+        return {"prompt": prompts}
+    are_ascending = all(previous < number for previous, number in pairwise(numbers))
+    if are_ascending and not matches[0]["label"] and all(match["delimiter"][0] in ".)]" for match in matches):
+        return {"prompt": prompts, "id": numerals}  # An excerpt from a numbered list.
     return {}
 
 
-def _inner(pattern: str, texts: Sequence[str]) -> Found:
-    """Returns the group of a pattern in every text."""
-    parts = _matches(_pattern(pattern), texts)
-    return {"prompt": [part[1] for part in parts]} if parts else {}
+def _extract_text(pattern: re.Pattern[str], texts: Sequence[str]) -> ParsedColumns:
+    """Keep the group `text` of each line, if all lines match a pattern."""
+    matches = _match_all(pattern, texts)
+    return {"prompt": [match["text"] for match in matches]} if matches else {}
 
 
-def _without_options(texts: Sequence[str]) -> Found:
-    bare = [_OPTIONS.sub("", text) for text in texts]
-    return {"prompt": bare} if bare != texts and all(bare) else {}
+def _strip_options(texts: Sequence[str]) -> ParsedColumns:
+    prompts = [_OPTIONS.sub("", text) for text in texts]
+    return {"prompt": prompts} if prompts != texts and all(prompts) else {}
 
 
-def _without_quotes(texts: Sequence[str]) -> Found:
-    """Returns texts without the quotes around each, and commas behind them."""
-    for opening, closing in map(tuple, QUOTES):
-        inside = rf"(?:[^{opening}{closing}\\]|\\.|{closing}{closing}|(?<=\w){closing}(?=\w))+"
-        if found := _inner(f"{opening}({inside}){closing}[,; ]*", texts):
-            escaped = re.compile(rf"\\(.)|{closing}({closing})")
-            return {"prompt": [escaped.sub(r"\1\2", text) for text in found["prompt"]]}
+def _strip_quotes(texts: Sequence[str]) -> ParsedColumns:
+    """Remove the quotes around each line and any trailing comma, and unescape inner quotes."""
+    for opening, closing in map(tuple, QUOTE_PAIRS):
+        # Inside the quotes: ordinary characters, backslash escapes, doubled quotes, and apostrophes as in `dog's`.
+        content = rf"(?:[^{opening}{closing}\\]|\\.|{closing}{closing}|(?<=\w){closing}(?=\w))+"
+        if parsed := _extract_text(_compile(f"{opening}(?P<text>{content}){closing}[,; ]*"), texts):
+            escape_sequence = re.compile(rf"\\(.)|{closing}({closing})")
+            return {"prompt": [escape_sequence.sub(r"\1\2", text) for text in parsed["prompt"]]}
     return {}
 
 
-def _without_ends(texts: Sequence[str]) -> Found:
-    ends = {text[-1:] for text in texts[:-1]}
-    return {"prompt": [text.rstrip(",; ") for text in texts]} if ends in ({","}, {";"}) else {}
+def _strip_terminators(texts: Sequence[str]) -> ParsedColumns:
+    """Remove a comma or semicolon that ends every line. The last line may lack it."""
+    last_chars = {text[-1:] for text in texts[:-1]}
+    return {"prompt": [text.rstrip(",; ") for text in texts]} if last_chars in ({","}, {";"}) else {}
 
 
-_MARKS: Sequence[tuple[str, Callable[[Sequence[str]], Found]]] = (
-    ("the times before them, at which they change", _by_time),
-    ("the numbers before them", _by_number),
-    ("the dashes before them", partial(_inner, _DASHED)),
-    ("the titles before them", partial(_inner, r"\*\*[^*]+(?::\s*\*\*|\*\*\s*[:–—-])\s+(\S.*)")),
-    ("the stars around them", partial(_inner, r"\*+([^*]+)\*+")),
-    ("the word before them", partial(_inner, r"(?:/\w+\s+)?(?:prompt|caption|text)\s*[:=]\s*(\S.*)")),
-    ("the options behind them", _without_options),
-    ("the quotes around them", _without_quotes),
-    ("the marks behind them", _without_ends),
+_MARKUP_PARSERS: Sequence[tuple[str, Callable[[Sequence[str]], ParsedColumns]]] = (
+    ("the leading timestamps (used as switch times)", _split_start_times),
+    ("the numbering", _strip_numbers),
+    ("the bullets", partial(_extract_text, _BULLET_PREFIX)),
+    ("the bold titles", partial(_extract_text, _BOLD_TITLE_PREFIX)),
+    ("the asterisks", partial(_extract_text, _EMPHASIS)),
+    ("the leading labels", partial(_extract_text, _LABEL_PREFIX)),
+    ("the options", _strip_options),
+    ("the quotes", _strip_quotes),
+    ("the trailing punctuation", _strip_terminators),
 )
-"""Marks that may stand around all texts, from outside to inside, and the functions that take them away."""
+"""Each kind of markup, from outermost to innermost: its description in notes, and the function that removes it."""
