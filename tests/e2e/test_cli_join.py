@@ -110,7 +110,7 @@ def test_external_videos_join_a_run_by_prompt_or_id(workdir: Path, capsys: pytes
     ]
     assert score(*rows) == 0
     said = capsys.readouterr().err
-    assert "3 videos have no prompt and seed of out and are left out: " in said
+    assert "skipped 3 videos that match no prompt and seed of out: " in said
     for words in ("30.mkv (prompt 'a green star')", "30.mkv (seed 7)", "30.mkv (no prompt)"):
         assert words in said
     after = Store("out").info()
@@ -163,7 +163,7 @@ def test_external_model_of_another_length_is_not_ranked(workdir: Path, capsys: p
     [
         (
             ("10.mkv", "a green star", "Ours", ""),
-            "none of these videos has a prompt and seed of out (p.txt, seeds 0): ",
+            "none of these videos matches a prompt and seed of out (p.txt, seeds 0): ",
         ),
         (("10.mkv", "", "Ours", ""), "10.mkv (no prompt)"),
         (("10.mkv", CIRCLE, "Still", ""), "out already has a model 'still' with generated videos"),

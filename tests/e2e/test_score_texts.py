@@ -140,7 +140,7 @@ def test_manifest_cell_may_list_several_prompts(workdir: Path, capsys: pytest.Ca
     assert (found["a.mkv"].scores["words"].text, found["b.mkv"].scores["words"].text) == ("rain\n[16] sun", "a\n[16] b")
     assert "prompts change every" not in capsys.readouterr().err
     score("--manifest", "m.csv")
-    assert "prompts change every 10s; --switch-every says otherwise" in capsys.readouterr().err
+    assert "prompts change every 10s; set another interval with --switch-every" in capsys.readouterr().err
 
 
 def test_manifest_sets_frame_rates_and_scoring_prompts(workdir: Path) -> None:

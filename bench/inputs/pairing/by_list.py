@@ -19,12 +19,12 @@ from metrics.decoding.images import IMAGE_EXTENSIONS
 Key = TypeVar("Key")
 
 ColumnKind = Literal["own", "other", "input"]
-"""The kind of files in a column: these videos, the files of another folder, or the inputs that videos were generated from."""
+"""The files that a column names: these videos, those of another folder, or conditioning inputs."""
 
 _ID_COLUMN = re.compile(
     r"(?:id|idx|index|key|line|video|clip|file|scene|shot|#|№|编号|序号|番号|\bn|no|nr|num|number)\.?\Z"
 )
-"""The end of the name of a column that numbers the prompts, such as `prompt id`, `Nr.` or `#`."""
+"""The end of the name of an id column, such as `prompt id`, `Nr.` or `#`."""
 
 
 @dataclass(frozen=True)

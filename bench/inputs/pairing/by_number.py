@@ -173,14 +173,14 @@ def _pair_by_running_number(values: Sequence[int], prompts: Sequence[str]) -> It
     if is_consecutive and per_prompt > 1 and not remainder:
         texts = tuple(prompts[(value - first) // per_prompt] for value in values)
         seeds = tuple(str((value - first) % per_prompt) for value in values)
-        rule = f"the number in their names, from {first}, {per_prompt} consecutive videos per prompt"
+        rule = f"the number in their names, from {first}, {per_prompt} in a row for each prompt"
         yield Pairing(texts, seeds, rule, by_position=True)
 
 
 def _pair_by_batches(names: Sequence[Tokens], fields: Sequence[NumberField], listing: PromptList) -> Pairing | None:
     """Return the pairing of names that are a batch and an index in it: `0_0` to `2_1` for ten prompts, four per batch.
 
-    The last batch must be partial and the list longer than `SMALL_SET_SIZE`. Otherwise the names may equally be prompts and
+    The last batch must be partial and the list longer than `SMALL_SET_SIZE`. Otherwise the names may be prompts and
     samples of an unfinished run.
     """
     num_prompts = len(listing.texts)

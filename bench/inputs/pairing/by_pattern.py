@@ -50,7 +50,7 @@ def read_fields(name: str, pattern: str) -> dict[str, str]:
     match = re.fullmatch(regex, name) or re.fullmatch(regex, PurePath(name).name)
     if match is None:
         raise ConfigError(
-            f"--names {pattern} does not match {escape_text(name)!r}. Omit the file extension, and use {{_}} for any text"
+            f"--names {pattern} does not match {escape_text(name)!r}. Omit the extension; {{_}} matches any text"
         )
     return match.groupdict()
 
@@ -67,7 +67,7 @@ def _look_up_prompt(fields: Mapping[str, str], texts: Sequence[str], name: str) 
         if len(candidates) != 1:
             count = len(candidates) or "no"
             raise ConfigError(
-                f"--names: {escape_text(fields['prompt'])!r} matches {count} prompts of the list, but must match exactly one"
+                f"--names: {escape_text(fields['prompt'])!r} matches {count} prompts of the list, instead of one"
             )
         return candidates.pop()
     first = 0 if "n0" in fields else 1

@@ -71,7 +71,7 @@ def _read_keyed_layout(document: Entry, schema: TableSchema, is_json_lines: bool
     has_several_lists = len(document) > 1 and not is_json_lines and all(map(_is_entry_list, values))
 
     if any(" " in key and not is_file_name(key) for key in document) and all(map(is_file_name, items)):
-        # {"a cat": "a.mp4"}
+        # Files by prompt, as in {"a cat": "a.mp4"}.
         key_column = "prompt"
         value_column = id_column
     elif has_several_lists and all(_is_entry(item, schema) for item in items):

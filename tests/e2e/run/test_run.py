@@ -375,7 +375,7 @@ def test_a_first_chunk_longer_than_the_video_is_truncated(here: Path) -> None:
         (["--metrics", "mwae"], 2, "unknown metric 'mwae'"),
         (["--profile", "huge"], 2, "unknown profile 'huge'"),
         (["--prompts", "none.txt"], 2, "prompt list none.txt cannot be read"),
-        (["--prompts", "empty.txt"], 2, "empty.txt holds no prompts"),
+        (["--prompts", "empty.txt"], 2, "empty.txt contains no prompts"),
         (["--prompts", "0"], 2, "--prompts 0"),
         (["--frames", "0"], 2, "video.num_frames: Expected 'int' >= 1"),
         (["--frames", "-4"], 2, "video.num_frames: Expected 'int' >= 1"),

@@ -174,11 +174,11 @@ def test_prompts_come_one_per_video_or_one_for_all(here: Path) -> None:
     [
         ([], "no videos to score"),
         (["none*.mp4"], "no videos to score"),
-        (["a.mkv", "--manifest", "m.csv"], "names the videos and their prompts itself"),
+        (["a.mkv", "--manifest", "m.csv"], "already lists the videos"),
         (["--manifest", "m.csv"], "manifest m.csv cannot be read"),
-        (["--manifest", "broken.jsonl"], "broken.jsonl, line 1: not JSON"),
+        (["--manifest", "broken.jsonl"], "broken.jsonl, line 1: invalid JSON"),
         (["--manifest", "pathless.csv"], "pathless.csv, row 2: no `path`"),
-        (["--manifest", "plugin.py"], "give a .csv, .tsv, .txt, .json"),
+        (["--manifest", "plugin.py"], "Use a .csv, .tsv, .txt, .json"),
         (["a.mkv", "--prompts", "three.txt"], "three.txt has 3 prompts for 1 videos"),
         (["a.mkv", "--seams", "0"], "expected positive frame numbers"),
         (["a.mkv", "--seams", "8", "--chunk", "8"], "not both"),
@@ -187,9 +187,12 @@ def test_prompts_come_one_per_video_or_one_for_all(here: Path) -> None:
         (["a.mkv", "--frames", "1"], "not in the range"),
         (["a.mkv", "--profile", "huge"], "unknown profile"),
         (["a.mkv", "pictures/0.png", "--title", "Both"], "one model, but the videos belong to 2"),
-        (["--manifest", "rows.csv", "--method", "mine"], "names the rows in its column `method`: leave out --method"),
-        (["--manifest", "twice.csv"], "a.mkv and b.mkv are both of row 'here', prompt 'a cat' and seed 3"),
-        (["--manifest", "seeds.csv"], "a.mkv: seed 'two' is no whole number"),
+        (
+            ["--manifest", "rows.csv", "--method", "mine"],
+            "already names the models in its `method` column. Remove --method",
+        ),
+        (["--manifest", "twice.csv"], "a.mkv and b.mkv both have model 'here', prompt 'a cat' and seed 3"),
+        (["--manifest", "seeds.csv"], "a.mkv: seed 'two' is not an integer"),
     ],
 )
 def test_bad_input_is_one_sentence(

@@ -57,7 +57,7 @@ def test_style_does_not_change_the_prompt_identity() -> None:
 
 def test_prompt_schedule_with_a_style_is_rejected(tmp_path: Path) -> None:
     (tmp_path / "list.jsonl").write_text(json.dumps({"prompts": ["rain", "sun"], "style": STYLE}))
-    with pytest.raises(ConfigError, match="leave it out"):
+    with pytest.raises(ConfigError, match="`style` is not supported"):
         load_prompts(str(tmp_path / "list.jsonl"))
 
 

@@ -163,11 +163,11 @@ def test_videos_that_are_not_scored_are_named(tmp_path: Path, capsys: pytest.Cap
 @pytest.mark.parametrize(
     ("rows", "problem"),
     [
-        ("fox.mp4,1,8", "write more of its path"),
+        ("fox.mp4,1,8", "Write more of its path"),
         ("owl.mp4,1,8", "not among the videos.*owl.mp4"),
         ("boat,1,8\nboat.mp4,2,8", "second name"),
-        ("boat,2,8\nboat,1,8", "row 3.*not from the chunk before"),
-        ("boat,1735041234.5,8\nboat,1735041236.5,8", "row 2.*time of the clock"),
+        ("boat,2,8\nboat,1,8", "row 3.*not from the previous chunk"),
+        ("boat,1735041234.5,8\nboat,1735041236.5,8", "row 2.*looks like a timestamp"),
         ("boat,soon,8", "row 2.*`seconds`"),
         ("boat,-1,8", "`seconds`"),
         ("boat,1,", "`frames`"),

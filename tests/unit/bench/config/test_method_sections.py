@@ -171,7 +171,7 @@ def test_prompt_file_may_contain_changing_prompts(tmp_path: Path) -> None:
     ],
 )  # fmt: skip
 def test_malformed_prompt_change_is_rejected(tmp_path: Path, texts: object) -> None:
-    with pytest.raises(ConfigError, match=r"line 1: (a changing text|`at` counts|'soon' is no moment)"):
+    with pytest.raises(ConfigError, match=r"line 1: (a changing prompt|.*`at` must|'soon' is not a valid time)"):
         load_prompts(str(prompts(tmp_path, texts)))
 
 

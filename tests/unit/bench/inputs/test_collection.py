@@ -20,7 +20,7 @@ def test_given_videos_take_prompts_that_change_and_a_second_list(tmp_path: Path)
     assert (video.prompt, [text.at for text in video.texts], video.score_prompt) == ("rain", ["0", "2s"], "weather")
     (tmp_path / "m.csv").write_text("path,prompt\na.mp4,a long text\n")
     assert collect([], "", str(tmp_path / "m.csv"), str(short))[0].score_prompt == "weather"
-    with pytest.raises(ConfigError, match="--score-prompt goes with --prompts or --manifest"):
+    with pytest.raises(ConfigError, match="--score-prompt requires the generation prompts"):
         collect(["a.mp4"], "", "", str(short))
 
 
@@ -42,9 +42,9 @@ def test_a_list_that_scores_has_one_text_for_each_video(tmp_path: Path) -> None:
     (tmp_path / "s.jsonl").write_text('{"prompts": ["rain", "sun"]}\n')
     for words, manifest in ((["a.mp4"], ""), ([], str(tmp_path / "m.csv"))):
         prompts = ["a long text"] if words else ""
-        with pytest.raises(ConfigError, match="line 1: this text changes"):
+        with pytest.raises(ConfigError, match="line 1: --score-prompt does not support changing prompts"):
             collect(words, prompts, manifest, str(tmp_path / "s.jsonl"))
-        with pytest.raises(ConfigError, match=r"--score-prompt has 2 texts for 1 .*: one for each"):
+        with pytest.raises(ConfigError, match=r"--score-prompt has 2 prompts for 1 .*\. Give exactly one for each"):
             collect(words, prompts, manifest, ["a", "b"])
 
 
@@ -55,7 +55,7 @@ def test_prompts_go_by_position_where_somebody_says_so(tmp_path: Path, monkeypat
     Path("three.txt").write_text("one\ntwo\nthree\n")
     Path("two.txt").write_text("one\ntwo\n")
     expanded = ["clip_1.mp4", "clip_10.mp4", "clip_2.mp4"]  # as a shell lists them
-    with pytest.raises(ConfigError, match=r"order of their numbers; .*take the order of the list: --names '\*'"):
+    with pytest.raises(ConfigError, match=r"numeric order\. .*pair them in list order with --names '\*'"):
         collect(expanded, "three.txt", "")
     for words, names in ((["clip_*.mp4"], ""), (["clip_*.mp4"], "*"), (expanded, "*")):
         found = collect(words, "three.txt", "", "", names)
@@ -64,7 +64,7 @@ def test_prompts_go_by_position_where_somebody_says_so(tmp_path: Path, monkeypat
             ("clip_2.mp4", "two"),
             ("clip_10.mp4", "three"),
         ]
-    with pytest.raises(ConfigError, match="say how names are built"):
+    with pytest.raises(ConfigError, match="describe the file names with --names"):
         collect(["twin_*.mp4"], "two.txt", "")
     assert collect(["twin_*.mp4"], "", "") == [VideoEntry("twin_01.mp4"), VideoEntry("twin_1.mp4")]
     with pytest.raises(ConfigError, match="nothing matches x"):
@@ -76,9 +76,7 @@ def test_a_folder_is_one_video_or_holds_videos_and_never_both(tmp_path: Path) ->
         (tmp_path / name).touch()
     assert [Path(video.path).name for video in collect([str(tmp_path)], "", "")] == ["a.webm", "b.mp4"]
     (tmp_path / "sheet.PNG").touch()
-    with pytest.raises(
-        ConfigError, match=r"holds videos \(2\) and pictures \(1\).*/\*\.mp4' '.*/\*\.webm'.*--manifest"
-    ):
+    with pytest.raises(ConfigError, match=r"both videos \(2\) and images \(1\).*/\*\.mp4' '.*/\*\.webm'.*--manifest"):
         collect([str(tmp_path)], "", "")
     assert [Path(video.path).name for video in collect([f"{tmp_path}/*.mp4"], "", "")] == ["b.mp4"]
     for video in ("b.mp4", "a.webm"):
@@ -98,10 +96,10 @@ def test_a_mistyped_or_empty_folder_is_named_and_not_blamed_on_prompts(tmp_path:
         for words in ([typo], [good, typo]):
             with pytest.raises(ConfigError, match=r"no such file or folder: .*wan2\.1; check the path"):
                 collect([*map(str, words)], prompts, "")
-        with pytest.raises(ConfigError, match="empty holds no videos"):
+        with pytest.raises(ConfigError, match="empty contains no videos"):
             collect([str(good), str(empty)], prompts, "")
     for name, reason in (("gone.mp4", "^no such file or folder: .*"), ("texts", "")):
-        with pytest.raises(ConfigError, match=rf"{reason}{name}( holds no videos)?; check the path"):
+        with pytest.raises(ConfigError, match=rf"{reason}{name}( contains no videos)?; check the path"):
             collect([str(tmp_path / name)], ["a", "b", "c"], "")
 
 
@@ -120,7 +118,7 @@ def test_a_folder_in_a_folder_is_no_question(tmp_path: Path) -> None:
     (tmp_path / "ours" / "prompts.txt").write_text("a cat\na dog\n")
     assert [video.prompt for video in collect([str(tmp_path / "ours")], "", "")] == ["a cat", "a dog"]
     (tmp_path / "ours.zip").touch()
-    with pytest.raises(ConfigError, match=r"ours\.zip is an archive: unpack it"):
+    with pytest.raises(ConfigError, match=r"ours\.zip is an archive\. Unpack it"):
         collect([str(tmp_path / "ours.zip")], "", "")
 
 
@@ -157,7 +155,7 @@ def test_a_manifest_and_a_list_are_joined_by_their_ids(tmp_path: Path) -> None:
             collect([], f"{tmp_path}/p.csv", f"{tmp_path}/m.csv")
     for name in ("x7", "k2", "x8"):
         (tmp_path / f"{name}.mp4").touch()
-    with pytest.raises(ConfigError, match="the videos do not stand in the order of their numbers"):
+    with pytest.raises(ConfigError, match="the videos are not given in numeric order"):
         collect([], ["a dog", "a cat", "an owl"], f"{tmp_path}/m.csv")
 
 
@@ -165,15 +163,15 @@ def test_a_manifest_and_a_list_are_joined_by_their_ids(tmp_path: Path) -> None:
 def test_ids_that_only_count_the_rows_of_a_manifest_give_no_prompts(tmp_path: Path, names: list[str]) -> None:
     (tmp_path / "m.csv").write_text("id,path\n" + "".join(f"{row},{name}.mp4\n" for row, name in enumerate(names)))
     (tmp_path / "p.csv").write_text("id,prompt\n0,an owl\n1,a cat\n2,a dog\n")
-    with pytest.raises(ConfigError, match="may only count its rows"):
+    with pytest.raises(ConfigError, match="seem to be row numbers"):
         collect([], f"{tmp_path}/p.csv", f"{tmp_path}/m.csv")
 
 
 def test_a_manifest_with_prompts_or_other_videos_beside_it_is_refused(tmp_path: Path) -> None:
     (tmp_path / "m.csv").write_text("path,prompt\na.mp4,a cat\n")
-    with pytest.raises(ConfigError, match="gives the prompts itself: leave out --prompts"):
+    with pytest.raises(ConfigError, match=r"already contains prompts. Remove --prompts"):
         collect([f"{tmp_path}/m.csv"], ["a cat", "a dog"], "")
-    with pytest.raises(ConfigError, match="names the videos and their prompts itself: give no others"):
+    with pytest.raises(ConfigError, match=r"already lists the videos. Remove the other paths"):
         collect([f"{tmp_path}/a.mp4"], "", f"{tmp_path}/m.csv")
 
 

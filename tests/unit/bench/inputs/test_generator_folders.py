@@ -23,7 +23,7 @@ PROMPTS = [
     "An owl turns its head",
 ]
 
-ASKED = "names do not say which prompt each video is of"
+ASKED = "the file names do not identify the prompts"
 
 File = Callable[[str, int, int], str]
 """Writes the path of a video below its folder from its prompt, the line of the list and the sample."""
@@ -113,8 +113,12 @@ def test_every_video_has_its_own_prompt(tmp_path: Path, file: File, named: str) 
             ["a cat", "a dog", "an owl"],
             "from 0, and 'a cat' by the number in their names, from 1",
         ),
-        (["a/0001", "b/0001"], ["a cat", "a dog"], "holds folders of videos: if each is a model's"),
-        (["a cat on a sofa_0", "a cat on a sofa_1"], ["a cat on a sofa sleeps", "a cat on a sofa eats"], "begin alike"),
+        (["a/0001", "b/0001"], ["a cat", "a dog"], "contains subfolders of videos. If each subfolder is a model"),
+        (
+            ["a cat on a sofa_0", "a cat on a sofa_1"],
+            ["a cat on a sofa sleeps", "a cat on a sofa eats"],
+            "start with the same words",
+        ),
         (["0_dog", "1_cat"], ["a cat", "a dog"], "by the number in their names, from 0, and 'a dog' by the words"),
         (["0/001", "0/003", "1/001"], ["a cat", "a dog", "an owl", "rain"], ASKED),
         (["7010_0", "7010_1", "7011_0"], ["a cat", "a dog", "an owl"], ASKED),
@@ -124,11 +128,15 @@ def test_every_video_has_its_own_prompt(tmp_path: Path, file: File, named: str) 
         (["1", "2", "grid"], ["a cat", "a dog", "an owl"], ASKED),
         (["wan_0", "wan_1", "pika_0", "pika_1"], ["a cat", "a dog", "an owl", "rain"], ASKED),
         (["tmp8xjpm8fx", "tmpq2wze5rt"], ["a cat", "a dog"], ASKED),
-        (["0_wan", "0_pika", "1_wan", "1_pika"], ["a cat", "a dog"], "names say 'wan' and 'pika' for the same prompts"),
+        (
+            ["0_wan", "0_pika", "1_wan", "1_pika"],
+            ["a cat", "a dog"],
+            "names contain 'wan' and 'pika' for the same prompts",
+        ),
         (
             ["wan a cat", "pika a cat", "wan a dog", "pika a dog"],
             ["a cat", "a dog"],
-            "names say 'wan' and 'pika'",
+            "names contain 'wan' and 'pika'",
         ),
         (["seed7", "seed9"], ["a cat", "a dog"], ASKED),
         (["take_1", "take_2"], ["a cat", "a dog"], ASKED),
@@ -139,8 +147,12 @@ def test_every_video_has_its_own_prompt(tmp_path: Path, file: File, named: str) 
         (["job3_9", "job3_18", "job5_9", "job5_18"], ["a cat", "a dog", "an owl", "rain"], ASKED),
         (["batch0_0", "batch0_1", "batch1_0", "batch1_1"], ["a cat", "a dog", "an owl", "rain"], ASKED),
         (["gpu0_0", "gpu0_1", "gpu1_0", "gpu1_1"], ["a cat", "a dog", "an owl", "rain"], ASKED),
-        (["cat_1", "cat_2"], ["a cat", "a dog"], "and says something else"),
-        (["owl_0", "owl_1"], ["a cat", "a dog", "a pig", "an owl", *"abcdef"], "and says something else"),
+        (["cat_1", "cat_2"], ["a cat", "a dog"], "but its words belong to another prompt"),
+        (
+            ["owl_0", "owl_1"],
+            ["a cat", "a dog", "a pig", "an owl", *"abcdef"],
+            "but its words belong to another prompt",
+        ),
     ],
 )
 def test_what_names_do_not_say_is_refused(tmp_path: Path, names: list[str], prompts: list[str], sentence: str) -> None:
@@ -188,7 +200,7 @@ def test_one_video_of_each_model_is_not_paired_by_position(tmp_path: Path) -> No
     for model in ("ours", "theirs"):
         (tmp_path / model).mkdir()
         (tmp_path / model / "output_001.mp4").touch()
-    with pytest.raises(ConfigError, match=r"can be 'a dog' by .* and 'a cat' by"):
+    with pytest.raises(ConfigError, match=r"could have the prompt 'a dog' by .* and 'a cat' by"):
         collect([f"{tmp_path}/ours", f"{tmp_path}/theirs"], ["a cat", "a dog"], "")
 
 
@@ -205,9 +217,11 @@ def test_files_beside_videos_are_named_and_left_out(tmp_path: Path, capsys: pyte
     (tmp_path / "prompts.csv").write_text("prompt\na cat\na dog\n")
     found = collect([str(tmp_path)], "", "")
     assert [video.prompt for video in found] == ["a cat", "a dog"]
-    assert capsys.readouterr().err == f"note: {tmp_path}: left out, no videos: a_1.png, a_2.png, run.yaml\n"
+    assert (
+        capsys.readouterr().err == f"note: {tmp_path}: skipped files that are not videos: a_1.png, a_2.png, run.yaml\n"
+    )
     listed = collect([str(tmp_path / "a_1.mp4"), str(tmp_path / "prompts.csv")], "", "")
-    assert (len(listed), capsys.readouterr().err) == (1, "note: left out, no videos: prompts.csv\n")
+    assert (len(listed), capsys.readouterr().err) == (1, "note: skipped files that are not videos: prompts.csv\n")
 
 
 def test_a_pattern_of_folders_makes_each_a_row_with_and_without_quotes(tmp_path: Path) -> None:
@@ -226,7 +240,7 @@ def test_one_row_of_several_folders_is_said_with_the_line_that_makes_a_row_of_ea
     found = collect([f"{tmp_path}/my videos/*/*.mp4"], "", "")
     assert {*choose_model_titles(found)} == {"my videos"}
     said, line = capsys.readouterr().err.strip().rsplit(": python -m bench score ", 1)
-    assert "makes one row of 2 folders" in said
+    assert "scores 2 folders as one model" in said
     words = expand_folder_globs(shlex.split(line))
     assert {*choose_model_titles(collect(words, "", ""))} == {"wan", "pika"}
     written(tmp_path / "ours", FILES["a folder each prompt"])
@@ -315,7 +329,7 @@ def test_a_folder_that_is_called_after_a_value_in_the_list_has_its_prompts(tmp_p
         assert listed(tmp_path, words, f"{tmp_path}/{name}") == expected
         assert listed(tmp_path, words[1:], f"{tmp_path}/{name}") == {"camera motion": expected["camera motion"]}
     by = collect(words[:1], f"{tmp_path}/p.csv", "")[0].paired_by
-    assert by == "the number in their names, from 0, among those with 'color'"
+    assert by == "the number in their names, from 0, among the prompts labeled 'color'"
 
 
 def test_a_folder_of_a_category_may_be_numbered_by_the_whole_list(tmp_path: Path) -> None:
@@ -323,7 +337,7 @@ def test_a_folder_of_a_category_may_be_numbered_by_the_whole_list(tmp_path: Path
     (tmp_path / "p.csv").write_text("kind,prompt\n" + "".join(f"{kind},text {text}\n" for text, kind in of.items()))
     (words,) = folders(tmp_path, {"animals": range(0, 18, 2)}, "{:04}.mp4")
     assert listed(tmp_path, [words], f"{tmp_path}/p.csv") == {"animals": [*"acegikmoq"]}
-    with pytest.raises(ConfigError, match="names can count all 20 prompts, or the 10 with that word"):
+    with pytest.raises(ConfigError, match="could refer to all 20 prompts, or only the 10 labeled"):
         collect([f"{words}/{number:04}.mp4" for number in (0, 2, 4)], f"{tmp_path}/p.csv", "")
 
 
@@ -332,7 +346,7 @@ def test_a_column_that_says_no_kind_chooses_no_prompts(tmp_path: Path, column: s
     rows = "".join(f"text {text},{('wan', 'pika')[line % 2]}\n" for line, text in enumerate("abcdef"))
     (tmp_path / "p.csv").write_text(f"prompt,{column}\n{rows}")
     (part,) = folders(tmp_path, {"wan": range(3)}, "{:04}.mp4")
-    with pytest.raises(ConfigError, match="can count all 6 prompts, or the 3 with that word"):
+    with pytest.raises(ConfigError, match="could refer to all 6 prompts, or only the 3 labeled"):
         collect([part], f"{tmp_path}/p.csv", "")
     (whole,) = folders(tmp_path, {"pika": range(1730000000, 1730000546, 91)}, "output_{}.mp4")
     assert listed(tmp_path, [whole], f"{tmp_path}/p.csv") == {"pika": [*"abcdef"]}

@@ -84,7 +84,7 @@ def test_a_prompt_of_a_megabyte_is_refused_and_a_further_column_of_any_length_is
     (row,) = read_table(table, columns).rows  # type: ignore[arg-type]
     assert len(str(row.columns["notes"])) > MAX_TEXT_LENGTH
     table.write_text(f"path,prompt\na.mp4,{long}\n")
-    with pytest.raises(ConfigError, match=r"row 2: 'prompt' has 179,999 characters; at most 100,000 are read"):
+    with pytest.raises(ConfigError, match=r"row 2: 'prompt' has 179,999 characters, but the limit is 100,000"):
         read_table(table, columns)  # type: ignore[arg-type]
 
 
@@ -121,14 +121,14 @@ def test_coloured_cells_without_a_value_cost_nothing(tmp_path: Path) -> None:
 def test_a_large_workbook_is_refused_before_it_is_read(tmp_path: Path) -> None:
     with zipfile.ZipFile(tmp_path / "m.xlsx", "w", zipfile.ZIP_DEFLATED) as book:
         book.writestr("xl/worksheets/sheet1.xml", bytes(20 * 2**20))
-    with pytest.raises(ConfigError, match="its sheets have 20 MiB, and at most 16 are read"):
+    with pytest.raises(ConfigError, match="the sheets take 20 MiB, but the limit is 16 MiB"):
         read_table(tmp_path / "m.xlsx", MANIFEST_SCHEMA)
 
 
 @pytest.mark.parametrize(
     ("rows", "text", "sentence"),
     [
-        (1_000_001, "a", "has 1,000,001 rows; at most 1,000,000 are read"),
+        (1_000_001, "a", "has 1,000,001 rows, but the limit is 1,000,000"),
         (6_000, "a" * 100_000, "unpacks to more than 512 MiB"),
     ],
 )
@@ -143,13 +143,13 @@ def test_a_parquet_file_that_unpacks_to_gigabytes_is_refused(
 
 
 def test_a_rate_of_many_digits_is_refused_at_once() -> None:
-    with pytest.raises(ConfigError, match="'1e99999999' is no frame rate"):
+    with pytest.raises(ConfigError, match="'1e99999999' is not a valid frame rate"):
         parse_frame_rate("1e99999999", "--fps")
 
 
 def test_a_cell_nested_thousands_deep_is_refused_with_its_row(tmp_path: Path) -> None:
     (tmp_path / "m.csv").write_text(f"path,prompts\na.mp4,{'[' * 5000}\n")
-    with pytest.raises(ConfigError, match=r"m\.csv, row 2: `prompts`.* \(lists within lists, too deep\)"):
+    with pytest.raises(ConfigError, match=r"m\.csv, row 2: `prompts`.* \(nested too deeply\)"):
         read_manifest(tmp_path / "m.csv")
 
 

@@ -96,7 +96,7 @@ def test_numbers_that_a_list_does_not_have_count_no_lines(tmp_path: Path) -> Non
     (tmp_path / "p.csv").write_text("id,prompt\n5,a cat\n0,a dog\n7,an owl\n")
     (tmp_path / "0.mp4").touch()
     (tmp_path / "1.mp4").touch()
-    with pytest.raises(ConfigError, match="names do not say which prompt"):
+    with pytest.raises(ConfigError, match="file names do not identify the prompts"):
         collect([str(tmp_path)], str(tmp_path / "p.csv"), "")
 
 
@@ -104,7 +104,7 @@ def test_a_list_that_names_some_videos_only_is_refused(tmp_path: Path) -> None:
     for name in ("x9", "k2", "b7", "other"):
         (tmp_path / f"{name}.mp4").touch()
     (tmp_path / "prompts.json").write_text(json.dumps({f"{name}.mp4": text for name, text in OF.items()}))
-    with pytest.raises(ConfigError, match=r"the list does not name 'other', as it does others; .* b7.mp4"):
+    with pytest.raises(ConfigError, match=r"the list names other videos, but not 'other'\..* b7.mp4"):
         collect([str(tmp_path)], "", "")
 
 
@@ -114,7 +114,7 @@ def test_a_video_that_a_list_lacks_is_no_sample_of_one_that_is_called_alike(tmp_
     for video in names:
         (tmp_path / f"{video}.mp4").touch()
     (tmp_path / "prompts.json").write_text(json.dumps(dict(zip(names[:3], OF.values(), strict=False))))
-    with pytest.raises(ConfigError, match="names do not say which prompt"):
+    with pytest.raises(ConfigError, match="file names do not identify the prompts"):
         collect([str(tmp_path)], "", "")
 
 
@@ -131,7 +131,9 @@ def test_a_list_that_names_the_first_sample_only_must_say_what_names_do(tmp_path
     assert [video.prompt for video in found] == [text for text in texts for _ in range(2)]
     others = [f"{text},{video}.mp4" for text, video in zip(texts, names[-2::-2], strict=True)]
     (tmp_path / "p.csv").write_text("\n".join(["prompt,file", *others]))
-    with pytest.raises(ConfigError, match=r"can be 'a red fox' by .* and 'waves at night' by the names in the list"):
+    with pytest.raises(
+        ConfigError, match=r"could have the prompt 'a red fox' by .* and 'waves at night' by the names in the list"
+    ):
         collect([f"{tmp_path}/ours"], f"{tmp_path}/p.csv", "")
 
 
@@ -174,7 +176,7 @@ def test_the_files_in_a_list_are_believed_before_numbers(tmp_path: Path, lines: 
     found = collect([f"{tmp_path}/wan", f"{tmp_path}/pika"], f"{tmp_path}/p.csv", "")
     assert {str(Path(video.path).relative_to(tmp_path))[:-4]: video.prompt for video in found} == FILES
     (tmp_path / "wan" / "4.mp4").touch()
-    with pytest.raises(ConfigError, match=r"does not name '4'|can be 'night' by .* and 'rain' by"):
+    with pytest.raises(ConfigError, match=r"but not '4'|could have the prompt 'night' by .* and 'rain' by"):
         collect([f"{tmp_path}/wan"], f"{tmp_path}/p.csv", "")
 
 
@@ -215,7 +217,7 @@ def test_files_that_may_be_the_videos_or_others_are_refused(
     (tmp_path / "ours").mkdir()
     for name in names:
         (tmp_path / "ours" / f"{name}.mp4").touch()
-    with pytest.raises(ConfigError, match=r"can be 'sun' by .* in the list, and 'rain' by the number"):
+    with pytest.raises(ConfigError, match=r"could have the prompt 'sun' by .* in the list, and 'rain' by the number"):
         collect([f"{tmp_path}/ours"], f"{tmp_path}/p.csv", "")
 
 
@@ -227,7 +229,8 @@ def test_columns_that_give_a_file_different_prompts_are_told_apart_by_its_folder
             (tmp_path / folder / f"{name}.mp4").touch()
     assert prompts_of(collect([f"{tmp_path}/pika"], f"{tmp_path}/p.csv", "")) == {"1": "sun", "2": "rain"}
     with pytest.raises(
-        ConfigError, match="'1' can be 'rain' by the names in the list, and 'sun' by the names in the list"
+        ConfigError,
+        match="'1' could have the prompt 'rain' by the names in the list, and 'sun' by the names in the list",
     ):
         collect([f"{tmp_path}/run7"], f"{tmp_path}/p.csv", "")
 
@@ -240,7 +243,7 @@ def test_a_file_may_stand_in_several_rows_of_one_prompt(tmp_path: Path) -> None:
     (tmp_path / "p.csv").write_text("\n".join(["file,prompt,metric", *rows]))
     assert prompts_of(collect([str(tmp_path)], f"{tmp_path}/p.csv", "")) == {"1": "sun", "2": "rain"}
     (tmp_path / "p.csv").write_text("\n".join(["file,prompt,metric", *rows[:3], "1.mp4,night,clip"]))
-    with pytest.raises(ConfigError, match=r"can be 'sun' by|does not name '1'"):
+    with pytest.raises(ConfigError, match=r"could have the prompt 'sun' by|but not '1'"):
         collect([str(tmp_path)], f"{tmp_path}/p.csv", "")
 
 
@@ -270,7 +273,7 @@ def test_numbers_in_listed_names_are_kept_apart(tmp_path: Path) -> None:
     (tmp_path / "p.csv").write_text("title,prompt\nscene1_12,rain\nscene2_5,sun\n")
     for name in ("scene11_2", "scene2_5"):
         (tmp_path / f"{name}.mp4").touch()
-    with pytest.raises(ConfigError, match="names do not say which prompt"):
+    with pytest.raises(ConfigError, match="file names do not identify the prompts"):
         collect([str(tmp_path)], f"{tmp_path}/p.csv", "")
 
 
@@ -296,7 +299,7 @@ def test_a_text_beside_a_video_is_its_prompt(tmp_path: Path, capsys: pytest.Capt
         (tmp_path / name).write_text(text, "utf-8")
     found = collect([str(tmp_path)], "", "")
     assert prompts_of(found) == {"a": "a cat sleeps", "b": "a café", "c": ""}
-    assert capsys.readouterr().err == "warning: no text beside c.mp4: scored without a prompt\n"
+    assert capsys.readouterr().err == "warning: no caption file for c.mp4; scoring without a prompt\n"
     assert {*prompts_of(collect([f"{tmp_path}/*.mp4"], "a dog", "")).values()} == {"a dog"}
 
 
@@ -305,7 +308,7 @@ def test_settings_beside_a_video_hold_its_prompt(tmp_path: Path, name: str, text
     (tmp_path / "1.mp4").touch()
     (tmp_path / name).write_text(text)
     found = collect([str(tmp_path)], "", "")
-    assert (prompts_of(found), found[0].paired_by) == ({"1": "a cat"}, "the files beside them")
+    assert (prompts_of(found), found[0].paired_by) == ({"1": "a cat"}, "caption files")
 
 
 @pytest.mark.parametrize(
@@ -320,42 +323,42 @@ def test_other_data_beside_a_video_is_none_of_its_prompts(tmp_path: Path, text: 
 @pytest.mark.parametrize(
     ("lines", "said"),
     [
-        ("1. {}\n2. {}\n", "the numbers before"),
-        ("1) {}\n1) {}\n", "the numbers before"),
-        ("[0] {}\n[1] {}\n", "the numbers before"),
-        ("101: {}\n102: {}\n", "the numbers before"),
-        ("101 {}\n102 {}\n", "the numbers before"),
-        ("- {}\n\n- {}\n", "the dashes before"),
-        ('"{}",\n"{}"\n', "the quotes around"),
-        ("Prompt 1: {}\nPrompt 2: {}\n", "the numbers before"),
-        ("{} --w 832 --h 480 --s 20\n{}\n", "the options behind"),
-        ('{}{{"seed": 4}}\n{}{{"seed": 4}}\n', "the options behind"),
-        ('--prompt "{}" --seed 4\n--prompt "{}"\n', "the options behind them and the quotes around"),
-        ('python run.py --prompt "{}" --seed 4\npython run.py --prompt "{}"\n', "the options behind them"),
-        ('1. "{}"\n2. "{}"\n', "the numbers before them and the quotes around"),
+        ("1. {}\n2. {}\n", "the numbering"),
+        ("1) {}\n1) {}\n", "the numbering"),
+        ("[0] {}\n[1] {}\n", "the numbering"),
+        ("101: {}\n102: {}\n", "the numbering"),
+        ("101 {}\n102 {}\n", "the numbering"),
+        ("- {}\n\n- {}\n", "the bullets"),
+        ('"{}",\n"{}"\n', "the quotes"),
+        ("Prompt 1: {}\nPrompt 2: {}\n", "the numbering"),
+        ("{} --w 832 --h 480 --s 20\n{}\n", "the options"),
+        ('{}{{"seed": 4}}\n{}{{"seed": 4}}\n', "the options"),
+        ('--prompt "{}" --seed 4\n--prompt "{}"\n', "the options and the quotes"),
+        ('python run.py --prompt "{}" --seed 4\npython run.py --prompt "{}"\n', "the options"),
+        ('1. "{}"\n2. "{}"\n', "the numbering and the quotes"),
         ("# animals\n{}\n{}\n", "comments"),
         ('["{}", "{}"]', ""),
         ("prompts = [\n  '{}',\n  '{}',\n]", ""),
         ("#animals\n{}\n// people\n{}", "comments"),
         ("Prompts:\n{}\n{}", "titles"),
-        ("My list\n1. {}\n2. {}", "the title and the numbers"),
-        ("Shot 1 - {}\nShot 2 - {}", "the numbers before"),
-        ("1、{}\n2、{}", "the numbers before"),
-        ("→ {}\n→ {}", "the dashes before"),
-        ("'{}'\n'{}'", "the quotes around"),
-        ("{};\n{};", "the marks behind"),
-        ("{}\n---\n{}", "the rules between"),
+        ("My list\n1. {}\n2. {}", "the title and the numbering"),
+        ("Shot 1 - {}\nShot 2 - {}", "the numbering"),
+        ("1、{}\n2、{}", "the numbering"),
+        ("→ {}\n→ {}", "the bullets"),
+        ("'{}'\n'{}'", "the quotes"),
+        ("{};\n{};", "the trailing punctuation"),
+        ("{}\n---\n{}", "the dividers"),
         ("{}\nNegative prompt: blur\nSteps: 20, Seed: 4\n\n{}\nNegative prompt: x", "negative prompts and settings"),
-        ("prompt: {}\nnegative: blur\n\nprompt: {}\nnegative: blur", "negative prompts and the word before"),
+        ("prompt: {}\nnegative: blur\n\nprompt: {}\nnegative: blur", "negative prompts and the leading labels"),
         ("{}\t0\n{}\t1", ""),
         ("{} @@ a.jpg\n{} @@ b.jpg", ""),
-        ("001 {}\n002 {}", "the numbers before"),
-        ("000_{}\n001_{}", "the numbers before"),
-        ("1. **{}**\n2. **{}**", "the numbers before them and the stars"),
-        ("**Cat**: {}\n**Dogs** – {}", "the titles before them"),
-        ("**Cat:** {}\n**Dogs:** {}", "the titles before them"),
+        ("001 {}\n002 {}", "the numbering"),
+        ("000_{}\n001_{}", "the numbering"),
+        ("1. **{}**\n2. **{}**", "the numbering and the asterisks"),
+        ("**Cat**: {}\n**Dogs** – {}", "the bold titles"),
+        ("**Cat:** {}\n**Dogs:** {}", "the bold titles"),
         ("# nr,prompt\n17,{}\n4,{}", "commas"),
-        ("# prompts\n1. {}\n2. {}", "comments and the numbers before them"),
+        ("# prompts\n1. {}\n2. {}", "comments and the numbering"),
         ("Sure! Here are 2 prompts:\n\n{}\n\n{}", "titles"),
         ("\u200b{}\u200b\n\u200b{}", ""),
         ("nr;prompt;kind\n1;{};x\n2;{};x", "semicolons"),
@@ -397,12 +400,12 @@ def test_what_belongs_to_prompts_stays(tmp_path: Path, lines: list[str]) -> None
 @pytest.mark.parametrize(
     ("lines", "sentence"),
     [
-        (["a cat|blur", "a dog|a fog"], r"line 1: several texts with \| between them"),
+        (["a cat|blur", "a dog|a fog"], r"line 1: cannot tell which of the fields separated by \| is the prompt"),
         (
             ["1. a cat", "sleeps", "2. a dog"],
-            "line 2: does not begin as most lines do: write each text on one line",
+            "line 2: lacks the number or bullet that most lines have. Write each prompt on one line",
         ),
-        (["a cat", "a dog", "---", "an owl"], "line 3: --- parts groups of lines: write ###"),
+        (["a cat", "a dog", "---", "an owl"], "line 3: --- separates groups of lines. Replace it with ###"),
         (["prompts = [", "  'a cat',", "  'a dog'  # runs", "  'an owl',", "]"], "line 4: no comma before 'an owl'"),
     ],
 )
@@ -438,7 +441,7 @@ def test_paragraphs_that_an_editor_wrapped_are_one_prompt_each(
 )
 def test_lines_that_seem_to_go_on_are_refused(tmp_path: Path, text: str) -> None:
     (tmp_path / "p.txt").write_text(text)
-    with pytest.raises(ConfigError, match="line 2: seems to go on with the text above it: write each prompt on one"):
+    with pytest.raises(ConfigError, match=r"line 2: seems to continue the previous line. Write each prompt on one"):
         read_prompts(str(tmp_path / "p.txt"))
 
 
@@ -475,10 +478,10 @@ def test_the_numbers_of_a_part_of_a_list_stay(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("text", "words"),
     [
-        ("- a: b: c", r"line 1: not YAML"),
-        ("a: &a [x, x]\nb: [*a, *a]", "refers to parts of itself"),
-        ("[" * 100_000, "not YAML"),
-        ("", "holds no prompts"),
+        ("- a: b: c", r"line 1: invalid YAML"),
+        ("a: &a [x, x]\nb: [*a, *a]", "YAML aliases"),
+        ("[" * 100_000, "invalid YAML"),
+        ("", "contains no prompts"),
     ],
 )
 def test_yaml_that_is_refused(tmp_path: Path, text: str, words: str) -> None:

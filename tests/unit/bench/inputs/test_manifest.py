@@ -43,7 +43,7 @@ def test_a_cell_comes_back_as_it_was_written(tmp_path: Path, mark: str, newline:
 
 def test_a_comma_inside_a_text_is_not_taken_for_a_column(tmp_path: Path) -> None:
     row = "path,prompt,method,seed\na.mp4,a cat, running\n"
-    assert "row 2: a comma inside a text seems to part it: put texts with commas in double quotes" in refusal(
+    assert "row 2: a field seems to contain an unquoted comma. Enclose fields that contain commas in" in refusal(
         write(tmp_path, row)
     )
 
@@ -62,22 +62,22 @@ def test_lines_of_json_end_at_line_feeds_only(tmp_path: Path) -> None:
     [
         (
             "path,prompt\na.mp4,a cat, a dog\n",
-            "row 2: 3 cells for 2 columns, 'a dog' stands in column 3, which has no name",
+            "row 2: 3 cells for 2 columns; 'a dog' is in column 3, which has no name",
         ),
-        ("path,path\na,b\n", "row 1: the columns 'path' and 'path' may both be the path"),
+        ("path,path\na,b\n", "row 1: the columns 'path' and 'path' could both be the path"),
         ("plik,prompt\na.mp4,a cat\n", "row 1: no column is called `path`, `file_name`, `video` or `video_path`"),
         (
             "Unsere Videos;;\n\nPlik;Prompt (EN);Wersja\na.mp4;a cat, a dog, a hen;Wan\nb.mp4;a cat;Wan\n",
-            "row 3: no column is called `path`, `file_name`, `video` or `video_path`; found there: 'Plik', "
-            "'Prompt (EN)', 'Wersja'. Call the column that holds the path `path`",
+            "row 3: no column is called `path`, `file_name`, `video` or `video_path`; found 'Plik', "
+            "'Prompt (EN)', 'Wersja'. Rename the path column to `path`",
         ),
         ('Clips of May\nplik,tekst\na.mp4,"a cat, a dog"\n', "row 2: no column is called"),
-        ("plik\na.mp4\n", "found there: 'plik'. Call"),
-        ("video,file_name\na.mp4,b.mp4\n", "row 1: the columns 'video' and 'file_name' may both be the path"),
-        ('path,prompt\na.mp4,b\nb.mp4,"a cat\n', "row 3: not CSV (unexpected end of data)"),
+        ("plik\na.mp4\n", "found 'plik'. Rename"),
+        ("video,file_name\na.mp4,b.mp4\n", "row 1: the columns 'video' and 'file_name' could both be the path"),
+        ('path,prompt\na.mp4,b\nb.mp4,"a cat\n', "row 3: invalid CSV (unexpected end of data)"),
         ("path,prompt\n,b\n", "row 2: no `path`"),
         ("path\na\0b.mp4\n", "row 2: "),
-        ("", "is empty: its first row names the columns"),
+        ("", "is empty. Add a header with the column names"),
     ],
 )
 def test_what_is_wrong_in_a_table_is_said_with_its_row(tmp_path: Path, text: str, sentence: str) -> None:
@@ -87,19 +87,19 @@ def test_what_is_wrong_in_a_table_is_said_with_its_row(tmp_path: Path, text: str
 def test_unknown_keys_of_json_are_shown(tmp_path: Path) -> None:
     said = refusal(write(tmp_path, '[{"Plik": "a.mp4", "Wersja": "Wan"}]', "m.json"))
     assert "entry 1: no column is called `path`" in said
-    assert "found there: 'Plik', 'Wersja'. Call the column that holds the path `path`" in said
+    assert "found 'Plik', 'Wersja'. Rename the path column to `path`" in said
 
 
 @pytest.mark.parametrize(
     ("text", "sentence"),
     [
-        ('{"path": "a"}\n[]', "line 2: not an object"),
-        ('{"path": "a"}\n\n{', "line 3: not JSON"),
-        ('{"path": "a", "prompt": {"b": 1}}', "line 1: `prompt` must be a text, not {'b': 1}"),
-        ('{"path": "a", "seed": true}', "line 1: `seed` must be a text, not True"),
-        ('{"path": ["a"]}', "line 1: `path` must be a text"),
+        ('{"path": "a"}\n[]', "line 2: expected an object"),
+        ('{"path": "a"}\n\n{', "line 3: invalid JSON"),
+        ('{"path": "a", "prompt": {"b": 1}}', "line 1: `prompt` must be a string, not {'b': 1}"),
+        ('{"path": "a", "seed": true}', "line 1: `seed` must be a string, not True"),
+        ('{"path": ["a"]}', "line 1: `path` must be a string"),
         ('{"prompt": "a"}', "line 1: no column is called `path`"),
-        ("[" * 100_000, "line 1: not JSON"),
+        ("[" * 100_000, "line 1: invalid JSON"),
     ],
 )
 def test_what_is_wrong_in_lines_of_json_is_said_with_its_line(tmp_path: Path, text: str, sentence: str) -> None:
@@ -109,7 +109,7 @@ def test_what_is_wrong_in_lines_of_json_is_said_with_its_line(tmp_path: Path, te
 def test_another_encoding_or_ending_is_said(tmp_path: Path) -> None:
     (tmp_path / "m.csv").write_bytes("path,prompt\na.mp4,café\n".encode("latin-1"))
     assert "is not UTF-8 at byte" in refusal(tmp_path / "m.csv")
-    assert "give a .csv, .tsv," in refusal(write(tmp_path, "path\n", "m.ods"))
+    assert "Use a .csv, .tsv," in refusal(write(tmp_path, "path\n", "m.ods"))
     assert "cannot be read" in refusal(tmp_path / "none.csv")
 
 
@@ -129,7 +129,7 @@ def test_a_name_that_is_not_utf8_goes_through_json_and_back(tmp_path: Path) -> N
 @pytest.mark.parametrize("column", ["prompt", "method", "note"])
 def test_half_a_character_is_refused(tmp_path: Path, column: str) -> None:
     (tmp_path / "m.jsonl").write_text(json.dumps({"path": "a.mp4", column: "\ud83d"}))
-    with pytest.raises(ConfigError, match=f"`{column}` holds half a character"):
+    with pytest.raises(ConfigError, match=f"`{column}` contains invalid Unicode"):
         read_manifest(tmp_path / "m.jsonl")
 
 
@@ -255,14 +255,14 @@ def test_videos_are_found_beside_a_manifest_that_was_written_elsewhere(
         (tmp_path / name).parent.mkdir()
         (tmp_path / name).touch()
     assert [entry.path for entry in read_manifest(manifest)] == [f"{tmp_path}/{name}" for name in names]
-    assert "videos are taken from beside it, such as" in capsys.readouterr().err
+    assert "using the videos in the manifest's folder, such as" in capsys.readouterr().err
 
 
 def test_what_is_found_elsewhere_is_no_other_video(tmp_path: Path) -> None:
     links = write(tmp_path, "prompt,Wan,Pika\nrain,https://a.org/wan/1.mp4?x=1,https://a.org/pika/1.mp4\n")
-    assert "is a link: download it, and put the file beside the manifest" in refusal(links)
+    assert "is a URL. Download the file into the manifest's folder" in refusal(links)
     (tmp_path / "1.mp4").touch()
-    assert "several videos are called alike" in refusal(links)
+    assert "several paths resolve to the same file" in refusal(links)
     assert read_manifest(write(tmp_path, f"path\n{'x' * 400}.mp4\n"))[0].path.endswith("x.mp4")
     missing = read_manifest(write(tmp_path, "path\n1.mp4\nfailed/1.mp4\n"))
     assert [entry.path for entry in missing] == [f"{tmp_path}/1.mp4", f"{tmp_path}/failed/1.mp4"]
@@ -324,7 +324,7 @@ def test_models_may_stand_in_a_column_of_ids(tmp_path: Path, capsys: pytest.Capt
     assert "'model_id' as `method`" in capsys.readouterr().err
     (tmp_path / "m.csv").write_text("path,model_a,model_b,sedd\na.mp4,wan,pika,1\n")
     assert read_manifest(tmp_path / "m.csv")[0].method == ""
-    assert "'model_b' as a further column, not as `method`" in capsys.readouterr().err
+    assert "'model_b' as an extra column, not as `method`" in capsys.readouterr().err
 
 
 def test_texts_in_a_cell_are_read_as_python_wrote_them(tmp_path: Path) -> None:

@@ -96,7 +96,7 @@ def test_a_name_cut_before_a_short_word_can_be_of_every_prompt_that_begins_so() 
     prompts = ["skyscrapers — restaurants", "a man in red armor is singing", "a man in red armor flying"]
     slugs = ["-".join(text.replace("—", "").split())[:19] for text in prompts]
     assert slugs[1:] == ["a-man-in-red-armor-"] * 2
-    with pytest.raises(ConfigError, match="which begin alike"):
+    with pytest.raises(ConfigError, match="which start with the same words"):
         paired([f"{slugs[0]}_0", f"{slugs[1]}_0"], prompts)
 
 
@@ -154,7 +154,7 @@ def test_what_names_can_say_in_two_ways_is_asked_and_told_by_a_pattern(
 ) -> None:
     if "prompt" not in pattern and "gpu" not in pattern:
         with pytest.raises(
-            ConfigError, match=r"; say how names are built: --names '.*; or write names into the list: "
+            ConfigError, match=r"describe the file names with --names '.*; or add the file names to the list"
         ):
             paired(names, TEXTS[:count])
     found = paired(names, TEXTS[:count], pattern=pattern)
@@ -165,10 +165,10 @@ def test_what_names_can_say_in_two_ways_is_asked_and_told_by_a_pattern(
 @pytest.mark.parametrize(
     ("pattern", "sentence"),
     [
-        ("clip_{n}", "does not fit 'x_1'"),
-        ("x_{number}", r"write \{n\}, \{n0\} or \{prompt\}"),
-        ("x_{_}", r"write \{n\}, \{n0\} or \{prompt\}"),
-        ("x_{n}", "'x_4' says number 4, of 3 prompts"),
+        ("clip_{n}", "does not match 'x_1'"),
+        ("x_{number}", r"Use \{n\}, \{n0\} or \{prompt\}"),
+        ("x_{_}", r"Use \{n\}, \{n0\} or \{prompt\}"),
+        ("x_{n}", "'x_4' refers to prompt 4, but the list has 3 prompts"),
         ("*", "3 prompts for 2 videos"),
     ],
 )
@@ -180,14 +180,14 @@ def test_a_pattern_that_does_not_fit(pattern: str, sentence: str) -> None:
 @pytest.mark.parametrize("part", ["gpu", "rank", "worker", "batch", "chunk"])
 @pytest.mark.parametrize(("videos", "numbers"), [(11, []), (12, range(12))])
 def test_numbers_that_every_part_begins_anew(part: str, videos: int, numbers: Sequence[int]) -> None:
-    with pytest.raises(ConfigError, match="write names into the list"):
+    with pytest.raises(ConfigError, match="add the file names to the list"):
         paired(
             [f"{part}{line // 4}_{line % 4}" for line in range(videos)], [f"text {n}" for n in "abcdefghijkl"], numbers
         )
 
 
 def test_a_number_of_a_model_that_a_list_gives_a_prompt() -> None:
-    with pytest.raises(ConfigError, match="names do not say which prompt"):
+    with pytest.raises(ConfigError, match="file names do not identify the prompts"):
         paired([f"wan2_1_{number:05}" for number in (1, 2, 3)], ["a cat", "a dog", "an owl"], [2, 1, 0])
 
 
@@ -207,12 +207,14 @@ def test_a_list_with_a_line_for_each_seed(listed: str, videos: int, numbers: Seq
 
 def test_a_list_that_counts_from_0_and_names_that_count_from_1() -> None:
     prompts = [f"text {letter}" for letter in "abcdefghijkl"]
-    with pytest.raises(ConfigError, match="can be 'text b' by the number in their names, from 0, and 'text a'"):
+    with pytest.raises(
+        ConfigError, match="could have the prompt 'text b' by the number in their names, from 0, and 'text a'"
+    ):
         paired([f"ComfyUI_{number:05}_" for number in range(1, 7)], prompts, range(12))
 
 
 def test_numbers_that_every_machine_begins_anew() -> None:
-    with pytest.raises(ConfigError, match="names do not say which prompt"):
+    with pytest.raises(ConfigError, match="file names do not identify the prompts"):
         paired(["gpu0_0_seed7", "gpu0_1_seed8", "gpu1_0_seed9", "gpu1_1_seed5"], TEXTS[:4])
 
 

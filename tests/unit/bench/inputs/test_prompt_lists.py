@@ -65,13 +65,13 @@ def test_json_lines_file(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("line", "complaint"),
     [
-        ("{", r"line 2: not JSON"),
+        ("{", r"line 2: invalid JSON"),
         ('{"id": "x"}', r"line 2: no `prompt`"),
         ('{"text": "  "}', r"line 2: no `prompt`"),
         ('{"text": "a", "tags": [3]}', r"line 2: `tags`"),
-        ('{"text": "a", "id": "x"}\n{"text": "b", "id": "x"}', r"line 3: the id 'x' has another prompt, too"),
+        ('{"text": "a", "id": "x"}\n{"text": "b", "id": "x"}', r"line 3: the id 'x' is already used by another prompt"),
         ('{"text": "a", "at": "10s", "id": "x"}\n{"text": "b", "at": 4}', r"line 1: no `id`"),
-        ('{"text": [{"at": 0, "text": "a", "end": 4}]}', r"line 2: a changing text .*, not .*'end'"),
+        ('{"text": [{"at": 0, "text": "a", "end": 4}]}', r"line 2: a changing prompt .*, not .*'end'"),
     ],
 )
 def test_malformed_lines_are_named(tmp_path: Path, line: str, complaint: str) -> None:
@@ -85,7 +85,7 @@ def test_malformed_lines_are_named(tmp_path: Path, line: str, complaint: str) ->
 def test_empty_files_are_refused(tmp_path: Path, content: str) -> None:
     file = tmp_path / "empty.txt"
     file.write_text(content)
-    with pytest.raises(ConfigError, match="holds no prompts"):
+    with pytest.raises(ConfigError, match="contains no prompts"):
         load_prompts(str(file))
 
 
@@ -117,8 +117,8 @@ def test_unknown_names_missing_folders_and_other_encodings(tmp_path: Path) -> No
 @pytest.mark.parametrize(
     ("name", "text", "words"),
     [
-        ("p.jsonl", '{"text": "a \\ud800 fox"}\n', "line 1: `text` holds half a character"),
-        ("p.jsonl", '{"text": "a fox", "tags": ["\\udcff"]}\n', "line 1: `tags` holds half a character"),
+        ("p.jsonl", '{"text": "a \\ud800 fox"}\n', "line 1: `text` contains invalid Unicode"),
+        ("p.jsonl", '{"text": "a fox", "tags": ["\\udcff"]}\n', "line 1: `tags` contains invalid Unicode"),
     ],
 )
 def test_half_a_character_is_refused(tmp_path: Path, name: str, text: str, words: str) -> None:
@@ -181,7 +181,7 @@ def test_the_stored_marks_are_those_of_the_lists() -> None:
 def test_a_list_of_files_is_no_list_of_prompts(tmp_path: Path) -> None:
     for name, text in (("v.txt", "a.mp4\nb.mp4\n"), ("v.json", '{"rain": "a.mp4", "sun": "b.mp4"}')):
         (tmp_path / name).write_text(text)
-        with pytest.raises(ConfigError, match=r"names files, such as 'a\.mp4', and no prompts"):
+        with pytest.raises(ConfigError, match=r"lists files, such as 'a\.mp4', instead of prompts"):
             read_prompts(str(tmp_path / name))
 
 

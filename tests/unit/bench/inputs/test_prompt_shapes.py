@@ -58,7 +58,7 @@ def test_repeats_are_made_once_and_kept_for_videos(tmp_path: Path, capsys: pytes
     assert [(prompt.id, prompt.text) for prompt in load_prompts(file).prompts] == [("p001", CAT), ("p002", DOG)]
     assert (
         capsys.readouterr().err
-        == "note: p.txt repeats 2 of its prompts: each is made once, and --seeds makes more of it\n"
+        == "note: p.txt repeats 2 of its prompts. Each is generated once; use --seeds for more samples\n"
     )
 
 
@@ -82,11 +82,11 @@ def test_interactive_lists_are_prompts_that_change(
     assert load_prompts(file, switch_every="24").prompts[1].changes == (TextChange(24, "b"),)
     assert capsys.readouterr().err == ""
     assert load_prompts(file, fps=8).prompts[1].changes == (TextChange(80, "b"),)
-    assert "prompts change every 10s; --switch-every says otherwise" in capsys.readouterr().err
+    assert "prompts change every 10s; set another interval with --switch-every" in capsys.readouterr().err
 
 
 def test_two_texts_in_one_place_are_refused(tmp_path: Path) -> None:
-    wrong = {"0": "the video '7' has another text with this `prompt_index`", "last": "`prompt_index` counts the texts"}
+    wrong = {"0": "the video '7' already has this `prompt_index`", "last": "`prompt_index` must be an integer"}
     for index, words in wrong.items():
         with pytest.raises(ConfigError, match=f"row 3: {words}"):
             load_prompts(save(tmp_path, "p.csv", f"id,prompt_index,prompt\n7,0,sun\n7,{index},rain\n"))
@@ -97,9 +97,9 @@ def test_one_list_serves_two_rates(tmp_path: Path) -> None:
     file = save(tmp_path, "p.jsonl", line)
     assert [change.at for change in load_prompts(file, fps=16).prompts[0].changes] == [40, 100]
     assert [change.at for change in load_prompts(file, fps=24).prompts[0].changes] == [60, 100]
-    with pytest.raises(ConfigError, match=r"each is above the one before, not \[0, 125, 100\]"):
+    with pytest.raises(ConfigError, match=r"must increase, but they fall on the frames \[0, 125, 100\]"):
         load_prompts(file, fps=50)
-    with pytest.raises(ConfigError, match="'often' is no moment"):
+    with pytest.raises(ConfigError, match="'often' is not a valid time"):
         load_prompts(file, switch_every="often")
 
 
@@ -115,7 +115,7 @@ def test_a_second_list_scores(tmp_path: Path) -> None:
     ]
     column = save(tmp_path, "p.jsonl", json.dumps({"prompt": f"{CAT} at length", "score_prompt": CAT}))
     assert load_prompts(column).prompts == prompts[:1]
-    with pytest.raises(ConfigError, match="has 1 texts for 2 prompts"):
+    with pytest.raises(ConfigError, match="has 1 prompts for 2 prompts"):
         load_prompts(long, score_prompt=column)
 
 
@@ -138,5 +138,5 @@ def test_texts_may_change_with_the_chunks_of_a_video(tmp_path: Path) -> None:
     (prompt,) = load_prompts(str(tmp_path / "p.jsonl"), num_frames=96).prompts
     assert [(change.at, change.text) for change in prompt.changes] == [(48, "sun")]
     (tmp_path / "p.jsonl").write_text(json.dumps({**entry, "n_chunks": 3}))
-    with pytest.raises(ConfigError, match=r"line 1: `switch_chunks` has the first chunk .* 2 texts, \[3\] of 3"):
+    with pytest.raises(ConfigError, match=r"line 1: `switch_chunks` must list .* 2 prompts, \[3\] of 3"):
         load_prompts(str(tmp_path / "p.jsonl"))

@@ -40,9 +40,9 @@ OTHER = "path|prompt|method|seed\na.mp4|a red ball, then a blue one|Ours|0\nb.mp
     ("text", "said"),
     [
         (f"{HEAD}\n{ROWS}\n", ""),
-        (f"Videos of Monday,,,\n,,,\n{HEAD}\n{ROWS}", "1 line above the head"),
-        (f"# Exported: today\n# Source: a program\n{HEAD}\n{ROWS}", "2 lines above the head"),
-        (f"Files,,Made by,\n{HEAD}\n{ROWS}", "1 line above the head"),
+        (f"Videos of Monday,,,\n,,,\n{HEAD}\n{ROWS}", "1 line above the header"),
+        (f"# Exported: today\n# Source: a program\n{HEAD}\n{ROWS}", "2 lines above the header"),
+        (f"Files,,Made by,\n{HEAD}\n{ROWS}", "1 line above the header"),
         (f"sep=,\n{HEAD}\n{ROWS}", ""),
         (f"```csv\n{HEAD}\n{ROWS}\n```\n", ""),
         (f"{HEAD},,\n{ROWS}\n,,,,,\n   \n\n", ""),
@@ -61,8 +61,8 @@ OTHER = "path|prompt|method|seed\na.mp4|a red ball, then a blue one|Ours|0\nb.mp
         (f"File,Text Prompt,Model Name,Seed\n{ROWS}", "'File' as `path`, 'Text Prompt' as `prompt`"),
         (f"{HEAD},prompt length,negative prompt\n{ROWS}", ""),
         (f"{HEAD}\n{ROWS},NaN".replace("method,seed", "method,seed,note"), ""),
-        (f"{HEAD}\n{ROWS}\nTotal,,,2\n", "without the totals below"),
-        (f"{HEAD}\n{ROWS}".replace("Ours,1", ",1"), "with the joined cells of `method` in every row"),
+        (f"{HEAD}\n{ROWS}\nTotal,,,2\n", "without the totals at the end"),
+        (f"{HEAD}\n{ROWS}".replace("Ours,1", ",1"), "with empty cells of `method` filled from the row above"),
         (f"Datei,Beschreibung,Modell,Seed\n{ROWS}", "'Datei' as `path`, 'Beschreibung' as `prompt`, 'Modell' as"),
         (f"Fichier vidéo,Invite,Modèle,Seed\n{ROWS}", "'Fichier vidéo' as `path`"),
         (f"视频,提示词,模型,seed\n{ROWS}", "'视频' as `path`, '提示词' as `prompt`"),
@@ -116,9 +116,9 @@ def test_workbooks(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert [row["path"] for row in known(tmp_path / "m.xlsx")] == ["a.mp4"]
     book["Wan"].row_dimensions[2].hidden = True
     book.save(tmp_path / "m.xlsx")
-    with pytest.raises(ConfigError, match="sheet 'Wan': row 2 is hidden, and may be meant or not"):
+    with pytest.raises(ConfigError, match=r"sheet 'Wan': row 2 is hidden. Unhide"):
         known(tmp_path / "m.xlsx")
-    with pytest.raises(ConfigError, match="not a workbook that can be read"):
+    with pytest.raises(ConfigError, match="invalid Excel workbook"):
         known(save(tmp_path, "path\na.mp4", "m.xlsx"))
 
 
@@ -158,7 +158,7 @@ def test_an_encoding_that_may_be_another_is_not_guessed(tmp_path: Path, encoding
     text = "".join(
         ["path,prompt\n", *[f"{n}.mp4,a dog runs through the snow\n" for n in range(9)], f"a.mp4,{prompt}\n"]
     )
-    with pytest.raises(ConfigError, match=r"not UTF-8 at byte \d+: it seems to be .*; save it as UTF-8"):
+    with pytest.raises(ConfigError, match=r"not UTF-8 at byte \d+ \(it seems to be .*\)\. Save it as UTF-8"):
         known(save(tmp_path, text.encode(encoding)))
 
 
@@ -200,7 +200,7 @@ def test_json_as_python_and_pandas_write_it(tmp_path: Path, value: object) -> No
 
 
 def test_a_file_that_git_lfs_has_not_fetched_is_no_table(tmp_path: Path) -> None:
-    with pytest.raises(ConfigError, match="fetch it with `git lfs pull`"):
+    with pytest.raises(ConfigError, match="Fetch it with `git lfs pull`"):
         known(save(tmp_path, "version https://git-lfs.github.com/spec/v1\noid sha256:1\nsize 3\n"))
 
 
@@ -226,7 +226,7 @@ def test_rows_as_data_sets_and_spreadsheets_on_the_web_export_them(tmp_path: Pat
     pd.DataFrame(expected).to_parquet(tmp_path / "m.parquet")
     assert known(tmp_path / "m.parquet") == expected
     for name in ("m.toml", "m.parquet"):
-        with pytest.raises(ConfigError, match=r"not (TOML|Parquet)"):
+        with pytest.raises(ConfigError, match=r"invalid (TOML|Parquet)"):
             known(save(tmp_path, "path,prompt", name))
 
 
@@ -275,7 +275,7 @@ def test_a_quote_inside_a_text(tmp_path: Path, cell: str, prompt: str) -> None:
 
 @pytest.mark.parametrize("cell", ['"a "red" ball, then a blue one"', '"a cat'])
 def test_quotes_that_leave_a_doubt_are_refused(tmp_path: Path, cell: str) -> None:
-    with pytest.raises(ConfigError, match=r"row 2: not CSV .*one inside a text is written twice"):
+    with pytest.raises(ConfigError, match=r"row 2: invalid CSV .*a quote inside a field must be doubled"):
         known(save(tmp_path, f"path,prompt\na.mp4,{cell}\n"))
 
 
@@ -290,7 +290,7 @@ def test_quotes_that_leave_a_doubt_are_refused(tmp_path: Path, cell: str) -> Non
 )
 def test_json_that_was_typed_by_hand(tmp_path: Path, text: str) -> None:
     assert known(save(tmp_path, text, "m.json")) == [{"path": "a//b.mp4", "prompt": "x,]"}]
-    with pytest.raises(ConfigError, match="line 3: not JSON"):
+    with pytest.raises(ConfigError, match="line 3: invalid JSON"):
         known(save(tmp_path, '{"path": "a.mp4",}\n// b\n{"path": ', "m.json"))
 
 
@@ -299,7 +299,7 @@ def test_json_that_was_typed_by_hand(tmp_path: Path, text: str) -> None:
 )
 def test_a_slip_in_a_name_is_said(tmp_path: Path, capsys: pytest.CaptureFixture[str], name: str, text: str) -> None:
     assert known(save(tmp_path, text, name)) == [{"path": "a.mp4"}]
-    assert "read 'promt' as a further column, not as `prompt`" in capsys.readouterr().err
+    assert "read 'promt' as an extra column, not as `prompt`" in capsys.readouterr().err
 
 
 def test_a_name_of_ours_wins_over_a_synonym(tmp_path: Path) -> None:
@@ -311,7 +311,7 @@ def test_a_name_of_ours_wins_over_a_synonym(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("text", "name", "words"),
     [
-        ("[" * 10_000 + "]" * 10_000, "m.json", "line 1: not JSON that can be read"),
+        ("[" * 10_000 + "]" * 10_000, "m.json", "line 1: invalid JSON"),
         ('{"path": "a.mp4", "seed": ' + "7" * 5000 + "}", "m.json", ""),
         ("path,note\na.mp4," + "x" * 300_000, "m.csv", ""),
         ("path\na.mp4" + "," * 1_000_000, "m.csv", ""),

@@ -72,7 +72,7 @@ def test_a_manifest_may_reword_prompts_but_not_swap_them(requeued, capsys):
         return collect([], "", "m.csv")
 
     assert listed("a streetcar", PROMPTS[2])[0].prompt == "a streetcar"
-    assert "state other prompts" in capsys.readouterr().err
+    assert "differ from the prompts stored in" in capsys.readouterr().err
     with pytest.raises(ConfigError, match="the file states"):
         listed(PROMPTS[2], PROMPTS[1])
 

@@ -71,8 +71,8 @@ def test_records_store_the_converted_format(tmp_path: Path, capsys: pytest.Captu
 @pytest.mark.parametrize(
     ("options", "sentence"),
     [
-        (["--size", "576"], "--size: '576' is no size: give width and height in pixels, such as 576x320"),
-        (["--rate", "fast"], "--rate: 'fast' is no frame rate"),
+        (["--size", "576"], "--size: '576' is not a valid resolution. Give width and height"),
+        (["--rate", "fast"], "--rate: 'fast' is not a valid frame rate"),
         (["--rate", "8", "--seams", "16"], "--seams and --chunk cannot be combined with --rate"),
     ],
 )
