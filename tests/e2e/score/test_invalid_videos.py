@@ -45,7 +45,7 @@ def test_a_video_that_changes_while_it_is_scored_is_not_certified(here: Path, mo
     assert "changed while the command ran" in str(found)
 
 
-def test_unsound_files_are_quarantined_and_counted(here: Path) -> None:
+def test_invalid_files_are_quarantined_and_counted(here: Path) -> None:
     content = score("text.mp4", "a.mkv", "empty.mp4", "one.mkv", "gone.mp4", code=1)
     assert [video["status"] for video in content["videos"]] == ["failed", "ok", *["failed"] * 3]
     assert all(video["reason"] for video in content["videos"] if video["status"] != "ok")
@@ -61,7 +61,7 @@ def test_a_metric_that_raises_is_not_the_end(here: Path) -> None:
     assert "OverflowError: too long for me" in content["videos"][0]["scores"]["brightness"]["reason"]
 
 
-def test_a_folder_that_lost_its_pictures_is_named(here: Path) -> None:
+def test_a_folder_that_lost_its_images_is_named(here: Path) -> None:
     score("pictures")
     shutil.rmtree("pictures")
     Path("pictures").mkdir()
@@ -77,7 +77,9 @@ def test_a_video_that_moved_keeps_its_scores_and_one_that_changed_does_not(here:
     assert get_brightness(score("moved.mkv", "b.mkv", "--method", here.name, code=1)) == [11, None]
 
 
-def test_a_torn_record_is_scored_anew_and_keeps_nothing_else(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_truncated_record_is_scored_again_and_keeps_nothing_else(
+    here: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     score("a.mkv", "b.mkv")
     first, second = sorted(Path("results/scores/cells").glob("*/*.json"))
     first.write_text("")
@@ -88,7 +90,7 @@ def test_a_torn_record_is_scored_anew_and_keeps_nothing_else(here: Path, capsys:
     assert get_brightness(score("a.mkv", "b.mkv")) == [10, 30]
 
 
-def test_damaged_frames_are_said_and_refused_on_request(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_corrupt_frames_are_reported_and_rejected_on_request(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     video = handed("inputs", "dmg_flip_base.mp4")
     content = score(str(video))
     assert (content["videos"][0]["status"], content["videos"][0]["damaged"]) == ("ok", 2)
@@ -102,7 +104,7 @@ def test_damaged_frames_are_said_and_refused_on_request(here: Path, capsys: pyte
 
 
 @pytest.mark.parametrize("kind", ["fifo", "playlist", "socket", "ties", "folder of tga"])
-def test_what_is_no_video_is_refused_at_once_and_the_others_scored(here: Path, kind: str) -> None:
+def test_what_is_no_video_is_rejected_at_once_and_the_others_scored(here: Path, kind: str) -> None:
     path = Path("no video")
     if kind == "fifo":
         os.mkfifo(path)
@@ -133,7 +135,7 @@ def test_scores_are_given_where_the_cache_cannot_be(here: Path, capsys: pytest.C
 
 
 @pytest.mark.parametrize("content", ["", "[]", '{"prompt": 3}', "\x00\x01"])
-def test_a_foreign_result_file_is_written_anew(here: Path, content: str) -> None:
+def test_a_foreign_result_file_is_written_again(here: Path, content: str) -> None:
     score("a.mkv")
     for record in Path("results/scores/cells").rglob("*.json"):
         record.write_text(content)

@@ -18,7 +18,7 @@ from bench.store.store import Store
 from tests.e2e.score.scoring import get_brightness, load_model_titles, load_records, score, write
 
 
-def test_a_folder_named_as_the_output_is_refused_before_any_work(here: Path) -> None:
+def test_a_folder_named_as_the_output_is_rejected_before_any_work(here: Path) -> None:
     with pytest.raises(SystemExit) as ended:
         main(["score", "a.mkv", "--json", "pictures", "--metrics", "brightness", "--plugin", "plugin.py", "--no-cache"])
     assert ended.value.code == 2
@@ -37,7 +37,7 @@ def test_names_that_cannot_be_printed_are_scored_and_escaped(here: Path, capsys:
     assert r"caf\udce9\n\x1b[31m.mkv: ok" in output.err
 
 
-def test_rows_are_called_after_folders_never_after_files(here: Path) -> None:
+def test_models_are_named_after_folders_never_after_files(here: Path) -> None:
     for folder in ("My Model", "other/deep", "listed"):
         Path(folder).mkdir(parents=True)
         shutil.copy("a.mkv", f"{folder}/1.mkv")
@@ -51,7 +51,7 @@ def test_rows_are_called_after_folders_never_after_files(here: Path) -> None:
     ]
 
 
-def test_the_command_names_the_row(here: Path) -> None:
+def test_the_command_names_the_model(here: Path) -> None:
     score("a.mkv", "b.mkv", "--method", "ours_v2", "--title", "Ours (v2)")
     assert load_model_titles() == {"ours_v2": "Ours (v2)"}
     score("a.mkv", "b.mkv", "--method", "ours_v2", "--title", "Ours (final)")
@@ -94,6 +94,6 @@ def test_names_grow_only_as_far_as_they_have_to() -> None:
 
 
 @pytest.mark.parametrize("name", ["2024-05-01T10:20.mkv", "a cat: the movie.mkv", "file:b.mkv", "http:b.mkv"])
-def test_a_name_is_never_an_address(here: Path, name: str) -> None:
+def test_a_name_is_never_a_url(here: Path, name: str) -> None:
     shutil.copy("a.mkv", name)
     assert get_brightness(score(name)) == [10]

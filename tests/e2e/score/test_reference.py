@@ -28,7 +28,7 @@ TEXTURE = np.random.default_rng(0).integers(0, 200, (32, 48, 3), dtype=np.uint8)
 
 
 def video(folder: Path, added: int = 0, frames: int = 20, size: tuple[int, int] = (48, 32)) -> None:
-    """Writes a folder of pictures, a texture that moves as its name says; from the eleventh on they are brighter."""
+    """Write a folder of pictures, a texture that moves as its name says; from the eleventh on they are brighter."""
     folder.mkdir(parents=True)
     for number in range(frames):
         moved = np.roll(TEXTURE, number * len(folder.name), 1)
@@ -50,7 +50,7 @@ def scored(rows: Path, *names: str, **options: object) -> dict[str, list[float |
     return {name: own[own.method == name].value.tolist() for name in own.method.unique()}
 
 
-def test_every_row_is_compared_with_the_reference(rows: Path) -> None:
+def test_every_model_is_compared_with_the_reference(rows: Path) -> None:
     found = scored(rows, "int4", "same", reference=rows / "bf16", prompts=["a boat", "a fox"])
     assert found["same"] == [IDENTICAL_PSNR] * 2
     assert found["int4"] == pytest.approx([10 * np.log10(255**2 / 2)] * 2)  # half of the frames are 2 levels off
@@ -63,7 +63,7 @@ def test_the_reference_is_not_excluded_for_having_no_score(rows: Path) -> None:
     assert [row["excluded"] for row in json.loads((rows / "scores.json").read_text())["rows"]] == [0, 0]
 
 
-def test_the_report_says_how_long_each_row_follows(rows: Path, blank_figures: None) -> None:
+def test_the_report_says_how_long_each_model_follows(rows: Path, blank_figures: None) -> None:
     scored(rows, "int4", "same", reference=rows / "bf16", prompts=["a boat", "a fox"])
     folder = report(rows / "out").parent
     answer = (folder / "table1.txt").read_text()
@@ -96,7 +96,7 @@ def test_a_reference_that_was_scored_before_is_named_by_its_row(rows: Path) -> N
         scored(rows, "int4", reference="other")
 
 
-def test_another_video_of_the_reference_is_compared_anew(rows: Path) -> None:
+def test_another_video_of_the_reference_is_compared_again(rows: Path) -> None:
     scored(rows, "same", reference=rows / "bf16")
     for picture in (rows / "bf16" / "fox").iterdir():
         picture.unlink()
@@ -110,7 +110,7 @@ def test_another_video_of_the_reference_is_compared_anew(rows: Path) -> None:
     ("change", "reason"),
     [({"size": (40, 32)}, "--size"), ({"frames": 12}, "the reference is longer"), ({"frames": 30}, "is shorter")],
 )
-def test_videos_of_another_make_are_refused_with_the_option_that_helps(
+def test_videos_of_another_format_are_rejected_with_the_option_that_helps(
     tmp_path: Path, change: dict[str, object], reason: str
 ) -> None:
     video(tmp_path / "bf16" / "fox")
@@ -144,12 +144,12 @@ def test_a_gate_reads_both_videos(rows: Path) -> None:
 @pytest.mark.parametrize(
     "words", [["new", "--margin", "mawe=1"], ["new", "--margin", "psnr=5%"], ["new", "--metrics", "ssim"], []]
 )
-def test_a_gate_refuses_what_it_would_pass_unseen(words: list[str], capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_gate_rejects_what_it_would_pass_unseen(words: list[str], capsys: pytest.CaptureFixture[str]) -> None:
     assert call("compare", "old", *words, "--reference") == 2
     assert "--reference compares" in capsys.readouterr().err
 
 
-def test_a_gate_fails_where_a_video_is_missing_or_of_another_make(rows: Path) -> None:
+def test_a_gate_fails_where_a_video_is_missing_or_of_another_format(rows: Path) -> None:
     video(rows / "half" / "fox")
     video(rows / "short" / "fox", frames=12)
     scored(rows, "bf16", "half", "short")
@@ -159,7 +159,7 @@ def test_a_gate_fails_where_a_video_is_missing_or_of_another_make(rows: Path) ->
     assert "the reference is longer" in gate(f"{rows}/out:short", allow_missing=True).failures["psnr"][0]
 
 
-def test_the_terminal_says_what_is_identical_and_why_videos_are_refused(
+def test_the_terminal_says_what_is_identical_and_why_videos_are_rejected(
     rows: Path, capsys: pytest.CaptureFixture[str], blank_figures: None
 ) -> None:
     video(rows / "short" / "fox", frames=12)
@@ -200,7 +200,7 @@ def test_videos_that_cannot_be_compared_are_not_read_to_the_end() -> None:
     assert max(read) < 32
 
 
-def test_drifts_of_colour_and_motion_are_told_with_their_yardsticks(rows: Path, blank_figures: None) -> None:
+def test_drifts_of_color_and_motion_are_told_with_their_yardsticks(rows: Path, blank_figures: None) -> None:
     score([rows / "bf16"], metrics="color_drift", out=rows / "out")
     assert "(the noise floor of that column): bf16 100 %." in (report(rows / "out").parent / "table1.txt").read_text()
     video = Record("key", "row", "Row", Prompt("p", "a fox"), 0, "ok")
@@ -242,7 +242,7 @@ def test_a_metric_that_was_named_and_compared_no_pair_fails_the_command(rows: Pa
     assert call("score", f"{rows}/short", "--reference", f"{rows}/bf16", "--metrics", "psnr", "--out", f"{rows}/o") == 1
 
 
-def test_the_reference_row_is_an_old_version_like_any_other(rows: Path, blank_figures: None) -> None:
+def test_the_reference_model_is_an_old_version_like_any_other(rows: Path, blank_figures: None) -> None:
     score([rows / "same"], metrics="psnr,scuts", reference=rows / "bf16", out=rows / "out")
     found = bench.compare(f"{rows}/out:bf16", f"{rows}/out:same")
     assert (found.passed, found.table["metric"].tolist()) == (True, ["scuts"])

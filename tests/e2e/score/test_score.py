@@ -96,7 +96,7 @@ def test_a_score_that_is_no_longer_asked_for_fails_no_command(here: Path) -> Non
     score("a.mkv", metrics="scuts")
 
 
-def test_an_edited_metric_scores_anew(here: Path) -> None:
+def test_an_edited_metric_scores_again(here: Path) -> None:
     assert get_brightness(score("a.mkv")) == [10]
     Path("plugin.py").write_text(PLUGIN.replace("float(f.mean())", "2 * float(f.mean())"))
     assert get_brightness(score("a.mkv")) == [20]
@@ -269,7 +269,7 @@ def test_a_dry_run_names_the_metrics_whose_weights_are_missing(
     assert "skipping" not in capsys.readouterr().out
 
 
-def test_a_video_that_was_moved_is_away_not_damaged(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_video_that_was_moved_is_away_not_corrupt(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     score("a.mkv", "b.mkv")
     Path("a.mkv").rename("moved.mkv")
     capsys.readouterr()
@@ -281,7 +281,7 @@ def test_a_video_that_was_moved_is_away_not_damaged(here: Path, capsys: pytest.C
     assert said.endswith("2 records, 1 videos, 0 first chunks, 1 external videos elsewhere: all intact\n")
 
 
-def test_shards_of_given_videos_share_none_and_leave_none(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_shards_of_external_videos_share_none_and_leave_none(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert get_brightness(score("[ab].mkv", "pictures", "--shard", "1/2")) == [10, 5]
     assert "2 videos ok" in capsys.readouterr().out
     replace_stored_score(10.0, 99.0)
@@ -341,7 +341,7 @@ def test_a_folder_of_videos_stands_for_them_in_the_order_of_their_numbers(here: 
     assert load_model_titles() == {"made": "made"}
 
 
-def test_further_columns_are_kept(here: Path) -> None:
+def test_extra_columns_are_kept(here: Path) -> None:
     Path("m.csv").write_text("path,author,cfg\na.mkv,Ada,7.5\nb.mkv,,\n")
     score("--manifest", "m.csv")
     assert [record["extra"] for record in load_records()] == [
@@ -370,7 +370,7 @@ def test_two_processes_score_as_one_does(here: Path) -> None:
     assert get_brightness(content) == serial
 
 
-def test_a_setting_that_the_flow_option_would_undo_is_refused(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_setting_that_the_flow_option_would_undo_is_rejected(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     score("a.mkv", "--flow", "dis", "--set", "metrics.mawe.flow_weights=w.pth", code=2, metrics="mawe")
     assert "Use only --flow NAME --flow-weights FILE" in capsys.readouterr().err
 

@@ -62,7 +62,7 @@ def test_a_terminal_lists_a_few_videos(monkeypatch, capsys):
     assert capsys.readouterr().out.count(".mkv") == 2
 
 
-def test_paths_beside_the_working_directory_are_relative(tmp_path, monkeypatch):
+def test_paths_next_to_the_working_directory_are_relative(tmp_path, monkeypatch):
     monkeypatch.chdir("clips/model0")
     assert format_path(str(tmp_path / "clips/model1/clip0.mkv")) == "../model1/clip0.mkv"
     assert format_path("/a.mkv") == "/a.mkv"

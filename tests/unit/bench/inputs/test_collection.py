@@ -12,7 +12,7 @@ from bench.inputs.collection import collect
 from bench.inputs.manifest import VideoEntry
 
 
-def test_given_videos_take_prompts_that_change_and_a_second_list(tmp_path: Path) -> None:
+def test_external_videos_take_prompts_that_change_and_a_second_list(tmp_path: Path) -> None:
     prompts, short = tmp_path / "p.jsonl", tmp_path / "short.txt"
     prompts.write_text(json.dumps({"id": "a", "text": [{"at": 0, "text": "rain"}, {"at": "2s", "text": "sun"}]}) + "\n")
     short.write_text("weather\n")
@@ -24,7 +24,7 @@ def test_given_videos_take_prompts_that_change_and_a_second_list(tmp_path: Path)
         collect(["a.mp4"], "", "", str(short))
 
 
-def test_videos_are_called_after_the_text_that_scores_them(tmp_path: Path) -> None:
+def test_videos_are_named_after_the_text_that_scores_them(tmp_path: Path) -> None:
     """As VBench wants it, whatever longer text the model was given."""
     for name in ("a dog runs-0.mp4", "a cat sleeps-0.mp4", "a cat sleeps-1.mp4"):
         (tmp_path / name).touch()
@@ -167,7 +167,7 @@ def test_ids_that_only_count_the_rows_of_a_manifest_give_no_prompts(tmp_path: Pa
         collect([], f"{tmp_path}/p.csv", f"{tmp_path}/m.csv")
 
 
-def test_a_manifest_with_prompts_or_other_videos_beside_it_is_refused(tmp_path: Path) -> None:
+def test_a_manifest_with_prompts_or_other_videos_next_to_it_is_rejected(tmp_path: Path) -> None:
     (tmp_path / "m.csv").write_text("path,prompt\na.mp4,a cat\n")
     with pytest.raises(ConfigError, match=r"already contains prompts. Remove --prompts"):
         collect([f"{tmp_path}/m.csv"], ["a cat", "a dog"], "")
@@ -185,7 +185,7 @@ def test_one_folder_with_a_number_is_that_of_all_videos(tmp_path: Path, folder: 
 
 
 @pytest.mark.parametrize(("names", "ids"), [("ab", ("10", "1e1")), ("ab", ("1", "2")), ("12", ("7", "3"))])
-def test_ids_are_believed_before_the_order_of_names(tmp_path: Path, names: str, ids: tuple[str, str]) -> None:
+def test_ids_are_trusted_before_the_order_of_names(tmp_path: Path, names: str, ids: tuple[str, str]) -> None:
     (tmp_path / "m.csv").write_text(f"path,id\n{names[0]}.mp4,{ids[0]}\n{names[1]}.mp4,{ids[1]}\n")
     (tmp_path / "p.csv").write_text(f"id,prompt\n{ids[1]},a cat\n{ids[0]},a dog\n")
     for name in names:

@@ -26,7 +26,7 @@ PROMPTS = [
 ASKED = "the file names do not identify the prompts"
 
 File = Callable[[str, int, int], str]
-"""Writes the path of a video below its folder from its prompt, the line of the list and the sample."""
+"""Write the path of a video below its folder from its prompt, the line of the list and the sample."""
 
 
 def plain(text: str) -> str:
@@ -74,8 +74,8 @@ FILES: dict[str, File] = {
 }
 
 
-def written(folder: Path, file: File, lines: range = range(len(PROMPTS))) -> dict[str, str]:
-    """Writes two empty videos of each prompt and returns the prompts by the names of the videos."""
+def write_videos(folder: Path, file: File, lines: range = range(len(PROMPTS))) -> dict[str, str]:
+    """Write two empty videos of each prompt and returns the prompts by the names of the videos."""
     prompt_of = {}
     for line in lines:
         for sample in range(2):
@@ -89,7 +89,7 @@ def written(folder: Path, file: File, lines: range = range(len(PROMPTS))) -> dic
 @pytest.mark.parametrize("file", FILES.values(), ids=FILES)
 @pytest.mark.parametrize("named", ["folder", "pattern", "shell", "two models"])
 def test_every_video_has_its_own_prompt(tmp_path: Path, file: File, named: str) -> None:
-    prompt_of = written(tmp_path / "ours", file)
+    prompt_of = write_videos(tmp_path / "ours", file)
     depth = file("a", 0, 0).count("/")
     words = [str(tmp_path / "ours")]
     if named == "pattern" and depth:
@@ -97,7 +97,7 @@ def test_every_video_has_its_own_prompt(tmp_path: Path, file: File, named: str) 
     if named == "shell":
         words = sorted(prompt_of)
     if named == "two models":
-        prompt_of |= written(tmp_path / "theirs", file)
+        prompt_of |= write_videos(tmp_path / "theirs", file)
         words.append(str(tmp_path / "theirs"))
     found = collect(words, PROMPTS, "")
     assert {video.path: video.prompt for video in found} == prompt_of
@@ -155,7 +155,7 @@ def test_every_video_has_its_own_prompt(tmp_path: Path, file: File, named: str) 
         ),
     ],
 )
-def test_what_names_do_not_say_is_refused(tmp_path: Path, names: list[str], prompts: list[str], sentence: str) -> None:
+def test_what_names_do_not_say_is_rejected(tmp_path: Path, names: list[str], prompts: list[str], sentence: str) -> None:
     for name in names:
         (tmp_path / name).parent.mkdir(exist_ok=True)
         (tmp_path / f"{name}.mp4").touch()
@@ -188,7 +188,7 @@ def test_subjects_as_names(tmp_path: Path) -> None:
     assert [Path(video.path).stem for video in found] == ["dog", "owl", "cat"]
 
 
-def test_folders_that_a_service_called_after_jobs_are_no_models(tmp_path: Path) -> None:
+def test_folders_that_a_service_named_after_jobs_are_no_models(tmp_path: Path) -> None:
     for folder in ("0a1b2c3d-1111-4222-a333-444455556666", "9f8e7d6c-1111-4222-a333-444455556666"):
         (tmp_path / folder).mkdir()
         (tmp_path / folder / "video.mp4").touch()
@@ -211,7 +211,7 @@ def test_a_whole_prompt_beats_the_beginning_of_a_longer_one(tmp_path: Path) -> N
     assert {video.prompt for video in collect([str(tmp_path)], ["a", "a a"], "")} == {"a"}
 
 
-def test_files_beside_videos_are_named_and_left_out(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_files_next_to_videos_are_named_and_left_out(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     for name in ("a_1.mp4", "a_1.png", "a_2.mp4", "a_2.png", "run.yaml", "prompts.csv"):
         (tmp_path / name).touch()
     (tmp_path / "prompts.csv").write_text("prompt\na cat\na dog\n")
@@ -224,33 +224,33 @@ def test_files_beside_videos_are_named_and_left_out(tmp_path: Path, capsys: pyte
     assert (len(listed), capsys.readouterr().err) == (1, "note: skipped files that are not videos: prompts.csv\n")
 
 
-def test_a_pattern_of_folders_makes_each_a_row_with_and_without_quotes(tmp_path: Path) -> None:
+def test_a_pattern_of_folders_makes_each_a_model_with_and_without_quotes(tmp_path: Path) -> None:
     for model in ("model 10", "model 2"):
-        written(tmp_path / model, FILES["line, sample, weights"])
+        write_videos(tmp_path / model, FILES["line, sample, weights"])
     words = expand_folder_globs([f"{tmp_path}/*", "other.mp4"])
     assert words == [str(tmp_path / "model 2"), str(tmp_path / "model 10"), "other.mp4"]
     assert {*choose_model_titles(collect(words[:2], "", ""))} == {"model 2", "model 10"}
 
 
-def test_one_row_of_several_folders_is_said_with_the_line_that_makes_a_row_of_each(
+def test_one_row_of_several_folders_is_reported_with_the_line_that_makes_a_row_of_each(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     for model in ("wan", "pika"):
-        written(tmp_path / "my videos" / model, FILES["line, sample, weights"])
+        write_videos(tmp_path / "my videos" / model, FILES["line, sample, weights"])
     found = collect([f"{tmp_path}/my videos/*/*.mp4"], "", "")
     assert {*choose_model_titles(found)} == {"my videos"}
     said, line = capsys.readouterr().err.strip().rsplit(": python -m bench score ", 1)
     assert "scores 2 folders as one model" in said
     words = expand_folder_globs(shlex.split(line))
     assert {*choose_model_titles(collect(words, "", ""))} == {"wan", "pika"}
-    written(tmp_path / "ours", FILES["a folder each prompt"])
+    write_videos(tmp_path / "ours", FILES["a folder each prompt"])
     collect([f"{tmp_path}/ours/*/*.mp4"], PROMPTS, "")
     assert capsys.readouterr().err == ""
 
 
 def test_folders_that_are_called_by_numbers_may_be_models(tmp_path: Path) -> None:
     for model in ("1", "2"):
-        written(tmp_path / model, FILES["prompt, sample"])
+        write_videos(tmp_path / model, FILES["prompt, sample"])
     words = [str(path) for path in sorted(tmp_path.glob("*/*"))]
     found = collect(words, PROMPTS, "")
     assert {*choose_model_titles(found)} == {"1", "2"}
@@ -271,7 +271,7 @@ TEXTS = [f"text {letter}" for letter in "abcdef"]
 
 
 def folders(root: Path, names: dict[str, Iterable[object]], name: str = "{}.mp4") -> list[str]:
-    """Writes empty videos into folders by their numbers, and returns the folders."""
+    """Write empty videos into folders by their numbers, and returns the folders."""
     for folder, numbers in names.items():
         (root / folder).mkdir()
         for number in numbers:
@@ -280,7 +280,7 @@ def folders(root: Path, names: dict[str, Iterable[object]], name: str = "{}.mp4"
 
 
 def listed(root: Path, words: list[str], prompts: str | list[str] = "") -> dict[str, list[str]]:
-    """Returns the last letters of the prompts of each folder, in the order of its names."""
+    """Return the last letters of the prompts of each folder, in the order of its names."""
     found: dict[str, list[str]] = {}
     videos = collect(words, prompts or TEXTS, "")
     for video in sorted(videos, key=lambda video: video.path):
@@ -295,7 +295,7 @@ def test_folders_that_each_begin_to_count_do_not_share_a_joined_list(tmp_path: P
         collect(words, TEXTS, "")
 
 
-def test_folders_that_do_not_begin_to_count_anew_have_the_same_part_of_a_list(tmp_path: Path) -> None:
+def test_folders_that_do_not_begin_to_count_again_have_the_same_part_of_a_list(tmp_path: Path) -> None:
     words = folders(tmp_path, {"color": range(4, 7), "motion": range(4, 7)})
     assert listed(tmp_path, words) == {"color": ["d", "e", "f"], "motion": ["d", "e", "f"]}
 
@@ -319,7 +319,7 @@ def test_methods_share_a_list(tmp_path: Path, made: int) -> None:
     assert listed(tmp_path, words) == {"method_a": [*"abcdef"[:made]], "method_b": [*"abcdef"[:made]]}
 
 
-def test_a_folder_that_is_called_after_a_value_in_the_list_has_its_prompts(tmp_path: Path) -> None:
+def test_a_folder_that_is_named_after_a_value_in_the_list_has_its_prompts(tmp_path: Path) -> None:
     words = folders(tmp_path, {"color": range(2), "camera motion": range(4)})
     of = {"Color": TEXTS[:2], "camera_motion": TEXTS[2:]}
     (tmp_path / "p.json").write_text(json.dumps(of))

@@ -27,7 +27,7 @@ from metrics.errors import VideoError
 SIDE = 16
 
 
-def raw_avi(path: Path) -> Path:
+def write_raw_avi(path: Path) -> Path:
     with av.open(str(path), "w") as container:
         stream = container.add_stream("rawvideo", rate=8)
         stream.width = stream.height = SIDE
@@ -37,9 +37,9 @@ def raw_avi(path: Path) -> Path:
     return path
 
 
-def test_a_small_file_that_states_huge_frames_is_refused(tmp_path: Path) -> None:
+def test_a_small_file_that_states_huge_frames_is_rejected(tmp_path: Path) -> None:
     """Its header states 16,384 x 16,384 pixels."""
-    file = raw_avi(tmp_path / "a.avi")
+    file = write_raw_avi(tmp_path / "a.avi")
     content = file.read_bytes()
     for sign in (1, -1):  # rows from the top down have a negative height in the second header
         small, huge = (struct.pack("<ii", side, sign * side) for side in (SIDE, 16_384))
@@ -60,7 +60,7 @@ def test_every_kind_of_video_has_the_limit(tmp_path: Path, name: str, monkeypatc
     elif name == "a.webp":
         picture.save(path, save_all=True, append_images=[Image.new("RGB", (SIDE, SIDE), "red")])
     else:
-        raw_avi(path)
+        write_raw_avi(path)
     assert sum(map(len, read_frames(path))) > 1
     monkeypatch.setattr(sources, "MAX_FRAME_PIXELS", SIDE * SIDE - 1)
     with pytest.raises(VideoError, match="16 x 16 pixels"):
@@ -68,7 +68,7 @@ def test_every_kind_of_video_has_the_limit(tmp_path: Path, name: str, monkeypatc
 
 
 def test_large_frames_come_in_smaller_chunks(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    file = raw_avi(tmp_path / "a.avi")
+    file = write_raw_avi(tmp_path / "a.avi")
     monkeypatch.setattr(reader, "CHUNK_PIXELS", 2 * SIDE * SIDE)
     assert [len(frames) for frames in read_frames(file)] == [2, 2, 1]
     monkeypatch.setattr(reader, "CHUNK_PIXELS", 1)
@@ -76,7 +76,7 @@ def test_large_frames_come_in_smaller_chunks(tmp_path: Path, monkeypatch: pytest
 
 
 @pytest.mark.parametrize("columns", [PROMPT_LIST_SCHEMA, MANIFEST_SCHEMA], ids=["list", "manifest"])
-def test_a_prompt_of_a_megabyte_is_refused_and_a_further_column_of_any_length_is_read(
+def test_a_prompt_of_a_megabyte_is_rejected_and_a_extra_column_of_any_length_is_read(
     tmp_path: Path, columns: object
 ) -> None:
     table, long = tmp_path / "t.csv", "a cat " * 30_000
@@ -105,7 +105,7 @@ def test_many_prompts_that_differ_in_a_number_alone_are_paired_in_seconds() -> N
     assert (found.texts, time.process_time() - began < 30) == (tuple(prompts), True)
 
 
-def test_coloured_cells_without_a_value_cost_nothing(tmp_path: Path) -> None:
+def test_colored_cells_without_a_value_cost_nothing(tmp_path: Path) -> None:
     """One in the far corner of a sheet makes rows of it as long and as many as a sheet can have."""
     openpyxl = pytest.importorskip("openpyxl", reason="the extra `xlsx` is not installed")
     book = openpyxl.Workbook()
@@ -118,7 +118,7 @@ def test_coloured_cells_without_a_value_cost_nothing(tmp_path: Path) -> None:
     assert (row.known, time.process_time() - began < 10) == ({"path": "a.mp4", "prompt": "a cat"}, True)
 
 
-def test_a_large_workbook_is_refused_before_it_is_read(tmp_path: Path) -> None:
+def test_a_large_workbook_is_rejected_before_it_is_read(tmp_path: Path) -> None:
     with zipfile.ZipFile(tmp_path / "m.xlsx", "w", zipfile.ZIP_DEFLATED) as book:
         book.writestr("xl/worksheets/sheet1.xml", bytes(20 * 2**20))
     with pytest.raises(ConfigError, match="the sheets take 20 MiB, but the limit is 16 MiB"):
@@ -132,7 +132,7 @@ def test_a_large_workbook_is_refused_before_it_is_read(tmp_path: Path) -> None:
         (6_000, "a" * 100_000, "unpacks to more than 512 MiB"),
     ],
 )
-def test_a_parquet_file_that_unpacks_to_gigabytes_is_refused(
+def test_a_parquet_file_that_unpacks_to_gigabytes_is_rejected(
     tmp_path: Path, rows: int, text: str, sentence: str
 ) -> None:
     """Equal texts are stored once: such files have some kilobytes."""
@@ -142,12 +142,12 @@ def test_a_parquet_file_that_unpacks_to_gigabytes_is_refused(
         read_table(tmp_path / "p.parquet", PROMPT_LIST_SCHEMA)
 
 
-def test_a_rate_of_many_digits_is_refused_at_once() -> None:
+def test_a_rate_of_many_digits_is_rejected_at_once() -> None:
     with pytest.raises(ConfigError, match="'1e99999999' is not a valid frame rate"):
         parse_frame_rate("1e99999999", "--fps")
 
 
-def test_a_cell_nested_thousands_deep_is_refused_with_its_row(tmp_path: Path) -> None:
+def test_a_cell_nested_thousands_deep_is_rejected_with_its_row(tmp_path: Path) -> None:
     (tmp_path / "m.csv").write_text(f"path,prompts\na.mp4,{'[' * 5000}\n")
     with pytest.raises(ConfigError, match=r"m\.csv, row 2: `prompts`.* \(nested too deeply\)"):
         read_manifest(tmp_path / "m.csv")
@@ -156,7 +156,7 @@ def test_a_cell_nested_thousands_deep_is_refused_with_its_row(tmp_path: Path) ->
 def test_a_dry_run_names_missing_videos_and_shows_both_ends_of_a_long_plan(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    raw_avi(tmp_path / "v0.avi")
+    write_raw_avi(tmp_path / "v0.avi")
     lines = [f"v{number}.avi,cat {number}" for number in range(300)]
     (tmp_path / "m.csv").write_text("\n".join(["path,prompt", *lines]))
     options = ["--metrics", "scuts", "--method", "ours", "--out", str(tmp_path / "out"), "--dry-run"]

@@ -29,13 +29,13 @@ LISTS: dict[str, Callable[[], tuple[str, str]]] = {
 }
 
 
-def prompts_of(found: list[VideoEntry]) -> dict[str, str]:
+def get_prompts_by_stem(found: list[VideoEntry]) -> dict[str, str]:
     return {Path(video.path).stem: video.prompt for video in found}
 
 
 @pytest.mark.parametrize("written", LISTS.values(), ids=LISTS)
 @pytest.mark.parametrize("samples", [1, 2])
-def test_a_list_that_names_its_videos_is_believed(
+def test_a_list_that_names_its_videos_is_trusted(
     tmp_path: Path, written: Callable[[], tuple[str, str]], samples: int
 ) -> None:
     name, text = written()
@@ -45,7 +45,7 @@ def test_a_list_that_names_its_videos_is_believed(
         for sample in range(samples):
             (tmp_path / "ours" / f"{video}{f'_{sample}' * (samples > 1)}.mp4").touch()
     found = collect([str(tmp_path / "ours")], str(tmp_path / name), "")
-    assert {video.split("_")[0]: prompt for video, prompt in prompts_of(found).items()} == OF
+    assert {video.split("_")[0]: prompt for video, prompt in get_prompts_by_stem(found).items()} == OF
     assert {video.seed for video in found} == ({"0", "1"} if samples > 1 else {""})
 
 
@@ -56,7 +56,7 @@ def test_numbers_name_videos_in_a_column_of_ids_alone(tmp_path: Path) -> None:
     listed = [{**entry, "video_id": int(entry["video_id"]) + 1} for entry in entries]
     (tmp_path / "prompts.json").write_text(json.dumps(listed))
     found = collect([str(tmp_path)], "", "")
-    assert prompts_of(found) == {"1": "text a", "2": "text b", "3": "text c"}
+    assert get_prompts_by_stem(found) == {"1": "text a", "2": "text b", "3": "text c"}
 
 
 @pytest.mark.parametrize("column", ["id", "Prompt ID", "index", "Nr.", "#", ""])
@@ -70,7 +70,10 @@ def test_a_list_that_numbers_its_prompts_is_counted_by_its_numbers(tmp_path: Pat
         of = {name.format(number): f"text {'abcdef'[number]}" for number in numbers[1:]}
         for video in of:
             (tmp_path / "ours" / f"{video}.mp4").touch()
-        assert prompts_of(collect([f"{tmp_path}/ours/{video}.mp4" for video in of], f"{tmp_path}/p.csv", "")) == of
+        assert (
+            get_prompts_by_stem(collect([f"{tmp_path}/ours/{video}.mp4" for video in of], f"{tmp_path}/p.csv", ""))
+            == of
+        )
 
 
 @pytest.mark.parametrize(
@@ -88,7 +91,7 @@ def test_which_numbers_of_a_list_count(tmp_path: Path, rows: str) -> None:
     (tmp_path / "ours").mkdir()
     for name in ("0_0", "0_1", "1_0", "1_1", "2_0", "2_1"):
         (tmp_path / "ours" / f"{name}.mp4").touch()
-    found = prompts_of(collect([str(tmp_path / "ours")], str(tmp_path / "p.csv"), ""))
+    found = get_prompts_by_stem(collect([str(tmp_path / "ours")], str(tmp_path / "p.csv"), ""))
     assert found == {f"{n}_{seed}": f"text {'abc'[n]}" for n in range(3) for seed in range(2)}
 
 
@@ -100,7 +103,7 @@ def test_numbers_that_a_list_does_not_have_count_no_lines(tmp_path: Path) -> Non
         collect([str(tmp_path)], str(tmp_path / "p.csv"), "")
 
 
-def test_a_list_that_names_some_videos_only_is_refused(tmp_path: Path) -> None:
+def test_a_list_that_names_some_videos_only_is_rejected(tmp_path: Path) -> None:
     for name in ("x9", "k2", "b7", "other"):
         (tmp_path / f"{name}.mp4").touch()
     (tmp_path / "prompts.json").write_text(json.dumps({f"{name}.mp4": text for name, text in OF.items()}))
@@ -137,13 +140,13 @@ def test_a_list_that_names_the_first_sample_only_must_say_what_names_do(tmp_path
         collect([f"{tmp_path}/ours"], f"{tmp_path}/p.csv", "")
 
 
-def test_a_list_of_videos_beside_that_of_prompts(tmp_path: Path) -> None:
+def test_a_list_of_videos_next_to_that_of_prompts(tmp_path: Path) -> None:
     (tmp_path / "videos").mkdir()
     for name in OF:
         (tmp_path / "videos" / f"{name}.mp4").touch()
     (tmp_path / "prompts.txt").write_text("\n".join(OF.values()))
     (tmp_path / "videos.txt").write_text("\n".join(f"videos/{name}.mp4" for name in OF))
-    assert prompts_of(collect([str(tmp_path / "videos")], str(tmp_path / "prompts.txt"), "")) == OF
+    assert get_prompts_by_stem(collect([str(tmp_path / "videos")], str(tmp_path / "prompts.txt"), "")) == OF
 
 
 def test_a_folder_of_texts_is_a_list(tmp_path: Path) -> None:
@@ -153,7 +156,7 @@ def test_a_folder_of_texts_is_a_list(tmp_path: Path) -> None:
         (tmp_path / "videos" / f"{name}_0.mp4").touch()
         (tmp_path / "texts" / f"{name}.txt").write_text(text)
     found = collect([str(tmp_path / "videos")], str(tmp_path / "texts"), "")
-    assert prompts_of(found) == {f"{name}_0": text for name, text in OF.items()}
+    assert get_prompts_by_stem(found) == {f"{name}_0": text for name, text in OF.items()}
 
 
 FILES = {"wan/1": "rain", "wan/2": "sun", "wan/3": "night", "pika/1": "sun", "pika/2": "night", "pika/3": "rain"}
@@ -168,7 +171,7 @@ FILES = {"wan/1": "rain", "wan/2": "sun", "wan/3": "night", "pika/1": "sun", "pi
         ["file,prompt", *(f"{video}.mp4,{text}" for video, text in reversed(FILES.items()))],
     ],
 )
-def test_the_files_in_a_list_are_believed_before_numbers(tmp_path: Path, lines: list[str]) -> None:
+def test_the_files_in_a_list_are_trusted_before_numbers(tmp_path: Path, lines: list[str]) -> None:
     (tmp_path / "p.csv").write_text("\n".join(lines))
     for video in FILES:
         (tmp_path / video).parent.mkdir(exist_ok=True)
@@ -189,7 +192,7 @@ def test_files_that_videos_began_from_do_not_number_them(tmp_path: Path, column:
     for name in ("1", "2", "3"):
         (tmp_path / "ours" / f"{name}.mp4").touch()
     found = collect([f"{tmp_path}/ours"], f"{tmp_path}/p.csv", "")
-    assert prompts_of(found) == {"1": "rain", "2": "sun", "3": "night"}
+    assert get_prompts_by_stem(found) == {"1": "rain", "2": "sun", "3": "night"}
 
 
 @pytest.mark.parametrize("source", ["source_video,{}.mp4", "gt,{}.mp4", "image,{}.png"])
@@ -204,12 +207,12 @@ def test_what_videos_were_made_from_is_not_taken_for_them(tmp_path: Path, source
         rows.append(f"{file.format(other)},{text},{name}.mp4")
     (tmp_path / "p.csv").write_text("\n".join(rows))
     found = collect([f"{tmp_path}/ours"], f"{tmp_path}/p.csv", "")
-    assert prompts_of(found) == dict(zip(names, ("rain", "sun", "night"), strict=True))
+    assert get_prompts_by_stem(found) == dict(zip(names, ("rain", "sun", "night"), strict=True))
 
 
 @pytest.mark.parametrize("column", ["file,out/{}.mp4", "wan,wan/{}.mp4"])
 @pytest.mark.parametrize("names", [("1", "2"), ("1_0", "1_1", "2_0", "2_1")])
-def test_files_that_may_be_the_videos_or_others_are_refused(
+def test_files_that_may_be_the_videos_or_others_are_rejected(
     tmp_path: Path, column: str, names: tuple[str, ...]
 ) -> None:
     title, file = column.split(",")
@@ -227,7 +230,7 @@ def test_columns_that_give_a_file_different_prompts_are_told_apart_by_its_folder
         (tmp_path / folder).mkdir()
         for name in ("1", "2"):
             (tmp_path / folder / f"{name}.mp4").touch()
-    assert prompts_of(collect([f"{tmp_path}/pika"], f"{tmp_path}/p.csv", "")) == {"1": "sun", "2": "rain"}
+    assert get_prompts_by_stem(collect([f"{tmp_path}/pika"], f"{tmp_path}/p.csv", "")) == {"1": "sun", "2": "rain"}
     with pytest.raises(
         ConfigError,
         match="'1' could have the prompt 'rain' by the names in the list, and 'sun' by the names in the list",
@@ -241,7 +244,7 @@ def test_a_file_may_stand_in_several_rows_of_one_prompt(tmp_path: Path) -> None:
         (tmp_path / f"{name}.mp4").touch()
     rows = ["2.mp4,rain,clip", "2.mp4,rain,mawe", "1.mp4,sun,clip", "1.mp4,sun,mawe"]
     (tmp_path / "p.csv").write_text("\n".join(["file,prompt,metric", *rows]))
-    assert prompts_of(collect([str(tmp_path)], f"{tmp_path}/p.csv", "")) == {"1": "sun", "2": "rain"}
+    assert get_prompts_by_stem(collect([str(tmp_path)], f"{tmp_path}/p.csv", "")) == {"1": "sun", "2": "rain"}
     (tmp_path / "p.csv").write_text("\n".join(["file,prompt,metric", *rows[:3], "1.mp4,night,clip"]))
     with pytest.raises(ConfigError, match=r"could have the prompt 'sun' by|but not '1'"):
         collect([str(tmp_path)], f"{tmp_path}/p.csv", "")
@@ -255,7 +258,7 @@ def test_the_numbers_of_listed_files_are_those_of_prompts(tmp_path: Path, sample
         for sample in samples:
             (tmp_path / f"{name}{sample}.mp4").touch()
     found = collect([str(tmp_path)], f"{tmp_path}/p.json", "")
-    assert {name[:4]: text for name, text in prompts_of(found).items()} == of
+    assert {name[:4]: text for name, text in get_prompts_by_stem(found).items()} == of
 
 
 @pytest.mark.parametrize("name", ["{}.mp4", "wan-{}-s4.mp4"])
@@ -264,7 +267,7 @@ def test_names_in_a_list_may_have_other_capitals_and_marks(tmp_path: Path, name:
     (tmp_path / "p.csv").write_text("title,prompt\n" + "".join(f"{title},{text}\n" for title, text in of.items()))
     for file in ("snow_fox", "night_sea"):
         (tmp_path / name.format(file)).touch()
-    found = prompts_of(collect([str(tmp_path)], f"{tmp_path}/p.csv", ""))
+    found = get_prompts_by_stem(collect([str(tmp_path)], f"{tmp_path}/p.csv", ""))
     assert [*found.values()] == ["rain", "sun"]
     assert "fox" in next(iter(found))
 
@@ -282,42 +285,42 @@ def test_names_that_are_numbers_of_any_column(tmp_path: Path) -> None:
     for seed in (42, 77, 1234):
         (tmp_path / f"{seed}.mp4").touch()
     found = collect([str(tmp_path)], f"{tmp_path}/p.csv", "")
-    assert prompts_of(found) == {"1234": "rain", "42": "sun", "77": "night"}
+    assert get_prompts_by_stem(found) == {"1234": "rain", "42": "sun", "77": "night"}
 
 
 def test_random_words_behind_prompts(tmp_path: Path) -> None:
     for name, end in zip(OF, ("8u3k2", "abcde", "zzy91", "q1w2e"), strict=True):
         (tmp_path / f"{OF[name].replace(' ', '_')}_{end}.mp4").touch()
     found = collect([str(tmp_path)], list(OF.values()), "")
-    assert all(name.startswith(prompt.replace(" ", "_")) for name, prompt in prompts_of(found).items())
+    assert all(name.startswith(prompt.replace(" ", "_")) for name, prompt in get_prompts_by_stem(found).items())
 
 
-def test_a_text_beside_a_video_is_its_prompt(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_caption_file_is_its_prompt(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     for name in ("a", "b", "c"):
         (tmp_path / f"{name}.mp4").touch()
     for name, text in (("a.txt", "a cat\nsleeps\n"), ("b.mp4.txt", "a café"), ("c.json", '{"steps": 20}')):
         (tmp_path / name).write_text(text, "utf-8")
     found = collect([str(tmp_path)], "", "")
-    assert prompts_of(found) == {"a": "a cat sleeps", "b": "a café", "c": ""}
+    assert get_prompts_by_stem(found) == {"a": "a cat sleeps", "b": "a café", "c": ""}
     assert capsys.readouterr().err == "warning: no caption file for c.mp4; scoring without a prompt\n"
-    assert {*prompts_of(collect([f"{tmp_path}/*.mp4"], "a dog", "")).values()} == {"a dog"}
+    assert {*get_prompts_by_stem(collect([f"{tmp_path}/*.mp4"], "a dog", "")).values()} == {"a dog"}
 
 
 @pytest.mark.parametrize(("name", "text"), [("1.json", '{"seed": 4, "prompt": "a cat"}'), ("1.yaml", "prompt: a cat")])
-def test_settings_beside_a_video_hold_its_prompt(tmp_path: Path, name: str, text: str) -> None:
+def test_settings_next_to_a_video_hold_its_prompt(tmp_path: Path, name: str, text: str) -> None:
     (tmp_path / "1.mp4").touch()
     (tmp_path / name).write_text(text)
     found = collect([str(tmp_path)], "", "")
-    assert (prompts_of(found), found[0].paired_by) == ({"1": "a cat"}, "caption files")
+    assert (get_prompts_by_stem(found), found[0].paired_by) == ({"1": "a cat"}, "caption files")
 
 
 @pytest.mark.parametrize(
     "text", ['{"prompt": "a c', "[1, 2, 3]", '{"caption": "a", "text": "b"}', '{"prompt": {"3": 4}}']
 )
-def test_other_data_beside_a_video_is_none_of_its_prompts(tmp_path: Path, text: str) -> None:
+def test_other_data_next_to_a_video_is_none_of_its_prompts(tmp_path: Path, text: str) -> None:
     (tmp_path / "1.mp4").touch()
     (tmp_path / "1.json").write_text(text)
-    assert prompts_of(collect([str(tmp_path)], "", "")) == {"1": ""}
+    assert get_prompts_by_stem(collect([str(tmp_path)], "", "")) == {"1": ""}
 
 
 @pytest.mark.parametrize(
@@ -365,7 +368,7 @@ def test_other_data_beside_a_video_is_none_of_its_prompts(tmp_path: Path, text: 
         ("| # | prompt |\n|---|---|\n| 1 | {} |\n| 2 | {} |", "bars"),
     ],
 )
-def test_marks_around_every_line_are_no_part_of_prompts(
+def test_markup_around_every_line_is_not_part_of_prompts(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], lines: str, said: str
 ) -> None:
     (tmp_path / "p.txt").write_text(lines.format("a cat", "3 dogs"))
@@ -439,7 +442,7 @@ def test_paragraphs_that_an_editor_wrapped_are_one_prompt_each(
         "A cat sleeps.\nThe camera moves closer.\n\nA dog runs.\nIt barks.\n",
     ],
 )
-def test_lines_that_seem_to_go_on_are_refused(tmp_path: Path, text: str) -> None:
+def test_lines_that_seem_to_go_on_are_rejected(tmp_path: Path, text: str) -> None:
     (tmp_path / "p.txt").write_text(text)
     with pytest.raises(ConfigError, match=r"line 2: seems to continue the previous line. Write each prompt on one"):
         read_prompts(str(tmp_path / "p.txt"))
@@ -472,7 +475,10 @@ def test_the_numbers_of_a_part_of_a_list_stay(tmp_path: Path) -> None:
     (tmp_path / "p.txt").write_text("3. a cat\n7. a dog\n")
     (tmp_path / "0007.mp4").touch()
     (tmp_path / "0003.mp4").touch()
-    assert prompts_of(collect([str(tmp_path)], str(tmp_path / "p.txt"), "")) == {"0003": "a cat", "0007": "a dog"}
+    assert get_prompts_by_stem(collect([str(tmp_path)], str(tmp_path / "p.txt"), "")) == {
+        "0003": "a cat",
+        "0007": "a dog",
+    }
 
 
 @pytest.mark.parametrize(
@@ -484,7 +490,7 @@ def test_the_numbers_of_a_part_of_a_list_stay(tmp_path: Path) -> None:
         ("", "contains no prompts"),
     ],
 )
-def test_yaml_that_is_refused(tmp_path: Path, text: str, words: str) -> None:
+def test_yaml_that_is_rejected(tmp_path: Path, text: str, words: str) -> None:
     (tmp_path / "p.yaml").write_text(text)
     with pytest.raises(ConfigError, match=words):
         read_prompts(str(tmp_path / "p.yaml"))

@@ -23,7 +23,7 @@ def write(folder: Path, text: str, name: str = "m.csv") -> Path:
     return path
 
 
-def refusal(path: Path) -> str:
+def read_error_message(path: Path) -> str:
     with pytest.raises(ConfigError) as caught:
         read_manifest(path)
     assert path.name in str(caught.value)
@@ -43,8 +43,9 @@ def test_a_cell_comes_back_as_it_was_written(tmp_path: Path, mark: str, newline:
 
 def test_a_comma_inside_a_text_is_not_taken_for_a_column(tmp_path: Path) -> None:
     row = "path,prompt,method,seed\na.mp4,a cat, running\n"
-    assert "row 2: a field seems to contain an unquoted comma. Enclose fields that contain commas in" in refusal(
-        write(tmp_path, row)
+    assert (
+        "row 2: a field seems to contain an unquoted comma. Enclose fields that contain commas in"
+        in read_error_message(write(tmp_path, row))
     )
 
 
@@ -80,12 +81,12 @@ def test_lines_of_json_end_at_line_feeds_only(tmp_path: Path) -> None:
         ("", "is empty. Add a header with the column names"),
     ],
 )
-def test_what_is_wrong_in_a_table_is_said_with_its_row(tmp_path: Path, text: str, sentence: str) -> None:
-    assert sentence in refusal(write(tmp_path, text))
+def test_what_is_wrong_in_a_table_is_reported_with_its_row(tmp_path: Path, text: str, sentence: str) -> None:
+    assert sentence in read_error_message(write(tmp_path, text))
 
 
 def test_unknown_keys_of_json_are_shown(tmp_path: Path) -> None:
-    said = refusal(write(tmp_path, '[{"Plik": "a.mp4", "Wersja": "Wan"}]', "m.json"))
+    said = read_error_message(write(tmp_path, '[{"Plik": "a.mp4", "Wersja": "Wan"}]', "m.json"))
     assert "entry 1: no column is called `path`" in said
     assert "found 'Plik', 'Wersja'. Rename the path column to `path`" in said
 
@@ -102,22 +103,22 @@ def test_unknown_keys_of_json_are_shown(tmp_path: Path) -> None:
         ("[" * 100_000, "line 1: invalid JSON"),
     ],
 )
-def test_what_is_wrong_in_lines_of_json_is_said_with_its_line(tmp_path: Path, text: str, sentence: str) -> None:
-    assert sentence in refusal(write(tmp_path, text, "m.jsonl"))
+def test_what_is_wrong_in_lines_of_json_is_reported_with_its_line(tmp_path: Path, text: str, sentence: str) -> None:
+    assert sentence in read_error_message(write(tmp_path, text, "m.jsonl"))
 
 
-def test_another_encoding_or_ending_is_said(tmp_path: Path) -> None:
+def test_another_encoding_or_extension_is_reported(tmp_path: Path) -> None:
     (tmp_path / "m.csv").write_bytes("path,prompt\na.mp4,café\n".encode("latin-1"))
-    assert "is not UTF-8 at byte" in refusal(tmp_path / "m.csv")
-    assert "Use a .csv, .tsv," in refusal(write(tmp_path, "path\n", "m.ods"))
-    assert "cannot be read" in refusal(tmp_path / "none.csv")
+    assert "is not UTF-8 at byte" in read_error_message(tmp_path / "m.csv")
+    assert "Use a .csv, .tsv," in read_error_message(write(tmp_path, "path\n", "m.ods"))
+    assert "cannot be read" in read_error_message(tmp_path / "none.csv")
 
 
 def test_handed_manifests() -> None:
     folder = handed("inputs", "manifests")
     rows = read_manifest(folder / "newline.csv")
     assert [row.prompt for row in rows] == ['a red ball,\nthen a "blue" one', "a 😀 cat"]
-    assert "row 2: 3 cells for 2 columns" in refusal(folder / "extra.csv")
+    assert "row 2: 3 cells for 2 columns" in read_error_message(folder / "extra.csv")
     assert [Path(row.path).name for row in read_manifest(folder / "semicolon.csv")] == ["0.mp4"]
 
 
@@ -127,7 +128,7 @@ def test_a_name_that_is_not_utf8_goes_through_json_and_back(tmp_path: Path) -> N
 
 
 @pytest.mark.parametrize("column", ["prompt", "method", "note"])
-def test_half_a_character_is_refused(tmp_path: Path, column: str) -> None:
+def test_a_lone_surrogate_is_rejected(tmp_path: Path, column: str) -> None:
     (tmp_path / "m.jsonl").write_text(json.dumps({"path": "a.mp4", column: "\ud83d"}))
     with pytest.raises(ConfigError, match=f"`{column}` contains invalid Unicode"):
         read_manifest(tmp_path / "m.jsonl")
@@ -138,7 +139,7 @@ def test_half_a_character_is_refused(tmp_path: Path, column: str) -> None:
 SIDE_BY_SIDE = {"rain": ("wan/1.mp4", "pika/1.mp4"), "a cat, a dog": ("wan/2.mp4", "pika/2.mp4")}
 
 
-def placed(file: Path) -> set[tuple[str, str, str]]:
+def read_assignments(file: Path) -> set[tuple[str, str, str]]:
     entries = read_manifest(file)
     return {(entry.method, entry.prompt, str(Path(entry.path).relative_to(file.parent))) for entry in entries}
 
@@ -158,7 +159,7 @@ def test_columns_of_videos_are_models(tmp_path: Path) -> None:
         ("m.json", json.dumps(by_prompt)),
         ("m.json", json.dumps(by_model)),
     ):
-        assert placed(write(tmp_path, text, name)) == expected, text
+        assert read_assignments(write(tmp_path, text, name)) == expected, text
 
 
 @pytest.mark.parametrize(
@@ -169,44 +170,48 @@ def test_columns_of_videos_are_models(tmp_path: Path) -> None:
     ],
 )
 def test_other_files_of_a_video_are_not_scored(tmp_path: Path, value: object) -> None:
-    assert placed(write(tmp_path, json.dumps(value), "m.json")) == {("", "", "a.mp4"), ("", "", "b.mp4")}
+    assert read_assignments(write(tmp_path, json.dumps(value), "m.json")) == {("", "", "a.mp4"), ("", "", "b.mp4")}
 
 
 @pytest.mark.parametrize("source", ["input_video", "source_video", "gt", "reference"])
 def test_what_videos_were_made_from_is_not_scored(tmp_path: Path, source: str) -> None:
-    assert placed(write(tmp_path, f"prompt,{source},ours\nrain,x.mp4,a.mp4\n")) == {("ours", "rain", "a.mp4")}
-    assert placed(write(tmp_path, f"prompt,{source},ours\nrain,x.png,a.mp4\n")) == {("ours", "rain", "a.mp4")}
-    assert placed(write(tmp_path, f"prompt,{source},edited_video\nrain,x.mp4,a.mp4\n")) == {("", "rain", "a.mp4")}
+    assert read_assignments(write(tmp_path, f"prompt,{source},ours\nrain,x.mp4,a.mp4\n")) == {("ours", "rain", "a.mp4")}
+    assert read_assignments(write(tmp_path, f"prompt,{source},ours\nrain,x.png,a.mp4\n")) == {("ours", "rain", "a.mp4")}
+    assert read_assignments(write(tmp_path, f"prompt,{source},edited_video\nrain,x.mp4,a.mp4\n")) == {
+        ("", "rain", "a.mp4")
+    }
 
 
-def test_the_size_of_a_model_is_no_ending_of_a_file(tmp_path: Path) -> None:
+def test_the_size_of_a_model_is_no_extension_of_a_file(tmp_path: Path) -> None:
     of = {model: {text: f"{model}/{text}.mp4" for text in SIDE_BY_SIDE} for model in ("Wan-1.3B", "LTX-0.9B")}
     expected = {(model, text, video) for model, videos in of.items() for text, video in videos.items()}
-    assert placed(write(tmp_path, json.dumps(of), "m.json")) == expected
+    assert read_assignments(write(tmp_path, json.dumps(of), "m.json")) == expected
 
 
 @pytest.mark.parametrize(
     "text",
     ["Wan2.1,Kling AI\nwan/1.mp4,kling/1.mp4\nwan/2.mp4,kling/2.mp4\n", "src/1.mp4,rain,a.mp4\nsrc/2.mp4,sun,b.mp4\n"],
 )
-def test_videos_in_several_columns_without_a_known_name_are_refused(tmp_path: Path, text: str) -> None:
+def test_videos_in_several_columns_without_a_known_name_are_rejected(tmp_path: Path, text: str) -> None:
     """Neither are those of one model prompts of the other's, nor is the first column scored alone."""
-    assert "no column is called `path`" in refusal(write(tmp_path, text))
+    assert "no column is called `path`" in read_error_message(write(tmp_path, text))
 
 
 def test_columns_of_videos_are_seeds_or_prompts_where_rows_say_the_rest(tmp_path: Path) -> None:
     seeds = read_manifest(write(tmp_path, "prompt,seed 0,seed 7\nrain,a.mp4,b.mp4\nsun,c.mp4,failed\n"))
     assert [(entry.prompt, entry.seed) for entry in seeds] == [("rain", "0"), ("sun", "0"), ("rain", "7")]
     prompts = write(tmp_path, "model,rain at sea,sun\nWan,a.mp4,b.mp4\n")
-    assert placed(prompts) == {("Wan", "rain at sea", "a.mp4"), ("Wan", "sun", "b.mp4")}
-    assert "no column is called `path`" in refusal(write(tmp_path, "model,prompt,one,two\nWan,rain,a.mp4,b.mp4\n"))
+    assert read_assignments(prompts) == {("Wan", "rain at sea", "a.mp4"), ("Wan", "sun", "b.mp4")}
+    assert "no column is called `path`" in read_error_message(
+        write(tmp_path, "model,prompt,one,two\nWan,rain,a.mp4,b.mp4\n")
+    )
 
 
 def test_columns_of_videos_may_be_of_a_model_and_a_seed_and_in_its_folder(tmp_path: Path) -> None:
     for model in ("wan", "pika"):
         (tmp_path / model).mkdir()
         (tmp_path / model / "1.mp4").touch()
-    assert placed(write(tmp_path, "prompt,Wan,Pika\nrain,1.mp4,1.mp4\n")) == {
+    assert read_assignments(write(tmp_path, "prompt,Wan,Pika\nrain,1.mp4,1.mp4\n")) == {
         ("Wan", "rain", "wan/1.mp4"),
         ("Pika", "rain", "pika/1.mp4"),
     }
@@ -222,16 +227,16 @@ def test_words_with_links_lead_to_their_videos(tmp_path: Path) -> None:
     book.active["B2"].hyperlink = "wan/1.mp4"
     book.active["B2"].value = "play"
     book.save(tmp_path / "m.xlsx")
-    assert placed(tmp_path / "m.xlsx") == {("Wan", "rain", "wan/1.mp4"), ("Pika", "rain", "pika/1.mp4")}
+    assert read_assignments(tmp_path / "m.xlsx") == {("Wan", "rain", "wan/1.mp4"), ("Pika", "rain", "pika/1.mp4")}
 
 
 def test_a_column_may_name_the_model_of_another_one(tmp_path: Path) -> None:
     """As sheets for judging two videos do, whose sides are drawn by lot."""
     text = "prompt,left,right,left_model,right_model\nrain,a.mp4,b.mp4,Wan,Pika\nsun,c.mp4,d.mp4,Pika,Wan\n"
     expected = {("Wan", "rain", "a.mp4"), ("Pika", "rain", "b.mp4"), ("Pika", "sun", "c.mp4"), ("Wan", "sun", "d.mp4")}
-    assert placed(write(tmp_path, text)) == expected
+    assert read_assignments(write(tmp_path, text)) == expected
     assert (
-        placed(
+        read_assignments(
             write(
                 tmp_path,
                 text.replace("left,right", "Video A,Video B", 1).replace("left_", "a_").replace("right_", "b_"),
@@ -245,7 +250,7 @@ def test_a_column_may_name_the_model_of_another_one(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("root", ["https://a.org/x/", "C:\\Users\\me\\", "/home/me/runs/", "file:///data/", '"runs/'])
-def test_videos_are_found_beside_a_manifest_that_was_written_elsewhere(
+def test_videos_are_found_next_to_a_manifest_that_was_written_elsewhere(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], root: str
 ) -> None:
     names = ["wan/1.mp4", "pika/1.mp4"]
@@ -260,15 +265,15 @@ def test_videos_are_found_beside_a_manifest_that_was_written_elsewhere(
 
 def test_what_is_found_elsewhere_is_no_other_video(tmp_path: Path) -> None:
     links = write(tmp_path, "prompt,Wan,Pika\nrain,https://a.org/wan/1.mp4?x=1,https://a.org/pika/1.mp4\n")
-    assert "is a URL. Download the file into the manifest's folder" in refusal(links)
+    assert "is a URL. Download the file into the manifest's folder" in read_error_message(links)
     (tmp_path / "1.mp4").touch()
-    assert "several paths resolve to the same file" in refusal(links)
+    assert "several paths resolve to the same file" in read_error_message(links)
     assert read_manifest(write(tmp_path, f"path\n{'x' * 400}.mp4\n"))[0].path.endswith("x.mp4")
     missing = read_manifest(write(tmp_path, "path\n1.mp4\nfailed/1.mp4\n"))
     assert [entry.path for entry in missing] == [f"{tmp_path}/1.mp4", f"{tmp_path}/failed/1.mp4"]
 
 
-def test_names_may_lack_their_folder_and_their_ending(tmp_path: Path) -> None:
+def test_names_may_lack_their_folder_and_their_extension(tmp_path: Path) -> None:
     (tmp_path / "videos").mkdir()
     for number in range(2):
         (tmp_path / "videos" / f"{number}.mp4").touch()
@@ -313,7 +318,7 @@ def test_names_come_in_the_order_of_their_numbers(names: list[str]) -> None:
         (["t0.5.png", "t0.25.png", "t1.3.png"], "decimal points or separators"),
     ],
 )
-def test_an_order_that_cannot_be_known_is_said(names: list[str], doubt: str) -> None:
+def test_an_order_that_cannot_be_known_is_reported(names: list[str], doubt: str) -> None:
     assert doubt in natural_order(names).doubt
     assert natural_order(names).names == natural_order(names[::-1]).names
 
@@ -344,5 +349,5 @@ def test_paths_as_people_copy_them(tmp_path: Path, path: str) -> None:
     ("text", "methods"),
     [("path,model_id,Model Name\na.mp4,3,Wan\n", ["Wan"]), ("prompt,2,Pika\nrain,a.mp4,b.mp4\n", ["2", "Pika"])],
 )
-def test_models_beside_numbers(tmp_path: Path, text: str, methods: list[str]) -> None:
+def test_models_next_to_numbers(tmp_path: Path, text: str, methods: list[str]) -> None:
     assert [video.method for video in read_manifest(write(tmp_path, text))] == methods

@@ -42,7 +42,7 @@ LONG = "wan2.1_t2v_14b_480p_steps50_cfg5.0_shift3.0_solver-unipc_teacache_thr0."
         ("Modèle", "Modéle"),
     ],
 )
-def test_different_titles_have_rows_of_their_own(titles: tuple[str, str]) -> None:
+def test_different_titles_have_different_method_names(titles: tuple[str, str]) -> None:
     together = assign_method_names(titles, {})
     assert len({*together.values()}) == 2
     assert all(len(name) <= MAX_NAME_LENGTH for name in together.values())
@@ -52,7 +52,7 @@ def test_different_titles_have_rows_of_their_own(titles: tuple[str, str]) -> Non
     assert assign_method_names(titles, {name: title for title, name in together.items()}) == together
 
 
-def test_a_row_of_an_earlier_release_keeps_its_name() -> None:
+def test_a_model_of_an_earlier_release_keeps_its_name() -> None:
     """Which it had from the letters that were left; `--title` may have given it another title."""
     assert assign_method_names(["方法1", "Modèle"], {"1": "方法1", "mod_le": "Modèle"}) == {
         "方法1": "1",

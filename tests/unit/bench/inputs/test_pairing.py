@@ -13,10 +13,10 @@ from bench.errors import ConfigError
 from bench.inputs.pairing import Pairing, PromptList, VideoNames, pair_videos
 
 Names = Callable[[str, int, int, random.Random], str]
-"""Writes the name of a video from its prompt, the line of the list, the sample and chance."""
+"""Write the name of a video from its prompt, the line of the list, the sample and chance."""
 
 
-def paired(names: Sequence[str], prompts: Sequence[str], ids: Sequence[int] = (), pattern: str = "") -> Pairing:
+def pair_names(names: Sequence[str], prompts: Sequence[str], ids: Sequence[int] = (), pattern: str = "") -> Pairing:
     cells = [{"id": str(number)} for number in ids]
     return pair_videos(VideoNames("ours", tuple(names)), PromptList("list", prompts, cells), pattern)
 
@@ -26,7 +26,7 @@ def stamp(rng: random.Random) -> str:
 
 
 def with_text(cut: int) -> dict[str, Names]:
-    """Returns the schemes that write the first `cut` characters of a prompt."""
+    """Return the schemes that write the first `cut` characters of a prompt."""
     return {
         "text and sample": lambda text, line, sample, rng: f"{text[:cut].replace('/', '')}-{sample}",
         "rank, text, sample, weights": lambda text, line, sample, rng: (
@@ -64,7 +64,7 @@ PROMPTS = st.lists(
 
 
 def written(prompts: Sequence[str], scheme: Names, samples: int, seed: int) -> dict[str, str]:
-    """Returns prompts by the names of their videos, shuffled; a later video replaces one of the same name."""
+    """Return prompts by the names of their videos, shuffled; a later video replaces one of the same name."""
     rng = random.Random(seed)
     files = {scheme(text, line, sample, rng): text for line, text in enumerate(prompts) for sample in range(samples)}
     names = list(files)
@@ -72,10 +72,10 @@ def written(prompts: Sequence[str], scheme: Names, samples: int, seed: int) -> d
     return {name: files[name] for name in names}
 
 
-def wrong(names: Sequence[str], files: dict[str, str], prompts: Sequence[str]) -> list[tuple[str, str]]:
-    """Returns the names that are paired with another prompt; refused ones and those that say nothing are not."""
+def find_mispaired(names: Sequence[str], files: dict[str, str], prompts: Sequence[str]) -> list[tuple[str, str]]:
+    """Return the names that are paired with another prompt; refused ones and those that say nothing are not."""
     try:
-        found = paired(names, prompts)
+        found = pair_names(names, prompts)
     except ConfigError:
         return []
     return [(name, text) for name, text in zip(names, found.texts, strict=True) if files[name] != text]
@@ -88,7 +88,7 @@ def test_no_video_gets_the_prompt_of_another(prompts: list[str], cut: int, data:
     scheme = schemes[data.draw(st.sampled_from(sorted(schemes)))]
     files = written(prompts, scheme, data.draw(st.integers(1, 3)), data.draw(st.integers(0, 99)))
     names = data.draw(st.lists(st.sampled_from(sorted(files)), min_size=1, unique=True))
-    assert wrong(names, files, prompts) == []
+    assert find_mispaired(names, files, prompts) == []
 
 
 def test_a_name_cut_before_a_short_word_can_be_of_every_prompt_that_begins_so() -> None:
@@ -97,7 +97,7 @@ def test_a_name_cut_before_a_short_word_can_be_of_every_prompt_that_begins_so() 
     slugs = ["-".join(text.replace("—", "").split())[:19] for text in prompts]
     assert slugs[1:] == ["a-man-in-red-armor-"] * 2
     with pytest.raises(ConfigError, match="which start with the same words"):
-        paired([f"{slugs[0]}_0", f"{slugs[1]}_0"], prompts)
+        pair_names([f"{slugs[0]}_0", f"{slugs[1]}_0"], prompts)
 
 
 def test_prompts_that_differ_in_marks_or_capitals_only_are_told_apart_where_names_say_them() -> None:
@@ -107,7 +107,7 @@ def test_prompts_that_differ_in_marks_or_capitals_only_are_told_apart_where_name
         "The bund, oil painting",
         f"a boat{' and a boat' * 5}",
     ]
-    found = paired([f"{text.replace(' ', '_')}-0" for text in reversed(prompts)], prompts)
+    found = pair_names([f"{text.replace(' ', '_')}-0" for text in reversed(prompts)], prompts)
     assert found.texts == tuple(reversed(prompts))
 
 
@@ -135,7 +135,7 @@ TEXTS = ["a long road", "this cake is the best", "an owl", *(f"text {letter}" fo
     ],
 )
 def test_names_of_models_and_of_runs_that_are_not_done(names: list[str], count: int, lines: tuple[int, ...]) -> None:
-    assert paired(names, TEXTS[:count]).texts == tuple(TEXTS[line] for line in lines)
+    assert pair_names(names, TEXTS[:count]).texts == tuple(TEXTS[line] for line in lines)
 
 
 @pytest.mark.parametrize(
@@ -156,8 +156,8 @@ def test_what_names_can_say_in_two_ways_is_asked_and_told_by_a_pattern(
         with pytest.raises(
             ConfigError, match=r"describe the file names with --names '.*; or add the file names to the list"
         ):
-            paired(names, TEXTS[:count])
-    found = paired(names, TEXTS[:count], pattern=pattern)
+            pair_names(names, TEXTS[:count])
+    found = pair_names(names, TEXTS[:count], pattern=pattern)
     assert found.texts == tuple(TEXTS[line] for line in lines)
     assert bool(found.seeds and found.seeds[0]) == ("{seed}" in pattern)
 
@@ -174,25 +174,25 @@ def test_what_names_can_say_in_two_ways_is_asked_and_told_by_a_pattern(
 )
 def test_a_pattern_that_does_not_fit(pattern: str, sentence: str) -> None:
     with pytest.raises(ConfigError, match=sentence):
-        paired(["x_1", "x_4"], TEXTS[:3], pattern=pattern)
+        pair_names(["x_1", "x_4"], TEXTS[:3], pattern=pattern)
 
 
 @pytest.mark.parametrize("part", ["gpu", "rank", "worker", "batch", "chunk"])
 @pytest.mark.parametrize(("videos", "numbers"), [(11, []), (12, range(12))])
-def test_numbers_that_every_part_begins_anew(part: str, videos: int, numbers: Sequence[int]) -> None:
+def test_numbers_that_every_part_begins_again(part: str, videos: int, numbers: Sequence[int]) -> None:
     with pytest.raises(ConfigError, match="add the file names to the list"):
-        paired(
+        pair_names(
             [f"{part}{line // 4}_{line % 4}" for line in range(videos)], [f"text {n}" for n in "abcdefghijkl"], numbers
         )
 
 
 def test_a_number_of_a_model_that_a_list_gives_a_prompt() -> None:
     with pytest.raises(ConfigError, match="file names do not identify the prompts"):
-        paired([f"wan2_1_{number:05}" for number in (1, 2, 3)], ["a cat", "a dog", "an owl"], [2, 1, 0])
+        pair_names([f"wan2_1_{number:05}" for number in (1, 2, 3)], ["a cat", "a dog", "an owl"], [2, 1, 0])
 
 
 def test_a_list_that_repeats_its_prompts_has_samples_and_no_batches() -> None:
-    found = paired([f"{line}_{sample}" for line in (0, 1) for sample in (0, 1)], ["a cat", "a dog"] * 2)
+    found = pair_names([f"{line}_{sample}" for line in (0, 1) for sample in (0, 1)], ["a cat", "a dog"] * 2)
     assert found.texts == ("a cat", "a cat", "a dog", "a dog")
 
 
@@ -201,7 +201,7 @@ def test_a_list_that_repeats_its_prompts_has_samples_and_no_batches() -> None:
 @pytest.mark.parametrize("numbers", [[], range(6)])
 def test_a_list_with_a_line_for_each_seed(listed: str, videos: int, numbers: Sequence[int]) -> None:
     prompts = [f"text {letter}" for letter in listed]
-    found = paired([f"{line:03}_{seed}" for line in range(3) for seed in (0, 1)][:videos], prompts, numbers)
+    found = pair_names([f"{line:03}_{seed}" for line in range(3) for seed in (0, 1)][:videos], prompts, numbers)
     assert "".join(text[-1] for text in found.texts) == "aabbcc"[:videos]
 
 
@@ -210,17 +210,17 @@ def test_a_list_that_counts_from_0_and_names_that_count_from_1() -> None:
     with pytest.raises(
         ConfigError, match="could have the prompt 'text b' by the number in their names, from 0, and 'text a'"
     ):
-        paired([f"ComfyUI_{number:05}_" for number in range(1, 7)], prompts, range(12))
+        pair_names([f"ComfyUI_{number:05}_" for number in range(1, 7)], prompts, range(12))
 
 
-def test_numbers_that_every_machine_begins_anew() -> None:
+def test_numbers_that_every_machine_begins_again() -> None:
     with pytest.raises(ConfigError, match="file names do not identify the prompts"):
-        paired(["gpu0_0_seed7", "gpu0_1_seed8", "gpu1_0_seed9", "gpu1_1_seed5"], TEXTS[:4])
+        pair_names(["gpu0_0_seed7", "gpu0_1_seed8", "gpu1_0_seed9", "gpu1_1_seed5"], TEXTS[:4])
 
 
 def test_a_number_tells_apart_prompts_that_begin_alike() -> None:
     prompts = ["a cat on a sofa sleeps", "a cat on a sofa eats", "an owl"]
-    found = paired([f"{line:04}_{text[:15]}_7" for line, text in enumerate(prompts)], prompts)
+    found = pair_names([f"{line:04}_{text[:15]}_7" for line, text in enumerate(prompts)], prompts)
     assert (found.texts, found.seeds) == (tuple(prompts), ("7",) * 3)
 
 
@@ -231,7 +231,7 @@ def test_names_that_are_cut_after_marks_and_digits_were_taken_out() -> None:
         "In 1950, 1960, 1970, 1980: an old man and a dog walk home alone",
     ]
     slugs = ["-".join("".join(c if c.isalpha() else " " for c in text.lower()).split())[:38] for text in prompts]
-    assert paired(slugs, prompts) == Pairing(tuple(prompts), (), "the prompts in their names")
+    assert pair_names(slugs, prompts) == Pairing(tuple(prompts), (), "the prompts in their names")
 
 
 @pytest.mark.parametrize(
@@ -243,23 +243,23 @@ def test_names_that_are_cut_after_marks_and_digits_were_taken_out() -> None:
 )
 def test_the_pattern_that_a_question_shows_is_the_likely_one(names: list[str], pattern: str) -> None:
     with pytest.raises(ConfigError) as question:
-        paired(names, TEXTS[:5])
+        pair_names(names, TEXTS[:5])
     assert f"--names {pattern!r}" in str(question.value)
 
 
 def test_names_may_count_all_lines_of_a_list_that_has_other_ids() -> None:
-    assert paired(["0", "1", "2"], TEXTS[:3], [17, 5, 230]).texts == tuple(TEXTS[:3])
+    assert pair_names(["0", "1", "2"], TEXTS[:3], [17, 5, 230]).texts == tuple(TEXTS[:3])
 
 
 def test_the_line_to_copy_has_the_likeliest_prompt() -> None:
     with pytest.raises(ConfigError, match=r"bedroom\.mp4\|children in a bedroom"):
-        paired(["bedroom", "dog"], ["a dog runs", "children in a bedroom", "bikes in a street"])
+        pair_names(["bedroom", "dog"], ["a dog runs", "children in a bedroom", "bikes in a street"])
 
 
 @pytest.mark.parametrize(("first_batch", "first_index"), [(0, 0), (1, 1), (1, 0)])
 def test_batches_with_a_partial_last_batch_count_the_prompts(first_batch: int, first_index: int) -> None:
     names = [f"{line // 4 + first_batch}_{line % 4 + first_index}" for line in range(10)]
-    assert paired(names, TEXTS).texts == tuple(TEXTS)
+    assert pair_names(names, TEXTS).texts == tuple(TEXTS)
 
 
 @pytest.mark.parametrize(
@@ -276,8 +276,8 @@ def test_batches_with_a_partial_last_batch_count_the_prompts(first_batch: int, f
     ],
 )
 def test_dates_with_times_give_the_order(template: str) -> None:
-    assert paired([template.format(minute) for minute in (0, 2, 5)], TEXTS[:3]).texts == tuple(TEXTS[:3])
+    assert pair_names([template.format(minute) for minute in (0, 2, 5)], TEXTS[:3]).texts == tuple(TEXTS[:3])
 
 
 def test_a_counter_that_continues_from_an_earlier_run_gives_the_order() -> None:
-    assert paired(["video17", "video18", "video19"], TEXTS[:3]).texts == tuple(TEXTS[:3])
+    assert pair_names(["video17", "video18", "video19"], TEXTS[:3]).texts == tuple(TEXTS[:3])

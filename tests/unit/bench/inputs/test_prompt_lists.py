@@ -82,7 +82,7 @@ def test_malformed_lines_are_named(tmp_path: Path, line: str, complaint: str) ->
 
 
 @pytest.mark.parametrize("content", ["", " \n\n"])
-def test_empty_files_are_refused(tmp_path: Path, content: str) -> None:
+def test_empty_files_are_rejected(tmp_path: Path, content: str) -> None:
     file = tmp_path / "empty.txt"
     file.write_text(content)
     with pytest.raises(ConfigError, match="contains no prompts"):
@@ -121,7 +121,7 @@ def test_unknown_names_missing_folders_and_other_encodings(tmp_path: Path) -> No
         ("p.jsonl", '{"text": "a fox", "tags": ["\\udcff"]}\n', "line 1: `tags` contains invalid Unicode"),
     ],
 )
-def test_half_a_character_is_refused(tmp_path: Path, name: str, text: str, words: str) -> None:
+def test_a_lone_surrogate_is_rejected(tmp_path: Path, name: str, text: str, words: str) -> None:
     (tmp_path / name).write_text(text)
     with pytest.raises(ConfigError, match=words):
         load_prompts(str(tmp_path / name))
@@ -134,7 +134,7 @@ def test_fingerprint_sees_words_and_order_and_nothing_else() -> None:
     assert prompts_fingerprint(["\uff41 fox"]) == prompts_fingerprint(["a fox"])  # NFKC: full-width letters
 
 
-def test_the_papers_list_is_recognised_by_content(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_papers_list_is_recognized_by_content(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     file = tmp_path / "whatever.txt"
     file.write_text("a \u201cfox\u201d\nan otter\n")
     paper = module.KnownList(PAPER_LABEL, prompts_fingerprint(['a "fox"', "an otter"]), {}, ())
@@ -144,7 +144,7 @@ def test_the_papers_list_is_recognised_by_content(tmp_path: Path, monkeypatch: p
     assert load_prompts(str(file)).label == "whatever.txt"
 
 
-def test_published_lists_are_recognised_in_part_and_in_any_order(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_published_lists_are_recognized_in_part_and_in_any_order(monkeypatch: pytest.MonkeyPatch) -> None:
     texts = [f"{count} birds" for count in range(40)]
     first = {"3": prompts_fingerprint(["a", "b", "c"])}
     birds = module.KnownList("Birds", prompts_fingerprint([*texts, texts[7]]), {}, module.compute_short_hashes(texts))
@@ -163,7 +163,7 @@ def test_published_lists_are_recognised_in_part_and_in_any_order(monkeypatch: py
     assert module.fingerprint_prompt_list(texts[1:]) == prompts_fingerprint(texts[1:])
 
 
-def test_the_stored_marks_are_those_of_the_lists() -> None:
+def test_the_stored_hashes_are_those_of_the_lists() -> None:
     folder = handed("lists")
     names = {
         "vbench_all_dimension.txt": "VBench",
@@ -186,7 +186,7 @@ def test_a_list_of_files_is_no_list_of_prompts(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("text", ["id\n1\n2\n", "Eingabe\na cat\na dog\n"])
-def test_an_unknown_head_of_one_column_is_no_prompt(tmp_path: Path, text: str) -> None:
+def test_an_unknown_header_of_one_column_is_no_prompt(tmp_path: Path, text: str) -> None:
     (tmp_path / "p.csv").write_text(text)
     with pytest.raises(ConfigError, match="no column is called `prompt`"):
         read_prompts(str(tmp_path / "p.csv"))

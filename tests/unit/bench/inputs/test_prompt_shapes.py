@@ -85,7 +85,7 @@ def test_interactive_lists_are_prompts_that_change(
     assert "prompts change every 10s; set another interval with --switch-every" in capsys.readouterr().err
 
 
-def test_two_texts_in_one_place_are_refused(tmp_path: Path) -> None:
+def test_two_texts_in_one_place_are_rejected(tmp_path: Path) -> None:
     wrong = {"0": "the video '7' already has this `prompt_index`", "last": "`prompt_index` must be an integer"}
     for index, words in wrong.items():
         with pytest.raises(ConfigError, match=f"row 3: {words}"):

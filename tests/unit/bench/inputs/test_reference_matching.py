@@ -15,7 +15,7 @@ def row(name, files, prompt="kite", by_position=("seed",)):
     ]
 
 
-def matched(videos, references):
+def match_names(videos, references):
     pairs = match_references(videos, references)
     return {key.removeprefix("fast/"): partner.removeprefix("base/") for key, partner in pairs.items()}
 
@@ -35,16 +35,16 @@ def matched(videos, references):
     ],
 )
 def test_videos_without_stated_seeds_match_by_name(fast, base, pairs, prompt):
-    assert matched(row("fast", fast, prompt), row("base", base, prompt)) == pairs
+    assert match_names(row("fast", fast, prompt), row("base", base, prompt)) == pairs
 
 
 def test_names_may_contain_the_model():
-    pairs = matched(row("fast", ["kite_0_int4", "kite_2_int4"]), row("base", [f"kite_{n}_bf16" for n in range(3)]))
+    pairs = match_names(row("fast", ["kite_0_int4", "kite_2_int4"]), row("base", [f"kite_{n}_bf16" for n in range(3)]))
     assert pairs == {"kite_0_int4": "kite_0_bf16", "kite_2_int4": "kite_2_bf16"}
 
 
 def test_stated_seeds_outrank_names():
-    assert matched(row("fast", ["a", "b"], by_position=()), row("base", ["b", "a"], by_position=())) == {
+    assert match_names(row("fast", ["a", "b"], by_position=()), row("base", ["b", "a"], by_position=())) == {
         "a": "b",
         "b": "a",
     }
@@ -53,24 +53,24 @@ def test_stated_seeds_outrank_names():
 def test_the_only_video_of_a_prompt_matches_unless_samples_may_be_lost():
     fast = row("fast", ["kite_x"])
     base = row("base", ["kite_y"])
-    assert matched(fast, base) == {"kite_x": "kite_y"}
-    assert matched(fast, [*base, *row("base", ["tram_x", "tram_y"], "tram")]) == {}
+    assert match_names(fast, base) == {"kite_x": "kite_y"}
+    assert match_names(fast, [*base, *row("base", ["tram_x", "tram_y"], "tram")]) == {}
 
 
 def test_prompts_that_follow_from_the_order_do_not_outrank_names():
     def in_order(name, files):
         return [row(name, [file], f"prompt {line}", ("prompt", "seed"))[0] for line, file in enumerate(files)]
 
-    assert matched(in_order("fast", "acd"), in_order("base", "abc")) == {"a": "a"}
+    assert match_names(in_order("fast", "acd"), in_order("base", "abc")) == {"a": "a"}
 
 
 def test_counted_seeds_in_records_of_earlier_releases_do_not_pair():
     fast = row("fast", ["a", "c"], by_position=None)
-    assert matched(fast, row("base", ["a", "b", "c"], by_position=None)) == {"a": "a", "c": "c"}
+    assert match_names(fast, row("base", ["a", "b", "c"], by_position=None)) == {"a": "a", "c": "c"}
 
 
 def test_folders_of_frames_keep_the_dots_in_their_names():
     def folders(name):
         return [replace(video, path=video.path.removesuffix(".mp4")) for video in row(name, ["cfg7.0", "cfg7.5"], "")]
 
-    assert matched(folders("fast"), folders("base")) == {"cfg7.0": "cfg7.0", "cfg7.5": "cfg7.5"}
+    assert match_names(folders("fast"), folders("base")) == {"cfg7.0": "cfg7.0", "cfg7.5": "cfg7.5"}

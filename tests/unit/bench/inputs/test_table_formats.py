@@ -45,8 +45,8 @@ HEADS: dict[str, Callable[[Rows], Rows]] = {
 }
 
 
-def some_rows(chance: random.Random) -> Rows:
-    """Returns rows whose cells hold whatever stands in prompts."""
+def make_random_rows(chance: random.Random) -> Rows:
+    """Return rows whose cells hold whatever stands in prompts."""
     texts = [" ".join(chance.sample(PIECES, chance.randint(1, 3))) for _ in range(chance.randint(1, 4))]
     methods = chance.choice([["Ours", "Theirs, v2"], [""]])
     return [[f"{n}/a.mp4", text, chance.choice(methods), str(n)] for n, text in enumerate(texts)]
@@ -61,7 +61,7 @@ def test_text(tmp_path: Path) -> None:
     encodings = ("utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be")
     for separator, encoding, newline, head in product(",;\t|", encodings, ("\n", "\r\n", "\r"), HEADS):
         for ending in (".csv", ".tsv", ".txt"):
-            rows = some_rows(chance)
+            rows = make_random_rows(chance)
             text = io.StringIO(newline="")
             quoting = csv.QUOTE_MINIMAL if newline != "\r" and ending != ".tsv" else csv.QUOTE_ALL
             csv.writer(text, delimiter=separator, lineterminator=newline, quoting=quoting).writerows(HEADS[head](rows))
@@ -90,7 +90,7 @@ def test_json(tmp_path: Path) -> None:
     for form, encoding, newline, ending in product(
         JSON, ("utf-8", "utf-8-sig", "utf-16"), ("\n", "\r\n"), (".json", ".jsonl")
     ):
-        rows = some_rows(chance)
+        rows = make_random_rows(chance)
         text = JSON[form]([dict(zip(FIELDS, row, strict=True)) for row in rows]).replace("\n", newline)
         (tmp_path / f"m{ending}").write_bytes(text.encode(encoding))
         assert read_back(tmp_path / f"m{ending}") == rows, (form, encoding, newline, ending)
@@ -100,7 +100,7 @@ def test_workbooks(tmp_path: Path) -> None:
     openpyxl = pytest.importorskip("openpyxl", reason="the extra `xlsx` is not installed")
     chance = random.Random(29)
     for head, as_numbers in product(HEADS, (True, False)):
-        rows = some_rows(chance)
+        rows = make_random_rows(chance)
         book = openpyxl.Workbook()
         for row in HEADS[head](rows):
             book.active.append([int(cell) if as_numbers and cell.isdigit() else cell for cell in row])

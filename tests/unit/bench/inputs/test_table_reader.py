@@ -231,14 +231,14 @@ def test_rows_as_data_sets_and_spreadsheets_on_the_web_export_them(tmp_path: Pat
 
 
 @pytest.mark.parametrize("text", ['a.mp4,"a cat, a dog"\nb.mp4,rain in May', "a cat, a dog;a.mp4\nrain in May;b.mp4\n"])
-def test_a_table_without_a_head(tmp_path: Path, text: str) -> None:
+def test_a_table_without_a_header(tmp_path: Path, text: str) -> None:
     assert known(save(tmp_path, text)) == [
         {"path": "a.mp4", "prompt": "a cat, a dog"},
         {"path": "b.mp4", "prompt": "rain in May"},
     ]
 
 
-def test_prompts_of_joined_cells(tmp_path: Path) -> None:
+def test_prompts_of_merged_cells(tmp_path: Path) -> None:
     """Groups of one size are joined cells; a prompt that is missing here and there is not known."""
     text = "path,prompt\na.mp4,a cat\nb.mp4,\nc.mp4,a dog\nd.mp4,\n"
     assert [row.get("prompt") for row in known(save(tmp_path, text))] == ["a cat", "a cat", "a dog", "a dog"]
@@ -274,7 +274,7 @@ def test_a_quote_inside_a_text(tmp_path: Path, cell: str, prompt: str) -> None:
 
 
 @pytest.mark.parametrize("cell", ['"a "red" ball, then a blue one"', '"a cat'])
-def test_quotes_that_leave_a_doubt_are_refused(tmp_path: Path, cell: str) -> None:
+def test_quotes_that_leave_a_doubt_are_rejected(tmp_path: Path, cell: str) -> None:
     with pytest.raises(ConfigError, match=r"row 2: invalid CSV .*a quote inside a field must be doubled"):
         known(save(tmp_path, f"path,prompt\na.mp4,{cell}\n"))
 
@@ -297,7 +297,7 @@ def test_json_that_was_typed_by_hand(tmp_path: Path, text: str) -> None:
 @pytest.mark.parametrize(
     ("name", "text"), [("m.csv", "path,promt\na.mp4,a cat\n"), ("m.jsonl", '{"path": "a.mp4", "promt": "a cat"}\n')]
 )
-def test_a_slip_in_a_name_is_said(tmp_path: Path, capsys: pytest.CaptureFixture[str], name: str, text: str) -> None:
+def test_a_typo_in_a_name_is_reported(tmp_path: Path, capsys: pytest.CaptureFixture[str], name: str, text: str) -> None:
     assert known(save(tmp_path, text, name)) == [{"path": "a.mp4"}]
     assert "read 'promt' as an extra column, not as `prompt`" in capsys.readouterr().err
 

@@ -59,7 +59,7 @@ def test_videos_get_the_prompts_that_their_files_store(requeued, prompts):
 @pytest.mark.parametrize(
     ("prompts", "names"), [(PROMPTS, "*"), (PROMPTS[:1], ""), (["snow falls", "a candle", "a boat"], "")]
 )
-def test_a_pairing_that_contradicts_the_files_is_refused(requeued, prompts, names):
+def test_a_pairing_that_contradicts_the_files_is_rejected(requeued, prompts, names):
     with pytest.raises(ConfigError, match="the file states that it was generated from"):
         collect(["videos"], prompts, "", names=names)
 
