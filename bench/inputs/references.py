@@ -12,7 +12,7 @@ A video's position in its folder never decides, because one lost video would shi
 Example:
     >>> def videos(folder, names):
     ...     return [
-    ...         Identity(f"{folder}/{name}", folder, "a kite", seed, f"/{folder}/{name}.mp4", ("seed",))
+    ...         VideoIdentity(f"{folder}/{name}", folder, "a kite", seed, f"/{folder}/{name}.mp4", ("seed",))
     ...         for seed, name in enumerate(names)
     ...     ]
     >>> match_references(videos("fast", "ac"), videos("base", "abc"))

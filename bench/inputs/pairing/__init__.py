@@ -12,7 +12,7 @@ A pattern such as `--names 'rank{_}-{n}-{seed}_ema'` replaces these rules (`by_p
 
 Example:
     >>> names = ("rank1-2-0", "rank0-0-0", "rank1-1-0")
-    >>> pair(Videos("ours", names), Listing("list", ["a cat", "a dog", "an owl"])).texts
+    >>> pair_videos(VideoNames("ours", names), PromptList("list", ["a cat", "a dog", "an owl"])).texts
     ('an owl', 'a cat', 'a dog')
 """
 
