@@ -28,7 +28,7 @@ from bench.planning.scoring_settings import build_profile_metrics
 from bench.store.records import Record, StoredScore
 from bench.store.run_info import SCHEMA, RunInfo, external_method_info
 from bench.validation.markdown import markdown_table
-from bench.validation.measuring import on_cores
+from bench.validation.measuring import run_in_parallel
 from bench.validation.severity_sweep import STRENGTHS
 from generators.mini.faults import STRENGTH_UNITS, Fault, FaultyClip, add_noise
 from generators.mini.grammar import caption, random_scene
@@ -135,7 +135,11 @@ def main() -> None:
         VideoSpec(scene, SEEDS, fault) for scene in range(SCENES) for fault in faults
     ]  # a seed that no sound one has
     scores = dict(
-        zip(videos, on_cores([partial(render_and_score, video) for video in videos], options.workers), strict=True)
+        zip(
+            videos,
+            run_in_parallel([partial(render_and_score, video) for video in videos], options.workers),
+            strict=True,
+        )
     )
     rows = {}
     for fault in (NO_FAULT, *faults):

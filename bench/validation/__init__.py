@@ -18,16 +18,16 @@ import pandas as pd
 
 from bench.config.provenance import installed_version
 from bench.errors import StoreError
-from bench.validation.cuts import PAN_SPEEDS, cut_rows, cut_table
-from bench.validation.figures import draw_dose_figures
-from bench.validation.flow_error import flow_rows, flow_table
-from bench.validation.invariances import change_rows, change_table
-from bench.validation.measuring import Rows, measured
-from bench.validation.metrics_under_test import estimators, instruments
-from bench.validation.pages import MEASURED_WITH, Tables, write_pages
+from bench.validation.cuts import PAN_SPEEDS, measure_cuts, summarize_cuts
+from bench.validation.figures import save_severity_figures
+from bench.validation.flow_error import measure_flow_error, summarize_flow_errors
+from bench.validation.invariances import measure_invariance, summarize_invariance
+from bench.validation.measuring import Rows, collect_rows
+from bench.validation.metrics_under_test import create_metrics, find_flow_estimators
+from bench.validation.pages import RECORDED_PACKAGES, Tables, write_pages
 from bench.validation.results import FULL, QUICK, Counts, ValidationResults, summary
-from bench.validation.severity_sweep import dose_rows
-from bench.validation.verdicts import answers
+from bench.validation.severity_sweep import sweep_severities
+from bench.validation.verdicts import classify_responses
 
 __all__ = ["FULL", "QUICK", "Counts", "ValidationResults", "run_validation", "summary"]
 
@@ -61,30 +61,33 @@ def run_validation(
     def measure(title: str, tasks: Sequence[Callable[[], Rows]]) -> pd.DataFrame:
         if say is not None:
             say(f"Measuring {title}")
-        return measured(title, tasks, workers)
+        return collect_rows(title, tasks, workers)
 
     scenes = [
-        partial(dose_rows, instruments(network=scene < counts.network_scenes), scene) for scene in range(counts.scenes)
+        partial(sweep_severities, create_metrics(network=scene < counts.network_scenes), scene)
+        for scene in range(counts.scenes)
     ]
     clips = [
-        partial(flow_rows, name, weights, clip)
-        for name, weights in estimators().items()
+        partial(measure_flow_error, name, weights, clip)
+        for name, weights in find_flow_estimators().items()
         for clip in range(counts.flow_clips)
     ]
-    cuts = [partial(cut_rows, "place", video) for video in range(counts.cut_videos)]
-    cuts += [partial(cut_rows, "any", video) for video in range(math.ceil(counts.cut_videos / 4))]
+    cuts = [partial(measure_cuts, "place", video) for video in range(counts.cut_videos)]
+    cuts += [partial(measure_cuts, "any", video) for video in range(math.ceil(counts.cut_videos / 4))]
     for kind in ("pan", "whip"):
-        cuts += [partial(cut_rows, kind, video, speed) for speed in PAN_SPEEDS for video in range(counts.pan_videos)]
-    changes = [partial(change_rows, instruments(), video) for video in range(counts.invariance_videos)]
+        cuts += [
+            partial(measure_cuts, kind, video, speed) for speed in PAN_SPEEDS for video in range(counts.pan_videos)
+        ]
+    changes = [partial(measure_invariance, create_metrics(), video) for video in range(counts.invariance_videos)]
 
     doses = measure("faults", scenes)
     tables = Tables(
-        answers=answers(doses),
-        flow=flow_table(measure("optical flow", clips)),
-        cuts=cut_table(measure("cuts and pans", cuts)),
-        changes=change_table(measure("harmless changes", changes)),
+        answers=classify_responses(doses),
+        flow=summarize_flow_errors(measure("optical flow", clips)),
+        cuts=summarize_cuts(measure("cuts and pans", cuts)),
+        changes=summarize_invariance(measure("harmless changes", changes)),
     )
-    draw_dose_figures(doses, tables.answers, out)
+    save_severity_figures(doses, tables.answers, out)
     write_pages(tables, out, quick=counts.scenes < FULL.scenes)
-    versions = {name: installed_version(name) or "missing" for name in MEASURED_WITH}
+    versions = {name: installed_version(name) or "missing" for name in RECORDED_PACKAGES}
     return ValidationResults(counts, (), tables.flow, tables.cuts, tables.answers, tables.changes, versions)

@@ -20,18 +20,18 @@ from metrics.flow.estimators import load_estimator
 from metrics.flow.resizing import resize_frames
 from metrics.flow.warping import pair_numbers
 
-PAIRS = 4
+PAIRS_PER_CLIP = 4
 """Consecutive frame pairs per clip."""
 
-WARPS = ("its flow", "true flow", "no flow")
+WARP_COLUMNS = ("its flow", "true flow", "no flow")
 """Columns with the warp error along a flow, grey levels squared."""
 
 
-def flow_rows(estimator: str, weights: str, clip: int) -> Rows:
+def measure_flow_error(estimator: str, weights: str, clip: int) -> Rows:
     """Returns the errors of an estimator, means over consecutive pairs of a clip.
 
     These are the end-point error over all pixels at `FLOW_SIZE`, over those that are `visible` in both frames and over
-    the `occluded` others, the error of saying that `nothing moves`, and `WARPS`.
+    the `occluded` others, the error of saying that `nothing moves`, and `WARP_COLUMNS`.
 
     Args:
         estimator: its name.
@@ -40,21 +40,21 @@ def flow_rows(estimator: str, weights: str, clip: int) -> Rows:
     """
     rng = np.random.default_rng([128, clip])
     world, start = Clip(random_scene(rng, two_things=0.4), int(rng.integers(2**31))), int(rng.integers(0, 200))
-    frames = resize_frames(world.render(start, start + PAIRS + 1), FLOW_SIZE)
-    truth = [world.flow(start + pair, size=FLOW_SIZE) for pair in range(PAIRS)]
+    frames = resize_frames(world.render(start, start + PAIRS_PER_CLIP + 1), FLOW_SIZE)
+    truth = [world.flow(start + pair, size=FLOW_SIZE) for pair in range(PAIRS_PER_CLIP)]
     true, hidden = (torch.from_numpy(np.stack(part)) for part in zip(*truth, strict=True))
     stream = load_estimator(estimator, weights).stream()
     found = torch.cat([pair.flow for pair in (*stream.push(frames), *stream.flush())])
     error = (found - true).norm(dim=1)
     errors = {"all": error, "visible": error[~hidden], "occluded": error[hidden], "nothing moves": true.norm(dim=1)}
     seen = torch.where(hidden[:, None], torch.nan, true)  # hidden pixels go nowhere, so that they claim no cell
-    for name, flow in zip(WARPS, (found, seen, torch.zeros_like(true)), strict=True):
+    for name, flow in zip(WARP_COLUMNS, (found, seen, torch.zeros_like(true)), strict=True):
         errors[name] = pair_numbers(frames[:-1], frames[1:], flow).warp_error
     means = {name: float(values.mean()) for name, values in errors.items()}
     return [{"estimator": estimator, "background": world.scene.background, **means}]
 
 
-def flow_table(rows: pd.DataFrame) -> pd.DataFrame:
+def summarize_flow_errors(rows: pd.DataFrame) -> pd.DataFrame:
     """Returns the means of every estimator, and its error in the median clip, the worst one, and on each background."""
     clips = rows.groupby("estimator", sort=False)
     spread = clips["all"].agg(["size", "median", "max"]).set_axis(["clips", "median clip", "worst clip"], axis=1)

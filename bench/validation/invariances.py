@@ -18,7 +18,7 @@ import pandas as pd
 
 from bench.validation.measuring import Rows
 from bench.validation.metrics_under_test import MEASUREMENTS
-from bench.validation.severity_sweep import DOSE_CHUNK, DOSE_FRAMES, SEAMS, drawn_scene
+from bench.validation.severity_sweep import CHUNK_FRAMES, SEAMS, SWEEP_FRAMES, sample_scene
 from generators.api import Frames
 from generators.mini.faults import Fault, FaultyClip
 from generators.mini.grammar import caption
@@ -33,7 +33,7 @@ SCALES = (2, 4)
 CRFS = (10, 18, 23, 28, 35)
 """Constant rate factors of H.264, from hardly visible to poor; 23 is the encoder's default."""
 
-CODED_SCALE = 4
+ENCODING_SCALE = 4
 """Factor by which frames are enlarged before coding: at 64 pixels, a codec's blocks are half as large as an object."""
 
 TOLERANCES = {
@@ -52,33 +52,35 @@ TOLERANCES = {
 }
 """Largest harmless move of readings that may be zero or lie near one, in their unit."""
 
-LARGER, CODED = 0.1, 0.25
+UPSCALING_TOLERANCE, ENCODING_TOLERANCE = 0.1, 0.25
 """The same for all others, as a share of their value."""
 
-KINDS = (
+VIDEO_FAULTS = (
     Fault("freeze", 0.0),
     Fault("cut", 1.0, 32),
-    Fault("freeze", 12, DOSE_CHUNK),
-    Fault("seam", 8, DOSE_CHUNK, DOSE_CHUNK),
+    Fault("freeze", 12, CHUNK_FRAMES),
+    Fault("seam", 8, CHUNK_FRAMES, CHUNK_FRAMES),
 )
 """Faults of the videos, in turn: none, a cut, a frozen span, seams. So no metric is constant."""
 
 
-def change_rows(metrics: Mapping[str, Metric], video: int) -> Rows:
+def measure_invariance(metrics: Mapping[str, Metric], video: int) -> Rows:
     """Returns the readings of one video before and after every change, and the share by which they may move."""
-    scene, seed = drawn_scene(256, video)
-    frames = FaultyClip(scene, seed, KINDS[video % len(KINDS)], DOSE_FRAMES).render(0, DOSE_FRAMES)
-    changes = [(f"{scale} times larger", LARGER, enlarged(frames, scale)) for scale in SCALES]
-    changes += [(f"H.264 at CRF {crf}", CODED, coded(enlarged(frames, CODED_SCALE), crf)) for crf in CRFS]
-    before = _read(metrics, caption(scene), frames)
+    scene, seed = sample_scene(256, video)
+    frames = FaultyClip(scene, seed, VIDEO_FAULTS[video % len(VIDEO_FAULTS)], SWEEP_FRAMES).render(0, SWEEP_FRAMES)
+    changes = [(f"{scale} times larger", UPSCALING_TOLERANCE, upscale(frames, scale)) for scale in SCALES]
+    changes += [
+        (f"H.264 at CRF {crf}", ENCODING_TOLERANCE, reencode(upscale(frames, ENCODING_SCALE), crf)) for crf in CRFS
+    ]
+    before = _measure(metrics, caption(scene), frames)
     return [
         {"change": change, "reading": name, "share": share, "before": before[name], "after": after}
         for change, share, changed in changes
-        for name, after in _read(metrics, caption(scene), changed).items()
+        for name, after in _measure(metrics, caption(scene), changed).items()
     ]
 
 
-def change_table(rows: pd.DataFrame) -> pd.DataFrame:
+def summarize_invariance(rows: pd.DataFrame) -> pd.DataFrame:
     """Returns how far readings move, and whether the median move is tolerated; none may flip to or from undefined."""
     relative = ~rows.reading.isin(TOLERANCES)
     moves = rows.assign(
@@ -93,13 +95,13 @@ def change_table(rows: pd.DataFrame) -> pd.DataFrame:
     return table.assign(holds=(table.flips == 0) & ~(table["median"] > table.tolerance))
 
 
-def enlarged(frames: Frames, scale: int) -> Frames:
+def upscale(frames: Frames, scale: int) -> Frames:
     """Returns frames [T, scale * H, scale * W, 3], bicubic."""
     size = (scale * frames.shape[2], scale * frames.shape[1])
     return np.stack([np.asarray(cv2.resize(f, size, interpolation=cv2.INTER_CUBIC), np.uint8) for f in frames])
 
 
-def coded(frames: Frames, crf: int) -> Frames:
+def reencode(frames: Frames, crf: int) -> Frames:
     """Returns the frames after H.264 in the usual colour format (4:2:0), decoded as any file is."""
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder) / "coded.mp4"
@@ -119,7 +121,7 @@ def write_h264(path: Path, frames: Frames, crf: int = 23) -> None:
         container.mux(stream.encode())
 
 
-def _read(metrics: Mapping[str, Metric], text: str, frames: Frames) -> dict[str, float]:
+def _measure(metrics: Mapping[str, Metric], text: str, frames: Frames) -> dict[str, float]:
     scorer = VideoScorer(metrics, text, FPS)
     scorer.update(frames)
     scores = scorer.compute(SEAMS)

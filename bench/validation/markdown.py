@@ -23,7 +23,7 @@ def markdown_table(table: pd.DataFrame, form: str = "g") -> str:
     return "\n".join([head, "|---" * len(rows[0]) + "|", *body])
 
 
-def page(template: str, **values: object) -> str:
+def render_page(template: str, **values: object) -> str:
     """Returns the text of a template, with one empty line between its parts where it leaves some out."""
     templates = Environment(
         autoescape=False,  # noqa: S701 - Markdown of our own texts

@@ -25,13 +25,13 @@ Rows = list[dict[str, object]]
 Result = TypeVar("Result")
 
 
-def measured(title: str, tasks: Sequence[Callable[[], Rows]], workers: int = 0) -> pd.DataFrame:
-    """Returns the rows of all tasks, in order, behind a progress bar with a title; see `on_cores`."""
-    done = track_progress(on_cores(tasks, workers), title, len(tasks))
+def collect_rows(title: str, tasks: Sequence[Callable[[], Rows]], workers: int = 0) -> pd.DataFrame:
+    """Returns the rows of all tasks, in order, behind a progress bar with a title; see `run_in_parallel`."""
+    done = track_progress(run_in_parallel(tasks, workers), title, len(tasks))
     return pd.DataFrame([row for rows in done for row in rows])
 
 
-def on_cores(tasks: Sequence[Callable[[], Result]], workers: int = 0) -> Iterator[Result]:
+def run_in_parallel(tasks: Sequence[Callable[[], Result]], workers: int = 0) -> Iterator[Result]:
     """Yields the result of every task, in order.
 
     Args:
@@ -43,11 +43,11 @@ def on_cores(tasks: Sequence[Callable[[], Result]], workers: int = 0) -> Iterato
         yield from map(operator.call, tasks)
         return
     spawn = multiprocessing.get_context("spawn")  # torch does not survive a fork
-    with ProcessPoolExecutor(workers, mp_context=spawn, initializer=_one_thread) as pool:
+    with ProcessPoolExecutor(workers, mp_context=spawn, initializer=_use_one_thread) as pool:
         yield from pool.map(operator.call, tasks)
 
 
-def _one_thread() -> None:
+def _use_one_thread() -> None:
     import cv2
     import torch
 

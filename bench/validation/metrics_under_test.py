@@ -39,7 +39,7 @@ class Measurement:
         title: for people.
         better: which way is good.
         part: entry of `Score.parts`; empty for the value.
-        tool: which of the `instruments` gives the score.
+        tool: which of the `create_metrics` gives the score.
         least: smallest change that matters, in its unit; 0 to measure by the spread of videos without a fault alone.
         drift: name in `metrics.aggregation.drift.DRIFTS`, applied to the mean luma of the frames; empty for none.
     """
@@ -62,7 +62,7 @@ class Measurement:
         """Returns the number, NaN where it is undefined."""
         score = scores[self.tool]
         value = score.parts.get(self.part) if self.part else score.value
-        value = _drift_of_luma(score, self.drift) if self.drift else value
+        value = _compute_luma_drift(score, self.drift) if self.drift else value
         return float(value) if isinstance(value, int | float) and math.isfinite(value) else math.nan
 
 
@@ -83,17 +83,17 @@ def _list_measurements() -> tuple[Measurement, ...]:
 MEASUREMENTS = _list_measurements()
 """The rows of the table that shows how each metric responds to each corruption."""
 
-READINGS = {reading.name: reading for reading in MEASUREMENTS}
+MEASUREMENTS_BY_NAME = {reading.name: reading for reading in MEASUREMENTS}
 
 
-def _drift_of_luma(score: Score, name: str) -> float | None:
+def _compute_luma_drift(score: Score, name: str) -> float | None:
     """Returns the size of a drift of the mean luma, in percent of the range, or relative where the definition is."""
     luma = [100 * (value or 0.0) for value in score.series["luma"]]
     drift = DRIFTS[name].read(lambda start, stop: mean_or_none(luma[start:stop]), len(luma), FPS)
     return None if drift is None else abs(drift)
 
 
-def instruments(network: bool = False) -> dict[str, Metric]:
+def create_metrics(network: bool = False) -> dict[str, Metric]:
     """Create the metrics under validation, by `Measurement.tool`. Toy models replace the pretrained ones.
 
     A metric whose optional package is not installed is skipped.
@@ -120,7 +120,7 @@ def instruments(network: bool = False) -> dict[str, Metric]:
     return metrics
 
 
-def estimators() -> dict[str, str]:
+def find_flow_estimators() -> dict[str, str]:
     """Returns the flow estimators whose weights are on this machine, with these weights."""
     found = {"dis": "", "mini": str(resolve_weights(RAFT))}
     for entry in weights_table():

@@ -34,7 +34,7 @@ DRIFTS: Mapping[str, frozenset[Kind]] = MappingProxyType(
 """Kinds of slow changes, whose first frame no eye can tell."""
 
 
-def is_known(clip: str, kind: Kind, frame: int, slack: int) -> bool:
+def is_labelled_break(clip: str, kind: Kind, frame: int, slack: int) -> bool:
     """Returns whether a clip breaks in this way, jumps no more than some frames away."""
     if kind in DRIFTS.get(clip, ()):
         return True

@@ -25,13 +25,13 @@ from generators.mini.renderer import FPS
 from metrics.api import Metric, Score
 from metrics.scoring import VideoScorer
 
-DOSE_FRAMES = 64
+SWEEP_FRAMES = 64
 """Frames of a video: four chunks of 16."""
 
-DOSE_CHUNK = 16
+CHUNK_FRAMES = 16
 """Frames to a chunk; its joins are declared to the seam metric in all videos, faulty there or not."""
 
-SEAMS = tuple(range(DOSE_CHUNK, DOSE_FRAMES, DOSE_CHUNK))
+SEAMS = tuple(range(CHUNK_FRAMES, SWEEP_FRAMES, CHUNK_FRAMES))
 
 STRENGTHS: Mapping[str, tuple[float, ...]] = MappingProxyType(
     {
@@ -57,7 +57,7 @@ STOP_FRAMES = 128
 """Frames of a video that stops: its first five seconds have to move, and its last five to stand."""
 
 
-def dose_rows(metrics: Mapping[str, Metric], scene: int, kinds: Sequence[str] = tuple(STRENGTHS)) -> Rows:
+def sweep_severities(metrics: Mapping[str, Metric], scene: int, kinds: Sequence[str] = tuple(STRENGTHS)) -> Rows:
     """Returns the readings of one scene: by fault, without it (dose 0) and at every strength.
 
     Args:
@@ -68,7 +68,7 @@ def dose_rows(metrics: Mapping[str, Metric], scene: int, kinds: Sequence[str] = 
     sound, rows = _score(metrics, scene, Fault("freeze", 0.0)), Rows()
     for kind in kinds:
         scores = {0.0: _score(metrics, scene, Fault(kind, 0.0)) if kind == "stop" else sound}
-        scores |= {dosed: _score(metrics, scene, dose(kind, dosed)) for dosed in STRENGTHS[kind]}
+        scores |= {dosed: _score(metrics, scene, create_fault(kind, dosed)) for dosed in STRENGTHS[kind]}
         rows += [
             {"reading": reading.name, "fault": kind, "scene": scene, "dose": dosed, "value": reading.of(score)}
             for reading in MEASUREMENTS
@@ -78,22 +78,22 @@ def dose_rows(metrics: Mapping[str, Metric], scene: int, kinds: Sequence[str] = 
     return rows
 
 
-def dose(kind: str, strength: float) -> Fault:
+def create_fault(kind: str, strength: float) -> Fault:
     """Returns a fault at its place in the video: the second chunk, all seams, or the middle."""
     if kind == "seam":
-        return Fault(kind, strength, at=DOSE_CHUNK, every=DOSE_CHUNK)
-    return Fault(kind, strength, at=DOSE_FRAMES // 2 if kind in ("cut", "return") else DOSE_CHUNK)
+        return Fault(kind, strength, at=CHUNK_FRAMES, every=CHUNK_FRAMES)
+    return Fault(kind, strength, at=SWEEP_FRAMES // 2 if kind in ("cut", "return") else CHUNK_FRAMES)
 
 
-def drawn_scene(measurement: int, number: int) -> tuple[Scene, int]:
+def sample_scene(measurement: int, number: int) -> tuple[Scene, int]:
     """Returns one scene of a measurement, and its seed; every measurement has scenes of its own."""
     rng = np.random.default_rng([measurement, number])
     return random_scene(rng, two_things=0.4), int(rng.integers(2**31))
 
 
 def _score(metrics: Mapping[str, Metric], number: int, fault: Fault) -> dict[str, Score]:
-    scene, seed = drawn_scene(64, number)
-    num_frames = DOSE_FRAMES
+    scene, seed = sample_scene(64, number)
+    num_frames = SWEEP_FRAMES
     if fault.kind == "stop":  # many scenes hardly move, so that nothing could stop
         num_frames, camera = STOP_FRAMES, "pans left"
         scene = replace(
@@ -102,4 +102,4 @@ def _score(metrics: Mapping[str, Metric], number: int, fault: Fault) -> dict[str
     scorer = VideoScorer(metrics, caption(scene), FPS)
     for frames in FaultyClip(scene, seed, fault, num_frames).stream():
         scorer.update(frames)
-    return scorer.compute(range(DOSE_CHUNK, num_frames, DOSE_CHUNK))
+    return scorer.compute(range(CHUNK_FRAMES, num_frames, CHUNK_FRAMES))

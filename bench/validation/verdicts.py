@@ -14,22 +14,22 @@ from typing import NamedTuple
 import numpy as np
 import pandas as pd
 
-from bench.validation.metrics_under_test import READINGS, Measurement
+from bench.validation.metrics_under_test import MEASUREMENTS_BY_NAME, Measurement
 
-MONOTONE = 0.8
+MONOTONE_CORRELATION = 0.8
 """Median Spearman correlation from which on an answer counts as monotone: one swap of neighbours in six gives 0.94."""
 
-WEAK = 0.5
+WEAK_CORRELATION = 0.5
 """Median correlation below which a metric does not respond."""
 
-MOST = 0.9
+MIN_WORSE_FRACTION = 0.9
 """Share of scenes in which the strongest dose must score worse than the clip without a fault."""
 
-FAINT = 0.1
+MIN_EFFECT_SIZE = 0.1
 """Change at the strongest dose, in quartile ranges of the clips without a fault, below which a response is faint."""
 
 
-class Answer(NamedTuple):
+class Response(NamedTuple):
     """The answer of a reading to a fault.
 
     Attributes:
@@ -53,44 +53,50 @@ class Answer(NamedTuple):
     undefined: float
 
 
-def answers(doses: pd.DataFrame) -> pd.DataFrame:
-    """Returns the `Answer` of every reading to every fault, from the rows of `dose_rows`."""
+def classify_responses(doses: pd.DataFrame) -> pd.DataFrame:
+    """Returns the `Response` of every reading to every fault, from the rows of `dose_rows`."""
     rows = []
-    for name in (name for name in READINGS if name in set(doses.reading)):
+    for name in (name for name in MEASUREMENTS_BY_NAME if name in set(doses.reading)):
         for fault, own in doses[doses.reading == name].groupby("fault", sort=False):
             curves = own.pivot(index="scene", columns="dose", values="value")
-            rows.append({"reading": name, "fault": fault, **answer(curves, READINGS[name])._asdict()})
+            rows.append(
+                {"reading": name, "fault": fault, **classify_response(curves, MEASUREMENTS_BY_NAME[name])._asdict()}
+            )
     return pd.DataFrame(rows)
 
 
-def answer(curves: pd.DataFrame, reading: Measurement) -> Answer:
+def classify_response(curves: pd.DataFrame, reading: Measurement) -> Response:
     """Returns the answer in a row per scene and a column per dose, the first without the fault."""
     sign = 1 if reading.better == "lower" else -1
     badness = sign * curves.astype(float)
     sound = badness.iloc[:, 0]
     rises = badness.iloc[:, 1:].sub(sound, axis=0)
     shares = np.heaviside(rises.fillna(0), 0.5).mean().tolist()
-    threshold = next((place for place in range(len(shares)) if min(shares[place:]) >= MOST), -1)
-    rho, worse, rise = badness.apply(_correlation, axis=1).median(), shares[-1], rises.iloc[:, -1].dropna().median()
+    threshold = next((place for place in range(len(shares)) if min(shares[place:]) >= MIN_WORSE_FRACTION), -1)
+    rho, worse, rise = (
+        badness.apply(_rank_correlation, axis=1).median(),
+        shares[-1],
+        rises.iloc[:, -1].dropna().median(),
+    )
     spread = sound.quantile(0.75) - sound.quantile(0.25)
     size = rise / spread if spread > 0 else math.nan
     undefined = badness.iloc[:, -1].isna().mean()
 
-    monotone = rho >= MONOTONE and worse >= MOST
-    small = abs(rise) < reading.least or abs(size) < FAINT
+    monotone = rho >= MONOTONE_CORRELATION and worse >= MIN_WORSE_FRACTION
+    small = abs(rise) < reading.least or abs(size) < MIN_EFFECT_SIZE
     rules = {
         "undefined": undefined > 0.5,
         "faint": monotone and small,
         "sees": monotone,
-        "blind": small or abs(rho) < WEAK,
-        "detects": threshold >= 0 and rho >= WEAK,
-        "rewards": rho <= -MONOTONE and 1 - worse >= MOST,
+        "blind": small or abs(rho) < WEAK_CORRELATION,
+        "detects": threshold >= 0 and rho >= WEAK_CORRELATION,
+        "rewards": rho <= -MONOTONE_CORRELATION and 1 - worse >= MIN_WORSE_FRACTION,
     }
     verdict = next((word for word, holds in rules.items() if holds), "in part")
-    return Answer(len(curves), verdict, rho, worse, sign * rise, size, threshold, undefined)
+    return Response(len(curves), verdict, rho, worse, sign * rise, size, threshold, undefined)
 
 
-def _correlation(curve: pd.Series[float]) -> float:
+def _rank_correlation(curve: pd.Series[float]) -> float:
     """Returns Spearman's correlation of the defined values with their places; 0 where they do not vary.
 
     Source: Spearman, The proof and measurement of association between two things, Am. J. Psychol. 15 (1904).

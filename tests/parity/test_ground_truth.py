@@ -5,11 +5,11 @@ import pandas as pd
 import pytest
 import torch
 
-from bench.validation.cuts import PAN_SPEEDS, cut_rows
-from bench.validation.flow_error import flow_rows
-from bench.validation.invariances import KINDS, coded, enlarged
-from bench.validation.metrics_under_test import RAFT, instruments
-from bench.validation.severity_sweep import SEAMS, dose_rows
+from bench.validation.cuts import PAN_SPEEDS, measure_cuts
+from bench.validation.flow_error import measure_flow_error
+from bench.validation.invariances import VIDEO_FAULTS, reencode, upscale
+from bench.validation.metrics_under_test import RAFT, create_metrics
+from bench.validation.severity_sweep import SEAMS, sweep_severities
 from generators.mini.faults import Fault, FaultyClip
 from generators.mini.grammar import parse
 from generators.mini.renderer import FPS, Clip
@@ -18,13 +18,13 @@ from metrics.continuity.scuts import SceneCuts
 from metrics.flow.warping import pair_numbers
 from metrics.scoring import VideoScorer
 
-METRICS = instruments()
+METRICS = create_metrics()
 SCENE = parse("a striped red square sliding left and right on sand, the camera pans left")
 
 
 def mean_flow_errors(estimator, weights, clips):
     """Return the mean errors of an estimator by reading."""
-    rows = [row for clip in range(clips) for row in flow_rows(estimator, weights, clip)]
+    rows = [row for clip in range(clips) for row in measure_flow_error(estimator, weights, clip)]
     return pd.DataFrame(rows).mean(numeric_only=True)
 
 
@@ -51,14 +51,14 @@ def test_true_integer_flow_has_no_warp_error():
 
 
 def test_hard_cuts_are_found_on_the_right_frame():
-    cuts = pd.DataFrame([row for video in range(30) for row in cut_rows("place", video)]).sum()
+    cuts = pd.DataFrame([row for video in range(30) for row in measure_cuts("place", video)]).sum()
     assert cuts.true == 60
     assert cuts.right >= 0.95 * max(cuts.true, cuts.found)
 
 
 @pytest.mark.parametrize("speed", PAN_SPEEDS)
 def test_fast_pans_raise_no_alarm(speed):
-    assert [row["found"] for video in range(3) for row in cut_rows("pan", video, speed)] == [0] * 3
+    assert [row["found"] for video in range(3) for row in measure_cuts("pan", video, speed)] == [0] * 3
 
 
 def compute_scores(fault, num_frames=64):
@@ -82,14 +82,16 @@ def test_freezing_is_seen_by_stillness_and_not_by_the_warp_error():
 
 
 def test_warp_error_increases_with_flicker():
-    errors = [row["value"] for row in dose_rows(METRICS, 2, kinds=("flicker",)) if row["reading"] == "warp_error"]
+    errors = [
+        row["value"] for row in sweep_severities(METRICS, 2, kinds=("flicker",)) if row["reading"] == "warp_error"
+    ]
     assert errors == sorted(errors)
 
 
 def test_lossy_compression_does_not_move_cuts():
-    scene, fault = SCENE, KINDS[1]
+    scene, fault = SCENE, VIDEO_FAULTS[1]
     frames = FaultyClip(scene, 7, fault, 64).render(0, 64)
-    for video in (frames, coded(enlarged(frames, 4), 28)):
+    for video in (frames, reencode(upscale(frames, 4), 28)):
         accumulator = SceneCuts().begin("", FPS)
         accumulator.update(video)
         assert accumulator.compute().series["cuts"] == [32.0]

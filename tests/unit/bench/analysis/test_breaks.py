@@ -16,7 +16,7 @@ from bench.reporting import write_report
 from bench.store.ffv1 import VideoWriter
 from bench.store.records import StoredScore
 from bench.store.store import Store
-from bench.validation.breaks import found_in
+from bench.validation.breaks import detect_toy_breaks
 from generators.mini.faults import Fault, FaultyClip, add_noise
 from generators.mini.grammar import parse
 from metrics.api import MetricInfo
@@ -48,34 +48,34 @@ def kinds(found: Sequence[Break]) -> dict[str, int]:
     ids=lambda value: value.kind if isinstance(value, Fault) else "",
 )
 def test_an_injected_artifact_is_found_at_its_frame(fault: Fault, kind: str, frame: int) -> None:
-    found = kinds(found_in(frames_of(fault), ""))
+    found = kinds(detect_toy_breaks(frames_of(fault), ""))
     assert bool(found) == bool(kind)
     assert not kind or abs(found[kind] - frame) <= 5
 
 
 def test_blur_that_saturates_is_found_at_its_onset() -> None:
     """The width of its edges grows no further, and the line that was fitted began too early."""
-    found = kinds(found_in(frames_of(Fault("blur", 4.0, at=16)), ""))
+    found = kinds(detect_toy_breaks(frames_of(Fault("blur", 4.0, at=16)), ""))
     assert abs(found["sharpness"] - 19) <= 4
 
 
 def test_noise_that_grows_is_found() -> None:
     growing = 4 * np.clip((np.arange(64) - 15) / 48, 0, 1)
-    assert abs(kinds(found_in(add_noise(frames_of(Fault("freeze", 0.0)), growing, 5), ""))["noise"] - 16) <= 5
+    assert abs(kinds(detect_toy_breaks(add_noise(frames_of(Fault("freeze", 0.0)), growing, 5), ""))["noise"] - 16) <= 5
 
 
 def test_a_gradual_subject_change_is_found_at_its_onset() -> None:
     scene = parse("a striped purple square standing still on sand, the camera pans left")
     sound, other = (FaultyClip(scene, 5, Fault("identity", share, at=16), 64).render(0, 64) for share in (0.0, 0.6))
-    assert abs(kinds(found_in(other, "a square"))["identity"] - 16) <= 4
-    assert "identity" not in kinds(found_in(sound, "a square"))
+    assert abs(kinds(detect_toy_breaks(other, "a square"))["identity"] - 16) <= 4
+    assert "identity" not in kinds(detect_toy_breaks(sound, "a square"))
 
 
 def test_motion_in_a_short_video_is_not_a_drift() -> None:
     """In three seconds a zoom changes the contrast as much as a fault would: one movement fills the video."""
     scene = parse("a blue square standing still and a red cross spinning on snow, the camera zooms in and out")
     frames = FaultyClip(scene, 5, Fault("freeze", 0.0), 240).render(0, 240)
-    assert [found for start in range(0, 240, 24) for found in found_in(frames[start : start + 24], "")] == []
+    assert [found for start in range(0, 240, 24) for found in detect_toy_breaks(frames[start : start + 24], "")] == []
 
 
 def test_hue_wraparound_is_not_a_cut() -> None:
@@ -138,8 +138,8 @@ def test_a_weak_drift_is_found_despite_camera_motion() -> None:
     sound, brighter = (
         FaultyClip(scene, 5, Fault("exposure", grey_levels, at=16), 64).render(0, 64) for grey_levels in (0.0, 8.0)
     )
-    assert kinds(found_in(sound, "")) == {}
-    assert abs(kinds(found_in(brighter, ""))["exposure"] - 16) <= 5
+    assert kinds(detect_toy_breaks(sound, "")) == {}
+    assert abs(kinds(detect_toy_breaks(brighter, ""))["exposure"] - 16) <= 5
 
 
 def test_panning_to_a_brighter_area_is_not_a_drift() -> None:
@@ -147,7 +147,7 @@ def test_panning_to_a_brighter_area_is_not_a_drift() -> None:
     place = 80 + 0.25 * x + 30 * np.sin(x / 11) * np.cos(y / 9)
     levels = np.stack([place[:, 2 * at : 2 * at + 128] for at in range(60)])
     assert levels[-1].mean() > levels[0].mean() + 25
-    assert kinds(found_in(np.repeat(levels[..., None], 3, axis=3).astype(np.uint8), "")) == {}
+    assert kinds(detect_toy_breaks(np.repeat(levels[..., None], 3, axis=3).astype(np.uint8), "")) == {}
 
 
 @pytest.mark.parametrize(("share", "found"), [(0.5, {}), (0.7, {"exposure": 20})])

@@ -13,7 +13,7 @@ from bench.analysis.temporal.sampled_subject import MAX_SAMPLES, SubsampledSubje
 from bench.analysis.temporal.single_video import score_and_find_breaks
 from bench.store.records import StoredScore
 from bench.store.store import Store
-from bench.validation.breaks import found_in
+from bench.validation.breaks import detect_toy_breaks
 from bench.validation.subject_change import cross_validate
 from generators.mini.faults import Fault, FaultyClip
 from generators.mini.grammar import parse
@@ -92,12 +92,12 @@ def test_a_change_of_tone_in_the_same_scene_is_one_flash(clean, length, gain, of
     frames = clean.copy()
     changed = (frames[40 : 40 + length] - clean[40].mean()) * gain + clean[40].mean() + offset
     frames[40 : 40 + length] = changed.clip(0, 255)
-    assert [event for event in events(found_in(frames, "")) if event[0] in ("cut", "flash")] == [("flash", 40)]
+    assert [event for event in events(detect_toy_breaks(frames, "")) if event[0] in ("cut", "flash")] == [("flash", 40)]
 
 
 def test_another_scene_is_still_a_cut():
     frames = FaultyClip(SCENE, 5, Fault("cut", 1.0, at=40), 64).render(0, 64)
-    assert ("cut", 40) in events(found_in(frames, ""))
+    assert ("cut", 40) in events(detect_toy_breaks(frames, ""))
 
 
 def test_the_flash_in_a_real_video_is_not_a_cut():

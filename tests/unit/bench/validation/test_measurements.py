@@ -10,15 +10,15 @@ import pytest
 from click.testing import CliRunner
 
 from bench.cli import cli
-from bench.validation.cuts import CUT_FRAMES, KINDS, cut_rows, cut_table, random_cuts
-from bench.validation.figures import draw_dose_figures
-from bench.validation.flow_error import WARPS, flow_table
-from bench.validation.invariances import change_rows, change_table, coded, enlarged
-from bench.validation.measuring import measured
+from bench.validation.cuts import CUT_FRAMES, VIDEO_KINDS, measure_cuts, sample_cuts, summarize_cuts
+from bench.validation.figures import save_severity_figures
+from bench.validation.flow_error import WARP_COLUMNS, summarize_flow_errors
+from bench.validation.invariances import measure_invariance, reencode, summarize_invariance, upscale
+from bench.validation.measuring import collect_rows
 from bench.validation.metrics_under_test import MEASUREMENTS
 from bench.validation.pages import Tables, write_pages
-from bench.validation.severity_sweep import STRENGTHS, dose, dose_rows
-from bench.validation.verdicts import answers
+from bench.validation.severity_sweep import STRENGTHS, create_fault, sweep_severities
+from bench.validation.verdicts import classify_responses
 from generators.mini.faults import STRENGTH_UNITS
 from metrics import BUILT_IN
 from metrics.aggregation.drift import DRIFTS
@@ -41,14 +41,14 @@ def test_every_metric_and_every_fault_has_its_place():
     for kind, strengths in STRENGTHS.items():
         assert len(strengths) == 5
         assert list(strengths) == sorted(set(strengths))
-        assert [dose(kind, s).strength for s in strengths] == list(strengths)
+        assert [create_fault(kind, s).strength for s in strengths] == list(strengths)
 
 
 @pytest.mark.parametrize("count", range(5))
 def test_random_cuts_respect_the_shortest_scene(count):
     rng = np.random.default_rng(count)
     for _ in range(50):
-        cuts = random_cuts(rng, count)
+        cuts = sample_cuts(rng, count)
         edges = np.array([0, *cuts, CUT_FRAMES])
         assert len(cuts) == count
         assert np.diff(edges).min() >= MIN_SCENE_LEN
@@ -57,19 +57,19 @@ def test_random_cuts_respect_the_shortest_scene(count):
 
 def test_precision_and_recall_count_exact_frames():
     videos = pd.DataFrame([(2, 1, 1), (0, 1, 0), (1, 1, 0)], columns=["true", "found", "right"])
-    (found,) = cut_table(videos.assign(kind="place", speed=1.0, videos=1)).itertuples()
+    (found,) = summarize_cuts(videos.assign(kind="place", speed=1.0, videos=1)).itertuples()
     assert (found.videos, found.true, found.found, found.right) == (3, 3, 3, 1)
     assert found.precision == found.recall == found.F1 == pytest.approx(1 / 3)
 
 
 def test_the_detector_is_asked_about_the_same_video_every_time():
-    assert cut_rows("place", 3) == cut_rows("place", 3)
-    assert cut_rows("place", 3)[0]["true"] == 3
+    assert measure_cuts("place", 3) == measure_cuts("place", 3)
+    assert measure_cuts("place", 3)[0]["true"] == 3
 
 
 def test_a_scene_is_measured_at_every_dose():
     metrics = {"stillness": Stillness(flow=""), "scuts": SceneCuts()}
-    found = pd.DataFrame(dose_rows(metrics, 1, kinds=("freeze",))).set_index("reading")
+    found = pd.DataFrame(sweep_severities(metrics, 1, kinds=("freeze",))).set_index("reading")
     frozen = found.value["stillness"].to_numpy()
     sound = frozen[0]  # some pairs rest in the sound video, too
     assert frozen[1:] - sound == pytest.approx(100 / 63 * np.array(STRENGTHS["freeze"]), abs=4)
@@ -77,7 +77,7 @@ def test_a_scene_is_measured_at_every_dose():
 
 
 def test_what_moves_stops_for_as_long_as_the_dose_says():
-    rows = pd.DataFrame(dose_rows({"stillness": Stillness(flow="")}, 1, kinds=("stop",))).set_index("reading")
+    rows = pd.DataFrame(sweep_severities({"stillness": Stillness(flow="")}, 1, kinds=("stop",))).set_index("reading")
     frozen = rows.value["stillness"].to_numpy()
     assert frozen == pytest.approx(100 / 127 * np.array([0, *STRENGTHS["stop"]]), abs=4)
 
@@ -92,27 +92,27 @@ def test_what_moves_stops_for_as_long_as_the_dose_says():
 )
 def test_comparison_of_scores_counts_flips_and_uses_the_median(reading, pairs, median, flips, holds):
     rows = pd.DataFrame(pairs, columns=["before", "after"]).assign(change="larger", reading=reading, share=0.1)
-    (found,) = change_table(rows).itertuples()
+    (found,) = summarize_invariance(rows).itertuples()
     assert (found.median, found.flips, found.holds) == (pytest.approx(median, rel=1e-3), flips, holds)
 
 
 def test_no_harmless_change_moves_a_cut():
-    rows = pd.DataFrame(change_rows({"scuts": SceneCuts()}, video=1))
+    rows = pd.DataFrame(measure_invariance({"scuts": SceneCuts()}, video=1))
     assert rows.before.tolist() == rows.after.tolist() == [1.0] * 7
 
 
 def test_coding_loses_little_and_more_at_a_higher_crf():
     pattern = (128 + 100 * np.sin(np.arange(64) / 6))[None, :, None, None] * np.ones((4, 1, 64, 3))
     frames = pattern.astype(np.uint8)
-    good, poor = (coded(frames, crf).astype(float) for crf in (10, 45))
+    good, poor = (reencode(frames, crf).astype(float) for crf in (10, 45))
     assert good.shape == frames.shape
     assert np.abs(good - frames).mean() < 3 < 100
     assert np.abs(good - frames).mean() < np.abs(poor - frames).mean()
-    assert enlarged(frames, 2).shape == (4, 128, 128, 3)
+    assert upscale(frames, 2).shape == (4, 128, 128, 3)
 
 
 def test_rows_come_in_order():
-    assert measured("", [partial(list, [{"n": n}]) for n in (3, 1, 2)], workers=1).n.tolist() == [3, 1, 2]
+    assert collect_rows("", [partial(list, [{"n": n}]) for n in (3, 1, 2)], workers=1).n.tolist() == [3, 1, 2]
 
 
 MEASURED = tuple(reading.name for reading in MEASUREMENTS if reading.name not in ("clip", "mawe_mini"))
@@ -126,12 +126,16 @@ def write_synthetic(folder, names=MEASURED):
         values = [1.0, 2.0, *[np.nan] * 4] if (name, fault) == ("mawe", "freeze") else np.cumsum(rng.random(6))
         rows += [(name, fault, scene, *pair) for pair in zip((0.0, *STRENGTHS[fault]), values, strict=True)]
     doses = pd.DataFrame(rows, columns=["reading", "fault", "scene", "dose", "value"])
-    flow = {"estimator": ["dis"], "background": "sand", "all": 0.5, **dict.fromkeys(WARPS, 9.0)}
-    cuts = {"kind": [*KINDS], "speed": 2.0, "videos": 1, "true": [1, 1, 0, 0], "found": 1, "right": [1, 1, 0, 0]}
+    flow = {"estimator": ["dis"], "background": "sand", "all": 0.5, **dict.fromkeys(WARP_COLUMNS, 9.0)}
+    cuts = {"kind": [*VIDEO_KINDS], "speed": 2.0, "videos": 1, "true": [1, 1, 0, 0], "found": 1, "right": [1, 1, 0, 0]}
     changes = {"change": ["H.264 at CRF 35"], "reading": "mawe", "share": 0.25, "before": 1.0, "after": 1.4}
-    others = flow_table(pd.DataFrame(flow)), cut_table(pd.DataFrame(cuts)), change_table(pd.DataFrame(changes))
-    tables = Tables(answers(doses), *others)
-    draw_dose_figures(doses, tables.answers, folder)
+    others = (
+        summarize_flow_errors(pd.DataFrame(flow)),
+        summarize_cuts(pd.DataFrame(cuts)),
+        summarize_invariance(pd.DataFrame(changes)),
+    )
+    tables = Tables(classify_responses(doses), *others)
+    save_severity_figures(doses, tables.answers, folder)
     write_pages(tables, folder, quick=True)
 
 

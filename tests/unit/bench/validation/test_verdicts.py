@@ -4,8 +4,8 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from bench.validation.metrics_under_test import READINGS
-from bench.validation.verdicts import answer
+from bench.validation.metrics_under_test import MEASUREMENTS_BY_NAME
+from bench.validation.verdicts import classify_response
 
 LOWER, HIGHER = "mawe", "background"
 """Readings of either direction without a smallest change that matters."""
@@ -13,7 +13,7 @@ LOWER, HIGHER = "mawe", "background"
 
 def answer_of(curves, reading=LOWER):
     """Returns the answer to a fault from one curve per scene, without a fault first."""
-    return answer(pd.DataFrame(curves), READINGS[reading])
+    return classify_response(pd.DataFrame(curves), MEASUREMENTS_BY_NAME[reading])
 
 
 def test_any_increasing_answer_has_the_rank_correlation_one():
