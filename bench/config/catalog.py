@@ -290,7 +290,7 @@ def load_plugin_file(file: str) -> tuple[list[Plugin[MethodInfo]], list[Plugin[M
         if isinstance(info, MetricInfo)
     ]
     if not methods and not metrics:
-        raise PluginError(f"plugin {file}: has no class with @method or @metric; see docs/adding-a-method.md")
+        raise PluginError(f"plugin {file}: has no class with @method or @metric; see docs/extend/method.md")
     required = [(plugin.cls, "generate") for plugin in methods] + [
         (plugin.cls, name) for plugin in metrics for name in ("begin", "window")
     ]

@@ -1,4 +1,4 @@
-"""How often `compare --fail-if-worse` fails without a reason, and how often it sees a fault: docs/regression-gate.md.
+"""Measure the false alarm rate and power of `compare --fail-if-worse`, for docs/guides/regression-gate.md.
 
 The model is the miniature world itself, whose videos differ in their seeds alone, or in a fault of known strength; they
 are scored with the profile `gate`. Every comparison draws its prompts, and for each of them two different seeds.

@@ -71,8 +71,8 @@ def failed_checks(tmp_path: Path, source: str) -> dict[str, str]:
 def test_example_method_and_metric_in_the_guide_pass_all_checks(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    text = (ROOT / "docs" / "adding-a-method.md").read_text(encoding="utf-8")
-    _, method, metric = re.findall(r"```python\n(.*?)```", text, flags=re.DOTALL)
+    text = "".join((ROOT / "docs/extend" / page).read_text(encoding="utf-8") for page in ("method.md", "metric.md"))
+    method, metric = re.findall(r"```python\n(.*?)```", text, flags=re.DOTALL)
     for name, source, checks in (("drift", method, 6), ("brightness", metric, 7)):
         assert len(source.splitlines()) <= 40
         file = tmp_path / f"{name}.py"
@@ -90,10 +90,10 @@ def test_example_method_and_metric_in_the_guide_pass_all_checks(
 def test_example_persistent_program_in_the_guide_passes_all_checks(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    text = (ROOT / "docs" / "adding-a-method.md").read_text(encoding="utf-8")
-    program, profile = re.findall(r"```(?:python|toml)\n(.*?)```", text.partition("### A program that")[2], re.DOTALL)[
-        :2
-    ]
+    text = (ROOT / "docs/extend/external-program.md").read_text(encoding="utf-8")
+    program, profile = re.findall(
+        r"```(?:python|toml)\n(.*?)```", text.partition("## Keep the program loaded")[2], re.DOTALL
+    )[:2]
     monkeypatch.chdir(tmp_path)
     Path("serve.py").write_text(program)
     Path("served.toml").write_text(profile.replace('"python"', f'"{sys.executable}"'))

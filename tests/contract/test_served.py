@@ -218,7 +218,7 @@ class CausalInferencePipeline(torch.nn.Module):
 
 
 def test_driver_script_in_the_guide_keeps_self_forcing_loaded(tmp_path: Path) -> None:
-    text = (REPOSITORY / "docs/modern-systems.md").read_text("utf-8").partition("## Programs")[2]
+    text = (REPOSITORY / "docs/extend/external-program.md").read_text("utf-8").partition("## Example: Self-Forcing")[2]
     driver, profile = re.findall(r"```(?:python|toml)\n(.*?)```", text, re.DOTALL)[:2]
     clone = tmp_path / "clone"
     for name, content in {**FAKE_CLONE, "serve_forcing.py": driver}.items():

@@ -15,8 +15,10 @@ from bench.config.catalog import strip_description
 from tests.support import tiny_modern
 
 ROOT = Path(__file__).resolve().parents[2]
-GUIDE = (ROOT / "docs" / "adding-a-method.md").read_text(encoding="utf-8")
-SECTION, PROGRAM = re.findall(r"```toml\n(.*?)```", GUIDE, flags=re.DOTALL)[:2]
+SECTION, PROGRAM = (
+    re.findall(r"```toml\n(.*?)```", (ROOT / "docs/extend" / page).read_text(encoding="utf-8"), flags=re.DOTALL)[0]
+    for page in ("diffusers-pipeline.md", "external-program.md")
+)
 
 pytestmark = [pytest.mark.filterwarnings("ignore"), pytest.mark.slow]
 

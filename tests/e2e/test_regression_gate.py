@@ -21,7 +21,7 @@ from tests.conftest import REPOSITORY
 from tests.support.tiny_grid import environment
 
 JOB = yaml.safe_load(
-    re.findall(r"```yaml\n(.*?)```", (REPOSITORY / "docs/regression-gate.md").read_text("utf-8"), re.S)[0]
+    re.findall(r"```yaml\n(.*?)```", (REPOSITORY / "docs/guides/regression-gate.md").read_text("utf-8"), re.S)[0]
 )
 STEPS = {step["name"]: step["run"] for step in JOB["jobs"]["gate"]["steps"] if "name" in step}
 

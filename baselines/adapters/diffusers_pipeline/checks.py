@@ -77,7 +77,8 @@ def resolve_spec(
             missing.append("drop")
         if missing:
             raise ValueError(
-                f"{pipeline} has no built-in defaults: also set {', '.join(missing)} (see docs/modern-systems.md)"
+                f"{pipeline} has no built-in defaults: also set {', '.join(missing)} "
+                "(see docs/extend/diffusers-pipeline.md)"
             )
         defaults = PipelineSpec(takes, overrides["frame_step"], overrides["size_multiple"])
     check_option("takes", takes, CONDITIONING_TYPES)

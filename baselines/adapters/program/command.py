@@ -84,7 +84,7 @@ class Command:
     """An external program that continues a video, or generates one from a prompt.
 
     Attributes:
-        argv: The program and its arguments. The placeholders are listed in docs/adding-a-method.md.
+        argv: The program and its arguments. The placeholders are listed in docs/extend/external-program.md.
         cwd: Folder to run the program in, usually a clone of its repository. If it is missing, the model is skipped.
         env: Environment variables to set. Values may contain placeholders.
         files: Templates of input files, by file name. {file:NAME} expands to the path of such a file.

@@ -179,7 +179,7 @@ def test_torchvision_weights_are_found_in_the_torch_cache(monkeypatch: pytest.Mo
 def test_the_guide_names_every_repository_and_real_settings() -> None:
     docs = REPOSITORY / "docs"
     guide = (docs / "reproducing-table-1.md").read_text(encoding="utf-8")
-    modern = (docs / "modern-systems.md").read_text(encoding="utf-8")
+    modern = (docs / "reference/models.md").read_text(encoding="utf-8")
     for entry in TABLE:
         if entry.source == "hub":
             assert entry.repository in guide + modern, entry.repository
