@@ -1,4 +1,4 @@
-"""Which videos and prompts a command stands for: files, folders, globs and prompt lists."""
+"""Collect videos and their prompts from files, folders, globs and prompt lists."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from bench.inputs.collection import collect
 from bench.inputs.manifest import VideoEntry
 
 
-def test_external_videos_take_prompts_that_change_and_a_second_list(tmp_path: Path) -> None:
+def test_external_videos_accept_changing_prompts_and_scoring_prompts(tmp_path: Path) -> None:
     prompts, short = tmp_path / "p.jsonl", tmp_path / "short.txt"
     prompts.write_text(json.dumps({"id": "a", "text": [{"at": 0, "text": "rain"}, {"at": "2s", "text": "sun"}]}) + "\n")
     short.write_text("weather\n")
@@ -24,8 +24,8 @@ def test_external_videos_take_prompts_that_change_and_a_second_list(tmp_path: Pa
         collect(["a.mp4"], "", "", str(short))
 
 
-def test_videos_are_named_after_the_text_that_scores_them(tmp_path: Path) -> None:
-    """As VBench wants it, whatever longer text the model was given."""
+def test_videos_named_after_their_scoring_prompt_are_paired(tmp_path: Path) -> None:
+    """VBench requires these file names, even if the model was given a longer prompt."""
     for name in ("a dog runs-0.mp4", "a cat sleeps-0.mp4", "a cat sleeps-1.mp4"):
         (tmp_path / name).touch()
     given = ["In golden light, a small tabby lies on a sofa", "On a snowy field, a big brown hound comes closer"]
@@ -37,7 +37,7 @@ def test_videos_are_named_after_the_text_that_scores_them(tmp_path: Path) -> Non
     }
 
 
-def test_a_list_that_scores_has_one_text_for_each_video(tmp_path: Path) -> None:
+def test_scoring_prompt_list_needs_one_prompt_per_video(tmp_path: Path) -> None:
     (tmp_path / "m.csv").write_text("path,prompt\na.mp4,a long text\n")
     (tmp_path / "s.jsonl").write_text('{"prompts": ["rain", "sun"]}\n')
     for words, manifest in ((["a.mp4"], ""), ([], str(tmp_path / "m.csv"))):
@@ -48,13 +48,13 @@ def test_a_list_that_scores_has_one_text_for_each_video(tmp_path: Path) -> None:
             collect(words, prompts, manifest, ["a", "b"])
 
 
-def test_prompts_go_by_position_where_somebody_says_so(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_prompts_are_paired_by_position_on_request(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     for name in ("clip_1.mp4", "clip_2.mp4", "clip_10.mp4", "twin_1.mp4", "twin_01.mp4"):
         Path(name).touch()
     Path("three.txt").write_text("one\ntwo\nthree\n")
     Path("two.txt").write_text("one\ntwo\n")
-    expanded = ["clip_1.mp4", "clip_10.mp4", "clip_2.mp4"]  # as a shell lists them
+    expanded = ["clip_1.mp4", "clip_10.mp4", "clip_2.mp4"]  # in shell order
     with pytest.raises(ConfigError, match=r"numeric order\. .*pair them in list order with --names '\*'"):
         collect(expanded, "three.txt", "")
     for words, names in ((["clip_*.mp4"], ""), (["clip_*.mp4"], "*"), (expanded, "*")):
@@ -71,7 +71,7 @@ def test_prompts_go_by_position_where_somebody_says_so(tmp_path: Path, monkeypat
         collect(["clip_1.mp4", "x*.mp4"], "", "")
 
 
-def test_a_folder_is_one_video_or_holds_videos_and_never_both(tmp_path: Path) -> None:
+def test_folder_is_either_one_video_or_a_folder_of_videos(tmp_path: Path) -> None:
     for name in ("b.mp4", "a.webm", "notes.txt"):
         (tmp_path / name).touch()
     assert [Path(video.path).name for video in collect([str(tmp_path)], "", "")] == ["a.webm", "b.mp4"]
@@ -84,7 +84,7 @@ def test_a_folder_is_one_video_or_holds_videos_and_never_both(tmp_path: Path) ->
     assert [video.path for video in collect([str(tmp_path)], "", "")] == [str(tmp_path)]
 
 
-def test_a_mistyped_or_empty_folder_is_named_and_not_blamed_on_prompts(tmp_path: Path) -> None:
+def test_mistyped_or_empty_folder_is_named_in_the_error(tmp_path: Path) -> None:
     good, empty, typo = tmp_path / "good", tmp_path / "empty", tmp_path / "wan2.1"
     for folder in (good, empty):
         folder.mkdir()
@@ -103,7 +103,7 @@ def test_a_mistyped_or_empty_folder_is_named_and_not_blamed_on_prompts(tmp_path:
             collect([str(tmp_path / name)], ["a", "b", "c"], "")
 
 
-def test_a_video_that_is_away_is_one_that_fails(tmp_path: Path) -> None:
+def test_missing_manifest_video_is_kept_as_an_entry(tmp_path: Path) -> None:
     (tmp_path / "link").symlink_to(tmp_path / "not mounted")
     (tmp_path / "m.csv").write_text("path\naway\n")
     for name in ("away.mp4", "link"):
@@ -111,7 +111,7 @@ def test_a_video_that_is_away_is_one_that_fails(tmp_path: Path) -> None:
     assert [video.path for video in collect([], "", str(tmp_path / "m.csv"))] == [str(tmp_path / "away")]
 
 
-def test_a_folder_in_a_folder_is_no_question(tmp_path: Path) -> None:
+def test_nested_folder_is_paired_without_ambiguity(tmp_path: Path) -> None:
     for name in ("ours/videos/0.mp4", "ours/videos/1.mp4", "ours/__MACOSX/videos/._0.mp4"):
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).touch()
@@ -122,7 +122,7 @@ def test_a_folder_in_a_folder_is_no_question(tmp_path: Path) -> None:
         collect([str(tmp_path / "ours.zip")], "", "")
 
 
-def test_a_manifest_may_stand_in_place_of_videos_and_leave_prompts_to_a_list(tmp_path: Path) -> None:
+def test_manifest_without_prompts_can_be_combined_with_a_prompt_list(tmp_path: Path) -> None:
     for video in ("wan/0.mp4", "wan/1.mp4", "pika/0.mp4", "pika/1.mp4"):
         (tmp_path / video).parent.mkdir(exist_ok=True)
         (tmp_path / video).touch()
@@ -160,7 +160,7 @@ def test_a_manifest_and_a_list_are_joined_by_their_ids(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("names", [["a cat-0", "a dog-0", "an owl-0"], ["0", "2", "1"]])
-def test_ids_that_only_count_the_rows_of_a_manifest_give_no_prompts(tmp_path: Path, names: list[str]) -> None:
+def test_manifest_row_numbers_are_not_used_as_prompt_ids(tmp_path: Path, names: list[str]) -> None:
     (tmp_path / "m.csv").write_text("id,path\n" + "".join(f"{row},{name}.mp4\n" for row, name in enumerate(names)))
     (tmp_path / "p.csv").write_text("id,prompt\n0,an owl\n1,a cat\n2,a dog\n")
     with pytest.raises(ConfigError, match="seem to be row numbers"):
@@ -176,7 +176,7 @@ def test_a_manifest_with_prompts_or_other_videos_next_to_it_is_rejected(tmp_path
 
 
 @pytest.mark.parametrize("folder", ["p1", "2", "seed1"])
-def test_one_folder_with_a_number_is_that_of_all_videos(tmp_path: Path, folder: str) -> None:
+def test_number_in_a_shared_folder_name_does_not_affect_pairing(tmp_path: Path, folder: str) -> None:
     (tmp_path / folder).mkdir()
     files = [str(tmp_path / folder / f"{name}.mp4") for name in "abc"]
     for file in files:
@@ -185,7 +185,7 @@ def test_one_folder_with_a_number_is_that_of_all_videos(tmp_path: Path, folder: 
 
 
 @pytest.mark.parametrize(("names", "ids"), [("ab", ("10", "1e1")), ("ab", ("1", "2")), ("12", ("7", "3"))])
-def test_ids_are_trusted_before_the_order_of_names(tmp_path: Path, names: str, ids: tuple[str, str]) -> None:
+def test_ids_take_precedence_over_file_name_order(tmp_path: Path, names: str, ids: tuple[str, str]) -> None:
     (tmp_path / "m.csv").write_text(f"path,id\n{names[0]}.mp4,{ids[0]}\n{names[1]}.mp4,{ids[1]}\n")
     (tmp_path / "p.csv").write_text(f"id,prompt\n{ids[1]},a cat\n{ids[0]},a dog\n")
     for name in names:

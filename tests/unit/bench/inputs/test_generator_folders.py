@@ -1,4 +1,4 @@
-"""Folders as generators write them: every video gets its own prompt, or the command is refused with the way on."""
+"""Output folders of real generators: every video gets its own prompt, or an error explains how to proceed."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ PROMPTS = [
 ASKED = "the file names do not identify the prompts"
 
 File = Callable[[str, int, int], str]
-"""Write the path of a video below its folder from its prompt, the line of the list and the sample."""
+"""A function that builds a video's relative path from its prompt, line number and sample index."""
 
 
 def plain(text: str) -> str:
@@ -75,7 +75,7 @@ FILES: dict[str, File] = {
 
 
 def write_videos(folder: Path, file: File, lines: range = range(len(PROMPTS))) -> dict[str, str]:
-    """Write two empty videos of each prompt and returns the prompts by the names of the videos."""
+    """Write two empty videos per prompt and return the prompts by video name."""
     prompt_of = {}
     for line in lines:
         for sample in range(2):
@@ -155,7 +155,7 @@ def test_every_video_has_its_own_prompt(tmp_path: Path, file: File, named: str) 
         ),
     ],
 )
-def test_what_names_do_not_say_is_rejected(tmp_path: Path, names: list[str], prompts: list[str], sentence: str) -> None:
+def test_ambiguous_file_names_are_rejected(tmp_path: Path, names: list[str], prompts: list[str], sentence: str) -> None:
     for name in names:
         (tmp_path / name).parent.mkdir(exist_ok=True)
         (tmp_path / f"{name}.mp4").touch()
@@ -163,7 +163,7 @@ def test_what_names_do_not_say_is_rejected(tmp_path: Path, names: list[str], pro
         collect([str(tmp_path)], prompts, "")
 
 
-def test_downloads_of_one_name_are_in_order(tmp_path: Path) -> None:
+def test_numbered_duplicate_downloads_are_paired_in_order(tmp_path: Path) -> None:
     names = ["video.mp4", "video (1).mp4", "video (2).mp4"]
     for name in names:
         (tmp_path / name).touch()
@@ -173,14 +173,14 @@ def test_downloads_of_one_name_are_in_order(tmp_path: Path) -> None:
     ]
 
 
-def test_samples_of_one_prompt_in_folders(tmp_path: Path) -> None:
+def test_samples_of_one_prompt_in_subfolders_share_the_prompt(tmp_path: Path) -> None:
     for sample in ("sample0", "sample1"):
         (tmp_path / sample).mkdir()
         (tmp_path / sample / "a dog.mp4").touch()
     assert {video.prompt for video in collect([str(tmp_path)], ["a cat", "a dog"], "")} == {"a dog"}
 
 
-def test_subjects_as_names(tmp_path: Path) -> None:
+def test_videos_named_after_their_subject_are_paired(tmp_path: Path) -> None:
     for name in ("owl", "cat", "dog"):
         (tmp_path / f"{name}.mp4").touch()
     found = collect([str(tmp_path)], ["a dog runs", "an owl turns", "a cat sleeps"], "")
@@ -188,7 +188,7 @@ def test_subjects_as_names(tmp_path: Path) -> None:
     assert [Path(video.path).stem for video in found] == ["dog", "owl", "cat"]
 
 
-def test_folders_that_a_service_named_after_jobs_are_no_models(tmp_path: Path) -> None:
+def test_job_folders_are_not_treated_as_models(tmp_path: Path) -> None:
     for folder in ("0a1b2c3d-1111-4222-a333-444455556666", "9f8e7d6c-1111-4222-a333-444455556666"):
         (tmp_path / folder).mkdir()
         (tmp_path / folder / "video.mp4").touch()
@@ -204,14 +204,16 @@ def test_one_video_of_each_model_is_not_paired_by_position(tmp_path: Path) -> No
         collect([f"{tmp_path}/ours", f"{tmp_path}/theirs"], ["a cat", "a dog"], "")
 
 
-def test_a_whole_prompt_beats_the_beginning_of_a_longer_one(tmp_path: Path) -> None:
-    """Whatever numbers stand behind it: a clock counts no prompts."""
+def test_exact_prompt_match_wins_over_a_prefix_match(tmp_path: Path) -> None:
+    """Trailing numbers do not matter, because a timestamp is not a prompt index."""
     for name in ("a_12_45_02_794772", "a_13_45_02_42450"):
         (tmp_path / f"{name}.mp4").touch()
     assert {video.prompt for video in collect([str(tmp_path)], ["a", "a a"], "")} == {"a"}
 
 
-def test_files_next_to_videos_are_named_and_left_out(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_other_files_next_to_videos_are_reported_and_ignored(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     for name in ("a_1.mp4", "a_1.png", "a_2.mp4", "a_2.png", "run.yaml", "prompts.csv"):
         (tmp_path / name).touch()
     (tmp_path / "prompts.csv").write_text("prompt\na cat\na dog\n")
@@ -224,7 +226,7 @@ def test_files_next_to_videos_are_named_and_left_out(tmp_path: Path, capsys: pyt
     assert (len(listed), capsys.readouterr().err) == (1, "note: skipped files that are not videos: prompts.csv\n")
 
 
-def test_a_pattern_of_folders_makes_each_a_model_with_and_without_quotes(tmp_path: Path) -> None:
+def test_folder_glob_gives_one_model_per_folder_with_or_without_quotes(tmp_path: Path) -> None:
     for model in ("model 10", "model 2"):
         write_videos(tmp_path / model, FILES["line, sample, weights"])
     words = expand_folder_globs([f"{tmp_path}/*", "other.mp4"])
@@ -232,7 +234,7 @@ def test_a_pattern_of_folders_makes_each_a_model_with_and_without_quotes(tmp_pat
     assert {*choose_model_titles(collect(words[:2], "", ""))} == {"model 2", "model 10"}
 
 
-def test_one_row_of_several_folders_is_reported_with_the_line_that_makes_a_row_of_each(
+def test_several_folders_as_one_model_suggest_how_to_separate_them(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     for model in ("wan", "pika"):
@@ -248,7 +250,7 @@ def test_one_row_of_several_folders_is_reported_with_the_line_that_makes_a_row_o
     assert capsys.readouterr().err == ""
 
 
-def test_folders_that_are_called_by_numbers_may_be_models(tmp_path: Path) -> None:
+def test_numbered_folders_can_be_models(tmp_path: Path) -> None:
     for model in ("1", "2"):
         write_videos(tmp_path / model, FILES["prompt, sample"])
     words = [str(path) for path in sorted(tmp_path.glob("*/*"))]
@@ -271,7 +273,7 @@ TEXTS = [f"text {letter}" for letter in "abcdef"]
 
 
 def folders(root: Path, names: dict[str, Iterable[object]], name: str = "{}.mp4") -> list[str]:
-    """Write empty videos into folders by their numbers, and returns the folders."""
+    """Write numbered empty videos into folders and return the folders."""
     for folder, numbers in names.items():
         (root / folder).mkdir()
         for number in numbers:
@@ -289,24 +291,24 @@ def listed(root: Path, words: list[str], prompts: str | list[str] = "") -> dict[
 
 
 @pytest.mark.parametrize("name", ["{}.mp4", "{:04}-0.mp4", "out_{}.mp4"])
-def test_folders_that_each_begin_to_count_do_not_share_a_joined_list(tmp_path: Path, name: str) -> None:
+def test_folders_that_restart_numbering_cannot_share_a_concatenated_list(tmp_path: Path, name: str) -> None:
     words = folders(tmp_path, {"color": range(2), "motion": range(4)}, name)
     with pytest.raises(ConfigError, match=r"as color and motion have .*score color --prompts color\.txt"):
         collect(words, TEXTS, "")
 
 
-def test_folders_that_do_not_begin_to_count_again_have_the_same_part_of_a_list(tmp_path: Path) -> None:
+def test_folders_with_the_same_offset_get_the_same_part_of_a_list(tmp_path: Path) -> None:
     words = folders(tmp_path, {"color": range(4, 7), "motion": range(4, 7)})
     assert listed(tmp_path, words) == {"color": ["d", "e", "f"], "motion": ["d", "e", "f"]}
 
 
-def test_folders_whose_numbers_go_on_share_a_joined_list(tmp_path: Path) -> None:
+def test_folders_with_continued_numbering_share_a_concatenated_list(tmp_path: Path) -> None:
     words = folders(tmp_path, {"color": range(1, 3), "motion": range(3, 7)})
     assert listed(tmp_path, words) == {"color": ["a", "b"], "motion": ["c", "d", "e", "f"]}
 
 
 def test_a_number_means_the_same_in_every_folder(tmp_path: Path) -> None:
-    """One of two folders with batches lacks a video, and could be read as prompts and samples."""
+    """One of two batch-numbered folders lacks a video, so its numbers could be read as prompts and samples."""
     batches = [f"{line // 2}_{line % 2}" for line in range(9)]
     words = folders(tmp_path, {"ours": [name for name in batches if name != "1_1"], "theirs": batches})
     with pytest.raises(ConfigError, match="in a folder that is numbered in batches"):
@@ -319,7 +321,7 @@ def test_methods_share_a_list(tmp_path: Path, made: int) -> None:
     assert listed(tmp_path, words) == {"method_a": [*"abcdef"[:made]], "method_b": [*"abcdef"[:made]]}
 
 
-def test_a_folder_that_is_named_after_a_value_in_the_list_has_its_prompts(tmp_path: Path) -> None:
+def test_folder_named_after_a_category_gets_the_prompts_of_that_category(tmp_path: Path) -> None:
     words = folders(tmp_path, {"color": range(2), "camera motion": range(4)})
     of = {"Color": TEXTS[:2], "camera_motion": TEXTS[2:]}
     (tmp_path / "p.json").write_text(json.dumps(of))
@@ -342,7 +344,7 @@ def test_a_folder_of_a_category_may_be_numbered_by_the_whole_list(tmp_path: Path
 
 
 @pytest.mark.parametrize("column", ["winner", "source", "baseline"])
-def test_a_column_that_says_no_kind_chooses_no_prompts(tmp_path: Path, column: str) -> None:
+def test_non_category_column_does_not_select_prompts(tmp_path: Path, column: str) -> None:
     rows = "".join(f"text {text},{('wan', 'pika')[line % 2]}\n" for line, text in enumerate("abcdef"))
     (tmp_path / "p.csv").write_text(f"prompt,{column}\n{rows}")
     (part,) = folders(tmp_path, {"wan": range(3)}, "{:04}.mp4")

@@ -1,4 +1,4 @@
-"""Limits: what is past them is refused at once, with its size."""
+"""Inputs that exceed a limit are rejected immediately, and the error states their size."""
 
 from __future__ import annotations
 
@@ -37,11 +37,11 @@ def write_raw_avi(path: Path) -> Path:
     return path
 
 
-def test_a_small_file_that_states_huge_frames_is_rejected(tmp_path: Path) -> None:
-    """Its header states 16,384 x 16,384 pixels."""
+def test_small_file_that_declares_huge_frames_is_rejected(tmp_path: Path) -> None:
+    """The header declares 16,384 x 16,384 pixels."""
     file = write_raw_avi(tmp_path / "a.avi")
     content = file.read_bytes()
-    for sign in (1, -1):  # rows from the top down have a negative height in the second header
+    for sign in (1, -1):  # top-down bitmaps have a negative height in the second header
         small, huge = (struct.pack("<ii", side, sign * side) for side in (SIDE, 16_384))
         assert small in content
         content = content.replace(small, huge)
@@ -51,7 +51,9 @@ def test_a_small_file_that_states_huge_frames_is_rejected(tmp_path: Path) -> Non
 
 
 @pytest.mark.parametrize("name", ["pictures", "a.webp", "a.avi"])
-def test_every_kind_of_video_has_the_limit(tmp_path: Path, name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_frame_size_limit_applies_to_every_video_format(
+    tmp_path: Path, name: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
     picture, path = Image.new("RGB", (SIDE, SIDE)), tmp_path / name
     if name == "pictures":
         path.mkdir()
@@ -76,9 +78,7 @@ def test_large_frames_come_in_smaller_chunks(tmp_path: Path, monkeypatch: pytest
 
 
 @pytest.mark.parametrize("columns", [PROMPT_LIST_SCHEMA, MANIFEST_SCHEMA], ids=["list", "manifest"])
-def test_a_prompt_of_a_megabyte_is_rejected_and_a_extra_column_of_any_length_is_read(
-    tmp_path: Path, columns: object
-) -> None:
+def test_huge_prompt_is_rejected_but_huge_extra_column_is_read(tmp_path: Path, columns: object) -> None:
     table, long = tmp_path / "t.csv", "a cat " * 30_000
     table.write_text(f"path,prompt,notes\na.mp4,a cat,{long}\n")
     (row,) = read_table(table, columns).rows  # type: ignore[arg-type]
@@ -89,7 +89,7 @@ def test_a_prompt_of_a_megabyte_is_rejected_and_a_extra_column_of_any_length_is_
 
 
 def test_a_list_of_many_lines_is_read_in_seconds(tmp_path: Path) -> None:
-    """In two seconds; where every line is compared with every other one, it takes minutes."""
+    """This takes about two seconds. Comparing all pairs of lines would take minutes."""
     many = tmp_path / "many.txt"
     many.write_text("".join(f"a cat on roof {number}\n" for number in range(10_000)))
     began = time.process_time()
@@ -98,15 +98,15 @@ def test_a_list_of_many_lines_is_read_in_seconds(tmp_path: Path) -> None:
 
 
 def test_many_prompts_that_differ_in_a_number_alone_are_paired_in_seconds() -> None:
-    """Without their digits all are alike; where every name is compared with each of those, it takes minutes."""
+    """The prompts are equal without their digits. Comparing every name with every prompt would take minutes."""
     prompts = [f"a cat on roof {number} sleeps" for number in range(1_000)]
     began = time.process_time()
     found = pair_videos(VideoNames("ours", tuple(f"{text}-0" for text in prompts)), PromptList("list", prompts))
     assert (found.texts, time.process_time() - began < 30) == (tuple(prompts), True)
 
 
-def test_colored_cells_without_a_value_cost_nothing(tmp_path: Path) -> None:
-    """One in the far corner of a sheet makes rows of it as long and as many as a sheet can have."""
+def test_empty_formatted_cells_do_not_slow_down_reading(tmp_path: Path) -> None:
+    """A formatted cell in the far corner gives a sheet the maximum number of rows and columns."""
     openpyxl = pytest.importorskip("openpyxl", reason="the extra `xlsx` is not installed")
     book = openpyxl.Workbook()
     for row in (["path", "prompt"], ["a.mp4", "a cat"]):
@@ -135,19 +135,19 @@ def test_a_large_workbook_is_rejected_before_it_is_read(tmp_path: Path) -> None:
 def test_a_parquet_file_that_unpacks_to_gigabytes_is_rejected(
     tmp_path: Path, rows: int, text: str, sentence: str
 ) -> None:
-    """Equal texts are stored once: such files have some kilobytes."""
+    """Parquet stores equal strings once, so these files are only a few kilobytes."""
     column = pyarrow.DictionaryArray.from_arrays(pyarrow.array(np.zeros(rows, np.int32)), pyarrow.array([text]))
     parquet.write_table(pyarrow.table({"prompt": column}), tmp_path / "p.parquet")
     with pytest.raises(ConfigError, match=sentence):
         read_table(tmp_path / "p.parquet", PROMPT_LIST_SCHEMA)
 
 
-def test_a_rate_of_many_digits_is_rejected_at_once() -> None:
+def test_frame_rate_with_a_huge_exponent_is_rejected_quickly() -> None:
     with pytest.raises(ConfigError, match="'1e99999999' is not a valid frame rate"):
         parse_frame_rate("1e99999999", "--fps")
 
 
-def test_a_cell_nested_thousands_deep_is_rejected_with_its_row(tmp_path: Path) -> None:
+def test_deeply_nested_cell_is_rejected_with_its_row_number(tmp_path: Path) -> None:
     (tmp_path / "m.csv").write_text(f"path,prompts\na.mp4,{'[' * 5000}\n")
     with pytest.raises(ConfigError, match=r"m\.csv, row 2: `prompts`.* \(nested too deeply\)"):
         read_manifest(tmp_path / "m.csv")

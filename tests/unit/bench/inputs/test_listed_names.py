@@ -1,4 +1,4 @@
-"""Lists that name their videos, texts beside videos, and lines with marks around every prompt."""
+"""Prompt lists that name their videos, caption files, and markup around prompts."""
 
 import json
 import textwrap
@@ -13,7 +13,7 @@ from bench.inputs.manifest import VideoEntry
 from bench.inputs.prompt_lists import read_prompts
 
 OF = {"x9": "a red fox", "k2": "two kites cross", "b7": "an old man reads", "a1": "waves at night"}
-"""Prompts by video, in an order that is not that of the names."""
+"""Prompts by video name, deliberately not in alphabetical order."""
 
 LISTS: dict[str, Callable[[], tuple[str, str]]] = {
     "an object": lambda: ("p.json", json.dumps({f"{name}.mp4": text for name, text in OF.items()})),
@@ -35,7 +35,7 @@ def get_prompts_by_stem(found: list[VideoEntry]) -> dict[str, str]:
 
 @pytest.mark.parametrize("written", LISTS.values(), ids=LISTS)
 @pytest.mark.parametrize("samples", [1, 2])
-def test_a_list_that_names_its_videos_is_trusted(
+def test_list_that_names_its_videos_determines_the_pairing(
     tmp_path: Path, written: Callable[[], tuple[str, str]], samples: int
 ) -> None:
     name, text = written()
@@ -49,7 +49,7 @@ def test_a_list_that_names_its_videos_is_trusted(
     assert {video.seed for video in found} == ({"0", "1"} if samples > 1 else {""})
 
 
-def test_numbers_name_videos_in_a_column_of_ids_alone(tmp_path: Path) -> None:
+def test_numbers_identify_videos_only_in_an_id_column(tmp_path: Path) -> None:
     for number in (3, 1, 2):
         (tmp_path / f"{number}.mp4").touch()
     entries = [{"video_id": number, "rating": 4 - number, "prompt": f"text {'abc'[number]}"} for number in (2, 0, 1)]
@@ -61,8 +61,8 @@ def test_numbers_name_videos_in_a_column_of_ids_alone(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("column", ["id", "Prompt ID", "index", "Nr.", "#", ""])
 @pytest.mark.parametrize("name", ["{}", "{:04}", "wan2.1_{}_seed0", "{}-0"])
-def test_a_list_that_numbers_its_prompts_is_counted_by_its_numbers(tmp_path: Path, column: str, name: str) -> None:
-    """A part of a larger list, as pandas saves it with a nameless column, or one in another order."""
+def test_numbered_list_is_paired_by_its_own_numbers(tmp_path: Path, column: str, name: str) -> None:
+    """The list is a subset saved by pandas with an unnamed index column, or it is in another order."""
     for numbers in ((3, 1, 2), (2, 5, 0)):
         rows = "".join(f"{number},text {'abcdef'[number]}\n" for number in numbers)
         (tmp_path / "p.csv").write_text(f"{column},prompt\n{rows}")
@@ -85,8 +85,8 @@ def test_a_list_that_numbers_its_prompts_is_counted_by_its_numbers(tmp_path: Pat
         "id,prompt\n1,text a\n2,text b\n3,text c\n4,text d\n",
     ],
 )
-def test_which_numbers_of_a_list_count(tmp_path: Path, rows: str) -> None:
-    """Not those that count its lines, if it has others; those of a prompt with several seeds stand several times."""
+def test_id_column_is_preferred_to_row_numbers(tmp_path: Path, rows: str) -> None:
+    """Row numbers are ignored if the list has other numbers. A prompt with several seeds repeats its number."""
     (tmp_path / "p.csv").write_text(rows)
     (tmp_path / "ours").mkdir()
     for name in ("0_0", "0_1", "1_0", "1_1", "2_0", "2_1"):
@@ -95,7 +95,7 @@ def test_which_numbers_of_a_list_count(tmp_path: Path, rows: str) -> None:
     assert found == {f"{n}_{seed}": f"text {'abc'[n]}" for n in range(3) for seed in range(2)}
 
 
-def test_numbers_that_a_list_does_not_have_count_no_lines(tmp_path: Path) -> None:
+def test_numbers_missing_from_a_list_are_not_used_as_line_numbers(tmp_path: Path) -> None:
     (tmp_path / "p.csv").write_text("id,prompt\n5,a cat\n0,a dog\n7,an owl\n")
     (tmp_path / "0.mp4").touch()
     (tmp_path / "1.mp4").touch()
@@ -112,7 +112,7 @@ def test_a_list_that_names_some_videos_only_is_rejected(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", ["clip ({})", "clip_{}"])
-def test_a_video_that_a_list_lacks_is_no_sample_of_one_that_is_called_alike(tmp_path: Path, name: str) -> None:
+def test_unlisted_video_is_not_a_sample_of_a_similarly_named_one(tmp_path: Path, name: str) -> None:
     names = ["clip", *map(name.format, (1, 2, 3))]
     for video in names:
         (tmp_path / f"{video}.mp4").touch()
@@ -122,7 +122,7 @@ def test_a_video_that_a_list_lacks_is_no_sample_of_one_that_is_called_alike(tmp_
 
 
 @pytest.mark.parametrize("name", ["{text}-{sample}", "{line}/{sample}", "prompt_{line}/seed_{sample}/video"])
-def test_a_list_that_names_the_first_sample_only_must_say_what_names_do(tmp_path: Path, name: str) -> None:
+def test_list_of_first_samples_only_needs_an_explicit_name_pattern(tmp_path: Path, name: str) -> None:
     texts = [*OF.values()]
     names = [name.format(text=text, line=line, sample=sample) for line, text in enumerate(texts) for sample in range(2)]
     for video in names:
@@ -140,7 +140,7 @@ def test_a_list_that_names_the_first_sample_only_must_say_what_names_do(tmp_path
         collect([f"{tmp_path}/ours"], f"{tmp_path}/p.csv", "")
 
 
-def test_a_list_of_videos_next_to_that_of_prompts(tmp_path: Path) -> None:
+def test_video_list_next_to_the_prompt_list_is_used(tmp_path: Path) -> None:
     (tmp_path / "videos").mkdir()
     for name in OF:
         (tmp_path / "videos" / f"{name}.mp4").touch()
@@ -149,7 +149,7 @@ def test_a_list_of_videos_next_to_that_of_prompts(tmp_path: Path) -> None:
     assert get_prompts_by_stem(collect([str(tmp_path / "videos")], str(tmp_path / "prompts.txt"), "")) == OF
 
 
-def test_a_folder_of_texts_is_a_list(tmp_path: Path) -> None:
+def test_folder_of_text_files_is_a_prompt_list(tmp_path: Path) -> None:
     for folder in ("videos", "texts"):
         (tmp_path / folder).mkdir()
     for name, text in OF.items():
@@ -160,7 +160,7 @@ def test_a_folder_of_texts_is_a_list(tmp_path: Path) -> None:
 
 
 FILES = {"wan/1": "rain", "wan/2": "sun", "wan/3": "night", "pika/1": "sun", "pika/2": "night", "pika/3": "rain"}
-"""Prompts by video; names are the same, and their numbers do not count the list."""
+"""Prompts by video path. File names repeat across folders, and their numbers are not list positions."""
 
 
 @pytest.mark.parametrize(
@@ -171,7 +171,7 @@ FILES = {"wan/1": "rain", "wan/2": "sun", "wan/3": "night", "pika/1": "sun", "pi
         ["file,prompt", *(f"{video}.mp4,{text}" for video, text in reversed(FILES.items()))],
     ],
 )
-def test_the_files_in_a_list_are_trusted_before_numbers(tmp_path: Path, lines: list[str]) -> None:
+def test_listed_files_take_precedence_over_numbers(tmp_path: Path, lines: list[str]) -> None:
     (tmp_path / "p.csv").write_text("\n".join(lines))
     for video in FILES:
         (tmp_path / video).parent.mkdir(exist_ok=True)
@@ -184,7 +184,7 @@ def test_the_files_in_a_list_are_trusted_before_numbers(tmp_path: Path, lines: l
 
 
 @pytest.mark.parametrize("column", ["image,im/{}.png", "start_video,starts/{}.mp4"])
-def test_files_that_videos_began_from_do_not_number_them(tmp_path: Path, column: str) -> None:
+def test_listed_input_files_do_not_affect_numbering(tmp_path: Path, column: str) -> None:
     title, file = column.split(",")
     rows = (f"{text},{file.format(number)}\n" for text, number in (("rain", 3), ("sun", 1), ("night", 2)))
     (tmp_path / "p.csv").write_text(f"prompt,{title}\n{''.join(rows)}")
@@ -197,8 +197,8 @@ def test_files_that_videos_began_from_do_not_number_them(tmp_path: Path, column:
 
 @pytest.mark.parametrize("source", ["source_video,{}.mp4", "gt,{}.mp4", "image,{}.png"])
 @pytest.mark.parametrize("names", ["123", "abc"])
-def test_what_videos_were_made_from_is_not_taken_for_them(tmp_path: Path, source: str, names: str) -> None:
-    """Inputs are called as outputs of other prompts are, in a column before theirs."""
+def test_input_files_are_not_mistaken_for_the_videos(tmp_path: Path, source: str, names: str) -> None:
+    """The input column comes first, and its file names equal the output names of other prompts."""
     title, file = source.split(",")
     (tmp_path / "ours").mkdir()
     rows = [f"{title},prompt,edited"]
@@ -212,9 +212,7 @@ def test_what_videos_were_made_from_is_not_taken_for_them(tmp_path: Path, source
 
 @pytest.mark.parametrize("column", ["file,out/{}.mp4", "wan,wan/{}.mp4"])
 @pytest.mark.parametrize("names", [("1", "2"), ("1_0", "1_1", "2_0", "2_1")])
-def test_files_that_may_be_the_videos_or_others_are_rejected(
-    tmp_path: Path, column: str, names: tuple[str, ...]
-) -> None:
+def test_ambiguous_file_column_is_rejected(tmp_path: Path, column: str, names: tuple[str, ...]) -> None:
     title, file = column.split(",")
     (tmp_path / "p.csv").write_text(f"prompt,{title}\nrain,{file.format(2)}\nsun,{file.format(1)}\n")
     (tmp_path / "ours").mkdir()
@@ -224,7 +222,7 @@ def test_files_that_may_be_the_videos_or_others_are_rejected(
         collect([f"{tmp_path}/ours"], f"{tmp_path}/p.csv", "")
 
 
-def test_columns_that_give_a_file_different_prompts_are_told_apart_by_its_folder(tmp_path: Path) -> None:
+def test_folder_name_selects_among_conflicting_file_columns(tmp_path: Path) -> None:
     (tmp_path / "p.csv").write_text("prompt,wan,pika\nrain,1.mp4,2.mp4\nsun,2.mp4,1.mp4\n")
     for folder in ("pika", "run7"):
         (tmp_path / folder).mkdir()
@@ -238,8 +236,8 @@ def test_columns_that_give_a_file_different_prompts_are_told_apart_by_its_folder
         collect([f"{tmp_path}/run7"], f"{tmp_path}/p.csv", "")
 
 
-def test_a_file_may_stand_in_several_rows_of_one_prompt(tmp_path: Path) -> None:
-    """As in results, with a row for every metric."""
+def test_file_may_appear_in_several_rows_with_the_same_prompt(tmp_path: Path) -> None:
+    """Results tables have one row per metric."""
     for name in ("1", "2"):
         (tmp_path / f"{name}.mp4").touch()
     rows = ["2.mp4,rain,clip", "2.mp4,rain,mawe", "1.mp4,sun,clip", "1.mp4,sun,mawe"]
@@ -251,7 +249,7 @@ def test_a_file_may_stand_in_several_rows_of_one_prompt(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("samples", [("",), ("_0", "_1"), ("-1", "-2")])
-def test_the_numbers_of_listed_files_are_those_of_prompts(tmp_path: Path, samples: tuple[str, ...]) -> None:
+def test_numbers_in_listed_file_names_identify_prompts(tmp_path: Path, samples: tuple[str, ...]) -> None:
     of = {"0003": "rain", "0002": "sun", "0001": "night"}
     (tmp_path / "p.json").write_text(json.dumps({f"{name}.mp4": text for name, text in of.items()}))
     for name in of:
@@ -262,7 +260,7 @@ def test_the_numbers_of_listed_files_are_those_of_prompts(tmp_path: Path, sample
 
 
 @pytest.mark.parametrize("name", ["{}.mp4", "wan-{}-s4.mp4"])
-def test_names_in_a_list_may_have_other_capitals_and_marks(tmp_path: Path, name: str) -> None:
+def test_listed_names_match_despite_case_and_punctuation(tmp_path: Path, name: str) -> None:
     of = {"Snow Fox": "rain", "Night (sea)": "sun"}
     (tmp_path / "p.csv").write_text("title,prompt\n" + "".join(f"{title},{text}\n" for title, text in of.items()))
     for file in ("snow_fox", "night_sea"):
@@ -272,7 +270,7 @@ def test_names_in_a_list_may_have_other_capitals_and_marks(tmp_path: Path, name:
     assert "fox" in next(iter(found))
 
 
-def test_numbers_in_listed_names_are_kept_apart(tmp_path: Path) -> None:
+def test_numbers_in_listed_names_are_not_merged(tmp_path: Path) -> None:
     (tmp_path / "p.csv").write_text("title,prompt\nscene1_12,rain\nscene2_5,sun\n")
     for name in ("scene11_2", "scene2_5"):
         (tmp_path / f"{name}.mp4").touch()
@@ -280,7 +278,7 @@ def test_numbers_in_listed_names_are_kept_apart(tmp_path: Path) -> None:
         collect([str(tmp_path)], f"{tmp_path}/p.csv", "")
 
 
-def test_names_that_are_numbers_of_any_column(tmp_path: Path) -> None:
+def test_numeric_file_names_can_match_any_column(tmp_path: Path) -> None:
     (tmp_path / "p.csv").write_text("prompt,seed\nrain,1234\nsun,42\nnight,77\n")
     for seed in (42, 77, 1234):
         (tmp_path / f"{seed}.mp4").touch()
@@ -288,14 +286,14 @@ def test_names_that_are_numbers_of_any_column(tmp_path: Path) -> None:
     assert get_prompts_by_stem(found) == {"1234": "rain", "42": "sun", "77": "night"}
 
 
-def test_random_words_behind_prompts(tmp_path: Path) -> None:
+def test_random_suffix_after_the_prompt_is_ignored(tmp_path: Path) -> None:
     for name, end in zip(OF, ("8u3k2", "abcde", "zzy91", "q1w2e"), strict=True):
         (tmp_path / f"{OF[name].replace(' ', '_')}_{end}.mp4").touch()
     found = collect([str(tmp_path)], list(OF.values()), "")
     assert all(name.startswith(prompt.replace(" ", "_")) for name, prompt in get_prompts_by_stem(found).items())
 
 
-def test_a_caption_file_is_its_prompt(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_caption_file_provides_the_prompt(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     for name in ("a", "b", "c"):
         (tmp_path / f"{name}.mp4").touch()
     for name, text in (("a.txt", "a cat\nsleeps\n"), ("b.mp4.txt", "a café"), ("c.json", '{"steps": 20}')):
@@ -307,7 +305,7 @@ def test_a_caption_file_is_its_prompt(tmp_path: Path, capsys: pytest.CaptureFixt
 
 
 @pytest.mark.parametrize(("name", "text"), [("1.json", '{"seed": 4, "prompt": "a cat"}'), ("1.yaml", "prompt: a cat")])
-def test_settings_next_to_a_video_hold_its_prompt(tmp_path: Path, name: str, text: str) -> None:
+def test_sidecar_settings_file_provides_the_prompt(tmp_path: Path, name: str, text: str) -> None:
     (tmp_path / "1.mp4").touch()
     (tmp_path / name).write_text(text)
     found = collect([str(tmp_path)], "", "")
@@ -317,7 +315,7 @@ def test_settings_next_to_a_video_hold_its_prompt(tmp_path: Path, name: str, tex
 @pytest.mark.parametrize(
     "text", ['{"prompt": "a c', "[1, 2, 3]", '{"caption": "a", "text": "b"}', '{"prompt": {"3": 4}}']
 )
-def test_other_data_next_to_a_video_is_none_of_its_prompts(tmp_path: Path, text: str) -> None:
+def test_unrelated_sidecar_data_is_not_a_prompt(tmp_path: Path, text: str) -> None:
     (tmp_path / "1.mp4").touch()
     (tmp_path / "1.json").write_text(text)
     assert get_prompts_by_stem(collect([str(tmp_path)], "", "")) == {"1": ""}
@@ -395,7 +393,7 @@ def test_markup_around_every_line_is_not_part_of_prompts(
         ["A red fox runs through deep snow at night,", "two kites cross above a wide and sunny field", "a brown dog"],
     ],
 )
-def test_what_belongs_to_prompts_stays(tmp_path: Path, lines: list[str]) -> None:
+def test_markup_that_is_part_of_a_prompt_is_kept(tmp_path: Path, lines: list[str]) -> None:
     (tmp_path / "p.txt").write_text("\n".join(lines))
     assert [entry.text for entry in read_prompts(str(tmp_path / "p.txt"))] == lines
 
@@ -412,7 +410,7 @@ def test_what_belongs_to_prompts_stays(tmp_path: Path, lines: list[str]) -> None
         (["prompts = [", "  'a cat',", "  'a dog'  # runs", "  'an owl',", "]"], "line 4: no comma before 'an owl'"),
     ],
 )
-def test_lines_of_which_the_meaning_cannot_be_known(tmp_path: Path, lines: list[str], sentence: str) -> None:
+def test_ambiguous_lines_are_rejected(tmp_path: Path, lines: list[str], sentence: str) -> None:
     (tmp_path / "p.txt").write_text("\n".join(lines))
     with pytest.raises(ConfigError, match=sentence):
         read_prompts(str(tmp_path / "p.txt"))
@@ -442,7 +440,7 @@ def test_paragraphs_that_an_editor_wrapped_are_one_prompt_each(
         "A cat sleeps.\nThe camera moves closer.\n\nA dog runs.\nIt barks.\n",
     ],
 )
-def test_lines_that_seem_to_go_on_are_rejected(tmp_path: Path, text: str) -> None:
+def test_apparent_continuation_lines_are_rejected(tmp_path: Path, text: str) -> None:
     (tmp_path / "p.txt").write_text(text)
     with pytest.raises(ConfigError, match=r"line 2: seems to continue the previous line. Write each prompt on one"):
         read_prompts(str(tmp_path / "p.txt"))
@@ -456,13 +454,13 @@ def test_lines_that_seem_to_go_on_are_rejected(tmp_path: Path, text: str) -> Non
         ["Two kites cross.\nThe camera circles a tower.", "An old man reads.\nA child laughs."],
     ],
 )
-def test_groups_of_prompts_stay_prompts(tmp_path: Path, groups: list[str]) -> None:
+def test_grouped_prompts_are_not_merged(tmp_path: Path, groups: list[str]) -> None:
     (tmp_path / "p.txt").write_text("\n\n".join(groups))
     assert [entry.text for entry in read_prompts(str(tmp_path / "p.txt"))] == "\n".join(groups).split("\n")
 
 
 @pytest.mark.parametrize("text", ["0s: rain\n5s: sun\n0s: a\n5s: b", "[0-5s] rain\n[5-9s] sun\n[0-5s] a\n[5-9s] b"])
-def test_times_before_texts(tmp_path: Path, text: str) -> None:
+def test_leading_timestamps_define_prompt_changes(tmp_path: Path, text: str) -> None:
     (tmp_path / "p.txt").write_text(text)
     found = read_prompts(str(tmp_path / "p.txt"))
     assert [[(part.at, part.text) for part in entry.texts] for entry in found] == [
@@ -471,7 +469,7 @@ def test_times_before_texts(tmp_path: Path, text: str) -> None:
     ]
 
 
-def test_the_numbers_of_a_part_of_a_list_stay(tmp_path: Path) -> None:
+def test_partial_list_keeps_its_numbers(tmp_path: Path) -> None:
     (tmp_path / "p.txt").write_text("3. a cat\n7. a dog\n")
     (tmp_path / "0007.mp4").touch()
     (tmp_path / "0003.mp4").touch()
@@ -490,13 +488,13 @@ def test_the_numbers_of_a_part_of_a_list_stay(tmp_path: Path) -> None:
         ("", "contains no prompts"),
     ],
 )
-def test_yaml_that_is_rejected(tmp_path: Path, text: str, words: str) -> None:
+def test_unsupported_yaml_is_rejected(tmp_path: Path, text: str, words: str) -> None:
     (tmp_path / "p.yaml").write_text(text)
     with pytest.raises(ConfigError, match=words):
         read_prompts(str(tmp_path / "p.yaml"))
 
 
 @pytest.mark.parametrize("head", ["user_prompt,generated_prompt", "original_prompt,generated_prompt"])
-def test_the_prompt_is_what_the_user_wrote(tmp_path: Path, head: str) -> None:
+def test_original_user_prompt_column_is_preferred(tmp_path: Path, head: str) -> None:
     (tmp_path / "p.csv").write_text(f"{head}\na cat,a cat on a sofa\na dog,a dog on a lawn\n")
     assert [entry.text for entry in read_prompts(str(tmp_path / "p.csv"))] == ["a cat", "a dog"]

@@ -1,4 +1,4 @@
-"""Manifests and the order of videos: nothing is cut, joined, dropped or paired in silence."""
+"""Manifests and video order: no value is silently truncated, merged, dropped or paired."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def read_error_message(path: Path) -> str:
 
 @pytest.mark.parametrize("newline", ["\n", "\r\n"])
 @pytest.mark.parametrize("mark", ["", "\ufeff"])
-def test_a_cell_comes_back_as_it_was_written(tmp_path: Path, mark: str, newline: str) -> None:
+def test_cell_values_round_trip(tmp_path: Path, mark: str, newline: str) -> None:
     quoted = ODD.replace('"', '""')
     text = newline.join([f"{mark} prompt , path,seed", f'"{quoted}",a.mp4,7', "", "short,b.mp4"])
     assert read_manifest(write(tmp_path, text)) == [
@@ -41,7 +41,7 @@ def test_a_cell_comes_back_as_it_was_written(tmp_path: Path, mark: str, newline:
     ]
 
 
-def test_a_comma_inside_a_text_is_not_taken_for_a_column(tmp_path: Path) -> None:
+def test_unquoted_comma_is_reported(tmp_path: Path) -> None:
     row = "path,prompt,method,seed\na.mp4,a cat, running\n"
     assert (
         "row 2: a field seems to contain an unquoted comma. Enclose fields that contain commas in"
@@ -49,7 +49,7 @@ def test_a_comma_inside_a_text_is_not_taken_for_a_column(tmp_path: Path) -> None
     )
 
 
-def test_lines_of_json_end_at_line_feeds_only(tmp_path: Path) -> None:
+def test_jsonl_is_split_at_line_feeds_only(tmp_path: Path) -> None:
     rows = [{"path": "a.mp4", "prompt": ODD, "seed": 3}, {"path": "/b.mp4", "method": "x", "prompt": None}]
     text = "\n\n".join(json.dumps(row, ensure_ascii=False) for row in rows) + "\r\n"
     assert read_manifest(write(tmp_path, text, "m.jsonl")) == [
@@ -81,7 +81,7 @@ def test_lines_of_json_end_at_line_feeds_only(tmp_path: Path) -> None:
         ("", "is empty. Add a header with the column names"),
     ],
 )
-def test_what_is_wrong_in_a_table_is_reported_with_its_row(tmp_path: Path, text: str, sentence: str) -> None:
+def test_table_errors_name_the_row(tmp_path: Path, text: str, sentence: str) -> None:
     assert sentence in read_error_message(write(tmp_path, text))
 
 
@@ -103,7 +103,7 @@ def test_unknown_keys_of_json_are_shown(tmp_path: Path) -> None:
         ("[" * 100_000, "line 1: invalid JSON"),
     ],
 )
-def test_what_is_wrong_in_lines_of_json_is_reported_with_its_line(tmp_path: Path, text: str, sentence: str) -> None:
+def test_jsonl_errors_name_the_line(tmp_path: Path, text: str, sentence: str) -> None:
     assert sentence in read_error_message(write(tmp_path, text, "m.jsonl"))
 
 
@@ -114,7 +114,7 @@ def test_another_encoding_or_extension_is_reported(tmp_path: Path) -> None:
     assert "cannot be read" in read_error_message(tmp_path / "none.csv")
 
 
-def test_handed_manifests() -> None:
+def test_shared_sample_manifests_are_read() -> None:
     folder = handed("inputs", "manifests")
     rows = read_manifest(folder / "newline.csv")
     assert [row.prompt for row in rows] == ['a red ball,\nthen a "blue" one', "a 😀 cat"]
@@ -122,7 +122,7 @@ def test_handed_manifests() -> None:
     assert [Path(row.path).name for row in read_manifest(folder / "semicolon.csv")] == ["0.mp4"]
 
 
-def test_a_name_that_is_not_utf8_goes_through_json_and_back(tmp_path: Path) -> None:
+def test_non_utf8_file_name_round_trips_through_json(tmp_path: Path) -> None:
     write_json(tmp_path / "a.json", {"path": "caf\udce9.mp4 é"})
     assert read_json(tmp_path / "a.json") == {"path": "caf\udce9.mp4 é"}
 
@@ -144,7 +144,7 @@ def read_assignments(file: Path) -> set[tuple[str, str, str]]:
     return {(entry.method, entry.prompt, str(Path(entry.path).relative_to(file.parent))) for entry in entries}
 
 
-def test_columns_of_videos_are_models(tmp_path: Path) -> None:
+def test_each_video_column_is_a_model(tmp_path: Path) -> None:
     expected = {("Wan 2.2", text, wan) for text, (wan, _) in SIDE_BY_SIDE.items()}
     expected |= {("Pika", text, pika) for text, (_, pika) in SIDE_BY_SIDE.items()}
     rows = [f'"{text}",{wan},{pika}' for text, (wan, pika) in SIDE_BY_SIDE.items()]
@@ -169,12 +169,12 @@ def test_columns_of_videos_are_models(tmp_path: Path) -> None:
         [{"video": "a.mp4", "inputs": {"video": "x.mp4"}}, {"video": "b.mp4", "inputs": {"video": "y.mp4"}}],
     ],
 )
-def test_other_files_of_a_video_are_not_scored(tmp_path: Path, value: object) -> None:
+def test_auxiliary_files_are_not_scored(tmp_path: Path, value: object) -> None:
     assert read_assignments(write(tmp_path, json.dumps(value), "m.json")) == {("", "", "a.mp4"), ("", "", "b.mp4")}
 
 
 @pytest.mark.parametrize("source", ["input_video", "source_video", "gt", "reference"])
-def test_what_videos_were_made_from_is_not_scored(tmp_path: Path, source: str) -> None:
+def test_input_videos_are_not_scored(tmp_path: Path, source: str) -> None:
     assert read_assignments(write(tmp_path, f"prompt,{source},ours\nrain,x.mp4,a.mp4\n")) == {("ours", "rain", "a.mp4")}
     assert read_assignments(write(tmp_path, f"prompt,{source},ours\nrain,x.png,a.mp4\n")) == {("ours", "rain", "a.mp4")}
     assert read_assignments(write(tmp_path, f"prompt,{source},edited_video\nrain,x.mp4,a.mp4\n")) == {
@@ -182,7 +182,7 @@ def test_what_videos_were_made_from_is_not_scored(tmp_path: Path, source: str) -
     }
 
 
-def test_the_size_of_a_model_is_no_extension_of_a_file(tmp_path: Path) -> None:
+def test_model_size_is_not_mistaken_for_a_file_extension(tmp_path: Path) -> None:
     of = {model: {text: f"{model}/{text}.mp4" for text in SIDE_BY_SIDE} for model in ("Wan-1.3B", "LTX-0.9B")}
     expected = {(model, text, video) for model, videos in of.items() for text, video in videos.items()}
     assert read_assignments(write(tmp_path, json.dumps(of), "m.json")) == expected
@@ -193,7 +193,7 @@ def test_the_size_of_a_model_is_no_extension_of_a_file(tmp_path: Path) -> None:
     ["Wan2.1,Kling AI\nwan/1.mp4,kling/1.mp4\nwan/2.mp4,kling/2.mp4\n", "src/1.mp4,rain,a.mp4\nsrc/2.mp4,sun,b.mp4\n"],
 )
 def test_videos_in_several_columns_without_a_known_name_are_rejected(tmp_path: Path, text: str) -> None:
-    """Neither are those of one model prompts of the other's, nor is the first column scored alone."""
+    """One model's videos must not become the other's prompts, and the first column must not be scored alone."""
     assert "no column is called `path`" in read_error_message(write(tmp_path, text))
 
 
@@ -263,7 +263,7 @@ def test_videos_are_found_next_to_a_manifest_that_was_written_elsewhere(
     assert "using the videos in the manifest's folder, such as" in capsys.readouterr().err
 
 
-def test_what_is_found_elsewhere_is_no_other_video(tmp_path: Path) -> None:
+def test_path_fallback_never_selects_a_different_video(tmp_path: Path) -> None:
     links = write(tmp_path, "prompt,Wan,Pika\nrain,https://a.org/wan/1.mp4?x=1,https://a.org/pika/1.mp4\n")
     assert "is a URL. Download the file into the manifest's folder" in read_error_message(links)
     (tmp_path / "1.mp4").touch()
@@ -273,7 +273,7 @@ def test_what_is_found_elsewhere_is_no_other_video(tmp_path: Path) -> None:
     assert [entry.path for entry in missing] == [f"{tmp_path}/1.mp4", f"{tmp_path}/failed/1.mp4"]
 
 
-def test_names_may_lack_their_folder_and_their_extension(tmp_path: Path) -> None:
+def test_paths_may_omit_folder_and_extension(tmp_path: Path) -> None:
     (tmp_path / "videos").mkdir()
     for number in range(2):
         (tmp_path / "videos" / f"{number}.mp4").touch()
@@ -282,7 +282,7 @@ def test_names_may_lack_their_folder_and_their_extension(tmp_path: Path) -> None
 
 
 @pytest.mark.parametrize("row", ["wan/1.mp4,a cat,", "1.mp4,a cat,Wan"])
-def test_a_video_of_another_model_is_not_taken(tmp_path: Path, row: str) -> None:
+def test_path_fallback_never_selects_another_models_video(tmp_path: Path, row: str) -> None:
     (tmp_path / "pika").mkdir()
     (tmp_path / "pika" / "1.mp4").touch()
     (entry,) = read_manifest(write(tmp_path, f"path,prompt,method\n{row}\n"))
@@ -305,7 +305,7 @@ def test_a_video_of_another_model_is_not_taken(tmp_path: Path, row: str) -> None
         ["a.png", "b.png"],
     ],
 )
-def test_names_come_in_the_order_of_their_numbers(names: list[str]) -> None:
+def test_names_are_sorted_numerically(names: list[str]) -> None:
     for given in (names, names[::-1], sorted(names)):
         assert natural_order(given).names == tuple(names)
         assert natural_order(given).doubt == ""
@@ -318,12 +318,12 @@ def test_names_come_in_the_order_of_their_numbers(names: list[str]) -> None:
         (["t0.5.png", "t0.25.png", "t1.3.png"], "decimal points or separators"),
     ],
 )
-def test_an_order_that_cannot_be_known_is_reported(names: list[str], doubt: str) -> None:
+def test_ambiguous_order_is_reported(names: list[str], doubt: str) -> None:
     assert doubt in natural_order(names).doubt
     assert natural_order(names).names == natural_order(names[::-1]).names
 
 
-def test_models_may_stand_in_a_column_of_ids(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_id_column_may_contain_model_names(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (tmp_path / "m.csv").write_text("path,model_id\na.mp4,wan\nb.mp4,pika\n")
     assert [video.method for video in read_manifest(tmp_path / "m.csv")] == ["wan", "pika"]
     assert "'model_id' as `method`" in capsys.readouterr().err
@@ -332,7 +332,7 @@ def test_models_may_stand_in_a_column_of_ids(tmp_path: Path, capsys: pytest.Capt
     assert "'model_b' as an extra column, not as `method`" in capsys.readouterr().err
 
 
-def test_texts_in_a_cell_are_read_as_python_wrote_them(tmp_path: Path) -> None:
+def test_python_list_syntax_in_a_cell_is_parsed(tmp_path: Path) -> None:
     texts = ['the owl\'s "hoot"', "a\xa0cat\\dog"]
     with (tmp_path / "m.csv").open("w", newline="") as file:
         csv.writer(file).writerows([("path", "prompts"), ("a.mp4", texts)])
@@ -340,7 +340,7 @@ def test_texts_in_a_cell_are_read_as_python_wrote_them(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("path", ['"""my a.mp4"""', "'my a.mp4'", "/elsewhere/my%20a.mp4"])
-def test_paths_as_people_copy_them(tmp_path: Path, path: str) -> None:
+def test_copied_paths_are_normalized(tmp_path: Path, path: str) -> None:
     (tmp_path / "my a.mp4").touch()
     assert read_manifest(write(tmp_path, f"path\n{path}\n"))[0].path == f"{tmp_path}/my a.mp4"
 
@@ -349,5 +349,5 @@ def test_paths_as_people_copy_them(tmp_path: Path, path: str) -> None:
     ("text", "methods"),
     [("path,model_id,Model Name\na.mp4,3,Wan\n", ["Wan"]), ("prompt,2,Pika\nrain,a.mp4,b.mp4\n", ["2", "Pika"])],
 )
-def test_models_next_to_numbers(tmp_path: Path, text: str, methods: list[str]) -> None:
+def test_model_column_is_found_next_to_numeric_columns(tmp_path: Path, text: str, methods: list[str]) -> None:
     assert [video.method for video in read_manifest(write(tmp_path, text))] == methods

@@ -1,4 +1,4 @@
-"""Names that people bring: rows in any script, letters in two forms, files that other systems left or renamed."""
+"""User-supplied names: any script, both Unicode normal forms, and files that other systems added or renamed."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ def test_different_titles_have_different_method_names(titles: tuple[str, str]) -
 
 
 def test_a_model_of_an_earlier_release_keeps_its_name() -> None:
-    """Which it had from the letters that were left; `--title` may have given it another title."""
+    """The earlier name kept only the ASCII characters. `--title` may have changed the title since."""
     assert assign_method_names(["方法1", "Modèle"], {"1": "方法1", "mod_le": "Modèle"}) == {
         "方法1": "1",
         "Modèle": "mod_le",
@@ -63,7 +63,7 @@ def test_a_model_of_an_earlier_release_keeps_its_name() -> None:
     assert make_method_name("Ours (24 fps)") == "ours_24_fps"
 
 
-def test_letters_in_two_forms_are_one_text_and_one_file(tmp_path: Path) -> None:
+def test_unicode_normal_forms_are_the_same_text_and_file(tmp_path: Path) -> None:
     composed, apart = (unicodedata.normalize(form, "une forêt à Việt Nam") for form in ("NFC", "NFD"))
     assert composed != apart
     assert Prompt("a", composed).text_hash == Prompt("b", apart).text_hash
@@ -75,7 +75,7 @@ def test_letters_in_two_forms_are_one_text_and_one_file(tmp_path: Path) -> None:
     assert find_existing_spelling(tmp_path / "è.mp4") == tmp_path / "è.mp4"
 
 
-def test_shards_of_two_machines_are_one_row(tmp_path: Path) -> None:
+def test_shards_from_two_machines_form_one_model(tmp_path: Path) -> None:
     shards = [run(tmp_path / name, info(name, ["svd", "pan"]), {}) for name in ("m1", "m2", "m3")]
     for shard, prompt in zip(shards, PROMPTS, strict=True):
         shard.save(record("svd", prompt, 4.0))
@@ -87,8 +87,8 @@ def test_shards_of_two_machines_are_one_row(tmp_path: Path) -> None:
         assert counts == {"Svd": (3, 3, 0), "Pan": (1, 3, 2)}
 
 
-def test_latest_is_by_the_time_in_the_run_not_of_its_folder(tmp_path: Path) -> None:
-    """A copy gives every file a new time, in any order."""
+def test_latest_run_is_chosen_by_recorded_time_not_folder_time(tmp_path: Path) -> None:
+    """Copying gives every file a new modification time, in arbitrary order."""
     for name, day in (("a", 3), ("b", 1), ("c", 2)):
         Store(tmp_path / name).open(replace(info(name, ["svd"]), created=f"2030-01-0{day}T00:00:00+00:00"))
     assert find_latest_run(tmp_path) == tmp_path / "a"
@@ -102,7 +102,7 @@ def test_latest_is_by_the_time_in_the_run_not_of_its_folder(tmp_path: Path) -> N
 
 
 @pytest.mark.parametrize("name", ["._{}", ".DS_Store", "Thumbs.db", "desktop.ini", "Icon\r"])
-def test_files_that_systems_leave_are_no_part_of_a_run(tmp_path: Path, name: str) -> None:
+def test_operating_system_metadata_files_are_ignored(tmp_path: Path, name: str) -> None:
     store = run(tmp_path, info("a", ["svd"]), {"svd": 4.0})
     before = verify(store).sentence()
     for folder in (tmp_path, tmp_path / "cells", tmp_path / "cells" / "svd", tmp_path / "starts"):
@@ -123,7 +123,7 @@ def test_a_folder_with_brackets_is_taken_literally(tmp_path: Path) -> None:
         assert video.path == str(tmp_path / Path(word).parts[0].replace("?", "1") / "x.mp4")
 
 
-def test_a_link_without_its_target_is_a_video_that_is_missing(tmp_path: Path) -> None:
+def test_broken_symlink_counts_as_a_missing_video(tmp_path: Path) -> None:
     (tmp_path / "a.mp4").touch()
     (tmp_path / "b.mp4").symlink_to(tmp_path / "not mounted" / "b.mp4")
     assert [Path(video.path).name for video in collect([str(tmp_path)], "", "")] == ["a.mp4", "b.mp4"]
@@ -136,22 +136,22 @@ def test_a_profile_with_a_byte_order_mark_is_read(tmp_path: Path) -> None:
     assert load_profile(str(tmp_path / "p.toml")).video.num_frames == 40
 
 
-def test_judgements_for_a_run_that_cannot_be_written_are_one_sentence(tmp_path: Path) -> None:
-    """A file is in the way here, since whoever runs the tests may be allowed to write everywhere."""
+def test_unwritable_run_gives_a_clear_error_when_saving_judgements(tmp_path: Path) -> None:
+    """A file blocks the path, because the user who runs the tests may have permission to write anywhere."""
     (tmp_path / "judge.json").write_text('{"format": "longvideo-bench judgements 1", "answers": []}')
     (tmp_path / "judgements").touch()
     with pytest.raises(StoreError, match=r"judgements cannot be saved there \(.*\)\. Copy the run"):
         save_judgements(tmp_path / "judge.json", tmp_path)
 
 
-def test_a_gif_without_delays_states_no_rate(tmp_path: Path) -> None:
+def test_gif_without_delays_has_an_unknown_frame_rate(tmp_path: Path) -> None:
     pictures = [Image.new("L", (16, 16), 40 * number) for number in range(4)]
     for delay, known in ((0, False), (200, True)):
         pictures[0].save(tmp_path / "a.gif", save_all=True, append_images=pictures[1:], duration=delay)
         assert probe(tmp_path / "a.gif").fps_known == known
 
 
-def test_rows_may_be_chosen_by_title_and_wide_letters_keep_columns_straight(tmp_path: Path) -> None:
+def test_models_are_selected_by_title_and_wide_characters_stay_aligned(tmp_path: Path) -> None:
     store = run(tmp_path, info("a", ["svd", "pan"]), {"svd": 4.0, "pan": 1.0})
     for prompt in PROMPTS:
         store.save(record("pan", prompt, 1.0, title="方法1"))
@@ -159,7 +159,7 @@ def test_rows_may_be_chosen_by_title_and_wide_letters_keep_columns_straight(tmp_
     assert format_text_table([("方法1", "1"), ("abcde", "2")]) == "方法1  1\nabcde  2"
 
 
-def test_a_manifest_of_videos_from_elsewhere_names_one_row_however_often_it_is_scored(tmp_path: Path) -> None:
+def test_rescoring_a_manifest_keeps_its_model_name(tmp_path: Path) -> None:
     manifest, video = tmp_path / "lists" / "mine.csv", tmp_path / "videos" / "a.mp4"
     entry = VideoEntry(str(video), "a boat", folder=manifest.parent)
     (first,) = choose_model_titles([entry])

@@ -1,4 +1,4 @@
-"""Videos and prompts are paired by what generators write into names: rightly, or not at all."""
+"""Videos are paired with prompts by their file names, either correctly or not at all."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from bench.errors import ConfigError
 from bench.inputs.pairing import Pairing, PromptList, VideoNames, pair_videos
 
 Names = Callable[[str, int, int, random.Random], str]
-"""Write the name of a video from its prompt, the line of the list, the sample and chance."""
+"""A function that builds a video name from its prompt, line number, sample index and a random source."""
 
 
 def pair_names(names: Sequence[str], prompts: Sequence[str], ids: Sequence[int] = (), pattern: str = "") -> Pairing:
@@ -73,7 +73,7 @@ def written(prompts: Sequence[str], scheme: Names, samples: int, seed: int) -> d
 
 
 def find_mispaired(names: Sequence[str], files: dict[str, str], prompts: Sequence[str]) -> list[tuple[str, str]]:
-    """Return the names that are paired with another prompt; refused ones and those that say nothing are not."""
+    """Return the names that are paired with a wrong prompt. Rejected and uninformative names do not count."""
     try:
         found = pair_names(names, prompts)
     except ConfigError:
@@ -91,8 +91,8 @@ def test_no_video_gets_the_prompt_of_another(prompts: list[str], cut: int, data:
     assert find_mispaired(names, files, prompts) == []
 
 
-def test_a_name_cut_before_a_short_word_can_be_of_every_prompt_that_begins_so() -> None:
-    """Where marks between words become one dash, other names hold more of their prompts."""
+def test_truncated_name_matches_every_prompt_with_that_prefix() -> None:
+    """Punctuation collapses into one dash, so other names contain more of their prompts."""
     prompts = ["skyscrapers — restaurants", "a man in red armor is singing", "a man in red armor flying"]
     slugs = ["-".join(text.replace("—", "").split())[:19] for text in prompts]
     assert slugs[1:] == ["a-man-in-red-armor-"] * 2
@@ -100,7 +100,7 @@ def test_a_name_cut_before_a_short_word_can_be_of_every_prompt_that_begins_so() 
         pair_names([f"{slugs[0]}_0", f"{slugs[1]}_0"], prompts)
 
 
-def test_prompts_that_differ_in_marks_or_capitals_only_are_told_apart_where_names_say_them() -> None:
+def test_prompts_that_differ_only_in_case_or_punctuation_are_distinguished() -> None:
     prompts = [
         "the bund, oil painting",
         "the bund, oil painting.",
@@ -134,7 +134,9 @@ TEXTS = ["a long road", "this cake is the best", "an owl", *(f"text {letter}" fo
         ([f"long_{line}" for line in range(9)], 10, (*range(9),)),
     ],
 )
-def test_names_of_models_and_of_runs_that_are_not_done(names: list[str], count: int, lines: tuple[int, ...]) -> None:
+def test_names_with_model_names_and_incomplete_runs_are_paired(
+    names: list[str], count: int, lines: tuple[int, ...]
+) -> None:
     assert pair_names(names, TEXTS[:count]).texts == tuple(TEXTS[line] for line in lines)
 
 
@@ -149,7 +151,7 @@ def test_names_of_models_and_of_runs_that_are_not_done(names: list[str], count: 
         (["1-0", "2-0"], 3, "{n}-{seed}", (0, 1)),
     ],
 )
-def test_what_names_can_say_in_two_ways_is_asked_and_told_by_a_pattern(
+def test_ambiguous_names_are_rejected_and_resolved_by_a_pattern(
     names: list[str], count: int, pattern: str, lines: tuple[int, ...]
 ) -> None:
     if "prompt" not in pattern and "gpu" not in pattern:
@@ -172,26 +174,26 @@ def test_what_names_can_say_in_two_ways_is_asked_and_told_by_a_pattern(
         ("*", "3 prompts for 2 videos"),
     ],
 )
-def test_a_pattern_that_does_not_fit(pattern: str, sentence: str) -> None:
+def test_non_matching_pattern_is_rejected(pattern: str, sentence: str) -> None:
     with pytest.raises(ConfigError, match=sentence):
         pair_names(["x_1", "x_4"], TEXTS[:3], pattern=pattern)
 
 
 @pytest.mark.parametrize("part", ["gpu", "rank", "worker", "batch", "chunk"])
 @pytest.mark.parametrize(("videos", "numbers"), [(11, []), (12, range(12))])
-def test_numbers_that_every_part_begins_again(part: str, videos: int, numbers: Sequence[int]) -> None:
+def test_numbering_that_restarts_in_each_part_is_rejected(part: str, videos: int, numbers: Sequence[int]) -> None:
     with pytest.raises(ConfigError, match="add the file names to the list"):
         pair_names(
             [f"{part}{line // 4}_{line % 4}" for line in range(videos)], [f"text {n}" for n in "abcdefghijkl"], numbers
         )
 
 
-def test_a_number_of_a_model_that_a_list_gives_a_prompt() -> None:
+def test_number_in_a_model_name_is_not_a_prompt_id() -> None:
     with pytest.raises(ConfigError, match="file names do not identify the prompts"):
         pair_names([f"wan2_1_{number:05}" for number in (1, 2, 3)], ["a cat", "a dog", "an owl"], [2, 1, 0])
 
 
-def test_a_list_that_repeats_its_prompts_has_samples_and_no_batches() -> None:
+def test_repeated_prompts_mean_samples_not_batches() -> None:
     found = pair_names([f"{line}_{sample}" for line in (0, 1) for sample in (0, 1)], ["a cat", "a dog"] * 2)
     assert found.texts == ("a cat", "a cat", "a dog", "a dog")
 
@@ -199,13 +201,13 @@ def test_a_list_that_repeats_its_prompts_has_samples_and_no_batches() -> None:
 @pytest.mark.parametrize("listed", ["abcabc", "aabbcc"])
 @pytest.mark.parametrize("videos", [4, 5, 6])
 @pytest.mark.parametrize("numbers", [[], range(6)])
-def test_a_list_with_a_line_for_each_seed(listed: str, videos: int, numbers: Sequence[int]) -> None:
+def test_list_with_one_line_per_seed_is_paired(listed: str, videos: int, numbers: Sequence[int]) -> None:
     prompts = [f"text {letter}" for letter in listed]
     found = pair_names([f"{line:03}_{seed}" for line in range(3) for seed in (0, 1)][:videos], prompts, numbers)
     assert "".join(text[-1] for text in found.texts) == "aabbcc"[:videos]
 
 
-def test_a_list_that_counts_from_0_and_names_that_count_from_1() -> None:
+def test_zero_based_list_with_one_based_names_is_rejected() -> None:
     prompts = [f"text {letter}" for letter in "abcdefghijkl"]
     with pytest.raises(
         ConfigError, match="could have the prompt 'text b' by the number in their names, from 0, and 'text a'"
@@ -213,18 +215,18 @@ def test_a_list_that_counts_from_0_and_names_that_count_from_1() -> None:
         pair_names([f"ComfyUI_{number:05}_" for number in range(1, 7)], prompts, range(12))
 
 
-def test_numbers_that_every_machine_begins_again() -> None:
+def test_numbering_that_restarts_on_each_machine_is_rejected() -> None:
     with pytest.raises(ConfigError, match="file names do not identify the prompts"):
         pair_names(["gpu0_0_seed7", "gpu0_1_seed8", "gpu1_0_seed9", "gpu1_1_seed5"], TEXTS[:4])
 
 
-def test_a_number_tells_apart_prompts_that_begin_alike() -> None:
+def test_number_distinguishes_prompts_with_the_same_prefix() -> None:
     prompts = ["a cat on a sofa sleeps", "a cat on a sofa eats", "an owl"]
     found = pair_names([f"{line:04}_{text[:15]}_7" for line, text in enumerate(prompts)], prompts)
     assert (found.texts, found.seeds) == (tuple(prompts), ("7",) * 3)
 
 
-def test_names_that_are_cut_after_marks_and_digits_were_taken_out() -> None:
+def test_truncated_names_without_punctuation_and_digits_are_paired() -> None:
     prompts = [
         "A stylish woman strolls down a bustling street",
         "Extraordinarily beautiful mountainous landscapes",
@@ -241,23 +243,23 @@ def test_names_that_are_cut_after_marks_and_digits_were_taken_out() -> None:
         (["seed7_1", "seed8_1", "seed7_2", "seed8_2"], "seed{seed}_{n}"),
     ],
 )
-def test_the_pattern_that_a_question_shows_is_the_likely_one(names: list[str], pattern: str) -> None:
+def test_error_suggests_the_most_likely_pattern(names: list[str], pattern: str) -> None:
     with pytest.raises(ConfigError) as question:
         pair_names(names, TEXTS[:5])
     assert f"--names {pattern!r}" in str(question.value)
 
 
-def test_names_may_count_all_lines_of_a_list_that_has_other_ids() -> None:
+def test_names_may_be_line_numbers_of_a_list_with_other_ids() -> None:
     assert pair_names(["0", "1", "2"], TEXTS[:3], [17, 5, 230]).texts == tuple(TEXTS[:3])
 
 
-def test_the_line_to_copy_has_the_likeliest_prompt() -> None:
+def test_suggested_list_line_has_the_most_likely_prompt() -> None:
     with pytest.raises(ConfigError, match=r"bedroom\.mp4\|children in a bedroom"):
         pair_names(["bedroom", "dog"], ["a dog runs", "children in a bedroom", "bikes in a street"])
 
 
 @pytest.mark.parametrize(("first_batch", "first_index"), [(0, 0), (1, 1), (1, 0)])
-def test_batches_with_a_partial_last_batch_count_the_prompts(first_batch: int, first_index: int) -> None:
+def test_partial_last_batch_is_paired(first_batch: int, first_index: int) -> None:
     names = [f"{line // 4 + first_batch}_{line % 4 + first_index}" for line in range(10)]
     assert pair_names(names, TEXTS).texts == tuple(TEXTS)
 

@@ -13,7 +13,7 @@ from generators.mini.grammar import caption, parse
 from tests.conftest import handed
 
 
-def test_long50_is_fifty_different_tagged_prompts() -> None:
+def test_long50_has_fifty_distinct_tagged_prompts() -> None:
     suite = load_prompts("long50")
     assert suite.label == "long50"
     assert len(suite.prompts) == 50
@@ -89,7 +89,7 @@ def test_empty_files_are_rejected(tmp_path: Path, content: str) -> None:
         load_prompts(str(file))
 
 
-def test_a_sentence_is_one_prompt_for_all(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_single_sentence_is_one_prompt(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     sentence = "a red fox runs through snow. It sleeps."
     assert [prompt.text for prompt in load_prompts(sentence).prompts] == [sentence]
     assert capsys.readouterr().err == f"note: one prompt for all: {sentence}\n"
@@ -101,7 +101,7 @@ def test_a_sentence_is_one_prompt_for_all(tmp_path: Path, capsys: pytest.Capture
         load_prompts("my list.txt")
 
 
-def test_unknown_names_missing_folders_and_other_encodings(tmp_path: Path) -> None:
+def test_unknown_names_missing_folders_and_bad_encodings_are_rejected(tmp_path: Path) -> None:
     with pytest.raises(ConfigError, match=r"unknown prompts 'long51'.*long50"):
         load_prompts("long51")
     with pytest.raises(ConfigError, match="No such file"):
@@ -127,7 +127,7 @@ def test_a_lone_surrogate_is_rejected(tmp_path: Path, name: str, text: str, word
         load_prompts(str(tmp_path / name))
 
 
-def test_fingerprint_sees_words_and_order_and_nothing_else() -> None:
+def test_fingerprint_depends_only_on_words_and_order() -> None:
     sanitized = prompts_fingerprint(['it\'s "late"', "a fox"])
     assert prompts_fingerprint(["  it\u2019s \u201clate\u201d ", "", "a\u00a0 fox\t"]) == sanitized
     assert prompts_fingerprint(["a fox", 'it\'s "late"']) != sanitized
@@ -158,12 +158,12 @@ def test_published_lists_are_recognized_in_part_and_in_any_order(monkeypatch: py
     assert label(*texts[:5]) == label(*reversed(texts[:5])) == "first 5 of Birds"
     assert label(*texts[:3]) == label(*texts[1:9]) == label(*texts, "a cat") == ""
     assert (label(*"abcdef"), label(*"abc"), label(*"abcd")) == ("Letters", "first 3 of Letters", "")
-    assert module.identify_known_list([texts[:6], texts[6:12]]) == "first 2 of Birds"  # two prompts that change
+    assert module.identify_known_list([texts[:6], texts[6:12]]) == "first 2 of Birds"  # two changing prompts
     assert module.fingerprint_prompt_list(texts) == birds.sha256
     assert module.fingerprint_prompt_list(texts[1:]) == prompts_fingerprint(texts[1:])
 
 
-def test_the_stored_hashes_are_those_of_the_lists() -> None:
+def test_stored_hashes_match_the_published_lists() -> None:
     folder = handed("lists")
     names = {
         "vbench_all_dimension.txt": "VBench",
@@ -178,7 +178,7 @@ def test_the_stored_hashes_are_those_of_the_lists() -> None:
         assert module.identify_known_list(entries[:17]) == f"first 17 of {name}"
 
 
-def test_a_list_of_files_is_no_list_of_prompts(tmp_path: Path) -> None:
+def test_list_of_files_is_rejected_as_a_prompt_list(tmp_path: Path) -> None:
     for name, text in (("v.txt", "a.mp4\nb.mp4\n"), ("v.json", '{"rain": "a.mp4", "sun": "b.mp4"}')):
         (tmp_path / name).write_text(text)
         with pytest.raises(ConfigError, match=r"lists files, such as 'a\.mp4', instead of prompts"):
@@ -186,7 +186,7 @@ def test_a_list_of_files_is_no_list_of_prompts(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("text", ["id\n1\n2\n", "Eingabe\na cat\na dog\n"])
-def test_an_unknown_header_of_one_column_is_no_prompt(tmp_path: Path, text: str) -> None:
+def test_unknown_single_column_header_is_not_read_as_a_prompt(tmp_path: Path, text: str) -> None:
     (tmp_path / "p.csv").write_text(text)
     with pytest.raises(ConfigError, match="no column is called `prompt`"):
         read_prompts(str(tmp_path / "p.csv"))

@@ -1,4 +1,4 @@
-"""Prompt lists in the shapes that the field's repositories use, with small texts of our own and with the real files."""
+"""Prompt list formats used by public repositories, tested with small samples and with the real files."""
 
 from __future__ import annotations
 
@@ -47,11 +47,13 @@ def save(folder: Path, name: str, text: str) -> str:
         ("p.jsonl", f"{json.dumps(CAT)}\n{json.dumps(DOG)}"),
     ],
 )
-def test_lists_of_every_shape(tmp_path: Path, name: str, text: str) -> None:
+def test_every_list_format_is_read(tmp_path: Path, name: str, text: str) -> None:
     assert [prompt.text for prompt in load_prompts(save(tmp_path, name, text)).prompts] == [CAT, DOG]
 
 
-def test_repeats_are_made_once_and_kept_for_videos(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_duplicate_prompts_are_generated_once_but_kept_for_pairing(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     file = save(tmp_path, "p.txt", f"{CAT}\n{DOG}\n{CAT}\n{CAT}\n")
     assert [entry.text for entry in read_prompts(file)] == [CAT, DOG, CAT, CAT]
     assert capsys.readouterr().err == ""
@@ -72,7 +74,7 @@ INTERACTIVE = [
 
 
 @pytest.mark.parametrize(("name", "text"), INTERACTIVE)
-def test_interactive_lists_are_prompts_that_change(
+def test_interactive_lists_become_changing_prompts(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], name: str, text: str
 ) -> None:
     file = save(tmp_path, name, text)
@@ -85,14 +87,14 @@ def test_interactive_lists_are_prompts_that_change(
     assert "prompts change every 10s; set another interval with --switch-every" in capsys.readouterr().err
 
 
-def test_two_texts_in_one_place_are_rejected(tmp_path: Path) -> None:
+def test_two_prompts_at_the_same_position_are_rejected(tmp_path: Path) -> None:
     wrong = {"0": "the video '7' already has this `prompt_index`", "last": "`prompt_index` must be an integer"}
     for index, words in wrong.items():
         with pytest.raises(ConfigError, match=f"row 3: {words}"):
             load_prompts(save(tmp_path, "p.csv", f"id,prompt_index,prompt\n7,0,sun\n7,{index},rain\n"))
 
 
-def test_one_list_serves_two_rates(tmp_path: Path) -> None:
+def test_change_times_follow_the_frame_rate(tmp_path: Path) -> None:
     line = json.dumps([{"at": 0, "text": "rain"}, {"at": "2.5s", "text": "sun"}, {"at": 100, "text": "night"}])
     file = save(tmp_path, "p.jsonl", line)
     assert [change.at for change in load_prompts(file, fps=16).prompts[0].changes] == [40, 100]
@@ -103,7 +105,7 @@ def test_one_list_serves_two_rates(tmp_path: Path) -> None:
         load_prompts(file, switch_every="often")
 
 
-def test_a_second_list_scores(tmp_path: Path) -> None:
+def test_second_list_provides_scoring_prompts(tmp_path: Path) -> None:
     long, short = (
         save(tmp_path, "long.txt", f"{CAT} at length\n{DOG} at length\n"),
         save(tmp_path, "s.txt", f"{CAT}\n{DOG}"),
@@ -119,8 +121,8 @@ def test_a_second_list_scores(tmp_path: Path) -> None:
         load_prompts(long, score_prompt=column)
 
 
-def test_real_lists() -> None:
-    """Every list of the shared folder holds the prompts that its README counts."""
+def test_real_lists_have_the_documented_prompt_counts() -> None:
+    """Every list in the shared folder has the number of prompts that its README states."""
     folder = handed("lists")
     pattern = r"## (\S+)\n.*?- prompts: (\d+), distinct: (\d+)\n.*?_fingerprint`: (\w+)"
     described = re.findall(pattern, (folder / "README.md").read_text(encoding="utf-8"), re.DOTALL)
@@ -131,8 +133,8 @@ def test_real_lists() -> None:
         assert prompts_fingerprint(texts) == fingerprint, name
 
 
-def test_texts_may_change_with_the_chunks_of_a_video(tmp_path: Path) -> None:
-    """The third of six chunks, from 0, begins in the middle, however long the video is."""
+def test_prompt_changes_may_be_given_by_chunk(tmp_path: Path) -> None:
+    """Chunk 3 of six (zero-based) starts in the middle of the video, regardless of its length."""
     entry = {"prompts": ["rain", "sun"], "switch_chunks": [3], "n_chunks": 6}
     (tmp_path / "p.jsonl").write_text(json.dumps(entry))
     (prompt,) = load_prompts(str(tmp_path / "p.jsonl"), num_frames=96).prompts

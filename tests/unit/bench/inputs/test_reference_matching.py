@@ -8,7 +8,7 @@ from bench.inputs.references import VideoIdentity, match_references
 
 
 def row(name, files, prompt="kite", by_position=("seed",)):
-    """Return videos of one prompt whose seeds count the files."""
+    """Return videos of one prompt whose seeds are their file positions."""
     return [
         VideoIdentity(f"{name}/{file}", name, prompt, seed if prompt else 0, f"/videos/{name}/{file}.mp4", by_position)
         for seed, file in enumerate(files)
@@ -57,14 +57,14 @@ def test_the_only_video_of_a_prompt_matches_unless_samples_may_be_lost():
     assert match_names(fast, [*base, *row("base", ["tram_x", "tram_y"], "tram")]) == {}
 
 
-def test_prompts_that_follow_from_the_order_do_not_outrank_names():
+def test_prompts_paired_by_position_do_not_outrank_names():
     def in_order(name, files):
         return [row(name, [file], f"prompt {line}", ("prompt", "seed"))[0] for line, file in enumerate(files)]
 
     assert match_names(in_order("fast", "acd"), in_order("base", "abc")) == {"a": "a"}
 
 
-def test_counted_seeds_in_records_of_earlier_releases_do_not_pair():
+def test_positional_seeds_of_earlier_releases_are_not_used_for_matching():
     fast = row("fast", ["a", "c"], by_position=None)
     assert match_names(fast, row("base", ["a", "b", "c"], by_position=None)) == {"a": "a", "c": "c"}
 

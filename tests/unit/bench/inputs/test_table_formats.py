@@ -1,4 +1,4 @@
-"""Tables in every combination of format, encoding, separator, line end and head are read back as they were written."""
+"""Tables round-trip in every combination of format, encoding, separator, line ending and header."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ HEADS: dict[str, Callable[[Rows], Rows]] = {
 
 
 def make_random_rows(chance: random.Random) -> Rows:
-    """Return rows whose cells hold whatever stands in prompts."""
+    """Return rows whose cells contain the special characters that occur in prompts."""
     texts = [" ".join(chance.sample(PIECES, chance.randint(1, 3))) for _ in range(chance.randint(1, 4))]
     methods = chance.choice([["Ours", "Theirs, v2"], [""]])
     return [[f"{n}/a.mp4", text, chance.choice(methods), str(n)] for n, text in enumerate(texts)]
@@ -56,7 +56,7 @@ def read_back(path: Path) -> Rows:
     return [[str(row.known.get(field, "")) for field in FIELDS] for row in read_table(path, COLUMNS).rows]
 
 
-def test_text(tmp_path: Path) -> None:
+def test_text_tables_round_trip(tmp_path: Path) -> None:
     chance = random.Random(27)
     encodings = ("utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be")
     for separator, encoding, newline, head in product(",;\t|", encodings, ("\n", "\r\n", "\r"), HEADS):
@@ -85,7 +85,7 @@ JSON: dict[str, Callable[[list[dict[str, str]]], str]] = {
 }
 
 
-def test_json(tmp_path: Path) -> None:
+def test_json_tables_round_trip(tmp_path: Path) -> None:
     chance = random.Random(28)
     for form, encoding, newline, ending in product(
         JSON, ("utf-8", "utf-8-sig", "utf-16"), ("\n", "\r\n"), (".json", ".jsonl")
@@ -96,7 +96,7 @@ def test_json(tmp_path: Path) -> None:
         assert read_back(tmp_path / f"m{ending}") == rows, (form, encoding, newline, ending)
 
 
-def test_workbooks(tmp_path: Path) -> None:
+def test_workbooks_round_trip(tmp_path: Path) -> None:
     openpyxl = pytest.importorskip("openpyxl", reason="the extra `xlsx` is not installed")
     chance = random.Random(29)
     for head, as_numbers in product(HEADS, (True, False)):
@@ -105,13 +105,13 @@ def test_workbooks(tmp_path: Path) -> None:
         for row in HEADS[head](rows):
             book.active.append([int(cell) if as_numbers and cell.isdigit() else cell for cell in row])
             for cell in book.active[book.active.max_row]:
-                cell.data_type = "s" if isinstance(cell.value, str) else cell.data_type  # "=A1" is a text here
+                cell.data_type = "s" if isinstance(cell.value, str) else cell.data_type  # "=A1" is a string here
         book.save(tmp_path / "m.xlsx")
         assert read_back(tmp_path / "m.xlsx") == rows, (head, as_numbers)
 
 
-def test_a_workbook_as_people_lay_it_out(tmp_path: Path) -> None:
-    """A joined title, a method joined over its rows, dates, and a formula that no program has computed."""
+def test_hand_formatted_workbook(tmp_path: Path) -> None:
+    """The sheet has a merged title, a model name merged across rows, dates, and a formula without a result."""
     openpyxl = pytest.importorskip("openpyxl", reason="the extra `xlsx` is not installed")
     book = openpyxl.Workbook()
     sheet = book.active
@@ -120,7 +120,7 @@ def test_a_workbook_as_people_lay_it_out(tmp_path: Path) -> None:
         ["Model", "File name", "Prompt", "made"],
         ["Ours", "a.mp4", "a cat", date(2024, 3, 4)],
         [None, "b.mp4", "a dog", 0.5],
-        [None, "c.mp4", '=C3&" sleeps"', None],  # computed by no program yet
+        [None, "c.mp4", '=C3&" sleeps"', None],  # no cached result
     ):
         sheet.append(row)
     sheet.merge_cells("A1:D1")

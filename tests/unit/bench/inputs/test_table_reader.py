@@ -54,8 +54,8 @@ OTHER = "path|prompt|method|seed\na.mp4|a red ball, then a blue one|Ours|0\nb.mp
         (f",{HEAD}\nfirst,{ROWS}".replace("\nb", "\nsecond,b"), ""),
         (OTHER.replace("|", ";").replace("2024-03-04; 1.50 €", '"2024-03-04; 1.50 €"'), "semicolons"),
         (OTHER, "bars"),
-        (f"{HEAD}\n1,{ROWS}".replace("\nb", "\n2,b"), ""),  # R counts rows in a column that its head leaves out
-        (f"{HEAD}\n{ROWS}".replace("\nb", f"\n\n{HEAD}\nb"), ""),  # two files joined
+        (f"{HEAD}\n1,{ROWS}".replace("\nb", "\n2,b"), ""),  # R writes a row index without a header
+        (f"{HEAD}\n{ROWS}".replace("\nb", f"\n\n{HEAD}\nb"), ""),  # two concatenated files
         (f"{HEAD},note,seed\n{ROWS.replace('Ours,0', 'Ours,0,x,0')},y,1", ""),
         (OTHER.replace("\n", "|\n|").replace("path", "|path").replace("seed|\n", "seed|\n|---|:-:|---|--:|\n"), "bars"),
         (f"File,Text Prompt,Model Name,Seed\n{ROWS}", "'File' as `path`, 'Text Prompt' as `prompt`"),
@@ -73,9 +73,7 @@ OTHER = "path|prompt|method|seed\na.mp4|a red ball, then a blue one|Ours|0\nb.mp
         (f"Video #,{HEAD}\n7,{ROWS}".replace("\nb", "\n9,b"), ""),
     ],
 )  # fmt: skip
-def test_a_table_is_read_as_it_is_meant(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str], text: str, said: str
-) -> None:
+def test_table_variants_are_parsed(tmp_path: Path, capsys: pytest.CaptureFixture[str], text: str, said: str) -> None:
     for newline in ("\n", "\r\n", "\r"):
         assert known(save(tmp_path, text.replace("\n", newline))) == TABLE
         notes = capsys.readouterr().err
@@ -83,7 +81,7 @@ def test_a_table_is_read_as_it_is_meant(
         assert notes.count("note: manifest") == bool(said)
 
 
-def test_workbooks(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_workbooks_are_parsed(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     openpyxl = pytest.importorskip("openpyxl", reason="the extra `xlsx` is not installed")
     book = openpyxl.Workbook()
     book.active.append(["What is in here"])
@@ -123,7 +121,7 @@ def test_workbooks(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32"])
-def test_encodings_that_show_are_read(tmp_path: Path, encoding: str) -> None:
+def test_self_identifying_encodings_are_read(tmp_path: Path, encoding: str) -> None:
     assert known(save(tmp_path, f"{HEAD}\n{ROWS}".encode(encoding))) == TABLE
 
 
@@ -136,7 +134,7 @@ def test_encodings_that_show_are_read(tmp_path: Path, encoding: str) -> None:
         ("cp932", "Shift JIS", ["猫がソファで寝ています", "二匹の犬が雪の中を走っています"]),
     ],
 )
-def test_another_encoding_is_read_where_it_is_sure(
+def test_legacy_encoding_is_read_if_unambiguous(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], encoding: str, name: str, prompts: list[str]
 ) -> None:
     text = "path,prompt\n" + "".join(f"{n}.mp4,{prompt}\n" for n, prompt in enumerate([*prompts, "two red balls"]))
@@ -153,8 +151,8 @@ def test_another_encoding_is_read_where_it_is_sure(
         ("cp1254", "kırmızı top"),
     ],
 )
-def test_an_encoding_that_may_be_another_is_not_guessed(tmp_path: Path, encoding: str, prompt: str) -> None:
-    """English around it is no sign: with another encoding it is the same, and an accent wrong."""
+def test_ambiguous_encoding_is_rejected(tmp_path: Path, encoding: str, prompt: str) -> None:
+    """The surrounding English is no evidence: it decodes the same in a wrong encoding, while accents do not."""
     text = "".join(
         ["path,prompt\n", *[f"{n}.mp4,a dog runs through the snow\n" for n in range(9)], f"a.mp4,{prompt}\n"]
     )
@@ -175,7 +173,7 @@ def test_an_encoding_that_may_be_another_is_not_guessed(tmp_path: Path, encoding
         json.dumps({name: {str(n): row[name] for n, row in enumerate(TABLE)} for name in TABLE[0]}),
     ],
 )
-def test_json_in_every_form(tmp_path: Path, name: str, text: str) -> None:
+def test_every_json_layout_is_parsed(tmp_path: Path, name: str, text: str) -> None:
     assert known(save(tmp_path, text, name)) == TABLE
 
 
@@ -192,24 +190,24 @@ def test_json_in_every_form(tmp_path: Path, name: str, text: str) -> None:
         [{"path": "a.mp4", "seed": 0, "prompt": float("nan")}, {"path": "b.mp4", "seed": 1, "prompt": None}],
     ],
 )
-def test_json_as_python_and_pandas_write_it(tmp_path: Path, value: object) -> None:
+def test_json_from_python_and_pandas_is_parsed(tmp_path: Path, value: object) -> None:
     assert known(save(tmp_path, json.dumps(value), "m.json")) == [
         {"path": "a.mp4", "seed": 0},
         {"path": "b.mp4", "seed": 1},
     ]
 
 
-def test_a_file_that_git_lfs_has_not_fetched_is_no_table(tmp_path: Path) -> None:
+def test_git_lfs_pointer_is_rejected(tmp_path: Path) -> None:
     with pytest.raises(ConfigError, match="Fetch it with `git lfs pull`"):
         known(save(tmp_path, "version https://git-lfs.github.com/spec/v1\noid sha256:1\nsize 3\n"))
 
 
-def test_lists_of_videos_are_no_prompts(tmp_path: Path) -> None:
+def test_video_lists_are_not_read_as_prompts(tmp_path: Path) -> None:
     for value in ({"path": "a.mp4"}, {"videos": ["a.mp4"]}, {"wan": ["a.mp4"], "pika": ["b.mp4"]}):
         assert [row for row in known(save(tmp_path, json.dumps(value), "m.json")) if "prompt" in row] == []
 
 
-def test_rows_as_data_sets_and_spreadsheets_on_the_web_export_them(tmp_path: Path) -> None:
+def test_dataset_and_online_spreadsheet_exports_are_parsed(tmp_path: Path) -> None:
     rows = [["a.mp4", "a cat sleeps"], ["b.mp4", "a dog runs"]]
     expected = [dict(zip(("path", "prompt"), row, strict=True)) for row in rows]
     for value in (
@@ -238,16 +236,16 @@ def test_a_table_without_a_header(tmp_path: Path, text: str) -> None:
     ]
 
 
-def test_prompts_of_merged_cells(tmp_path: Path) -> None:
-    """Groups of one size are joined cells; a prompt that is missing here and there is not known."""
+def test_merged_prompt_cells_are_filled_down(tmp_path: Path) -> None:
+    """Groups of equal size are merged cells. Irregularly missing prompts stay unknown."""
     text = "path,prompt\na.mp4,a cat\nb.mp4,\nc.mp4,a dog\nd.mp4,\n"
     assert [row.get("prompt") for row in known(save(tmp_path, text))] == ["a cat", "a cat", "a dog", "a dog"]
     text = text.replace("b.mp4,\n", "b.mp4,rain\n")
     assert [row.get("prompt") for row in known(save(tmp_path, text))] == ["a cat", "rain", "a dog", None]
 
 
-def test_what_stands_for_no_value_and_what_for_a_fault(tmp_path: Path) -> None:
-    """R, pandas and databases write a word for no value; an error of a spreadsheet is no text to score with."""
+def test_null_markers_and_spreadsheet_errors_are_distinguished(tmp_path: Path) -> None:
+    """R, pandas and databases write markers for missing values. A spreadsheet error is not a valid prompt."""
     assert known(save(tmp_path, '"path","prompt","seed"\n"a.mp4",NA,NULL\n')) == [{"path": "a.mp4"}]
     with pytest.raises(ConfigError, match="row 2: 'prompt' is #REF!, a formula without a result"):
         known(save(tmp_path, "path,prompt\na.mp4,#REF!\n"))
@@ -268,13 +266,13 @@ def test_what_stands_for_no_value_and_what_for_a_fault(tmp_path: Path) -> None:
         ("\"the words 'a, b', then night\"", "the words 'a, b', then night"),
     ],
 )
-def test_a_quote_inside_a_text(tmp_path: Path, cell: str, prompt: str) -> None:
+def test_quote_inside_a_field_is_kept(tmp_path: Path, cell: str, prompt: str) -> None:
     file = save(tmp_path, f"path,prompt\r\nvideos\\a.mp4,{cell}\r\n\r\nb.mp4,a dog\r\n")
     assert known(file) == [{"path": "videos\\a.mp4", "prompt": prompt}, {"path": "b.mp4", "prompt": "a dog"}]
 
 
 @pytest.mark.parametrize("cell", ['"a "red" ball, then a blue one"', '"a cat'])
-def test_quotes_that_leave_a_doubt_are_rejected(tmp_path: Path, cell: str) -> None:
+def test_ambiguous_quotes_are_rejected(tmp_path: Path, cell: str) -> None:
     with pytest.raises(ConfigError, match=r"row 2: invalid CSV .*a quote inside a field must be doubled"):
         known(save(tmp_path, f"path,prompt\na.mp4,{cell}\n"))
 
@@ -288,7 +286,7 @@ def test_quotes_that_leave_a_doubt_are_rejected(tmp_path: Path, cell: str) -> No
         '```json\n{"path": "a//b.mp4", "prompt": "x,]"}\n```\n',
     ],
 )
-def test_json_that_was_typed_by_hand(tmp_path: Path, text: str) -> None:
+def test_hand_written_json_is_tolerated(tmp_path: Path, text: str) -> None:
     assert known(save(tmp_path, text, "m.json")) == [{"path": "a//b.mp4", "prompt": "x,]"}]
     with pytest.raises(ConfigError, match="line 3: invalid JSON"):
         known(save(tmp_path, '{"path": "a.mp4",}\n// b\n{"path": ', "m.json"))
@@ -297,12 +295,14 @@ def test_json_that_was_typed_by_hand(tmp_path: Path, text: str) -> None:
 @pytest.mark.parametrize(
     ("name", "text"), [("m.csv", "path,promt\na.mp4,a cat\n"), ("m.jsonl", '{"path": "a.mp4", "promt": "a cat"}\n')]
 )
-def test_a_typo_in_a_name_is_reported(tmp_path: Path, capsys: pytest.CaptureFixture[str], name: str, text: str) -> None:
+def test_typo_in_a_column_name_is_reported(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], name: str, text: str
+) -> None:
     assert known(save(tmp_path, text, name)) == [{"path": "a.mp4"}]
     assert "read 'promt' as an extra column, not as `prompt`" in capsys.readouterr().err
 
 
-def test_a_name_of_ours_wins_over_a_synonym(tmp_path: Path) -> None:
+def test_canonical_column_name_wins_over_a_synonym(tmp_path: Path) -> None:
     row = read_table(save(tmp_path, "video,path,caption\nx,a.mp4,a cat\n"), VIDEOS).rows[0]
     assert row.known == {"path": "a.mp4", "prompt": "a cat"}
     assert row.columns == {"video": "x", "path": "a.mp4", "caption": "a cat"}
@@ -319,7 +319,7 @@ def test_a_name_of_ours_wins_over_a_synonym(tmp_path: Path) -> None:
         ("," * 100_000, "m.jsonl", ""),
     ],
 )
-def test_sizes_end_in_a_sentence_or_a_table(tmp_path: Path, text: str, name: str, words: str) -> None:
+def test_oversized_input_is_parsed_or_clearly_rejected(tmp_path: Path, text: str, name: str, words: str) -> None:
     file = save(tmp_path, text, name)
     if not words:
         assert len(known(file)) <= 1
