@@ -88,7 +88,7 @@ def test_toy_weights(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     assert resolve_weights("mini:svd") == tmp_path / "weights" / "svd"
     assert resolve_weights("mini:svd/unet") == tmp_path / "weights" / "svd" / "unet"
     for name in ("nobody", "", "../weights/svd"):
-        with pytest.raises(MissingWeightsError, match=r"docs/mini\.md"):
+        with pytest.raises(MissingWeightsError, match=r"docs/studies/toy-benchmark\.md"):
             resolve_weights(f"mini:{name}")
 
 
@@ -178,7 +178,7 @@ def test_torchvision_weights_are_found_in_the_torch_cache(monkeypatch: pytest.Mo
 
 def test_the_guide_names_every_repository_and_real_settings() -> None:
     docs = REPOSITORY / "docs"
-    guide = (docs / "reproducing-table-1.md").read_text(encoding="utf-8")
+    guide = (docs / "studies" / "table-1.md").read_text(encoding="utf-8")
     modern = (docs / "reference/models.md").read_text(encoding="utf-8")
     for entry in TABLE:
         if entry.source == "hub":

@@ -111,7 +111,7 @@ def test_expected_memory_matches_the_documentation() -> None:
     stated = dict(re.findall(r"^\[methods\.(\w+)\] # expected peak: ([\d.]+) GB", profile, re.MULTILINE))
     released = [method for method in METHODS if method != UNRELEASED]
     assert sorted(stated) == released
-    guide = (REPOSITORY / "docs" / "reproducing-table-1.md").read_text(encoding="utf-8")
+    guide = (REPOSITORY / "docs" / "studies" / "table-1.md").read_text(encoding="utf-8")
     rows = [[cell.strip() for cell in line.split("|")] for line in guide.splitlines() if line.startswith("| `")]
     told = {cells[1].strip("`"): cells[6] for cells in rows if len(cells) > 6}
     assert {method: told.get(method) for method in released} == stated

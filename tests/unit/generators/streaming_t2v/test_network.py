@@ -277,7 +277,7 @@ def test_positions_change_nothing_at_initialization() -> None:
 
 
 def test_names_in_the_documentation_exist() -> None:
-    text = (REPOSITORY / "docs" / "streaming-t2v.md").read_text(encoding="utf-8")
+    text = (REPOSITORY / "docs" / "studies" / "streaming-t2v.md").read_text(encoding="utf-8")
     table = text.partition("## From the paper to the code")[2].partition("\n## ")[0]
     names = re.findall(r"`(\w+(?:\.\w+)*)`", table)
     assert len(names) > 12
