@@ -1,4 +1,4 @@
-"""The tables of docs/ablations.md, from a frame with a row per method, prompt and seed, and a column per score.
+"""The tables of docs/studies/ablations.md, from a frame with a row per method, prompt and seed, and a column per score.
 
 Example:
     >>> index = pd.MultiIndex.from_product([["ours"], [*"abcd"], [0]], names=PLACE)

@@ -1,4 +1,4 @@
-"""What each memory buys: makes the grids behind docs/ablations.md, and prints their tables.
+"""What each memory buys: makes the grids behind docs/studies/ablations.md, and prints their tables.
 
 What is missing is made, what is there is only read. Every other option goes to `python -m bench run`.
 
@@ -29,8 +29,8 @@ from generators.api import Frames
 from generators.mini.grammar import parse
 from metrics import read_frames
 
-FIGURE_DIR = Path("docs/streaming-t2v")
-"""Where the pictures of docs/ablations.md lie, from the root of the repository."""
+FIGURE_DIR = Path("docs/studies/ablations")
+"""Where the pictures of docs/studies/ablations.md lie, from the root of the repository."""
 
 METRIC_OPTIONS = ("--metrics", "mawe,scuts,clip,seams,stillness")
 

@@ -1,4 +1,4 @@
-"""What randomized blending does at chunk boundaries: the table and the pictures of docs/ablations.md (fig. 4).
+"""What randomized blending does at chunk boundaries: the table and the pictures of docs/studies/ablations.md (fig. 4).
 
 Every variant refines the same videos of the miniature world: rendered at 64 pixels and worsened as a generator would
 (`generators.mini.refiner_pairs`), so that the truth at 128 pixels is known. The refiner is that of the profile `mini`.

@@ -1,4 +1,4 @@
-"""`python -m bench.studies.mini_figures`: pictures of the miniature world and of first chunks for docs/mini.
+"""`python -m bench.studies.mini_figures`: figures for docs/studies/toy-benchmark.
 
 Loss curves are drawn beside the logs that training leaves in the cache.
 """
@@ -51,7 +51,7 @@ def generate_first_chunks(rng: np.random.Generator, count: int, two_things: floa
 def main() -> None:
     """Draws everything."""
     parser = argparse.ArgumentParser(prog="python -m bench.studies.mini_figures", description=__doc__)
-    parser.add_argument("--out", type=Path, default=Path("docs/mini"))
+    parser.add_argument("--out", type=Path, default=Path("docs/studies/toy-benchmark"))
     out: Path = parser.parse_args().out
     out.mkdir(parents=True, exist_ok=True)
     for log in (PACKAGE_DIR / "cache").glob("*/log.jsonl"):  # those of the baselines, too

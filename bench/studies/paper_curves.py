@@ -60,7 +60,7 @@ def main() -> None:
     """Reads the command line."""
     parser = argparse.ArgumentParser(prog="python -m bench.studies.paper_curves", description=__doc__)
     parser.add_argument("report", type=Path, help="folder of a report")
-    parser.add_argument("--out", type=Path, default=Path("docs/mini/curves.png"))
+    parser.add_argument("--out", type=Path, default=Path("docs/studies/toy-benchmark/curves.png"))
     options = parser.parse_args()
     table = pd.read_csv(options.report / "table1.csv")
     with report_style():

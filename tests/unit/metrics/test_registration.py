@@ -67,11 +67,11 @@ def test_one_new_card_registers_describes_and_validates_a_metric(tmp_path):
     with (package / "cards.toml").open("a", encoding="utf-8") as cards:
         cards.write(NEW_CARD)
     code = (
-        "from bench.validation.metrics_under_test import MEASUREMENTS, instruments\n"
+        "from bench.validation.metrics_under_test import MEASUREMENTS, create_metrics\n"
         "from metrics.cards import load_cards\n"
         "from metrics.registry import resolve_metrics\n"
         "print(resolve_metrics(['sharpness'])['sharpness'], load_cards()['sharpness'].advice)\n"
-        "print(instruments()['sharpness'], [(m.title, m.better) for m in MEASUREMENTS if m.metric == 'sharpness'])"
+        "print(create_metrics()['sharpness'], [(m.title, m.better) for m in MEASUREMENTS if m.metric == 'sharpness'])"
     )
     process = subprocess.run([sys.executable, "-c", code], cwd=tmp_path, capture_output=True, text=True, check=True)
     assert process.stdout.splitlines() == [
