@@ -1,1 +1,1 @@
-"""Prompt suites that travel with the package: data only, read by `bench.inputs.prompt_lists`."""
+"""The bundled prompt suites. This package contains only data, which `bench.inputs.prompt_lists` reads."""

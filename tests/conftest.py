@@ -1,11 +1,10 @@
-"""Where the data lies that tests compare with: the one place that knows.
+"""Shared fixtures, and the lookup of test data.
 
-Golden data (outputs of the reference implementations) is looked for in the folder that `LONGVIDEO_GOLDEN` names, then
-in `tests/golden`, then beside the repository. Files of others (real clips, inputs that broke things) never enter the
-repository and are looked for beside it only.
+Golden data (outputs of the reference implementations) is searched for in `$LONGVIDEO_GOLDEN`, then in `tests/golden`,
+then in `../shared/golden`. Third-party files, such as real videos, are never committed and are read from `../shared`.
 
-A test that lacks its data is skipped with the reason. Where the environment says `CI=true`, golden data that is missing
-although it travels with the repository, or although there is a folder of golden data, fails the test instead.
+A test whose data is missing is skipped. With `CI=true`, missing golden data fails the test instead, if the data should
+be in the repository or if an external folder of golden data exists.
 """
 
 from __future__ import annotations
@@ -15,14 +14,14 @@ import os
 import signal
 from pathlib import Path
 
-import hypothesis  # here: it looks for referrers when it is imported, and finds none that are frozen
+import hypothesis  # must precede `gc.freeze()`: on import it looks up referrers, which misses frozen objects
 import pytest
 
 TESTS = Path(__file__).resolve().parent
 REPOSITORY = TESTS.parent
 SHARED_DATA = REPOSITORY.parent / "shared"
 
-# The same examples in every run, and none that fails because the machine is busy.
+# Use the same examples in every run, and do not fail because the machine is busy.
 hypothesis.settings.register_profile(
     "tests", derandomize=True, deadline=None, suppress_health_check=[hypothesis.HealthCheck.too_slow]
 )
@@ -30,76 +29,76 @@ hypothesis.settings.load_profile("tests")
 
 
 def pytest_configure() -> None:
-    """Takes interrupts again where a shell started the tests in the background and let them ignore these.
+    """Restore the SIGINT handler, which a shell disables for background jobs.
 
-    Commands that a test starts would ignore them too, and some tests interrupt commands.
+    Subprocesses would inherit the ignored signal, and some tests interrupt their subprocesses.
     """
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
 def pytest_unconfigure() -> None:
-    """Gives the collector back what `_quick_collections` hides: libraries complain at the end of what is left."""
+    """Undo `gc.freeze()`. Otherwise libraries warn at exit about objects that were never collected."""
     gc.unfreeze()
 
 
 @pytest.fixture(scope="module", autouse=True)
 def _quick_collections() -> None:
-    """Spares the collector what earlier files have imported: torch's half a million objects cost each run a second."""
+    """Exclude existing objects from garbage collection. Scanning PyTorch's objects takes a second each time."""
     gc.collect()
     gc.freeze()
 
 
 @pytest.fixture
 def impatient(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Lets no time pass between two tries of what the storage refused."""
+    """Retry failed storage operations without waiting."""
     monkeypatch.setattr("bench.store.files.RETRY_DELAYS", (0.0, 0.0, 0.0))
 
 
 @pytest.fixture
 def blank_figures(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Leaves the figures of reports empty: drawing them takes most of a report's time."""
+    """Write empty figures, because drawing them takes most of a report's time."""
     monkeypatch.setattr("matplotlib.figure.Figure.savefig", lambda figure, path, **options: path.write_text("<svg/>"))
 
 
 def golden(*parts: str, travels: bool = True) -> Path:
-    """Returns the path of golden data, such as `golden("metrics", "mawe")`.
+    """Return the path of golden data, such as `golden("metrics", "mawe")`. Skip or fail the test if it is missing.
 
     Args:
-        *parts: its path inside a folder of golden data.
-        travels: False for what is too large for the repository.
+        *parts: Path components below a folder of golden data.
+        travels: True if the data is committed to the repository, False if it is too large for that.
     """
     roots = golden_roots()
     for root in roots:
         if (path := root.joinpath(*parts)).exists():
             return path
-    missing = f"golden data {'/'.join(parts)} is not here: set LONGVIDEO_GOLDEN to the folder that holds it"
+    missing = f"golden data {'/'.join(parts)} was not found: set LONGVIDEO_GOLDEN to the folder that holds it"
     if os.environ.get("CI") == "true" and (travels or len(roots) > 1):
         pytest.fail(missing)
     return pytest.skip(missing, allow_module_level=True)
 
 
 def golden_folders(pattern: str, *, travels: bool = True) -> list[Path]:
-    """Returns the folders that hold a file of this pattern, such as "streamingt2v*/unet.safetensors".
+    """Return the folders with a file that matches `pattern`, such as "streamingt2v*/unet.safetensors".
 
-    They are those of the first folder of golden data that has any. Raises or skips like `golden`.
+    Only the first root with a match is used. If there is no match, skip or fail the test as `golden` does.
     """
     for root in golden_roots():
-        if found := sorted(path.parent for path in root.glob(pattern)):
-            return found
+        if folders := sorted(path.parent for path in root.glob(pattern)):
+            return folders
     return [golden(pattern, travels=travels)]
 
 
 def golden_roots() -> list[Path]:
-    """Returns the folders of golden data that there are, the first one to be asked first."""
-    named = os.environ.get("LONGVIDEO_GOLDEN", "")
-    folders = [Path(named)] if named else []
+    """Return the existing folders of golden data, in search order."""
+    configured = os.environ.get("LONGVIDEO_GOLDEN", "")
+    folders = [Path(configured)] if configured else []
     return [folder for folder in [*folders, TESTS / "golden", SHARED_DATA / "golden"] if folder.is_dir()]
 
 
 def handed(*parts: str) -> Path:
-    """Returns the path of files of others, such as `handed("clips")`; skips the test where they are not here."""
+    """Return the path of third-party data in `../shared`, such as `handed("clips")`. Skip the test if it is missing."""
     path = SHARED_DATA.joinpath(*parts)
     if not path.exists():
-        pytest.skip(f"{'/'.join(parts)} is not beside the repository", allow_module_level=True)
+        pytest.skip(f"{'/'.join(parts)} was not found in ../shared", allow_module_level=True)
     return path

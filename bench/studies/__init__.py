@@ -1,1 +1,1 @@
-"""Measurements behind the figures in docs/: miniature networks, long runs, operations, ablations."""
+"""Scripts that reproduce the measurements in the documentation: ablations, accuracy, speed and scaling."""

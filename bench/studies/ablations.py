@@ -1,6 +1,7 @@
-"""What each memory buys: makes the grids behind docs/studies/ablations.md, and prints their tables.
+"""Run the StreamingT2V ablations on the toy models and print their tables.
 
-What is missing is made, what is there is only read. Every other option goes to `python -m bench run`.
+The studies measure the contribution of short-term memory (CAM) and long-term memory (APM). An interrupted study
+resumes, and existing videos are reused. Unrecognized options are passed to `python -m bench run`.
 
 Example:
     python -m bench.studies.ablations memories results/ablations --variant streaming_t2v_positions=FOLDER
@@ -30,7 +31,7 @@ from generators.mini.grammar import parse
 from metrics import read_frames
 
 FIGURE_DIR = Path("docs/studies/ablations")
-"""Where the pictures of docs/studies/ablations.md lie, from the root of the repository."""
+"""Folder of the ablation figures, relative to the repository root."""
 
 METRIC_OPTIONS = ("--metrics", "mawe,scuts,clip,seams,stillness")
 
@@ -39,39 +40,44 @@ STUDIES: Mapping[str, Sequence[str]] = {
     "forgetting": ("streaming_t2v,streaming_t2v_no_apm", "--prompts", "8", "--frames", "1200", "--metrics", "clip"),
     "transformer": ("opensora,streaming_opensora", "--prompts", "8", *METRIC_OPTIONS),
 }
-"""What `bench run --methods` takes for each study; the first method is what the others are compared with."""
+"""Arguments that follow `bench run --methods` for each study. The first model is the reference."""
 
 FRAMES_PER_SECOND = 10
-"""Frames of the miniature world."""
+"""Frame rate of the toy videos."""
 
 
-def run_and_load(words: Sequence[str], run: Path) -> Scores:
-    """Returns the scores of a run, after making and scoring the videos that are missing."""
-    command = ["-m", "bench", "run", "--profile", "mini", "--out", str(run), "--methods", *words]
-    subprocess.run([sys.executable, *command], check=True)  # noqa: S603 - ours
+def run_and_load(arguments: Sequence[str], run: Path) -> Scores:
+    """Generate and score any missing videos, then return the run's scores without those of failed videos."""
+    command = ["-m", "bench", "run", "--profile", "mini", "--out", str(run), "--methods", *arguments]
+    subprocess.run([sys.executable, *command], check=True)  # noqa: S603 - runs this package
     scores = load(run)
     return Scores(scores[scores.frames.notna()])
 
 
 def compute_columns(scores: Scores, *, long: bool) -> pd.DataFrame:
-    """Returns the columns of a study: scores and CLIP's drift, and of long videos what their last ten seconds show."""
+    """Return one row per video with its scores and its CLIP drift (last five seconds minus first five).
+
+    With `long`, add the CLIP score and the attribute accuracy of the last ten seconds. Otherwise, add the optical flow
+    score.
+    """
     table = scores.pivot_table("value", PLACE, "metric", sort=False)
     cosines = scores.series("clip").query("series == 'cosine'").groupby(PLACE).value
     table["CLIP drift"] = 100 * cosines.agg(
-        lambda own: own.tail(5 * FRAMES_PER_SECOND).mean() - own.head(5 * FRAMES_PER_SECOND).mean()
+        lambda series: series.tail(5 * FRAMES_PER_SECOND).mean() - series.head(5 * FRAMES_PER_SECOND).mean()
     )
     if not long:
         table["optical flow score"] = scores.series("mawe").query("series == 'motion'").groupby(PLACE).value.mean()
         return table
-    table["CLIP of the last 10 s"] = 100 * cosines.agg(lambda own: own.tail(10 * FRAMES_PER_SECOND).mean())
-    named = scores.drop_duplicates(PLACE).set_index(PLACE).apply(_final_attribute_accuracy, axis=1)
-    return table.join(named.add_suffix(" named rightly, %"))
+    table["CLIP of the last 10 s"] = 100 * cosines.agg(lambda series: series.tail(10 * FRAMES_PER_SECOND).mean())
+    accuracy = scores.drop_duplicates(PLACE).set_index(PLACE).apply(_final_attribute_accuracy, axis=1)
+    return table.join(accuracy.add_suffix(" named rightly, %"))
 
 
 def _final_attribute_accuracy(video: pd.Series) -> pd.Series[float]:
-    """Returns in how many percent of the last ten seconds the first thing has its colour, and its shape."""
+    """Return the percentage of the last ten seconds in which the first object has the right color, and shape."""
     seconds = np.array_split(_read_video(video.video)[-10 * FRAMES_PER_SECOND :], 10)
-    return 100 * pd.DataFrame(check_attributes(one, parse(video.prompt), ["colour", "shape"]) for one in seconds).mean()
+    scene = parse(video.prompt)
+    return 100 * pd.DataFrame(check_attributes(second, scene, ["colour", "shape"]) for second in seconds).mean()
 
 
 def _read_video(video: str) -> Frames:
@@ -79,30 +85,33 @@ def _read_video(video: str) -> Frames:
 
 
 def main(arguments: Sequence[str] | None = None) -> None:
-    """Makes what a study lacks, prints its tables and draws a contact sheet for every method."""
+    """Run or resume a study, print its tables and save a contact sheet for each model."""
     parser = argparse.ArgumentParser(prog="python -m bench.studies.ablations", description=__doc__)
     parser.add_argument("study", choices=STUDIES)
-    parser.add_argument("run", type=Path, help="folder of the run")
-    more = "one more row: the first method with them"
-    parser.add_argument("--variant", action="append", default=[], metavar="NAME=WEIGHTS", help=more)
-    parser.add_argument("--figures", type=Path, default=FIGURE_DIR, help="where the sheets go")
-    options, further = parser.parse_known_args(arguments)
-    methods, *words = (*STUDIES[options.study], *further)
-    runs = [run_and_load([methods, *words], options.run)]
+    parser.add_argument("run", type=Path, help="results folder")
+    variant_help = "also evaluate the study's first model with these weights, under this name"
+    parser.add_argument("--variant", action="append", default=[], metavar="NAME=WEIGHTS", help=variant_help)
+    parser.add_argument("--figures", type=Path, default=FIGURE_DIR, help="output folder for the contact sheets")
+    options, extra_arguments = parser.parse_known_args(arguments)
+    methods, *run_arguments = (*STUDIES[options.study], *extra_arguments)
+    runs = [run_and_load([methods, *run_arguments], options.run)]
     for variant in options.variant:
         name, _, weights = variant.partition("=")
         if not weights:
             raise ConfigError(f"--variant {variant}: give NAME=WEIGHTS, the folder of a trained network")
-        first, beside = methods.partition(",")[0], options.run.with_name(f"{options.run.name}-{name}")
+        reference = methods.partition(",")[0]
+        variant_dir = options.run.with_name(f"{options.run.name}-{name}")
         runs += [
-            run_and_load([first, *words, "--set", f"methods.{first}.weights={weights}"], beside).assign(method=name)
+            run_and_load(
+                [reference, *run_arguments, "--set", f"methods.{reference}.weights={weights}"], variant_dir
+            ).assign(method=name)
         ]
     scores = pd.concat(runs)
     values = compute_columns(scores, long=options.study == "forgetting")
     print(means(values), differences(values), sep="\n\n")
     options.figures.mkdir(parents=True, exist_ok=True)
-    for method, own in scores.drop_duplicates(["method", "prompt_id"]).groupby("method"):
-        videos = [_read_video(video) for video in own.video.head(8)]
+    for method, model_scores in scores.drop_duplicates(["method", "prompt_id"]).groupby("method"):
+        videos = [_read_video(video) for video in model_scores.video.head(8)]
         draw_contact_sheet(videos, options.figures / f"{options.study}-{method}.png", columns=9, scale=1)
 
 

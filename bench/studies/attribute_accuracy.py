@@ -1,4 +1,4 @@
-"""Names what videos of the miniature world show, by the word whose caption the CLIP scorer finds most similar.
+"""Check whether a toy video shows the attributes of its prompt, by zero-shot classification with the toy CLIP model.
 
 Example:
     >>> from generators.mini.renderer import Clip
@@ -32,7 +32,7 @@ ATTRIBUTE_WORDS = {
     "motion": grammar.MOTIONS,
     "camera": grammar.CAMERA_MOVES,
 }
-"""All words of the grammar by attribute."""
+"""The values that the prompt grammar allows for each attribute."""
 
 
 @cache
@@ -41,17 +41,23 @@ def _load_clip() -> ClipNetwork:
 
 
 def check_attributes(frames: Frames, scene: Scene, attributes: Iterable[str] = ATTRIBUTE_WORDS) -> dict[str, bool]:
-    """Returns by attribute whether the scene's own word fits the frames best, all other words being told."""
-    look, right = normalize(_load_clip().images(frames), dim=-1).mean(0), {}
+    """Return, for each attribute, whether CLIP prefers the scene's value to every alternative.
+
+    The candidate captions differ in that attribute only. They are compared with the mean embedding of the frames.
+    """
+    video_embedding = normalize(_load_clip().images(frames), dim=-1).mean(0)
+    is_correct = {}
     for attribute in attributes:
-        options = [_replace_attribute(scene, attribute, word) for word in ATTRIBUTE_WORDS[attribute]]
-        texts = torch.stack([_load_clip().text(caption(option))[0] for option in options])
-        right[attribute] = options[int((normalize(texts, dim=-1) @ look).argmax())] == scene
-    return right
+        candidates = [_replace_attribute(scene, attribute, word) for word in ATTRIBUTE_WORDS[attribute]]
+        text_embeddings = torch.stack([_load_clip().text(caption(candidate))[0] for candidate in candidates])
+        is_correct[attribute] = (
+            candidates[int((normalize(text_embeddings, dim=-1) @ video_embedding).argmax())] == scene
+        )
+    return is_correct
 
 
 def _replace_attribute(scene: Scene, attribute: str, word: str) -> Scene:
-    """Returns the scene with another word for its place, its camera, or an attribute of its first thing."""
+    """Return the scene with a different background, camera motion, or attribute of its first object."""
     changed: dict[str, Any] = {attribute: word}
     if attribute in ("background", "camera"):
         return replace(scene, **changed)

@@ -1,13 +1,12 @@
-"""What randomized blending does at chunk boundaries: the table and the pictures of docs/studies/ablations.md (fig. 4).
+"""Measure the effect of randomized blending at chunk boundaries (StreamingT2V, fig. 4).
 
-Every variant refines the same videos of the miniature world: rendered at 64 pixels and worsened as a generator would
-(`generators.mini.refiner_pairs`), so that the truth at 128 pixels is known. The refiner is that of the profile `mini`.
-Videos
-are kept in the folder.
+All variants refine the same toy videos with the refiner of the `mini` profile. The inputs are rendered at 64 pixels and
+degraded to resemble generated video (`generators.mini.refiner_pairs`), so the ground truth at 128 pixels is known.
+Refined videos are cached in the given folder.
 
 Example:
-    python -m bench.studies.blending results/blending              (the table; about half an hour of one core)
-    python -m bench.studies.blending results/blending --draw       (the pictures, from what lies there)
+    python -m bench.studies.blending results/blending           # print the tables (about 30 minutes on one core)
+    python -m bench.studies.blending results/blending --draw    # draw the figures from the cached videos
 """
 
 from __future__ import annotations
@@ -53,21 +52,27 @@ LUMA_WEIGHTS = np.array([0.299, 0.587, 0.114], dtype=np.float32)
 def generate_variants(
     prompt: Prompt, refiner: Refiner, folder: Path, num_frames: int = NUM_FRAMES
 ) -> dict[str, Frames]:
-    """Returns the rendered truth, the refiner's input enlarged bilinearly, and the variants, which a folder keeps."""
-    clip, random = Clip(parse(prompt.text), seed=0), StepRandom.of("blending", int(prompt.id.rpartition("-")[2]))
-    worse = degrade_frames(to_tensor(clip.render(0, num_frames)), replace(refiner.codec, batch=8), random)
-    small = to_tensor(to_frames(worse / 2 + 0.5))
+    """Return the ground truth, the bilinearly upscaled input and each blending variant, cached in `folder`."""
+    clip = Clip(parse(prompt.text), seed=0)
+    random = StepRandom.of("blending", int(prompt.id.rpartition("-")[2]))
+    degraded = degrade_frames(to_tensor(clip.render(0, num_frames)), replace(refiner.codec, batch=8), random)
+    low_resolution = to_tensor(to_frames(degraded / 2 + 0.5))
     videos = {
         "truth": clip.render(0, num_frames, REFINED_SIZE),
-        "bilinear": to_frames(interpolate(small, size=(REFINED_SIZE, REFINED_SIZE), mode="bilinear") / 2 + 0.5),
+        "bilinear": to_frames(
+            interpolate(low_resolution, size=(REFINED_SIZE, REFINED_SIZE), mode="bilinear") / 2 + 0.5
+        ),
     }
     (folder / prompt.id).mkdir(parents=True, exist_ok=True)
     for variant in VARIANTS:
-        path, part = (folder / prompt.id / f"{variant}{suffix}" for suffix in (".npy", ".part.npy"))
+        path = folder / prompt.id / f"{variant}.npy"
+        partial_path = path.with_suffix(".part.npy")
         if not path.exists():  # the seed gives all variants the same latents
-            pieces = replace(refiner, blending=variant).refine(small, prompt.text, REFINED_SIZE, REFINED_SIZE, seed=0)
-            np.save(part, np.concatenate([to_frames(piece) for piece in pieces]))
-            part.replace(path)
+            pieces = replace(refiner, blending=variant).refine(
+                low_resolution, prompt.text, REFINED_SIZE, REFINED_SIZE, seed=0
+            )
+            np.save(partial_path, np.concatenate([to_frames(piece) for piece in pieces]))
+            partial_path.replace(path)
         videos[variant] = np.load(path)
     return videos
 
@@ -75,21 +80,23 @@ def generate_variants(
 def score_variant(
     frames: Frames, truth: Frames, text: str, joins: Sequence[int], overlap: int
 ) -> dict[str, float | None]:
-    """Returns the scores of one video, by the heads of the table.
+    """Return the scores of one video, keyed by column header.
 
-    Seams are where a chunk that is not blended would join the one before. Blending moves joins about, so for every
-    overlap the largest contrast of any place in it counts, too.
+    `joins` are the frame indices at which unblended chunks would meet. Blending moves the transition within the
+    overlap, so the largest seam contrast anywhere in each overlap is reported as well.
     """
-    metrics, features, shifted = build_profile_metrics("mini", ["seams", "clip"]), dict[Feature, Arrays](), []
+    metrics = build_profile_metrics("mini", ["seams", "clip"])
+    features: dict[Feature, Arrays] = {}
+    shifted = []
     for shift in range(overlap + 1):
         scorer = VideoScorer({}, text, FPS)
-        scorer.tables = features  # the first scorer fills them, so that networks read the frames once
+        scorer.tables = features  # shared between the scorers, so that features are extracted only once
         scorer.add_all(metrics)
         scorer.update(frames)
         shifted.append(scorer.compute([join - shift for join in joins]))
     return {
         "seam contrast ↓": shifted[0]["seams"].value,
-        "largest in an overlap ↓": pd.DataFrame(one["seams"].series["contrast"] for one in shifted).max().mean(),
+        "largest in an overlap ↓": pd.DataFrame(scores["seams"].series["contrast"] for scores in shifted).max().mean(),
         "PSNR, dB ↑": None if frames is truth else psnr(frames, truth),
         "CLIP ↑": shifted[0]["clip"].value,
         "sharpness, % of the truth's": 100 * mean_gradient(frames) / mean_gradient(truth),
@@ -97,20 +104,20 @@ def score_variant(
 
 
 def psnr(frames: Frames, truth: Frames) -> float:
-    """Returns the peak signal-to-noise ratio of a video in dB."""
+    """Return the peak signal-to-noise ratio of a video in dB."""
     error = np.square(frames.astype(np.float32) - truth).mean()
     return float(10 * np.log10(255**2 / error)) if error else np.inf
 
 
 def mean_gradient(frames: Frames) -> float:
-    """Returns the mean length of the luminance's gradient over a video, in grey levels per pixel."""
+    """Return the mean magnitude of the luminance gradient, in gray levels per pixel, as a measure of sharpness."""
     return float(np.mean([np.hypot(*np.gradient(frame @ LUMA_WEIGHTS)).mean() for frame in frames]))
 
 
 def draw_slices(
     videos: Mapping[str, Frames], joins: Sequence[int], path: Path, first: int = 8, count: int = 96
 ) -> None:
-    """Draws X-T slices: the middle row of every frame under that of the frame before, chunk boundaries marked.
+    """Save an X-T slice of each video: the middle pixel row over time, with ticks at the chunk boundaries.
 
     Source: the figure is StreamingT2V's fig. 4 (a) to (c).
     """
@@ -126,17 +133,17 @@ def draw_slices(
 
 
 def main() -> None:
-    """Prints the table and the differences from each ablation, or draws the pictures."""
+    """Print the mean scores and the paired differences from each ablation, or draw the figures."""
     parser = argparse.ArgumentParser(prog="python -m bench.studies.blending", description=__doc__)
-    parser.add_argument("folder", type=Path, help="where videos are kept")
-    parser.add_argument("--prompts", type=int, default=8, help="how many prompts of the suite `mini`")
-    parser.add_argument("--threads", type=int, default=1)
-    parser.add_argument("--draw", action="store_true", help="draw the pictures of the document instead")
+    parser.add_argument("folder", type=Path, help="cache folder for the refined videos")
+    parser.add_argument("--prompts", type=int, default=8, help="number of prompts from the `mini` suite")
+    parser.add_argument("--threads", type=int, default=1, help="number of PyTorch threads")
+    parser.add_argument("--draw", action="store_true", help="draw the figures instead of printing the tables")
     options = parser.parse_args()
     torch.set_num_threads(options.threads)
     refiner = StreamingT2VRefined(**load_profile("mini").methods["streaming_t2v_refined"])._refiner
     joins = [stop for _, stop in chunk_ranges(NUM_FRAMES, refiner.chunk, refiner.overlap)[:-1]]
-    prompts, rows = load_prompts("mini").prompts[: options.prompts], {}
+    prompts = load_prompts("mini").prompts[: options.prompts]
     if options.draw:
         for prompt in prompts[:2]:
             videos = generate_variants(prompt, refiner, options.folder)
@@ -144,6 +151,7 @@ def main() -> None:
             shown = [frames[[22, 23, 24, 25, 100, 180]] for frames in videos.values()]
             draw_contact_sheet(shown, FIGURE_DIR / f"refined-{prompt.id}.png", columns=6, scale=1)
         return
+    rows = {}
     for prompt in prompts:
         videos = generate_variants(prompt, refiner, options.folder)
         for name, frames in videos.items():

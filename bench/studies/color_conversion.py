@@ -1,4 +1,4 @@
-"""Measures how much the conversion from YUV to RGB moves MAWE.
+"""Measure how much the conversion from YUV to RGB affects MAWE.
 
 The official script reads videos with torchvision's `read_video`, which uses PyAV's default conversion. That conversion
 repeats chroma samples, whereas `metrics.decoding` interpolates them. This study scores the same frame pairs both ways.

@@ -1,4 +1,4 @@
-"""`python -m bench.studies.endurance`: cost of a long video, and the error of faster settings.
+"""Measure StreamingT2V's memory and speed on a long video, or the error introduced by its faster settings.
 
 Example:
     python -m bench.studies.endurance endurance --frames 1200
@@ -26,14 +26,14 @@ SPEED_SETTINGS: dict[str, dict[str, object]] = {
     "bfloat16": {"dtype": "bfloat16"},
     "float16": {"dtype": "float16"},
 }
-"""Settings of `streaming_t2v`; the first is what the others are compared with."""
+"""Settings of `streaming_t2v` to compare. The first entry is the reference."""
 
 FIRST_WINDOW = slice(16, 24)
-"""Frames that follow the first chunk; later ones inherit their errors."""
+"""The frames right after the first chunk. Later frames are not compared, because errors accumulate."""
 
 
 def generate_and_measure(num_frames: int, settings: dict[str, object]) -> tuple[Frames, dict[str, float]]:
-    """Returns the first window of a video of `streaming_t2v`, and what the video costs."""
+    """Generate a video with `streaming_t2v`. Return its first window, and the peak memory and generation speed."""
     overrides = {f"methods.streaming_t2v.{name}": value for name, value in settings.items()}
     with TemporaryDirectory() as folder:
         video = run("streaming_t2v", 1, frames=num_frames, metrics="scuts", out=folder, set=overrides).iloc[0]
@@ -44,17 +44,20 @@ def generate_and_measure(num_frames: int, settings: dict[str, object]) -> tuple[
 
 
 def main() -> None:
-    """Prints the cost of a short and a long video, or error and cost of each faster setting."""
+    """Print the cost of a short and a long video, or the error and cost of each faster setting."""
     parser = argparse.ArgumentParser(prog="python -m bench.studies.endurance", description=__doc__)
-    parser.add_argument("what", choices=("endurance", "precision"))
-    parser.add_argument("--frames", type=int, default=1200, help="of the long video")
+    parser.add_argument("what", choices=("endurance", "precision"), help="the study to run")
+    parser.add_argument("--frames", type=int, default=1200, help="number of frames of the long video")
     options = parser.parse_args()
     if options.what == "endurance":
         rows = {f"{frames} frames": generate_and_measure(frames, {})[1] for frames in (240, options.frames)}
     else:
         videos = {name: generate_and_measure(48, settings) for name, settings in SPEED_SETTINGS.items()}
-        exact, _ = videos["float32"]
-        rows = {name: {"first window, PSNR in dB": psnr(own, exact), **cost} for name, (own, cost) in videos.items()}
+        reference, _ = videos["float32"]
+        rows = {
+            name: {"first window, PSNR in dB": psnr(window, reference), **cost}
+            for name, (window, cost) in videos.items()
+        }
     print(markdown_table(pd.DataFrame(rows).T, ".1f"))
 
 

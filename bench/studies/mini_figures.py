@@ -1,6 +1,9 @@
-"""`python -m bench.studies.mini_figures`: figures for docs/studies/toy-benchmark.
+"""Draw contact sheets of rendered toy videos and of generated first chunks for the documentation.
 
-Loss curves are drawn beside the logs that training leaves in the cache.
+A loss curve is also saved next to each training log in the cache.
+
+Example:
+    python -m bench.studies.mini_figures
 """
 
 from __future__ import annotations
@@ -22,26 +25,31 @@ from generators.mini.renderer import FPS, SIZE, Clip
 from generators.mini.train import PACKAGE_DIR
 
 
-def draw_loss_curve(log: Path, picture: Path) -> None:
-    """Draws one training log: the loss of every twentieth step and its running median, steps on the x axis."""
+def draw_loss_curve(log: Path, path: Path) -> None:
+    """Plot the loss of every twentieth step in a training log, and its running median."""
     losses = pd.read_json(log, lines=True).set_index("step").loss.iloc[19::20]
     figure = Figure(figsize=(5, 2.6), layout="constrained")
     axes = figure.subplots()
     axes.plot(losses, color="0.8", linewidth=0.8)
     axes.plot(losses.rolling(15, min_periods=1, center=True).median(), color="tab:blue", linewidth=1.6)
     axes.set(yscale="log", xlabel="step", ylabel="loss", title=log.parent.name)
-    figure.savefig(picture, dpi=110, metadata={"Software": None})
+    figure.savefig(path, dpi=110, metadata={"Software": None})
 
 
-def draw_contact_sheet(rows: Sequence[Frames], picture: Path, columns: int = 8, scale: int = 2) -> None:
-    """Draws videos under each other, `columns` frames of each from its first to its last."""
-    strips = [np.concatenate(list(row[np.linspace(0, len(row) - 1, columns).round().astype(int)]), 1) for row in rows]
+def draw_contact_sheet(videos: Sequence[Frames], path: Path, columns: int = 8, scale: int = 2) -> None:
+    """Save an image with one row per video and `columns` evenly spaced frames per row."""
+    strips = [
+        np.concatenate(list(video[np.linspace(0, len(video) - 1, columns).round().astype(int)]), 1) for video in videos
+    ]
     sheet = Image.fromarray(np.concatenate(strips, 0))
-    sheet.resize((sheet.width * scale, sheet.height * scale), Image.Resampling.NEAREST).save(picture)
+    sheet.resize((sheet.width * scale, sheet.height * scale), Image.Resampling.NEAREST).save(path)
 
 
 def generate_first_chunks(rng: np.random.Generator, count: int, two_things: float) -> list[tuple[Scene, Frames]]:
-    """Returns random scenes, a share of them with two things, and what the profile `mini` draws for them."""
+    """Sample random scenes and generate their first chunks with the `mini` profile.
+
+    `two_things` is the probability that a scene has two objects.
+    """
     model = FirstChunk(**load_profile("mini").first_chunk)
     scenes = [random_scene(rng, two_things) for _ in range(count)]
     requests = [Request(caption(scene), seed, 16, SIZE, SIZE, FPS) for seed, scene in enumerate(scenes)]
@@ -49,12 +57,14 @@ def generate_first_chunks(rng: np.random.Generator, count: int, two_things: floa
 
 
 def main() -> None:
-    """Draws everything."""
+    """Save the loss curves and the contact sheets."""
     parser = argparse.ArgumentParser(prog="python -m bench.studies.mini_figures", description=__doc__)
-    parser.add_argument("--out", type=Path, default=Path("docs/studies/toy-benchmark"))
+    parser.add_argument(
+        "--out", type=Path, default=Path("docs/studies/toy-benchmark"), help="output folder for the contact sheets"
+    )
     out: Path = parser.parse_args().out
     out.mkdir(parents=True, exist_ok=True)
-    for log in (PACKAGE_DIR / "cache").glob("*/log.jsonl"):  # those of the baselines, too
+    for log in (PACKAGE_DIR / "cache").glob("*/log.jsonl"):  # includes the logs of the baselines
         draw_loss_curve(log, log.parent.with_suffix(".png"))
     rng = np.random.default_rng(0)
     draw_contact_sheet([Clip(random_scene(rng, 0.3), seed).render(0, 48) for seed in range(6)], out / "world.png")

@@ -1,8 +1,8 @@
-"""Names object and camera motion in clips of the miniature world, from colours and optical flow.
+"""Classify object and camera motion in toy videos from colors and optical flow.
 
-A CLIP score of single frames cannot measure motion. Here an object is found by its colour and followed by its centre,
-and the optical flow of the background gives the camera motion. `bench.studies.mini_networks` measures the accuracy of
-these rules on rendered clips beside their results on generated ones.
+A per-frame CLIP score cannot measure motion. Instead, the object is segmented by its color and tracked by its centroid,
+and the optical flow of the background gives the camera motion. `bench.studies.mini_networks` reports the accuracy of
+these rules on rendered clips next to their results on generated clips.
 
 Example:
     >>> from generators.mini.grammar import parse
@@ -30,102 +30,106 @@ FloatArray = NDArray[np.float64]
 Mask = NDArray[np.bool_]
 
 FLOW_SIDE = 128
-"""Side of the frames that flow is estimated on."""
+"""Side length in pixels at which optical flow is estimated."""
 
 MIN_PAN_SPEED = 0.35
-"""Pixels a frame that the ground moves in a pan, at least: half of the slowest pan's."""
+"""Background speed in pixels per frame above which the camera pans. Half the speed of the slowest pan."""
 
 MIN_ZOOM_RATE = 0.008
-"""Spread of the ground's growth per frame in a zoom, at least: half of that of 18 % in a swing of 36 to 52 frames."""
+"""RMS relative change of scale per frame above which the camera zooms.
+
+This is half the value for a zoom that oscillates by 18 % with a period of 36 to 52 frames.
+"""
 
 MIN_TRAVEL = 5.0
-"""Pixels between the ends of a path along one axis that count as motion; the shortest swing spans twice as many."""
+"""Extent of a path along one axis, in pixels, above which the object moves. Half the shortest rendered path."""
 
 MIN_AXIS_RATIO = 0.35
-"""Shorter over longer axis of a path that circles, at least."""
+"""Ratio of a path's shorter to its longer axis above which the path is circular."""
 
 MIN_ANGULAR_SPEED = 0.06
-"""Radians a frame of a spinning thing, at least: a third of the slowest's."""
+"""Radians per frame above which the object spins. A third of the slowest rendered spin."""
 
 MIN_AREA_RATIO = 1.25
-"""Largest over smallest area of a thing that grows and shrinks, at least."""
+"""Ratio of the object's largest to its smallest area above which it grows and shrinks."""
 
 
 def classify_motion(frames: Frames, flow: FloatArray, scene: Scene) -> tuple[str, str]:
-    """Returns the grammar's words for the first thing's motion and for the camera's; of the scene only colours count.
+    """Return the motion of the first object and of the camera, as phrases of the prompt grammar.
 
     Args:
-        frames: [T, 64, 64, 3].
-        flow: [T - 1, 2, 64, 64].
-        scene: what the frames are to show.
+        frames: Video of shape [T, 64, 64, 3].
+        flow: Optical flow of shape [T - 1, 2, 64, 64].
+        scene: The prompted scene. Only its object color and background are used.
     """
-    covers = np.stack([segment_color(frame, scene.things[0].colour, scene.background) for frame in frames])
-    pans, growths = np.transpose([_fit_background_motion(*pair) for pair in zip(flow, covers, strict=False)])
-    motion = _classify_object_motion(covers, flow, zoom=np.exp(np.concatenate([[0.0], np.cumsum(growths)])))
-    if abs(pans.mean()) > MIN_PAN_SPEED:  # a pan to the left moves the ground to the right
+    masks = np.stack([segment_color(frame, scene.things[0].colour, scene.background) for frame in frames])
+    pans, zoom_rates = np.transpose([_fit_background_motion(*pair) for pair in zip(flow, masks, strict=False)])
+    motion = _classify_object_motion(masks, flow, zoom=np.exp(np.concatenate([[0.0], np.cumsum(zoom_rates)])))
+    if abs(pans.mean()) > MIN_PAN_SPEED:  # a pan to the left moves the background to the right
         return motion, "pans left" if pans.mean() > 0 else "pans right"
-    return motion, "zooms in and out" if np.sqrt(np.square(growths).mean()) > MIN_ZOOM_RATE else "stays"
+    return motion, "zooms in and out" if np.sqrt(np.square(zoom_rates).mean()) > MIN_ZOOM_RATE else "stays"
 
 
 def estimate_flow(estimator: FlowEstimator, frames: Frames) -> FloatArray:
-    """Returns the flow [T - 1, 2, 64, 64] of frames [T, 64, 64, 3], in their pixels."""
+    """Return the optical flow [T - 1, 2, 64, 64] of frames [T, 64, 64, 3], in pixels of those frames."""
     stream = estimator.stream()
-    found = [*stream.push(resize_frames(frames, FLOW_SIDE)), *stream.flush()]
-    flow = torch.cat([pair.flow for pair in found])
-    shrunk = torch.nn.functional.avg_pool2d(flow, FLOW_SIDE // SIZE) * (SIZE / FLOW_SIDE)
-    return shrunk.numpy().astype(np.float64)
+    pairs = [*stream.push(resize_frames(frames, FLOW_SIDE)), *stream.flush()]
+    flow = torch.cat([pair.flow for pair in pairs])
+    downscaled = torch.nn.functional.avg_pool2d(flow, FLOW_SIDE // SIZE) * (SIZE / FLOW_SIDE)
+    return downscaled.numpy().astype(np.float64)
 
 
-def segment_color(frame: Frames, colour: str, background: str, others: Sequence[str] = ()) -> Mask:
-    """Returns which pixels [64, 64] of a frame [64, 64, 3] are nearer to a colour's shades than to anything else.
+def segment_color(frame: Frames, color: str, background: str, others: Sequence[str] = ()) -> Mask:
+    """Return a mask [64, 64] of the pixels of a frame [64, 64, 3] that belong to an object of the given color.
 
-    Anything else is the ground's tones and the shades of other colours.
+    A pixel belongs to the object if it is closer to a shade of that color than to the background or to a shade of any
+    color in `others`.
     """
     pixels = frame.reshape(-1, 3) / 255
-    paints = np.array([OBJECT_COLORS[name] for name in (colour, *others)])
-    to_thing, *to_others = (_distance_to_segment(pixels, 0.35 * paint, 1.1 * paint) for paint in paints)
-    to_ground = _distance_to_segment(pixels, *(np.array(tone) for tone in BACKGROUND_COLORS[background]))
-    nearest: Mask = np.all([to_thing < distance for distance in (to_ground, *to_others)], axis=0)
+    colors = np.array([OBJECT_COLORS[name] for name in (color, *others)])
+    to_object, *to_others = (_distance_to_segment(pixels, 0.35 * rgb, 1.1 * rgb) for rgb in colors)
+    to_background = _distance_to_segment(pixels, *(np.array(tone) for tone in BACKGROUND_COLORS[background]))
+    nearest: Mask = np.all([to_object < distance for distance in (to_background, *to_others)], axis=0)
     return nearest.reshape(frame.shape[:2])
 
 
-def _fit_background_motion(flow: FloatArray, cover: Mask) -> tuple[float, float]:
-    """Returns the pixels by which the ground moves to the right in a flow [2, 64, 64], and the share it grows by."""
-    y, x = (np.mgrid[:SIZE, :SIZE] - (SIZE - 1) / 2)[:, ~cover]
-    dx, dy = flow[:, ~cover]
+def _fit_background_motion(flow: FloatArray, object_mask: Mask) -> tuple[float, float]:
+    """Return the background's shift to the right in pixels and its relative change of scale, from flow [2, 64, 64]."""
+    y, x = (np.mgrid[:SIZE, :SIZE] - (SIZE - 1) / 2)[:, ~object_mask]
+    dx, dy = flow[:, ~object_mask]
     pan = float(np.median(dx))
     return pan, float((x * (dx - pan) + y * dy).sum() / (x * x + y * y).sum())
 
 
-def _classify_object_motion(covers: Mask, flow: FloatArray, zoom: FloatArray) -> str:
-    """Returns the word for the motion of what covers pixels; "nothing" where half of the frames do not show it."""
-    seen = covers.any(axis=(1, 2))
-    if seen.mean() < 0.5:
+def _classify_object_motion(masks: Mask, flow: FloatArray, zoom: FloatArray) -> str:
+    """Return the motion of the masked object, or "nothing" if it is visible in fewer than half of the frames."""
+    visible = masks.any(axis=(1, 2))
+    if visible.mean() < 0.5:
         return "nothing"
-    along, across = np.ptp([np.argwhere(cover).mean(axis=0) for cover in covers[seen]], axis=0)
-    if max(across, along) > MIN_TRAVEL:
-        if min(across, along) > MIN_AXIS_RATIO * max(across, along):
+    vertical, horizontal = np.ptp([np.argwhere(mask).mean(axis=0) for mask in masks[visible]], axis=0)
+    if max(horizontal, vertical) > MIN_TRAVEL:
+        if min(horizontal, vertical) > MIN_AXIS_RATIO * max(horizontal, vertical):
             return "circling around"
-        return "bouncing up and down" if along > across else "sliding left and right"
-    if np.abs([_fit_rotation(*pair) for pair in zip(flow, covers, strict=False)]).mean() > MIN_ANGULAR_SPEED:
+        return "bouncing up and down" if vertical > horizontal else "sliding left and right"
+    if np.abs([_fit_rotation(*pair) for pair in zip(flow, masks, strict=False)]).mean() > MIN_ANGULAR_SPEED:
         return "spinning"
-    areas = (covers.sum(axis=(1, 2)) / zoom**2)[seen]
+    areas = (masks.sum(axis=(1, 2)) / zoom**2)[visible]
     return "growing and shrinking" if areas.max() / areas.min() > MIN_AREA_RATIO else "standing still"
 
 
 def _distance_to_segment(pixels: FloatArray, start: FloatArray, end: FloatArray) -> FloatArray:
-    """Returns the distance of colours [N, 3] from the line between two colours [3]."""
+    """Return the distance of RGB values [N, 3] from the line segment between two RGB values [3]."""
     line = end - start
-    share = np.clip((pixels - start) @ line / (line @ line), 0, 1)
-    distance: FloatArray = np.linalg.norm(pixels - start - share[:, None] * line, axis=1)
+    fraction = np.clip((pixels - start) @ line / (line @ line), 0, 1)
+    distance: FloatArray = np.linalg.norm(pixels - start - fraction[:, None] * line, axis=1)
     return distance
 
 
-def _fit_rotation(flow: FloatArray, cover: Mask) -> float:
-    """Returns the angle by which a thing turns: least squares over its flow [2, 64, 64] about its middle."""
-    if not cover.any():
+def _fit_rotation(flow: FloatArray, mask: Mask) -> float:
+    """Return the least-squares rotation of the masked object about its centroid, in radians, from flow [2, 64, 64]."""
+    if not mask.any():
         return 0.0
-    rows, columns = np.nonzero(cover)
+    rows, columns = np.nonzero(mask)
     dx, dy = flow[:, rows, columns]
     u, v = columns - columns.mean(), rows - rows.mean()
     return float((u * (dy - dy.mean()) - v * (dx - dx.mean())).sum() / max((u * u + v * v).sum(), 1e-9))

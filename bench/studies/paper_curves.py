@@ -1,7 +1,10 @@
-"""`python -m bench.studies.paper_curves REPORT`: the paper's windowed curves beside those of a report.
+"""Plot a report's scores over video length next to the curves published for StreamingT2V.
 
-The paper's supplement prints StreamingT2V's scores on the first 120 to 220 frames. Its units are not those of the
-miniature world, so what is drawn is the change since frame 120, in percent.
+The paper's supplement lists StreamingT2V's scores on the first 120 to 220 frames. Scores of toy videos are on a
+different scale, so the plot shows the percentage change relative to 120 frames.
+
+Example:
+    python -m bench.studies.paper_curves REPORT
 """
 
 from __future__ import annotations
@@ -20,7 +23,7 @@ PUBLISHED_SCORES = {
     "mawe": (43.25, 46.92, 46.79, 45.79, 45.84, 45.84),
     "clip": (32.45, 32.30, 32.16, 32.02, 31.89, 31.79),
 }
-"""StreamingT2V on the first `FRAMES` frames. Source: arXiv 2403.14773, supplement."""
+"""StreamingT2V's scores on the first `FRAMES` frames. Source: arXiv 2403.14773, supplement."""
 
 TITLES = {"mawe": "MAWE, lower is better", "clip": "CLIP, higher is better"}
 
@@ -28,25 +31,25 @@ STREAMING_T2V = "streaming_t2v"
 
 
 def compute_relative_changes(curves: pd.DataFrame, metric: str) -> pd.DataFrame:
-    """Returns the change of every method's mean since the first of `FRAMES` in percent, a column per method.
+    """Return the percentage change of each model's mean score relative to `FRAMES[0]`, with one column per model.
 
     Args:
-        curves: `curves.csv` of a report.
-        metric: its name.
+        curves: Contents of a report's `curves.csv`.
+        metric: Name of the metric.
     """
-    own = curves[(curves.metric == metric) & curves.frames.isin(FRAMES)]
-    means = own.pivot(index="frames", columns="method", values="mean")
+    selected = curves[(curves.metric == metric) & curves.frames.isin(FRAMES)]
+    means = selected.pivot(index="frames", columns="method", values="mean")
     return (means / means.loc[FRAMES[0]] - 1) * 100
 
 
-def draw_curves(curves: pd.DataFrame, systems: list[str]) -> Figure:
-    """Returns a panel per metric: the paper's StreamingT2V, the miniature one, and the other systems in grey."""
+def draw_curves(curves: pd.DataFrame, models: list[str]) -> Figure:
+    """Draw one panel per metric, with the published StreamingT2V, the toy StreamingT2V, and other models in gray."""
     figure = Figure(figsize=(9, 3.2), layout="constrained")
     for axes, (metric, values) in zip(figure.subplots(1, len(PUBLISHED_SCORES)), PUBLISHED_SCORES.items(), strict=True):
-        found = compute_relative_changes(curves, metric)
-        axes.plot(found[[name for name in systems if name != STREAMING_T2V]], color="#cbd5e1", linewidth=1)
-        axes.plot([], color="#cbd5e1", label="other miniature systems")
-        axes.plot(found[STREAMING_T2V], color="#2563eb", marker="o", label="miniature StreamingT2V")
+        changes = compute_relative_changes(curves, metric)
+        axes.plot(changes[[name for name in models if name != STREAMING_T2V]], color="#cbd5e1", linewidth=1)
+        axes.plot([], color="#cbd5e1", label="other toy models")
+        axes.plot(changes[STREAMING_T2V], color="#2563eb", marker="o", label="toy StreamingT2V")
         paper = [(value / values[0] - 1) * 100 for value in values]
         axes.plot(FRAMES, paper, color="#0f172a", marker="s", linestyle="--", label="StreamingT2V, as published")
         axes.set(title=TITLES[metric], xlabel="on the first n frames", xticks=FRAMES)
@@ -57,10 +60,10 @@ def draw_curves(curves: pd.DataFrame, systems: list[str]) -> Figure:
 
 
 def main() -> None:
-    """Reads the command line."""
+    """Save the figure for the report given on the command line."""
     parser = argparse.ArgumentParser(prog="python -m bench.studies.paper_curves", description=__doc__)
-    parser.add_argument("report", type=Path, help="folder of a report")
-    parser.add_argument("--out", type=Path, default=Path("docs/studies/toy-benchmark/curves.png"))
+    parser.add_argument("report", type=Path, help="report folder")
+    parser.add_argument("--out", type=Path, default=Path("docs/studies/toy-benchmark/curves.png"), help="output image")
     options = parser.parse_args()
     table = pd.read_csv(options.report / "table1.csv")
     with report_style():

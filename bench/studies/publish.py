@@ -1,7 +1,10 @@
-"""`python -m bench.studies.publish results/RUN FILE.zip`: a run small enough to lie in a repository.
+"""Pack a run into a bundle that is small enough to commit to a repository.
 
-Such a bundle opens as those of `report --bundle` do. It has every score; series are rounded, and a few prompts have
-their videos. It has no times: parts of a large table are often made beside other work.
+The result opens like a bundle from `report --bundle`. It contains every score, rounded series, and previews for a few
+prompts. Timings are omitted, because large runs often share their machine with other work.
+
+Example:
+    python -m bench.studies.publish results/RUN FILE.zip
 """
 
 from __future__ import annotations
@@ -22,11 +25,11 @@ from bench.store.records import Record, StoredScore
 from bench.store.store import open_store
 
 SERIES_DIGITS = 5
-"""Significant digits of a series: curves need three."""
+"""Significant digits kept in a series. Plots need only three."""
 
 
 def strip_record(record: Record) -> Record:
-    """Returns a record with rounded series that says nothing of time, memory and machine."""
+    """Return the record with rounded series and without timing, memory or machine information."""
     scores = {name: _round_series(score) for name, score in record.scores.items()}
     return replace(record, scores=scores, cost={}, chunks=(), machine={}, lost=())
 
@@ -40,39 +43,40 @@ def _round_series(score: StoredScore) -> StoredScore:
 
 
 def select_preview_videos(sources: Sources, prompts: int) -> Collection[str]:
-    """Returns the keys of all videos of the first so many prompts that have every video in the folder."""
+    """Return the video keys of the first `prompts` prompts for which every video file exists."""
     by_prompt: dict[str, list[str]] = {}
     for key, path in sources.videos.items():
         by_prompt.setdefault(sources.places[key][1].prompt.id, []).append(key if path.is_file() else "")
-    whole = [keys for _, keys in sorted(by_prompt.items()) if all(keys)]
-    return frozenset(key for keys in whole[:prompts] for key in keys)
+    complete = [keys for _, keys in sorted(by_prompt.items()) if all(keys)]
+    return frozenset(key for keys in complete[:prompts] for key in keys)
 
 
 def publish(run: str, prompts: int, target: Path) -> None:
-    """Packs a run with the videos of so many prompts."""
+    """Write the bundle to `target`, with previews for `prompts` prompts."""
     sources = gather([open_store(run)])
     redactor = create_redactor(sources)
-    made_by = {
+    versions = {
         name: sources.info.provenance[name] for name in ("packages", "python") if name in sources.info.provenance
     }
-    files = {"run.json": encode_json(replace(redactor.redact_run_info(sources.info), provenance=made_by))}
+    files = {"run.json": encode_json(replace(redactor.redact_run_info(sources.info), provenance=versions))}
     files |= {
-        f"cells/{r.method}/{r.key}.json": encode_json(redactor.redact_record(strip_record(r))) for r in sources.records
+        f"cells/{record.method}/{record.key}.json": encode_json(redactor.redact_record(strip_record(record)))
+        for record in sources.records
     }
     with TemporaryDirectory() as scratch:
         folder = ReportFolder(Path(scratch))
-        made = write_previews(sources, select_preview_videos(sources, prompts), folder)
-        for preview in made.by_key.values():
+        previews = write_previews(sources, select_preview_videos(sources, prompts), folder)
+        for preview in previews.by_key.values():
             files[f"report/{preview.file}"] = (folder.path / preview.file).read_bytes()
     write_zip(files, sources.info.name, target, zipfile.ZIP_LZMA)
 
 
 def main() -> None:
-    """Reads the command line."""
+    """Pack the run given on the command line and print the bundle's size."""
     parser = argparse.ArgumentParser(prog="python -m bench.studies.publish", description=__doc__)
-    parser.add_argument("run", help="folder of the run")
-    parser.add_argument("file", type=Path, help="the bundle")
-    parser.add_argument("--prompts", type=int, default=4, help="prompts that keep their videos")
+    parser.add_argument("run", help="results folder")
+    parser.add_argument("file", type=Path, help="ZIP file to write")
+    parser.add_argument("--prompts", type=int, default=4, help="number of prompts whose videos are included")
     options = parser.parse_args()
     publish(options.run, options.prompts, options.file)
     print(f"{options.file}: {options.file.stat().st_size / 1e6:.1f} MB")

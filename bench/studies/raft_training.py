@@ -1,6 +1,9 @@
-"""`python -m bench.studies.raft_training raft`: trains the flow network of the miniature world on its exact flow.
+"""Train the toy optical flow model, a small torchvision RAFT, on the renderer's ground-truth flow.
 
-It is torchvision's RAFT, small. It is trained here and not beside the generators because it is a part of the metrics.
+The model belongs to `metrics`, which `generators` must not import, so its training task is defined here.
+
+Example:
+    python -m bench.studies.raft_training raft
 """
 
 from __future__ import annotations
@@ -20,14 +23,14 @@ from generators.training import Recipe, StepRandom, TrainingTask
 from metrics.flow.raft import RAFT_MINI, build_raft, save_raft
 
 PAIR_SIZE = 128
-"""Side of the frames the network sees, as the mini profile's MAWE resizes them."""
+"""Side length of the input frames in pixels. MAWE resizes frames to this size in the `mini` profile."""
 
 TRAINING_UPDATES = 4
-"""Recurrent updates in training: one more than in use, and a fifth cheaper than six."""
+"""Number of recurrent updates in training. One more than at inference, and 20 % cheaper than six."""
 
 
 class RaftTask(TrainingTask):
-    """Flow between two frames of a clip: L1 over all updates, later ones weighing more."""
+    """Optical flow training with an L1 loss on every recurrent update, weighted toward the later updates."""
 
     name = "raft"
     recipe = Recipe(
@@ -35,12 +38,12 @@ class RaftTask(TrainingTask):
     )
 
     def build(self) -> nn.Module:
-        """Returns the network at initialisation."""
+        """Create the untrained network."""
         network: nn.Module = build_raft(RAFT_MINI)
         return network
 
     def loss(self, network: Any, random: StepRandom) -> tuple[Tensor, dict[str, float]]:
-        """Returns the sequence loss of one batch and its end-point error in pixels at 128 x 128.
+        """Compute the sequence loss of one batch, and its end-point error in pixels at 128 x 128.
 
         Source: Teed and Deng, RAFT (arXiv:2003.12039), eq. 7 with gamma 0.8.
         """
@@ -52,42 +55,45 @@ class RaftTask(TrainingTask):
         return loss, {"epe": epe.item(), "motion": truth.norm(dim=1).mean().item()}
 
     def export(self, network: Any, weights: Path) -> None:
-        """Writes `raft`."""
+        """Save the trained network to the `raft` subfolder of `weights`."""
         save_raft(network, RAFT_MINI, weights / "raft")
 
 
 def sample_flow_batch(rng: np.random.Generator, count: int) -> tuple[Tensor, Tensor, Tensor, Tensor]:
-    """Returns frame pairs [count, 3, 128, 128] in -1..1, their exact flow [count, 2, 128, 128] in pixels, and weights.
+    """Render `count` frame pairs with their ground-truth flow.
 
-    Weights [count, 1, 128, 128] of mean 1 count a pixel of a thing twice as much as one of the ground, which is five
-    times as large and easier.
-    Of twenty pairs seventeen are neighbouring frames, the others up to three frames apart in either direction of time.
+    85 % of the pairs are consecutive frames. The others are up to three frames apart, forward or backward in time.
+
+    Returns:
+        The first and the second frames [count, 3, 128, 128] in [-1, 1], the flow [count, 2, 128, 128] in pixels, and
+        loss weights [count, 1, 128, 128] with mean 1. Object pixels get twice the weight of the background, which is
+        five times as large and easier to predict.
     """
-    pairs, flows, things = [], [], []
+    pairs, flows, object_masks = [], [], []
     for _ in range(count):
         clip, _ = random_clip(rng, two_things=0.4)
         t = rng.uniform(0, 200)
         step = 1.0 if rng.random() < 0.85 else rng.uniform(-3, 3)
         pairs.append(clip.render_at(np.array([t, t + step])))
         flows.append(clip.flow(t, step, PAIR_SIZE)[0])
-        things.append(clip.layers(t, PAIR_SIZE) > 0)
+        object_masks.append(clip.layers(t, PAIR_SIZE) > 0)
     frames = interpolate(
         to_tensor(np.concatenate(pairs)), size=(PAIR_SIZE, PAIR_SIZE), mode="bilinear", align_corners=False
     )
-    weight = 1 + torch.from_numpy(np.stack(things)).float().unsqueeze(1)
+    weight = 1 + torch.from_numpy(np.stack(object_masks)).float().unsqueeze(1)
     return frames[::2], frames[1::2], torch.from_numpy(np.stack(flows)), weight / weight.mean()
 
 
 def augment(frames: Tensor, noise: torch.Generator) -> Tensor:
-    """Returns frames, every second one on average with the defects of generated video: noise, a change of brightness.
+    """Add noise and a brightness change, as found in generated video, to a random half of the frames.
 
-    The others stay clean: where a ground has little texture, a defect hides motions of a tenth of a pixel.
+    The other frames stay clean, because on a weakly textured background noise hides motions of a tenth of a pixel.
     """
     count = frames.shape[0]
-    spoilt = (torch.rand(count, 1, 1, 1, generator=noise) < 0.5).float()
+    is_augmented = (torch.rand(count, 1, 1, 1, generator=noise) < 0.5).float()
     strength = 0.03 * torch.rand(count, 1, 1, 1, generator=noise)
-    light = 0.03 * torch.randn(count, 1, 1, 1, generator=noise)
-    return (frames + spoilt * (strength * torch.randn(frames.shape, generator=noise) + light)).clamp(-1, 1)
+    brightness = 0.03 * torch.randn(count, 1, 1, 1, generator=noise)
+    return (frames + is_augmented * (strength * torch.randn(frames.shape, generator=noise) + brightness)).clamp(-1, 1)
 
 
 if __name__ == "__main__":

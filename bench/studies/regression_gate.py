@@ -1,7 +1,8 @@
-"""Measure the false alarm rate and power of `compare --fail-if-worse`, for docs/guides/regression-gate.md.
+"""Measure the false alarm rate and the detection rate of `compare --fail-if-worse`.
 
-The model is the miniature world itself, whose videos differ in their seeds alone, or in a fault of known strength; they
-are scored with the profile `gate`. Every comparison draws its prompts, and for each of them two different seeds.
+The toy renderer takes the place of a model. Two versions differ either only in their seeds, or by a fault of known
+severity. Videos are scored with the `gate` profile. Each comparison samples its prompts, and two different seeds for
+each prompt.
 
 Example:
     $ python -m bench.studies.regression_gate
@@ -36,31 +37,36 @@ from generators.mini.renderer import FPS
 from metrics.scoring import VideoScorer
 
 PROFILE = "gate"
-"""Says which metrics are compared."""
+"""The profile whose metrics are compared."""
 
-SCENES, SEEDS = 24, 12
-"""Prompts, and sound videos of each."""
+SCENES = 24
+"""Number of prompts."""
 
-FRAMES, ONSET = 32, 8
-"""Frames of a video, and where its fault begins."""
+SEEDS = 12
+"""Number of fault-free videos per prompt."""
+
+FRAMES = 32
+"""Number of frames per video."""
+
+ONSET = 8
+"""Index of the frame at which a fault begins."""
 
 SEVERITIES = {kind: STRENGTHS[kind][1:4] for kind in ("freeze", "loop", "cut", "drift", "blur")} | {"noise": (1, 2, 4)}
-"""Strengths by kind of fault: the second to the fourth of the five that the metric cards use, and noise in every frame.
-"""
+"""Severities for each kind of fault: the middle three of the metric cards' five, plus noise in every frame."""
 
 SEVERITY_UNITS = {**STRENGTH_UNITS, "noise": "grey levels (standard deviation)"}
-"""Units of the strengths."""
+"""Unit of the severity for each kind of fault."""
 
 PROMPT_COUNTS = (8, 12, 24)
-"""Numbers of prompts that are compared."""
+"""Sample sizes at which the gate is evaluated."""
 
 NO_FAULT = ("sound", 0.0)
-"""Stands for a video without a fault."""
+"""The (kind, severity) pair of a fault-free video."""
 
 
 @dataclass(frozen=True)
 class VideoSpec:
-    """One video: the prompt's number, the seed, kind and strength of its fault."""
+    """A video to render: its prompt index, its seed, and the kind and severity of its fault."""
 
     scene: int
     seed: int
@@ -70,11 +76,11 @@ class VideoSpec:
 ScoresByVideo = Mapping[VideoSpec, Mapping[str, StoredScore]]
 
 
-def render_and_score(task: VideoSpec) -> dict[str, StoredScore]:
-    """Returns the scores of a video, without their series."""
-    scene = random_scene(np.random.default_rng([31, task.scene]))
-    kind, strength = task.fault
-    seed = 100 * task.scene + task.seed
+def render_and_score(spec: VideoSpec) -> dict[str, StoredScore]:
+    """Render a video and return its scores, without their series."""
+    scene = random_scene(np.random.default_rng([31, spec.scene]))
+    kind, strength = spec.fault
+    seed = 100 * spec.scene + spec.seed
     fault = Fault("freeze", 0.0) if kind in (NO_FAULT[0], "noise") else Fault(kind, strength, at=ONSET)
     frames = FaultyClip(scene, seed, fault, FRAMES).render(0, FRAMES)
     if kind == "noise":
@@ -84,52 +90,58 @@ def render_and_score(task: VideoSpec) -> dict[str, StoredScore]:
     scorer.update(frames)
     scores = {name: StoredScore(score.value, score.parts, score.series) for name, score in scorer.compute().items()}
     video = Record("", "", "", Prompt("", ""), 0, "ok", num_frames=FRAMES, fps=FPS, scores=scores)
-    whole = with_breaks(with_noise_and_blur(video), shared_break_metrics([video])).scores
-    return {name: replace(score, series={}) for name, score in whole.items()}
+    all_scores = with_breaks(with_noise_and_blur(video), shared_break_metrics([video])).scores
+    return {name: replace(score, series={}) for name, score in all_scores.items()}
 
 
 def compare_videos(old: Sequence[VideoSpec], new: Sequence[VideoSpec], scores: ScoresByVideo) -> VersionComparison:
-    """Returns what the gate says of the videos of two versions; each counts as the same seed of its prompt."""
+    """Run the gate on the videos of two versions. Videos of the same prompt are paired regardless of their seeds."""
     records = []
     for side, videos in zip(SIDES, (old, new), strict=True):
-        for task in videos:
-            prompt = Prompt(f"p{task.scene}", f"prompt {task.scene}")
+        for spec in videos:
+            prompt = Prompt(f"p{spec.scene}", f"prompt {spec.scene}")
             video = Record(f"{side}-{prompt.id}", side, side, prompt, 0, "ok", num_frames=FRAMES, fps=FPS)
-            records.append(replace(video, scores=scores[task]))
+            records.append(replace(video, scores=scores[spec]))
     return compare_versions(Sources(_run_info(), tuple(records), {}), CompareOptions())
 
 
 @cache
 def _run_info() -> RunInfo:
-    known = find_plugins().metrics
-    metrics = tuple(known[name].info for name in build_profile_metrics(PROFILE, ()))
-    rows = {side: external_method_info(side, side) for side in SIDES}
-    return RunInfo(SCHEMA, PROFILE, "", "", SIDES, metrics, (), (0,), PROFILE, {}, {}, method_infos=rows)
+    plugins = find_plugins().metrics
+    metrics = tuple(plugins[name].info for name in build_profile_metrics(PROFILE, ()))
+    models = {side: external_method_info(side, side) for side in SIDES}
+    return RunInfo(SCHEMA, PROFILE, "", "", SIDES, metrics, (), (0,), PROFILE, {}, {}, method_infos=models)
 
 
 def count_failures(scores: ScoresByVideo, fault: tuple[str, float], prompts: int, times: int) -> Counter[str]:
-    """Returns how many comparisons fail, in all (under "") and by metric."""
-    rng, found = np.random.default_rng([32, prompts]), Counter[str]()
+    """Run `times` random comparisons and count the failures, by metric and in total (under the key "")."""
+    rng = np.random.default_rng([32, prompts])
+    counts = Counter[str]()
     for _ in range(times):
         scenes = rng.permutation(SCENES)[:prompts].tolist()
         seeds = [rng.permutation(SEEDS)[:2].tolist() for _ in scenes]
         old = [VideoSpec(scene, first) for scene, (first, _) in zip(scenes, seeds, strict=True)]
-        later = [
+        new = [
             VideoSpec(scene, second) if fault == NO_FAULT else VideoSpec(scene, SEEDS, fault)
             for scene, (_, second) in zip(scenes, seeds, strict=True)
         ]
-        failed = compare_videos(old, later, scores).failures
-        found.update(["", *failed] if failed else [])
-    return found
+        failed = compare_videos(old, new, scores).failures
+        counts.update(["", *failed] if failed else [])
+    return counts
 
 
 def main() -> None:
-    """Prints a table as Markdown: shares of comparisons that fail, other seeds first, then faults."""
+    """Print a Markdown table of the fraction of failed comparisons, without a fault and with each fault."""
     parser = argparse.ArgumentParser(prog="python -m bench.studies.regression_gate", description=__doc__)
-    parser.add_argument("--comparisons", type=int, default=200, help="of other seeds; a quarter as many of each fault")
-    parser.add_argument("--workers", type=int, default=0, help="processes; 0 for one per core")
+    parser.add_argument(
+        "--comparisons",
+        type=int,
+        default=200,
+        help="number of comparisons without a fault; each fault gets a quarter as many",
+    )
+    parser.add_argument("--workers", type=int, default=0, help="number of processes (0: one per core)")
     options = parser.parse_args()
-    faults = [(kind, dose) for kind, doses in SEVERITIES.items() for dose in doses]
+    faults = [(kind, severity) for kind, severities in SEVERITIES.items() for severity in severities]
     videos = [VideoSpec(scene, seed) for scene in range(SCENES) for seed in range(SEEDS)]
     videos += [
         VideoSpec(scene, SEEDS, fault) for scene in range(SCENES) for fault in faults
@@ -144,10 +156,12 @@ def main() -> None:
     rows = {}
     for fault in (NO_FAULT, *faults):
         times = options.comparisons if fault == NO_FAULT else max(1, options.comparisons // 4)
-        found = [count_failures(scores, fault, prompts, times) for prompts in PROMPT_COUNTS]
-        seen = ", ".join(name for name, count in found[-1].most_common() if name and count > times / 2) or "–"
+        failure_counts = [count_failures(scores, fault, prompts, times) for prompts in PROMPT_COUNTS]
+        detected_by = (
+            ", ".join(name for name, count in failure_counts[-1].most_common() if name and count > times / 2) or "–"
+        )
         name = "other seeds" if fault == NO_FAULT else f"{fault[0]}, {fault[1]:g} {SEVERITY_UNITS[fault[0]]}"
-        rows[name] = [*(counts[""] / times for counts in found), seen]
+        rows[name] = [*(counts[""] / times for counts in failure_counts), detected_by]
     table = pd.DataFrame(rows, [*(f"{prompts} prompts" for prompts in PROMPT_COUNTS), "seen by"]).T
     print(markdown_table(table.rename_axis("new version"), ".1%"))
 

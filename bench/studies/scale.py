@@ -1,7 +1,7 @@
-"""Measures what commands cost as a run grows: CPU seconds, peak memory, and the size of the report.
+"""Measure how the CPU time and peak memory of commands, and the size of the report, grow with the number of videos.
 
-A run of any size is made from ten videos that are scored in earnest: each further video is one of them with a few bytes
-more, and has its scores, each moved a little.
+Only ten videos are actually scored. Larger runs consist of copies of these videos, each with a few bytes appended and
+with randomly perturbed scores.
 
 Example:
     $ python -m bench.studies.scale --videos 100 1000 10000 --planned 100000
@@ -35,11 +35,13 @@ from bench.studies.speed import moving_texture
 from bench.validation.invariances import write_h264
 from bench.validation.markdown import markdown_table
 
-NUM_MODELS, NUM_SEEDS = 10, 5
-FRAMES, SIDE = 64, 64
+NUM_MODELS = 10
+NUM_SEEDS = 5
+FRAMES = 64
+SIDE = 64
 
 SCORE_NOISE = 0.1
-"""Standard deviation of the factor by which scores of copies differ from the original's."""
+"""Standard deviation of the random factor applied to the scores of a copy."""
 
 LAUNCHER = """
 import resource, subprocess, sys
@@ -49,52 +51,55 @@ kilobytes = spent.ru_maxrss / (1024 if sys.platform == "darwin" else 1)  # macOS
 print(f"{spent.ru_utime + spent.ru_stime:.1f} s, {kilobytes / 1e6:.2f} GB")
 sys.exit(code)
 """
-"""Starts a command from a small process: a process takes over the peak memory of the one that starts it."""
+"""Script that starts a command from a small process, because a child inherits its parent's peak memory."""
 
 
-def measure_command(words: Sequence[str], folder: Path) -> str:
-    """Returns the CPU seconds and the peak memory of a Python process in a folder."""
-    launched = [sys.executable, "-c", LAUNCHER, *words]
-    done = subprocess.run(launched, cwd=folder, capture_output=True, text=True)  # noqa: S603 - ours
-    if done.returncode:
-        raise SystemExit(done.stderr)
-    return done.stdout.strip()
+def measure_command(arguments: Sequence[str], folder: Path) -> str:
+    """Run Python with the given arguments in `folder`. Return its CPU time and peak memory as text."""
+    command = [sys.executable, "-c", LAUNCHER, *arguments]
+    result = subprocess.run(command, cwd=folder, capture_output=True, text=True)  # noqa: S603 - runs this package
+    if result.returncode:
+        raise SystemExit(result.stderr)
+    return result.stdout.strip()
 
 
 def make_videos(folder: Path, videos: int) -> Path:
-    """Makes so many videos of ten rows and returns the path of their manifest."""
-    entries, manifest = [], folder / f"{videos}.csv"
-    for row in range(NUM_MODELS):
-        write_h264(original := folder / f"row{row}.mp4", moving_texture(FRAMES, SIDE, SIDE + 2 * row))
+    """Write `videos` video files, divided among ten models, and return the path of their manifest."""
+    entries = []
+    manifest = folder / f"{videos}.csv"
+    for model in range(NUM_MODELS):
+        original = folder / f"row{model}.mp4"
+        write_h264(original, moving_texture(FRAMES, SIDE, SIDE + 2 * model))
         for number in range(videos // NUM_MODELS):
-            path = folder / f"row{row}-{number}.mp4"
-            # An empty box at the end of the file: the same frames, another file.
+            path = folder / f"row{model}-{number}.mp4"
+            # Appending an MP4 `free` box changes the file's hash but not its frames.
             path.write_bytes(original.read_bytes() + (16).to_bytes(4) + b"free" + number.to_bytes(8))
-            entries.append((path, f"A paper crane over sea {number // NUM_SEEDS}", f"row{row}", number % NUM_SEEDS))
+            entries.append((path, f"A paper crane over sea {number // NUM_SEEDS}", f"row{model}", number % NUM_SEEDS))
     pd.DataFrame(entries, columns=["path", "prompt", "method", "seed"]).to_csv(manifest, index=False)
     return manifest
 
 
 def build_score_command(manifest: Path, run: Path) -> list[str]:
-    """Returns the command that scores the videos of a manifest."""
+    """Return the Python arguments that score the videos of a manifest."""
     return ["-m", "bench", "score", "--manifest", str(manifest), "--out", str(run), "--profile", "mini"]
 
 
 def copy_scores(scored: Sequence[Record], manifest: Path, run: Path) -> None:
-    """Writes the run that `score` would make of a manifest, with scores near those of each row's first video."""
+    """Write the results folder that `score` would produce, with perturbed copies of each model's real scores."""
     originals = {record.method: record for record in scored}
-    chance = np.random.default_rng(0)
+    rng = np.random.default_rng(0)
     work = prepare_scoring(collect((), "", str(manifest)), ScoreOptions(out=str(run), profile="mini"))
     store = Store(run)
     store.open(run_info(work.grid, work.catalog, run.name))
     for cell in work.grid.cells:
         assert cell.external is not None
-        original, path = originals[cell.method], Path(cell.external.path)
+        original = originals[cell.method]
+        path = Path(cell.external.path)
         text = serialize_prompt(cell.prompt.scored_text)
         scores = {
             name: replace(
                 score,
-                value=score.value * chance.normal(1, SCORE_NOISE) if score.value else score.value,
+                value=score.value * rng.normal(1, SCORE_NOISE) if score.value else score.value,
                 text=text if score.text else "",
             )
             for name, score in original.scores.items()
@@ -105,27 +110,28 @@ def copy_scores(scored: Sequence[Record], manifest: Path, run: Path) -> None:
 
 
 def write_judgement(run: Path, file: Path) -> None:
-    """Writes judgements of one pair of videos, as the page exports them."""
-    keys = dict(cell.split("/") for cell in reversed(Store(run).info().cells))  # the first of every row
+    """Write a human judgment of one pair of videos, in the format that the report page exports."""
+    keys = dict(cell.split("/") for cell in reversed(Store(run).info().cells))  # the first video of each model
     answer = {"a": keys["row0"], "b": keys["row1"], "answer": "a", "id": "1"}
     file.write_text(json.dumps({"format": JUDGEMENT_FORMAT, "answers": [answer]}))
 
 
 def measure_planning(folder: Path, videos: int) -> str:
-    """Returns what it costs to say what a `run` of so many videos would do."""
+    """Return the CPU time and peak memory of `run --dry-run` for `videos` videos."""
     prompts = folder / "prompts.txt"
     prompts.write_text("".join(f"A paper crane over sea {number}\n" for number in range(videos // (2 * NUM_SEEDS))))
     seeds = ",".join(map(str, range(NUM_SEEDS)))
-    words = ["-m", "bench", "run", "--methods", "still,pan", "--prompts", str(prompts), "--seeds", seeds, "--dry-run"]
-    return measure_command(words, folder)
+    command = ["-m", "bench", "run", "--methods", "still,pan", "--prompts", str(prompts), "--seeds", seeds, "--dry-run"]
+    return measure_command(command, folder)
 
 
 def measure_commands(folder: Path, scored: Sequence[Record], videos: int) -> dict[str, str]:
-    """Returns what each command costs on a run of so many videos."""
-    run, answers = folder / f"run-{videos}", folder / "answers.json"
+    """Return the cost of each command, and the size of the report, for a run of `videos` videos."""
+    run = folder / f"run-{videos}"
+    answers = folder / "answers.json"
     manifest = make_videos(folder, videos)
     copy_scores(scored, manifest, run)
-    measure_command(build_score_command(manifest, run), folder)  # a run that was scored in earnest has its index
+    measure_command(build_score_command(manifest, run), folder)  # builds the index that a real run would have
     write_judgement(run, answers)
     commands = {
         "report": ["-m", "bench", "report", "--out", str(run), "--quiet"],
@@ -133,17 +139,17 @@ def measure_commands(folder: Path, scored: Sequence[Record], videos: int) -> dic
         "load": ["-c", f"import bench; bench.load({str(run)!r})"],
         "judge": ["-m", "bench", "judge", str(answers), "--out", str(run)],
     }
-    costs = {name: measure_command(words, folder) for name, words in commands.items()}
+    costs = {name: measure_command(command, folder) for name, command in commands.items()}
     sizes = {path.relative_to(run).as_posix(): path.stat().st_size / 1e6 for path in run.glob("report/**/*.*")}
     shutil.rmtree(run)
     return costs | {"report folder": f"{sum(sizes.values()):.0f} MB", "page": f"{sizes['report/index.html']:.2f} MB"}
 
 
 def main() -> None:
-    """Prints the table."""
+    """Print the measurements as a Markdown table."""
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--videos", type=int, nargs="+", default=[100, 1000, 10_000])
-    parser.add_argument("--planned", type=int, default=100_000)
+    parser.add_argument("--videos", type=int, nargs="+", default=[100, 1000, 10_000], help="run sizes to measure")
+    parser.add_argument("--planned", type=int, default=100_000, help="number of videos in the dry run")
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as scratch:
         folder = Path(scratch)

@@ -1,4 +1,4 @@
-"""Measures the CPU time of scoring without neural networks, relative to a plain PyAV decoding loop.
+"""Measure the CPU time of scoring without neural networks, relative to a plain PyAV decoding loop.
 
 With `--videos`, whole processes are compared on real videos: `score --profile gate --no-cache`, the PyAV loop and
 FFmpeg with comparable filters, if installed. Otherwise, single processing steps are timed on synthetic frames.
@@ -34,10 +34,10 @@ from metrics.features.frame_statistics import FrameStatistics
 from metrics.flow.resizing import resize_frames
 
 SIZES = ((480, 832), (720, 1280))
-"""Height and width of the videos, pixels."""
+"""Height and width of the synthetic videos, in pixels."""
 
 FLOW_SIDE = 720
-"""Side of the square that MAWE's network takes, pixels."""
+"""Side length in pixels of the square frames on which MAWE estimates optical flow."""
 
 PYAV_BASELINE = "PyAV: decode and convert to RGB"
 
@@ -62,23 +62,23 @@ Command = Sequence[str]
 
 
 def moving_texture(num_frames: int, height: int, width: int) -> Frames:
-    """Returns a smooth texture that moves by two pixels a frame, [T, H, W, 3]."""
+    """Return a video [T, H, W, 3] of a smooth texture that moves by two pixels per frame."""
     noise = np.random.default_rng(0).integers(0, 256, (height, width + 2 * num_frames, 3), np.uint8)
     texture = cv2.normalize(cv2.GaussianBlur(noise, (0, 0), 4), None, 0, 255, cv2.NORM_MINMAX)
     return np.stack([texture[:, 2 * i : 2 * i + width] for i in range(num_frames)])
 
 
 def build_steps(path: Path, frames: Frames) -> Mapping[str, Callable[[], object]]:
-    """Returns what is done with the frames of a video, by name."""
+    """Return the processing steps to time, by name."""
     from open_clip.transform import PreprocessCfg, image_transform_v2
 
-    for_clip = image_transform_v2(PreprocessCfg(), is_train=False)
+    clip_transform = image_transform_v2(PreprocessCfg(), is_train=False)
     return {
         "PyAV: decode alone": lambda: decode_with_pyav(path, convert=False),
         PYAV_BASELINE: lambda: decode_with_pyav(path, convert=True),
         "read_frames: the same, exact colours": lambda: list(read_frames(path)),
         "resize for MAWE": lambda: resize_frames(frames, FLOW_SIDE),
-        "resize for CLIP": lambda: [for_clip(Image.fromarray(frame)) for frame in frames],
+        "resize for CLIP": lambda: [clip_transform(Image.fromarray(frame)) for frame in frames],
         "frame statistics, all": lambda: FrameStatistics().begin("").update(frames),
         "frame statistics, difference alone": lambda: FrameStatistics("difference").begin("").update(frames),
         "read, and all metrics without networks": lambda: score(path, metrics=PIXEL_METRICS),
@@ -86,7 +86,7 @@ def build_steps(path: Path, frames: Frames) -> Mapping[str, Callable[[], object]
 
 
 def decode_with_pyav(path: Path, *, convert: bool) -> None:
-    """Reads a video as PyAV's own examples do, with one thread."""
+    """Decode a video with a plain single-threaded PyAV loop, optionally converting the frames to RGB."""
     with av.open(str(path)) as container:
         stream = container.streams.video[0]
         stream.codec_context.thread_count = 1
@@ -95,19 +95,19 @@ def decode_with_pyav(path: Path, *, convert: bool) -> None:
                 frame.to_ndarray(format="rgb24")
 
 
-def measure_best_times(todo: Mapping[str, Callable[[], object]], rounds: int) -> pd.Series[float]:
-    """Returns the least CPU time of each call over some rounds in which all take turns; one more warms up."""
-    least = dict.fromkeys(todo, float("inf"))
+def measure_best_times(calls: Mapping[str, Callable[[], object]], rounds: int) -> pd.Series[float]:
+    """Return the minimum CPU time of each call. The calls alternate for `rounds` rounds plus one warm-up round."""
+    best = dict.fromkeys(calls, float("inf"))
     for _ in range(rounds + 1):
-        for name, call in todo.items():
-            began = time.process_time()
+        for name, call in calls.items():
+            start = time.process_time()
             call()
-            least[name] = min(least[name], time.process_time() - began)
-    return pd.Series(least)
+            best[name] = min(best[name], time.process_time() - start)
+    return pd.Series(best)
 
 
 def compare_steps(num_frames: int, rounds: int) -> pd.DataFrame:
-    """Returns the CPU time per frame of each processing step, with one thread, at each of `SIZES`."""
+    """Return the CPU time per frame of each processing step, with one thread, at each of `SIZES`."""
     import torch
 
     from bench.validation.invariances import write_h264
@@ -141,7 +141,7 @@ def build_commands(videos: Sequence[Path], out: Path) -> dict[str, list[Command]
 
 
 def measure_cpu_seconds(command: Command) -> float:
-    """Runs a command and returns its user and system CPU time, including start-up and worker processes."""
+    """Run a command and return its user and system CPU time, including start-up and worker processes."""
     before = os.times()
     result = subprocess.run(command, capture_output=True, text=True, errors="replace", check=False)  # noqa: S603
     after = os.times()
@@ -151,7 +151,7 @@ def measure_cpu_seconds(command: Command) -> float:
 
 
 def compare_programs(videos: Sequence[Path], rounds: int) -> pd.DataFrame:
-    """Returns the median CPU time of each program over several rounds, and its ratio to the PyAV loop."""
+    """Return the median CPU time of each program over several rounds, and its ratio to the PyAV loop."""
     measurements = []
     for _ in range(rounds):
         with tempfile.TemporaryDirectory() as scratch:
@@ -164,7 +164,7 @@ def compare_programs(videos: Sequence[Path], rounds: int) -> pd.DataFrame:
 
 
 def main() -> None:
-    """Prints the measurements as a Markdown table."""
+    """Print the measurements as a Markdown table."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--videos", type=Path, nargs="+", help="video files on which whole programs are compared")
     parser.add_argument("--frames", type=int, default=16, help="length of the synthetic videos")

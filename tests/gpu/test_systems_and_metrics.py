@@ -1,4 +1,4 @@
-"""Every system and metric on a GPU, in its own precision and with its offloading; pretended where there is none."""
+"""Run every model and metric on a real or simulated GPU, with its configured precision and offloading."""
 
 from __future__ import annotations
 
@@ -28,17 +28,17 @@ from tests.support import tiny_modern
 from tests.support.fake_cuda import real_or_simulated_gpu
 from tests.support.small_metrics import RAFT, small_metrics
 
-pytestmark = pytest.mark.filterwarnings("ignore")  # of diffusers and transformers, about tiny configurations
+pytestmark = pytest.mark.filterwarnings("ignore")  # diffusers and transformers warn about tiny configurations
 
 REFINED = {"streaming_t2v": "streaming_t2v_refined"}
-"""The paper's videos are larger than the base model's and refined; those of the miniature world are not."""
+"""The `paper` profile runs StreamingT2V with its refiner, so the test uses the refined toy model."""
 
 FAST_SETTINGS: dict[str, dict[str, Any]] = {
     "streaming_t2v": {"refiner_steps": 1}
     | {f"{what}_{side}": 64 for what in ("canvas", "refined") for side in ("height", "width")},
     "opensora_plan": {"num_frames": 13},
 }
-"""Settings that save time."""
+"""Settings that make the tests faster."""
 
 PAPER = load_profile("paper").methods
 PAPER_MODELS = [name for name in PAPER if not name.startswith("streaming_t2v_")]
@@ -46,7 +46,7 @@ ABLATIONS = find_plugins().choose_methods("ablations")
 
 
 @pytest.mark.parametrize("name", [*PAPER_MODELS, *ABLATIONS])
-def test_a_system_of_table_1(name: str) -> None:
+def test_paper_model_generates_on_a_gpu(name: str) -> None:
     plugin = find_plugins().methods[REFINED.get(name, name)]
     profile = quick_profile(plugin)
     settings = method_settings(plugin, profile) | {"device": "cuda", "dtype": "float16"} | FAST_SETTINGS.get(name, {})
@@ -59,12 +59,16 @@ def test_a_system_of_table_1(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", TINY)
-def test_a_system_of_today(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    # AnyFlow's attention goes through torch's compiler, which cannot read what is pretended.
+def test_diffusers_preset_generates_on_a_gpu(name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    # AnyFlow's attention goes through PyTorch's compiler, which does not support the simulated GPU.
     monkeypatch.setattr("torch.nn.attention.flex_attention._FLEX_ATTENTION_DISABLE_COMPILE_DEBUG", True)
-    own = resolve_settings(DiffusersVideo, strip_description(SECTIONS[name]), {}, name)
-    settings = tiny_settings(name, tmp_path) | {"device": "cuda", "dtype": own["dtype"], "offload": own["offload"]}
-    settings["compile"] = own["compile"] and torch.cuda.is_available()
+    preset = resolve_settings(DiffusersVideo, strip_description(SECTIONS[name]), {}, name)
+    settings = tiny_settings(name, tmp_path) | {
+        "device": "cuda",
+        "dtype": preset["dtype"],
+        "offload": preset["offload"],
+    }
+    settings["compile"] = preset["compile"] and torch.cuda.is_available()
     method = construct(DiffusersVideo, settings, name)
     request, start = Request("a red ball", 0, 20, 64, 64, 10.0), sample_first_chunk(VideoSettings(20, 64, 64, 10.0))
     with real_or_simulated_gpu(), tiny_modern.stub_safety_checker(getattr(diffusers, method.pipeline)):
@@ -73,26 +77,26 @@ def test_a_system_of_today(name: str, tmp_path: Path, monkeypatch: pytest.Monkey
     assert video.std() > 0
 
 
-def test_metrics(tmp_path: Path) -> None:
-    """All at once, so that those that read the same features compute them once."""
+def test_metrics_agree_between_gpu_and_cpu(tmp_path: Path) -> None:
+    """Score all metrics together, so that shared features are computed only once."""
     torch.manual_seed(0)
     torch.save(AmtS().state_dict(), tmp_path / "amt-s.pth")
     metrics = {**small_metrics(tmp_path), "motion_smoothness": MotionSmoothness(str(tmp_path / "amt-s.pth"))}
     with real_or_simulated_gpu():
-        found = score_texture({name: move_metric(metric, "cuda") for name, metric in metrics.items()})
+        on_gpu = score_texture({name: move_metric(metric, "cuda") for name, metric in metrics.items()})
     on_cpu = score_texture({name: move_metric(metric, "cpu") for name, metric in metrics.items()})
-    assert found == pytest.approx(on_cpu, rel=0.01, nan_ok=True)
+    assert on_gpu == pytest.approx(on_cpu, rel=0.01, nan_ok=True)
 
 
 def move_metric(metric: Any, device: str) -> Any:
-    """Returns the metric on a device, with a network for its optical flow."""
+    """Return a copy of the metric that runs on `device` and uses the toy RAFT model for optical flow."""
     changes: dict[str, Any] = {"device": device, "flow": "mini", "flow_weights": RAFT, "size": 128}
-    own = {field.name for field in dataclasses.fields(metric)}
-    return dataclasses.replace(metric, **{name: value for name, value in changes.items() if name in own})
+    field_names = {field.name for field in dataclasses.fields(metric)}
+    return dataclasses.replace(metric, **{name: value for name, value in changes.items() if name in field_names})
 
 
 def score_texture(metrics: Mapping[str, Metric]) -> dict[str, float]:
-    """Returns the scores of five frames of a moving texture, NaN where there is none."""
+    """Score five frames of a moving texture. Undefined scores are NaN."""
     texture = np.random.default_rng(0).integers(0, 256, (24, 48, 3), np.uint8).repeat(8, 0).repeat(8, 1)
     scorer = VideoScorer(metrics, StyledPrompt("a red disc in watercolour", "watercolour"), 8.0)
     scorer.update(np.stack([texture[:128, 2 * i : 2 * i + 128] for i in range(5)]))

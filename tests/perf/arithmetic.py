@@ -1,4 +1,4 @@
-"""Counts arithmetic, which is the same on every machine; seconds on a shared one differ by a quarter between tries."""
+"""Count FLOPs, which are the same on every machine. Timings on a shared machine vary by about 25 %."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from torch.utils.flop_counter import FlopCounterMode
 
 
 def count_flops(run: Callable[[], object]) -> int:
-    """Returns the floating point operations of matrix products, convolutions and attentions."""
+    """Return the FLOPs of the matrix products, convolutions and attention layers in `run`."""
     counter = FlopCounterMode(display=False)
     with counter:
         run()

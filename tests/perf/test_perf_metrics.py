@@ -1,6 +1,6 @@
-"""Speed of the metrics against plain reference loops in the same process.
+"""Compare the speed of the metrics with plain reference loops in the same process.
 
-Networks are compared by arithmetic in the suite, and by CPU time of one thread by hand.
+The default suite compares networks by FLOPs. Tests marked `by_hand` compare single-threaded CPU time.
 """
 
 import itertools
@@ -31,7 +31,7 @@ def one_thread():
 
 @pytest.fixture(scope="module")
 def model():
-    """A raft_large with seeded weights whose flow stays within a few pixels, as a trained one's does."""
+    """A seeded `raft_large`, scaled so that its flow stays within a few pixels, as after training."""
     torch.manual_seed(0)
     network = raft_large(weights=None).eval()
     with torch.no_grad():
@@ -40,8 +40,8 @@ def model():
 
 
 def make_pan(num_frames, side):
-    draw = torch.Generator().manual_seed(0)
-    coarse = torch.rand(1, 3, 40, 40, generator=draw)
+    generator = torch.Generator().manual_seed(0)
+    coarse = torch.rand(1, 3, 40, 40, generator=generator)
     fine = (
         torch.nn.functional.interpolate(coarse, size=side + 2 * num_frames, mode="bicubic")
         .clamp(0, 1)
@@ -52,10 +52,10 @@ def make_pan(num_frames, side):
 
 
 def reference_flow(model, frames):
-    """One call per pair at batch 1, as the released script does it; the last of twelve flows is kept."""
-    pictures = (frames.float() / 255 - 0.5) / 0.5
+    """Estimate flow as the official script does: one pair per call, keeping the last of twelve updates."""
+    images = (frames.float() / 255 - 0.5) / 0.5
     with torch.no_grad():
-        return torch.cat([model(a[None], b[None])[-1] for a, b in itertools.pairwise(pictures)])
+        return torch.cat([model(a[None], b[None])[-1] for a, b in itertools.pairwise(images)])
 
 
 def streaming_flow(estimator, frames):
@@ -68,24 +68,24 @@ def compute_mawe(frames, flow):
     return official_mawe(numbers.warp_error.cpu().numpy(), numbers.motion.cpu().numpy())
 
 
-def test_streaming_raft_does_less_and_the_same(model):
-    """Counts a single pair in the middle of a video."""
+def test_streaming_raft_gives_the_same_flow_with_fewer_flops(model):
+    """Count the FLOPs of a single pair in the middle of a video."""
     frames = make_pan(3, 256)
     stream = RaftFlow(model).stream()
     assert len(list(stream.push(frames[:2]))) == 1
     ours, theirs = [], []
-    less = count_flops(lambda: ours.extend(stream.push(frames[2:])))
-    more = count_flops(lambda: theirs.append(reference_flow(model, frames[1:])))
+    our_flops = count_flops(lambda: ours.extend(stream.push(frames[2:])))
+    reference_flops = count_flops(lambda: theirs.append(reference_flow(model, frames[1:])))
     flow, reference = ours[0].flow, theirs[0]
     assert (flow - reference).abs().max() <= 1e-4
     assert compute_mawe(frames[1:], flow) == pytest.approx(compute_mawe(frames[1:], reference), rel=1e-5)
-    assert more / less >= 1.4
+    assert reference_flops / our_flops >= 1.4
 
 
 @pytest.mark.by_hand
 @pytest.mark.parametrize(("side", "pairs"), [(256, 4), (720, 3)])
-def test_streaming_raft_is_faster_and_the_same(benchmark, model, side, pairs):
-    """Compares single pairs in the middle of a video, turn by turn; the fastest of each side counts."""
+def test_streaming_raft_gives_the_same_flow_faster(benchmark, model, side, pairs):
+    """Time both implementations alternately on single pairs, and compare their best times."""
     frames = make_pan(pairs + 1, side)
     stream = RaftFlow(model).stream()
     flows, reference = [pair.flow for pair in stream.push(frames[:2])], [reference_flow(model, frames[:2])]
@@ -132,8 +132,8 @@ def test_streaming_raft_on_a_gpu(benchmark, model, batch, monkeypatch):
     assert compute_mawe(frames, ours) == pytest.approx(compute_mawe(frames, reference), rel=1e-4)
 
 
-@pytest.mark.by_hand  # a rate depends on the core
-def test_scuts_keeps_up(benchmark):
+@pytest.mark.by_hand  # throughput depends on the CPU
+def test_scuts_throughput(benchmark):
     frames = make_pan(40, 720).permute(0, 2, 3, 1).numpy().copy()
 
     def detect():
@@ -148,8 +148,8 @@ def test_scuts_keeps_up(benchmark):
     assert max(rates) >= 350, rates
 
 
-@pytest.mark.by_hand  # likewise
-def test_splat_costs_little_next_to_a_network(benchmark):
+@pytest.mark.by_hand  # the time depends on the CPU
+def test_warping_is_fast(benchmark):
     frames = resize_frames(np.random.default_rng(0).integers(0, 256, (2, 720, 720, 3), dtype=np.uint8), 720)
     flow = 3 * torch.randn(1, 2, 720, 720, generator=torch.Generator().manual_seed(0))
     seconds = []

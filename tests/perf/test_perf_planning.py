@@ -1,4 +1,4 @@
-"""A grid of 10,000 cells is planned, and a finished one is gone through again, in seconds and little memory."""
+"""Planning or resuming a run of 10,000 videos takes seconds and little memory."""
 
 from __future__ import annotations
 
@@ -44,9 +44,9 @@ if phase == "fill":
         path.with_suffix(".mkv").write_bytes(b"mkv.")
 left = find_pending_work(spec, catalog, store).tasks if phase != "plan" else None
 print(json.dumps({
-    "seconds": time.process_time(),  # of this process alone: what else runs on the machine does not count
+    "seconds": time.process_time(),  # CPU time, so that other processes do not count
     "wall": time.perf_counter() - began,
-    # `ru_maxrss` would not do: a process takes over that of the one that started it.
+    # `ru_maxrss` is unsuitable, because a process inherits it from its parent.
     "megabytes": int(Path("/proc/self/status").read_text().split("VmHWM:")[1].split()[0]) / 1e3,
     "left": len(left) if left is not None else cells,
     "torch": "torch" in sys.modules,
@@ -56,29 +56,31 @@ print(json.dumps({
 
 def measure_phase(folder: Path, phase: str) -> dict[str, float]:
     command = [sys.executable, "-c", SCRIPT, str(folder), str(NUM_VIDEOS), phase]
-    answer = subprocess.run(command, capture_output=True, text=True, check=True, cwd=Path(__file__).parents[2])
-    content: dict[str, float] = json.loads(answer.stdout)
+    result = subprocess.run(command, capture_output=True, text=True, check=True, cwd=Path(__file__).parents[2])
+    content: dict[str, float] = json.loads(result.stdout)
     return content
 
 
 @pytest.fixture(scope="module")
-def answers(tmp_path_factory: pytest.TempPathFactory) -> dict[str, dict[str, float]]:
-    """Returns what planning 10,000 cells took, and going through them twice when all are finished."""
+def measurements(tmp_path_factory: pytest.TempPathFactory) -> dict[str, dict[str, float]]:
+    """Measure planning 10,000 videos, and resuming the finished run twice."""
     folder = tmp_path_factory.mktemp("large") / "run"
     measure_phase(folder, "fill")
-    found = {name: measure_phase(folder, name.split()[0]) for name in ("plan", "resume", "resume again")}
-    print("\n".join(f"{name}: {answer}" for name, answer in found.items()))
-    return found
+    results = {name: measure_phase(folder, name.split()[0]) for name in ("plan", "resume", "resume again")}
+    print("\n".join(f"{name}: {result}" for name, result in results.items()))
+    return results
 
 
 @pytest.mark.slow
-def test_ten_thousand_finished_cells_take_little_memory_and_no_torch(answers: dict[str, dict[str, float]]) -> None:
-    assert answers["resume"]["left"] == 0
-    assert not answers["resume"]["torch"]
-    assert max(answer["megabytes"] for answer in answers.values()) < 200  # 7 kB a cell; with their series 300
+def test_ten_thousand_finished_videos_resume_with_little_memory_and_without_torch(
+    measurements: dict[str, dict[str, float]],
+) -> None:
+    assert measurements["resume"]["left"] == 0
+    assert not measurements["resume"]["torch"]
+    assert max(result["megabytes"] for result in measurements.values()) < 200  # 7 kB per video; 300 with series
 
 
 @pytest.mark.slow
-@pytest.mark.by_hand  # other work on the machine costs processor time, too
-def test_ten_thousand_finished_cells_are_gone_through_in_seconds(answers: dict[str, dict[str, float]]) -> None:
-    assert min(answers["resume"]["seconds"], answers["resume again"]["seconds"]) < 10
+@pytest.mark.by_hand  # a busy machine inflates CPU time as well
+def test_ten_thousand_finished_videos_resume_in_seconds(measurements: dict[str, dict[str, float]]) -> None:
+    assert min(measurements["resume"]["seconds"], measurements["resume again"]["seconds"]) < 10

@@ -1,8 +1,8 @@
-"""Speed of consistency, dynamics and pixel metrics against plain loops over the same random weights, and their memory.
+"""Speed and memory use of the consistency, dynamics and pixel metrics, compared with plain loops.
 
-The loops do what VBench 45e79ec does: DINO sees one frame at a time, CLIP all frames of a video in one batch with
-gradients, RAFT one pair at a time, flickering floats of both frames of a pair. CPU time of one thread is compared at
-480 x 832, a few frames in place of 240: every loop is linear in them.
+The loops follow VBench 45e79ec and use the same random weights as the metrics. DINO processes one frame at a time, CLIP
+all frames in one batch with gradients, and RAFT one pair at a time. Flickering converts both frames of a pair to float.
+The tests compare single-threaded CPU time at 480 x 832. A few frames suffice, because every loop takes linear time.
 """
 
 import gc
@@ -34,7 +34,7 @@ from metrics.vbench.flickering import Flickering
 HEIGHT, WIDTH = 480, 832
 
 DINO_SPEEDUP, CLIP_SPEEDUP, RAFT_SPEEDUP, PIXEL_SPEEDUP = 0.9, 1.0, 1.2, 3.0
-"""How many times faster than the plain loop."""
+"""Required speedups over the plain loops."""
 
 
 @pytest.fixture(autouse=True)
@@ -58,7 +58,7 @@ def time_call(run, *arguments):
 
 
 def compare_speed(benchmark, ours, theirs, rounds=2):
-    """Returns how many times faster ours is, and both results; the fastest of some turns counts."""
+    """Return the speedup of `ours` over `theirs`, from their best times in `rounds` rounds, and both results."""
     mine, plain = [], []
     for _ in range(rounds):
         plain.append(time_call(theirs))
@@ -78,12 +78,12 @@ def test_dino_features_in_batches(benchmark, tmp_path):
     frames = make_pan(8)
 
     def plain():
-        found = []
+        results = []
         with torch.no_grad():
-            pictures = loaded.pictures(frames)
-            for picture in pictures:
-                found.append(network(picture[None]))
-        return torch.cat(found)
+            images = loaded.pictures(frames)
+            for image in images:
+                results.append(network(image[None]))
+        return torch.cat(results)
 
     speedup, ours, theirs = compare_speed(benchmark, lambda: loaded.features(frames), plain)
     assert (ours - theirs).abs().max() < 1e-4
@@ -114,17 +114,17 @@ def test_clip_features_without_gradients(benchmark, tmp_path):
 
 
 @pytest.mark.skipif(not torch.cuda.is_available(), reason="no GPU on this machine")
-def test_dino_features_on_a_gpu_are_those_of_the_cpu(tmp_path):
+def test_dino_features_agree_between_gpu_and_cpu(tmp_path):
     torch.manual_seed(0)
     network = VisionTransformer(width=192, depth=4, heads=3, patch=16, table=14, mlp=768)
     save_file(network.state_dict(), tmp_path / "model.safetensors")
     frames = make_pan(4)
-    found = []
+    results = []
     for device in ("cpu", "cuda"):
-        running = DinoFeatures(str(tmp_path), device=device).load().begin("")
-        running.update(frames)
-        found.append(running.arrays()["image"])
-    assert np.abs(found[0] - found[1]).max() < 1e-2
+        accumulator = DinoFeatures(str(tmp_path), device=device).load().begin("")
+        accumulator.update(frames)
+        results.append(accumulator.arrays()["image"])
+    assert np.abs(results[0] - results[1]).max() < 1e-2
 
 
 @pytest.mark.by_hand
@@ -132,8 +132,8 @@ def test_flow_of_the_dynamic_degree(benchmark):
     torch.manual_seed(0)
     network = raft_large(weights=None).eval()
     with torch.no_grad():
-        network.update_block.flow_head.conv2.weight.mul_(0.2)  # a flow of a few pixels, as a trained one's
-    # Half the size: the plain loop takes a minute of CPU at the full one.
+        network.update_block.flow_head.conv2.weight.mul_(0.2)  # limits the flow to a few pixels, as after training
+    # Use half the resolution, because the plain loop takes a CPU minute at full resolution.
     frames = torch.from_numpy(make_pan(4, HEIGHT // 2, WIDTH // 2)).permute(0, 3, 1, 2)
     stream = RaftFlow(network, updates=VBENCH_UPDATES).stream()
     first = [*stream.push(frames[:2])]  # the first pair encodes two frames
@@ -142,9 +142,9 @@ def test_flow_of_the_dynamic_degree(benchmark):
         return torch.cat([first[0].flow, *(pairs.flow for pairs in stream.push(frames[2:]))])
 
     def plain():
-        pictures = frames.float() / 127.5 - 1
+        images = frames.float() / 127.5 - 1
         with torch.no_grad():
-            pairs = itertools.pairwise(pictures)
+            pairs = itertools.pairwise(images)
             return torch.cat([network(a[None], b[None], num_flow_updates=VBENCH_UPDATES)[-1] for a, b in pairs])
 
     mine, theirs = time_call(ours), time_call(plain)
@@ -160,15 +160,15 @@ def plain_flickering(frames):
 
 
 def plain_exposure(frames):
-    found = []
+    results = []
     for frame in frames:
         pixels = frame.astype(np.float64)
         largest, smallest = pixels.max(axis=2), pixels.min(axis=2)
         luma = pixels @ np.array([0.2126, 0.7152, 0.0722])
         saturation = (largest - smallest) / np.maximum(largest, 1)
         clipped = (largest >= 252).mean() + (largest <= 3).mean()
-        found.append((luma.mean() / 255, saturation.mean(), clipped, luma.std() / 255))
-    return found
+        results.append((luma.mean() / 255, saturation.mean(), clipped, luma.std() / 255))
+    return results
 
 
 def test_flickering_and_exposure_in_one_pass(benchmark):
@@ -190,18 +190,18 @@ def test_flickering_and_exposure_in_one_pass(benchmark):
 @pytest.mark.parametrize(
     ("warm_up", "num_frames", "limit"),
     [
-        # 600 frames are 28 MiB, and what must stay of them is one; an allocator scatters up to 14 on top.
+        # 600 frames take 28 MiB, of which 1 MiB of features is kept. Heap fragmentation adds up to 14 MiB.
         pytest.param(600, 600, 24, id="short", marks=pytest.mark.slow),
-        # 8,000 frames are 375 MiB, and what must stay of them is 11: 848 bytes a frame of frame statistics, 128 of
-        # features, five numbers of flow as Python floats. Small arrays kept one by one would add 66.
+        # 8,000 frames take 375 MiB, of which 11 MiB are kept. Per frame, that is 848 bytes of statistics, 128 bytes
+        # of features and five Python floats for flow. Keeping separate small arrays would add 66 MiB.
         pytest.param(2_000, 8_000, 30, id="long", marks=pytest.mark.by_hand),
     ],
 )
 def test_memory_is_flat_over_a_long_video(tmp_path, warm_up, num_frames, limit):
-    """All that streams without released weights, and subject consistency on a small network."""
+    """Cover all streaming metrics that need no pretrained weights, and subject consistency with a tiny model."""
     tiny = VisionTransformer(width=32, depth=1, heads=2, patch=32, table=7, mlp=64)
-    drawn = {name: 0.2 * torch.randn_like(value) for name, value in tiny.state_dict().items()}
-    save_file(drawn, tmp_path / "model.safetensors")
+    random_weights = {name: 0.2 * torch.randn_like(value) for name, value in tiny.state_dict().items()}
+    save_file(random_weights, tmp_path / "model.safetensors")
     (tmp_path / "config.json").write_text(json.dumps({"num_heads": 2}))
     metrics = {
         "scuts": SceneCuts(),
@@ -217,7 +217,7 @@ def test_memory_is_flat_over_a_long_video(tmp_path, warm_up, num_frames, limit):
 
     def resident_after(count):
         for _ in range(0, count, len(frames)):
-            scorer.update(frames.copy())  # whoever keeps one array given twice keeps nothing more
+            scorer.update(frames.copy())  # a new array each time, so that retained frames increase memory
         gc.collect()
         return psutil.Process().memory_info().rss / 2**20
 

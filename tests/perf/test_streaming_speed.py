@@ -1,9 +1,9 @@
-"""The streaming stage against a straightforward loop over the same weights: same frames, less work, more speed.
+"""The streaming stage generates the same frames as a plain reference loop, with fewer FLOPs and in less time.
 
-The straightforward loop does what the released pipeline does: it encodes text, anchor and two unused latents in every
-window, runs both branches of guidance as one doubled batch through all of CAM in every step, and decodes all frames.
+The reference loop follows the official pipeline. In every window it encodes the prompt, the anchor frame and two unused
+latents, and decodes all frames. In every step it runs both guidance branches through all of CAM as one doubled batch.
 
-The suite counts arithmetic; seconds are measured by hand.
+The default suite counts FLOPs. The timing test is marked `by_hand`.
 """
 
 from __future__ import annotations
@@ -25,35 +25,36 @@ PROMPT = "a red circle bouncing up and down on grass"
 
 
 def build_toy_stage() -> StreamingStage:
-    """The stage with the miniature weights and the settings of the mini profile, but the released eta and guidance."""
+    """Build the streaming stage of the `mini` profile, with the official eta and guidance scale."""
     settings = dict(load_profile("mini").methods["streaming_t2v"])
     return StreamingT2V(**(settings | {"eta": 1.0, "guidance_scale": 7.5}))._stage
 
 
 @torch.no_grad()
 def run_reference_loop(stage: StreamingStage, state: StreamState, windows: int) -> Tensor:
-    """New frames [8 windows, 3, H, W] in 0..1, made the plain way."""
+    """Generate new frames [8 * windows, 3, H, W] in [0, 1] as the official pipeline does."""
     network, codec, scheduler = stage.network, stage.codec, stage.scheduler
     generator = torch.Generator()
     generator.set_state(state.generator)
-    known, made = state.frames, []
+    context = state.frames
+    chunks = []
     for _ in range(windows):
         text = stage.encode_text([stage.negative_prompt, PROMPT])
         assert stage.encode_image is not None
         images = stage.encode_image(torch.cat([torch.zeros_like(state.anchor), state.anchor]))[:, None]
-        codec.encode(known)  # the released pipeline encodes twice and uses neither
-        codec.encode(known)
+        codec.encode(context)  # the official pipeline encodes twice and discards both results
+        codec.encode(context)
         latents = torch.randn(1, 4, 16, 8, 8, generator=generator)
         scheduler.set_timesteps(stage.num_inference_steps)
         for timestep in scheduler.timesteps:
-            prepared = network.prepare(text, images, torch.stack([known, known]))
+            prepared = network.prepare(text, images, torch.stack([context, context]))
             without, with_prompt = network(torch.cat([latents] * 2), timestep, prepared).chunk(2)
             guided = without + stage.guidance_scale * (with_prompt - without)
             noise = torch.randn(16, 4, 8, 8, generator=generator).transpose(0, 1)[None]
             latents = scheduler.step(guided, timestep, latents, eta=stage.eta, variance_noise=noise).prev_sample
-        known = codec.decode(latents[0].transpose(0, 1))[-8:]
-        made.append(known)
-    return (torch.cat(made) + 1) / 2
+        context = codec.decode(latents[0].transpose(0, 1))[-8:]
+        chunks.append(context)
+    return (torch.cat(chunks) + 1) / 2
 
 
 Run = Callable[[], Tensor]
@@ -61,7 +62,7 @@ Run = Callable[[], Tensor]
 
 @pytest.fixture(scope="module")
 def runs() -> tuple[Run, Run]:
-    """Makes the first window with the streaming stage, and the plain way."""
+    """Functions that generate the first window with the streaming stage and with the reference loop."""
     stage = build_toy_stage()
     start = torch.rand(16, 3, 64, 64, generator=torch.Generator().manual_seed(1)) * 2 - 1
     state = stage.begin(start, seed=3)
@@ -82,7 +83,7 @@ def measure_cpu_seconds(run: Run) -> float:
 
 
 @pytest.mark.slow
-def test_same_frames_with_1_6_times_less_arithmetic(runs: tuple[Run, Run]) -> None:
+def test_same_frames_with_1_6_times_fewer_flops(runs: tuple[Run, Run]) -> None:
     ours, plain = runs
     assert float((ours() - plain()).abs().max()) < 0.5 / 255
     ratio = count_flops(plain) / count_flops(ours)

@@ -1,11 +1,11 @@
-"""A GPU on a machine without one: tensors that say they lie on "cuda" while the CPU does their arithmetic.
+"""A simulated GPU: tensors report the device "cuda", while the CPU does the arithmetic.
 
-What a GPU refuses is an error here too: tensors of two devices in one operator, precisions that do not fit, noise drawn
-by a generator of the other device, networks that no offloading hook has moved. What makes the CPU wait for a GPU is
-counted: every fetch, and every upload that blocks.
+The simulation raises the errors that a GPU would raise: for mixed devices or dtypes in one operator, for a random
+generator on the wrong device, and for modules that no offloading hook has moved. It also counts synchronizations, which
+are all device-to-host transfers ("fetch") and all blocking host-to-device transfers ("upload").
 
 Example:
-    >>> with pretended_gpu() as gpu:
+    >>> with simulated_gpu() as gpu:
     ...     total = torch.ones(3, device="cuda") + 1
     ...     print(total.device, total.tolist(), gpu.waits.total())
     cuda:0 [2.0, 2.0, 2.0] 1
@@ -34,53 +34,53 @@ ROOT = str(REPOSITORY)
 
 COPY_OPS = ("copy_", "_to_copy")
 INDEX_OPS = ("index", "index_put", "index_put_", "_index_put_impl_")
-"""Operators that take tensors of two devices: all of them, or indices on the CPU."""
+"""Operators that accept mixed devices: copies between any devices, and indexing with CPU indices."""
 
 MATMUL_OPS = ("convolution", "addmm", "mm", "bmm", "baddbmm", "addmv", "mv", "dot")
-"""Operators that a CPU computes slowly in half precision: here in float32, with rounded results, as a GPU does."""
+"""Operators that are slow in half precision on a CPU. They run in float32 and round the result, as on a GPU."""
 
 SINGLE_DTYPE_OPS = (*MATMUL_OPS, "native_layer_norm", "native_group_norm")
-"""Operators that a GPU refuses unless their tensors have one precision; a CPU takes some."""
+"""Operators that require a single dtype on a GPU, although some accept mixed dtypes on a CPU."""
 
 SYNCHRONIZING_OPS = ("_local_scalar_dense", "nonzero", "masked_select", "_unique2", "unique_dim", "equal")
-"""Operators whose result the CPU needs before it can go on."""
+"""Operators that make the CPU wait for their result."""
 
 CUDNN_SAMPLER_BATCH = 65_535
 """Largest batch of cuDNN's grid sampler, which handles bilinear sampling with zero padding and aligned corners."""
 
 GPU_SEED_OFFSET = 2**63
-"""Seeds of the pretended GPU's generators begin here; those of this project end below."""
+"""Offset that marks the seeds of simulated GPU generators. All seeds in this project are smaller."""
 
 
 class FakeCudaTensor(Tensor):
-    """A tensor of the pretended GPU; its numbers lie in `unwrap`, on the CPU."""
+    """A tensor on the simulated GPU. Its data is stored in the CPU tensor `held`."""
 
     held: Tensor
 
     def __new__(cls, value: Tensor, requires_grad: bool = False) -> Tensor:
-        """Returns a parameter: accelerate makes them by calling the class of those that they replace."""
+        """Create a parameter. Accelerate creates parameters by calling the class of the ones that it replaces."""
         return torch.nn.Parameter(value, requires_grad)
 
     @classmethod
     def from_cpu(cls, held: Tensor) -> FakeCudaTensor:
-        """Returns the tensor of the GPU whose numbers are these."""
-        made: FakeCudaTensor = Tensor._make_wrapper_subclass(
+        """Wrap a CPU tensor without copying it."""
+        tensor: FakeCudaTensor = Tensor._make_wrapper_subclass(
             cls, held.shape, strides=held.stride(), storage_offset=held.storage_offset(), dtype=held.dtype, device=GPU
         )
-        made.held = held
-        return made
+        tensor.held = held
+        return tensor
 
     __torch_function__ = torch._C._disabled_torch_function_impl
 
     @classmethod
     def __torch_dispatch__(cls, function: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:
-        raise AssertionError(f"{function}: a tensor of the pretended GPU is used outside of its block")
+        raise AssertionError(f"{function}: a simulated GPU tensor was used outside of `simulated_gpu()`")
 
     def tolist(self) -> Any:
         return self.cpu().tolist()
 
     def __repr__(self) -> str:
-        return f"{self.held!r} on the pretended GPU"
+        return f"{self.held!r} on the simulated GPU"
 
     def __format__(self, form: str) -> str:
         return format(repr(self) if self.ndim else self.item(), form)
@@ -91,12 +91,12 @@ class FakeCudaTensor(Tensor):
 
 
 class Generator(torch.Generator):
-    """A generator of the CPU, or one of the pretended GPU, whose seed says so: operators see nothing else of it."""
+    """A random generator for the CPU or the simulated GPU. The seed encodes the device, as operators see only that."""
 
     def __new__(cls, device: str | torch.device = "cpu") -> Generator:
-        made = super().__new__(cls)
-        made._offset = GPU_SEED_OFFSET if torch.device(device).type == "cuda" else 0
-        return made.manual_seed(0)
+        generator = super().__new__(cls)
+        generator._offset = GPU_SEED_OFFSET if torch.device(device).type == "cuda" else 0
+        return generator.manual_seed(0)
 
     def manual_seed(self, seed: int) -> Generator:
         super().manual_seed(seed + self._offset)
@@ -112,10 +112,10 @@ def generator_device(generator: torch.Generator) -> torch.device:
 
 
 class FakeCudaMode(TorchDispatchMode):
-    """Lets the CPU compute what is asked of the pretended GPU.
+    """A dispatch mode that runs the operators of the simulated GPU on the CPU.
 
     Attributes:
-        waits: how often the CPU waited for the GPU, by what it did and where in this repository.
+        waits: Number of synchronizations, by kind and source line.
     """
 
     supports_higher_order_operators = True
@@ -126,12 +126,12 @@ class FakeCudaMode(TorchDispatchMode):
 
     @classmethod
     def _should_skip_dynamo(cls) -> bool:
-        return False  # to skip it, torch would import its compiler
+        return False  # skipping Dynamo would make PyTorch import it
 
     def __torch_dispatch__(
         self, function: Any, types: Any, args: Sequence[Any] = (), kwargs: Mapping[str, Any] | None = None
     ) -> Any:
-        if torch.is_inference_mode_enabled():  # whose tensors take no part in what follows
+        if torch.is_inference_mode_enabled():  # inference tensors do not work with the dispatch below
             with torch.inference_mode(False), torch.no_grad():
                 return self.__torch_dispatch__(function, types, args, kwargs)
         if isinstance(function, HigherOrderOperator):
@@ -140,28 +140,28 @@ class FakeCudaMode(TorchDispatchMode):
         kwargs = {name: value for name, value in (kwargs or {}).items() if name != "pin_memory"}
         tensors: list[Tensor] = []
         map_tensors((*args, *kwargs.values()), tensors.append)
-        own = [tensor for tensor in tensors if isinstance(tensor, FakeCudaTensor)]
-        place = kwargs.get("device") or (GPU if own else CPU)
-        if (generator := kwargs.get("generator")) is not None and generator_device(generator).type != place.type:
-            raise RuntimeError(f"{function}: a generator on {generator_device(generator)} cannot draw on {place}")
-        if not own and place.type != "cuda":
+        gpu_tensors = [tensor for tensor in tensors if isinstance(tensor, FakeCudaTensor)]
+        device = kwargs.get("device") or (GPU if gpu_tensors else CPU)
+        if (generator := kwargs.get("generator")) is not None and generator_device(generator).type != device.type:
+            raise RuntimeError(f"{function}: a generator on {generator_device(generator)} cannot draw on {device}")
+        if not gpu_tensors and device.type != "cuda":
             return function(*args, **kwargs)
         if is_composite(function):
             with self:
-                if (made := function.decompose(*args, **kwargs)) is not NotImplemented:
-                    return made
+                if (result := function.decompose(*args, **kwargs)) is not NotImplemented:
+                    return result
         name = function._schema.name.removeprefix("aten::")
         check_operands(name, function, tensors)
         check_grid_sampler(name, args)
-        if kind := classify_synchronization(name, args, kwargs, place):
+        if kind := classify_synchronization(name, args, kwargs, device):
             self.waits[f"{kind} at {find_call_site()}"] += 1
-        if place.type != "cuda":
+        if device.type != "cuda":
             return function(*map_tensors(args, unwrap), **kwargs)
-        return map_tensors(run_on_cpu(name, function, args, kwargs), make_result_wrapper(own))
+        return map_tensors(run_on_cpu(name, function, args, kwargs), make_result_wrapper(gpu_tensors))
 
 
 def run_on_cpu(name: str, function: Any, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Any:
-    """Returns what the CPU computes from the numbers of the GPU's tensors."""
+    """Run an operator on the CPU data of simulated GPU tensors."""
     if name == "_fused_sdp_choice":
         return torch.nn.attention.SDPBackend.MATH.value
     args, kwargs = (
@@ -175,66 +175,68 @@ def run_on_cpu(name: str, function: Any, args: Sequence[Any], kwargs: Mapping[st
 
 @cache
 def is_composite(function: Any) -> bool:
-    """Returns whether an operator is made of others, which are looked at one by one."""
+    """Return True if the operator decomposes into other operators, which are then checked individually."""
     return bool(function._can_decompose())
 
 
-def map_tensors(values: Any, change: Callable[[Tensor], Any]) -> Any:
-    """Returns the values with every tensor changed, also those in tuples, lists and dictionaries."""
+def map_tensors(values: Any, transform: Callable[[Tensor], Any]) -> Any:
+    """Apply a function to every tensor in a nested structure of tuples, lists and dictionaries."""
     if isinstance(values, Tensor):
-        return change(values)
+        return transform(values)
     if isinstance(values, tuple | list):
-        return type(values)([map_tensors(value, change) for value in values])
+        return type(values)([map_tensors(value, transform) for value in values])
     if isinstance(values, dict):
-        return {name: map_tensors(value, change) for name, value in values.items()}
+        return {name: map_tensors(value, transform) for name, value in values.items()}
     return values
 
 
 def unwrap(tensor: Tensor) -> Tensor:
-    """Returns the numbers of a tensor, on the CPU."""
+    """Return the CPU tensor that stores a tensor's data."""
     return tensor.held if isinstance(tensor, FakeCudaTensor) else tensor
 
 
 def check_operands(name: str, function: Any, tensors: Sequence[Tensor]) -> None:
-    """Raises RuntimeError where a GPU would refuse an operator."""
-    elsewhere = [tensor for tensor in tensors if not isinstance(tensor, FakeCudaTensor)]
-    numbers = torch.Tag.pointwise in function.tags and all(tensor.ndim == 0 for tensor in elsewhere)
-    if elsewhere and len(elsewhere) < len(tensors) and not numbers and name not in COPY_OPS + INDEX_OPS:
-        places = ", ".join(f"{list(tensor.shape)} on {tensor.device}" for tensor in tensors)
-        raise RuntimeError(f"{name} takes tensors of one device, not {places}")
+    """Raise RuntimeError if a GPU would reject the devices or dtypes of the operands."""
+    cpu_tensors = [tensor for tensor in tensors if not isinstance(tensor, FakeCudaTensor)]
+    only_scalars = torch.Tag.pointwise in function.tags and all(tensor.ndim == 0 for tensor in cpu_tensors)
+    if cpu_tensors and len(cpu_tensors) < len(tensors) and not only_scalars and name not in COPY_OPS + INDEX_OPS:
+        devices = ", ".join(f"{list(tensor.shape)} on {tensor.device}" for tensor in tensors)
+        raise RuntimeError(f"{name} takes tensors of one device, not {devices}")
     if name in SINGLE_DTYPE_OPS and len({tensor.dtype for tensor in tensors}) > 1:
         raise RuntimeError(f"{name} takes tensors of one precision, not {[str(tensor.dtype) for tensor in tensors]}")
 
 
 def check_grid_sampler(name: str, args: Sequence[Any]) -> None:
-    """Raises RuntimeError where cuDNN would reject the batch size of `grid_sample`."""
+    """Raise RuntimeError if cuDNN would reject the batch size of `grid_sample`."""
     uses_cudnn = name == "grid_sampler_2d" and tuple(args[2:]) == (0, 0, True)
     if uses_cudnn and len(args[0]) > CUDNN_SAMPLER_BATCH:
         raise RuntimeError(f"cuDNN error: CUDNN_STATUS_NOT_SUPPORTED for a batch of {len(args[0])} in grid_sample")
 
 
-def classify_synchronization(name: str, args: Sequence[Any], kwargs: Mapping[str, Any], place: torch.device) -> str:
-    """Returns what the CPU waits for in an operator: "fetch" or "upload"; empty for nothing."""
+def classify_synchronization(name: str, args: Sequence[Any], kwargs: Mapping[str, Any], device: torch.device) -> str:
+    """Return "fetch" or "upload" if the operator makes the CPU wait for the GPU, and "" otherwise."""
     if name in SYNCHRONIZING_OPS:
         return "fetch"
     if name in INDEX_OPS:
         indices = [index for index in args[1] if index is not None]
         if any(index.dtype in (torch.bool, torch.uint8) for index in indices):
-            return "fetch"  # how many are true
+            return "fetch"  # the output size depends on the number of true elements
         return "" if all(isinstance(index, FakeCudaTensor) for index in indices) else "upload"
     if name not in COPY_OPS:
         return ""
-    source, target = (args[1], args[0].device) if name == "copy_" else (args[0], place)
+    source, target = (args[1], args[0].device) if name == "copy_" else (args[0], device)
     if source.device.type == target.type:
         return ""
-    quick = kwargs.get("non_blocking") or (name == "copy_" and len(args) > 2 and args[2])
-    if target.type == "cpu" and quick:
+    non_blocking = kwargs.get("non_blocking") or (name == "copy_" and len(args) > 2 and args[2])
+    if target.type == "cpu" and non_blocking:
         raise RuntimeError("a fetch that does not block: its numbers are read before they are there")
-    return "fetch" if target.type == "cpu" else "" if quick else "upload"
+    if target.type == "cpu":
+        return "fetch"
+    return "" if non_blocking else "upload"
 
 
 def find_call_site() -> str:
-    """Returns the file and line of this repository, tests aside, that is being run."""
+    """Return "file:line" of the innermost stack frame in this repository, excluding tests."""
     frame = sys._getframe(2)
     while frame.f_back is not None:
         file = frame.f_code.co_filename.removeprefix(ROOT + "/")
@@ -244,15 +246,15 @@ def find_call_site() -> str:
     return "nowhere"
 
 
-def make_result_wrapper(known: Sequence[FakeCudaTensor]) -> Callable[[Tensor], Tensor]:
-    """Returns what makes a result a tensor of the GPU: the same one again where an operator writes in place."""
-    found = {id(tensor.held): tensor for tensor in known}
-    return lambda held: found[id(held)] if id(held) in found else FakeCudaTensor.from_cpu(held)
+def make_result_wrapper(inputs: Sequence[FakeCudaTensor]) -> Callable[[Tensor], Tensor]:
+    """Return a function that wraps results as GPU tensors. In-place operators get their input tensor back."""
+    by_data_id = {id(tensor.held): tensor for tensor in inputs}
+    return lambda held: by_data_id[id(held)] if id(held) in by_data_id else FakeCudaTensor.from_cpu(held)
 
 
 @contextmanager
 def simulated_gpu() -> Iterator[FakeCudaMode]:
-    """A block in which "cuda" is the pretended GPU."""
+    """Simulate the "cuda" device within the context. Skip the test on a machine with a real GPU."""
     if torch.cuda.is_available():
         pytest.skip("this machine has a GPU, which the tests in tests/gpu use")
     torch._C._ensureCUDADeviceGuardSet()
@@ -261,12 +263,12 @@ def simulated_gpu() -> Iterator[FakeCudaMode]:
             restore.enter_context(mock.patch(f"torch.cuda.{name}", return_value=None))
         restore.enter_context(mock.patch("torch.Generator", Generator))
         restore.enter_context(mock.patch("torch.Tensor.pin_memory", lambda tensor: tensor))
-        # cuDNN's operators have no counterpart on a CPU. Nobody turns them on again, which metrics do.
+        # cuDNN operators have no CPU implementation. Disable cuDNN and keep metrics from enabling it again.
         restore.callback(torch._C._set_cudnn_enabled, torch._C._get_cudnn_enabled())
         torch._C._set_cudnn_enabled(False)
         enabled = mock.PropertyMock(return_value=False)
         restore.enter_context(mock.patch.object(type(torch.backends.cudnn), "enabled", enabled))
-        # `torch.tensor` moves its numbers to a device by an operator, and a module takes new parameters there.
+        # Make `torch.tensor` transfer its data through an operator, and make `Module.to` create new parameters.
         restore.callback(torch._C._set_only_lift_cpu_tensors, torch._C._only_lift_cpu_tensors())
         torch._C._set_only_lift_cpu_tensors(True)
         overwrites = torch.__future__.get_overwrite_module_params_on_conversion()
@@ -276,5 +278,5 @@ def simulated_gpu() -> Iterator[FakeCudaMode]:
 
 
 def real_or_simulated_gpu() -> AbstractContextManager[object]:
-    """A block in which "cuda" is this machine's GPU, or the pretended one where it has none."""
+    """Return a context in which "cuda" is the real GPU if there is one, and the simulated GPU otherwise."""
     return nullcontext() if torch.cuda.is_available() else simulated_gpu()

@@ -1,8 +1,8 @@
-"""Today's video pipelines with tiny random parts: real classes, real frame and size rules, a second on a CPU each.
+"""Recent diffusers video pipelines with tiny random components. Each runs in about a second on a CPU.
 
-`tiny_modern.json` holds the constructor arguments of every part by pipeline. They are ours: found by making each
-network of diffusers 0.42 and transformers 5 as small as its own checks allow, while the autoencoders keep the
-compression of the released ones, so that what the pipelines do to counts and sizes is what the released ones do.
+`tiny_modern.json` lists the constructor arguments of each pipeline's components. We chose them by making each network
+of diffusers 0.42 and transformers 5 as small as its validation allows. The autoencoders keep the compression factors of
+the pretrained ones, so the pipelines have the same constraints on frame count and resolution as the real models.
 """
 
 from __future__ import annotations
@@ -29,11 +29,11 @@ VISION_TOKENS = ("<|endoftext|>", "<|im_start|>", "<|im_end|>", "<|vision_start|
 
 
 class CosmosSafetyChecker(torch.nn.Module):
-    """Stands in for NVIDIA's safety checker, whose weights are not here; moves as badly as the released one."""
+    """A stub of NVIDIA's safety checker. It reproduces the original's faulty handling of devices."""
 
     def __init__(self) -> None:
         super().__init__()
-        self.nn_models = (torch.nn.Linear(1, 1),)  # in a tuple, so torch does not know that they are parts of it
+        self.nn_models = (torch.nn.Linear(1, 1),)  # a tuple, so PyTorch does not register them as submodules
 
     def to(self, device: object = None, dtype: object = None) -> None:  # type: ignore[override]
         for model in self.nn_models:
@@ -56,8 +56,8 @@ class CosmosSafetyChecker(torch.nn.Module):
 
 @cache
 def load_pipeline_specs() -> dict[str, Any]:
-    tables: dict[str, Any] = json.loads((Path(__file__).parent / "tiny_modern.json").read_text(encoding="utf-8"))
-    return tables
+    specs: dict[str, Any] = json.loads((Path(__file__).parent / "tiny_modern.json").read_text(encoding="utf-8"))
+    return specs
 
 
 def import_object(path: str) -> Any:
@@ -76,22 +76,24 @@ def build_tokenizer(name: str) -> Any:
         pieces = [(piece, -1.0) for piece in ("<pad>", "</s>", "<unk>", "▁", *LETTERS)]
         return transformers.T5Tokenizer(vocab=pieces, extra_ids=0, model_max_length=512)
     if name == "clip":
-        words = build_vocabulary("<|startoftext|>", "<|endoftext|>", *(w for c in LETTERS for w in (c, c + "</w>")))
-        return transformers.CLIPTokenizer(vocab=words, merges=[], model_max_length=77)
+        vocabulary = build_vocabulary(
+            "<|startoftext|>", "<|endoftext|>", *(w for c in LETTERS for w in (c, c + "</w>"))
+        )
+        return transformers.CLIPTokenizer(vocab=vocabulary, merges=[], model_max_length=77)
     if name == "llama":
-        words = build_vocabulary("<unk>", "<s>", "</s>", "▁", *LETTERS)
-        return transformers.LlamaTokenizer(vocab=words, merges=[], pad_token="<unk>", model_max_length=512)
+        vocabulary = build_vocabulary("<unk>", "<s>", "</s>", "▁", *LETTERS)
+        return transformers.LlamaTokenizer(vocab=vocabulary, merges=[], pad_token="<unk>", model_max_length=512)
     if name == "gemma":
-        words = build_vocabulary("<pad>", "<eos>", "<bos>", "<unk>", "<mask>", "▁", *LETTERS)
-        return transformers.GemmaTokenizer(vocab=words, merges=[], model_max_length=1024)
+        vocabulary = build_vocabulary("<pad>", "<eos>", "<bos>", "<unk>", "<mask>", "▁", *LETTERS)
+        return transformers.GemmaTokenizer(vocab=vocabulary, merges=[], model_max_length=1024)
     if name == "qwen2":
-        made = transformers.Qwen2Tokenizer(
+        tokenizer = transformers.Qwen2Tokenizer(
             vocab=build_vocabulary(*VISION_TOKENS, "<|video_pad|>", *byte_level_alphabet()),
             merges=[],
             model_max_length=2048,
         )
-        made.chat_template = CHAT_TEMPLATE
-        return made
+        tokenizer.chat_template = CHAT_TEMPLATE
+        return tokenizer
     assert name == "qwen2vl"
     return transformers.Qwen2VLProcessor(
         image_processor=transformers.Qwen2VLImageProcessor(),
@@ -102,10 +104,10 @@ def build_tokenizer(name: str) -> Any:
 
 
 def byte_level_alphabet() -> list[str]:
-    """The letters that byte-level tokenizers write for the bytes: printable ones as they are, others from 256 on."""
-    plain = {*range(33, 127), *range(161, 173), *range(174, 256)}
-    others = iter(range(256, 512))
-    return [chr(byte) if byte in plain else chr(next(others)) for byte in range(256)]
+    """Return the character for each byte in byte-level tokenizers. Unprintable bytes map to code points from 256."""
+    printable = {*range(33, 127), *range(161, 173), *range(174, 256)}
+    substitutes = iter(range(256, 512))
+    return [chr(byte) if byte in printable else chr(next(substitutes)) for byte in range(256)]
 
 
 def build_component(spec: dict[str, Any] | None) -> Any:
@@ -117,30 +119,34 @@ def build_component(spec: dict[str, Any] | None) -> Any:
         return CosmosSafetyChecker()
     torch.manual_seed(0)
     args = spec["args"]
-    made = (
+    component = (
         import_object(spec["class"])(import_object(spec["config"])(**args))
         if "config" in spec
         else import_object(spec["class"])(**args)
     )
-    return made.eval() if isinstance(made, torch.nn.Module) else made
+    return component.eval() if isinstance(component, torch.nn.Module) else component
 
 
 def build(name: str, pipeline: str = "") -> Any:
-    """Returns a pipeline of the table, or another class made of its parts."""
+    """Build the named pipeline. With `pipeline`, build that class from the same components instead."""
     import diffusers
 
     spec = load_pipeline_specs()[name]
     cls = getattr(diffusers, pipeline or spec["pipeline"])
-    known = inspect.signature(cls.__init__).parameters
-    parts = {part: build_component(how) for part, how in spec["components"].items() if part in known}
+    parameters = inspect.signature(cls.__init__).parameters
+    parts = {
+        part: build_component(component_spec)
+        for part, component_spec in spec["components"].items()
+        if part in parameters
+    }
     parts.pop("safety_checker", None)
-    config = {key: value for key, value in spec["config"].items() if key in known}
+    config = {key: value for key, value in spec["config"].items() if key in parameters}
     with stub_safety_checker(cls):
         return cls(**parts, **config)
 
 
 class FakeOffloadHook(ModelHook):  # type: ignore[misc]
-    """Stands for the hook that moves an offloaded network to the GPU: what runs before the hook would fail there."""
+    """A stand-in for the hook that moves an offloaded model to the GPU. It fails if a layer runs before the hook."""
 
     def __init__(self, name: str) -> None:
         self.name, self.moved = name, False
@@ -150,11 +156,11 @@ class FakeOffloadHook(ModelHook):  # type: ignore[misc]
         return args, kwargs
 
     def check(self, *called: object) -> None:
-        assert self.moved, f"{self.name} runs while it is on the CPU, and what it is given on the GPU"
+        assert self.moved, f"{self.name} was called before its offloading hook moved it to the GPU"
 
 
 def offload(pipeline: Any, settings: object = None) -> None:
-    """Does to a pipeline on the CPU what `offload = "model"` does on a GPU, but for moving anything."""
+    """Install hooks as `offload = "model"` does on a GPU, without moving any tensors."""
     for name, part in pipeline.components.items():
         if isinstance(part, torch.nn.Module):
             hook = FakeOffloadHook(name)
@@ -166,7 +172,7 @@ def offload(pipeline: Any, settings: object = None) -> None:
 
 @contextmanager
 def stub_safety_checker(cls: type[Any], checker: type[Any] = CosmosSafetyChecker) -> Iterator[None]:
-    """Makes the safety checker of NVIDIA's pipelines ours inside the block."""
+    """Replace the safety checker of NVIDIA's pipelines with `checker` within the context."""
     if "CosmosSafetyChecker" in vars(importlib.import_module(cls.__module__)):
         with mock.patch(f"{cls.__module__}.CosmosSafetyChecker", checker):
             yield
@@ -175,9 +181,9 @@ def stub_safety_checker(cls: type[Any], checker: type[Any] = CosmosSafetyChecker
 
 
 def save(name: str, folder: Path, pipeline: str = "") -> Path:
-    """Writes a pipeline of the table as a folder, in the layout of a released one."""
-    made = build(name, pipeline)
-    if "safety_checker" in made.config:
-        made.register_modules(safety_checker=None)
-    made.save_pretrained(folder)
+    """Save the named pipeline to `folder`, in the layout of a pretrained pipeline."""
+    instance = build(name, pipeline)
+    if "safety_checker" in instance.config:
+        instance.register_modules(safety_checker=None)
+    instance.save_pretrained(folder)
     return folder

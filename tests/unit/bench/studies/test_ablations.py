@@ -1,4 +1,4 @@
-"""The ablations' study: what its tables say of made-up scores, what it names, and a grid that goes on."""
+"""Tests of the ablation study: its tables, the attribute check, and resuming a run."""
 
 from __future__ import annotations
 
@@ -23,33 +23,33 @@ RED = "a red circle bouncing up and down on grass"
 
 
 def make_seam_table(seams: Mapping[str, Sequence[float]]) -> pd.DataFrame:
-    """Returns the seam contrasts of methods, one prompt a video."""
-    rows = {(method, f"p{number}", 0): one for method, own in seams.items() for number, one in enumerate(own)}
+    """Build a table of seam contrasts from a list of values per model, with one video per prompt."""
+    rows = {(method, f"p{number}", 0): value for method, values in seams.items() for number, value in enumerate(values)}
     index = pd.MultiIndex.from_tuples(list(rows), names=PLACE)
     return pd.DataFrame({"seam contrast ↓": list(rows.values())}, index)
 
 
 def test_means_and_paired_differences() -> None:
-    """Each prompt's seam is weaker by one: certain to six prompts, which no interval of the means alone shows."""
+    """Model b is lower by one on all six prompts. The paired test detects this, although the intervals overlap."""
     base = [2.0, 4.0, 6.0, 8.0, 10.0, 12.0]
     three = {"a": base, "b": [x - 1 for x in base], "c": base[::-1]}
     lines = means(make_seam_table(three)).splitlines()
     assert lines[0] == "| method | videos | seam contrast ↓ |"
     assert lines[2].startswith("| `a` | 6 | 7 ± ")
     paired = differences(make_seam_table(three)).splitlines()
-    assert paired[2] == "| `b` | -1, p 0.062 |"  # 2 of 64 patterns, twice by Holm; equal differences have no interval
+    assert paired[2] == "| `b` | -1, p 0.062 |"  # 2 of 64 sign patterns, doubled by Holm; no variance, so no interval
     assert paired[3].startswith("| `c` | +0, p 1")
     assert "*" not in paired[2] + paired[3]
     assert differences(make_seam_table({"a": base, "b": three["b"]})).splitlines()[2].endswith("p 0.031* |")
 
 
-def test_only_the_words_that_a_video_shows_are_named() -> None:
+def test_attribute_check_accepts_only_the_rendered_attributes() -> None:
     frames, other = Clip(parse(RED), 1).render(0, 10), parse("a blue circle bouncing up and down on sand")
     assert check_attributes(frames, other, ["colour", "background"]) == {"colour": False, "background": False}
     assert check_attributes(frames, parse(RED), ["colour", "background"]) == {"colour": True, "background": True}
 
 
-def test_a_grid_goes_on_and_a_variant_is_a_row_of_its_own(
+def test_study_resumes_and_lists_a_variant_as_a_separate_model(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     weights = shutil.copytree(resolve_weights("mini:streaming_t2v"), tmp_path / "weights")
@@ -62,11 +62,11 @@ def test_a_grid_goes_on_and_a_variant_is_a_row_of_its_own(
     )
     run, figures = tmp_path / "run", tmp_path / "figures"
     quick = [f"--set={part}.num_inference_steps=2" for part in ("first_chunk", "methods.streaming_t2v")]
-    words = ["memories", str(run), "--figures", str(figures), "--executor", "serial", *quick]
-    main(words)
-    made = {path: path.stat().st_mtime_ns for path in run.rglob("*.mkv")}
-    main([*words, "--variant", f"other={weights}"])
-    assert all(path.stat().st_mtime_ns == time for path, time in made.items())
+    arguments = ["memories", str(run), "--figures", str(figures), "--executor", "serial", *quick]
+    main(arguments)
+    modification_times = {path: path.stat().st_mtime_ns for path in run.rglob("*.mkv")}
+    main([*arguments, "--variant", f"other={weights}"])
+    assert all(path.stat().st_mtime_ns == time for path, time in modification_times.items())
     printed = capsys.readouterr().out
     assert "| minus `streaming_t2v` | mawe | " in printed
     assert "| `other` | 1 | " in printed
@@ -74,11 +74,13 @@ def test_a_grid_goes_on_and_a_variant_is_a_row_of_its_own(
         f"memories-{name}.png" for name in ("streaming_t2v", "still", "other")
     }
     with pytest.raises(ConfigError, match="--variant other: give NAME=WEIGHTS"):
-        main([*words, "--variant", "other"])
+        main([*arguments, "--variant", "other"])
 
 
-def test_the_end_of_a_long_video(tmp_path: Path) -> None:
-    words = ("truth", "--prompts", "1", "--frames", "120", "--metrics", "clip")
-    (found,) = ablations.compute_columns(ablations.run_and_load(words, tmp_path / "run"), long=True).to_dict("records")
-    assert found["colour named rightly, %"] == 100
-    assert abs(found["CLIP drift"]) < 5 < found["CLIP of the last 10 s"]
+def test_long_study_scores_the_last_ten_seconds(tmp_path: Path) -> None:
+    arguments = ("truth", "--prompts", "1", "--frames", "120", "--metrics", "clip")
+    (row,) = ablations.compute_columns(ablations.run_and_load(arguments, tmp_path / "run"), long=True).to_dict(
+        "records"
+    )
+    assert row["colour named rightly, %"] == 100
+    assert abs(row["CLIP drift"]) < 5 < row["CLIP of the last 10 s"]

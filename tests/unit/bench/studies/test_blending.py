@@ -1,4 +1,4 @@
-"""The ablation of blending: every variant starts from the same latents, nothing is made twice."""
+"""Tests of the blending study: its cached variants, scores and figures."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ PROMPT = load_prompts("mini").prompts[0]
 
 @pytest.fixture
 def refiner() -> Refiner:
-    """Refines chunks of six frames with an untrained network."""
+    """An untrained refiner with chunks of six frames."""
     base, settings = [resolve_weights("mini:text_to_video")], PipelineSettings()
     torch.manual_seed(0)
     return Refiner(
@@ -40,9 +40,7 @@ def noise(seed: int) -> Frames:
     return np.random.default_rng(seed).integers(0, 256, (10, 128, 128, 3), dtype=np.uint8)
 
 
-def test_variants_differ_are_made_once_and_stand_beside_their_controls(
-    refiner: Refiner, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_variants_differ_and_are_cached(refiner: Refiner, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     videos = generate_variants(PROMPT, refiner, tmp_path, num_frames=10)
     assert {frames.shape for frames in videos.values()} == {(10, 128, 128, 3)}
     assert not np.array_equal(videos["independent"], videos["released"])
@@ -52,14 +50,14 @@ def test_variants_differ_are_made_once_and_stand_beside_their_controls(
     assert np.array_equal(generate_variants(PROMPT, refiner, tmp_path, num_frames=10)["released"], videos["released"])
 
 
-def test_a_jump_beside_the_join_shows_in_the_overlap() -> None:
+def test_jump_near_a_chunk_boundary_is_detected_in_the_overlap() -> None:
     truth = Clip(parse(PROMPT.text), seed=0).render(0, 12)
     jumping = np.concatenate([truth[:5], 255 - truth[5:]])
     at_the_join, in_the_overlap, *_ = score_variant(jumping, truth, PROMPT.text, joins=[7], overlap=2).values()
     assert (at_the_join or 0) < 2 < 5 < (in_the_overlap or 0)
 
 
-def test_figures_of_merit() -> None:
+def test_psnr_and_mean_gradient_match_known_values() -> None:
     black = np.zeros((2, 8, 8, 3), np.uint8)
     assert psnr(black + np.uint8(255), black) == pytest.approx(0)
     assert psnr(black + np.uint8(51), black) == pytest.approx(20 * np.log10(5))
@@ -67,7 +65,7 @@ def test_figures_of_merit() -> None:
     assert mean_gradient(np.repeat(ramp[..., None], 3, axis=3)) == pytest.approx(3)
 
 
-def test_pictures(tmp_path: Path) -> None:
+def test_slices_are_saved_as_an_image(tmp_path: Path) -> None:
     from PIL import Image
 
     videos = {"a": noise(0), "b": noise(1)}

@@ -1,4 +1,4 @@
-"""What `bench.studies.endurance` compares, on the miniature weights."""
+"""Tests of `bench.studies.endurance` with the toy weights."""
 
 from __future__ import annotations
 
@@ -16,6 +16,6 @@ def test_half_precision_changes_the_first_window_a_little() -> None:
     assert all(value > 0 for value in cost.values())
 
 
-def test_a_video_that_cannot_be_made_is_no_row() -> None:
+def test_failed_generation_raises_an_error() -> None:
     with pytest.raises(BenchError, match="nowhere"):
         generate_and_measure(32, {"weights": "nowhere"})

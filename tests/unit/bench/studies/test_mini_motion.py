@@ -1,4 +1,4 @@
-"""Motion and camera are named rightly where they are known: in rendered clips."""
+"""Tests of the motion classifier on rendered clips, whose true motion is known."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ FRAMES = 16
 
 
 def classify_rendered_clip(text: str, seed: int) -> tuple[str, str]:
-    """Returns what a clip's motion and camera are called, by its exact flow."""
+    """Render a prompt and classify its object and camera motion from the ground-truth flow."""
     scene = parse(text)
     clip = Clip(scene, seed)
     flow = np.stack([clip.flow(t)[0] for t in range(FRAMES - 1)]).astype(float)
@@ -21,13 +21,13 @@ def classify_rendered_clip(text: str, seed: int) -> tuple[str, str]:
 
 
 @pytest.mark.parametrize("motion", MOTIONS)
-def test_motions_have_their_names(motion: str) -> None:
+def test_object_motion_is_classified(motion: str) -> None:
     names = [classify_rendered_clip(f"a striped red square {motion} on grass", seed)[0] for seed in range(8)]
     assert names.count(motion) >= 7
 
 
 @pytest.mark.parametrize("camera", CAMERA_MOVES)
-def test_cameras_have_their_names(camera: str) -> None:
+def test_camera_motion_is_classified(camera: str) -> None:
     tail = "" if camera == "stays" else f", the camera {camera}"
     names = [
         classify_rendered_clip(f"a purple circle bouncing up and down on sand{tail}", seed)[1] for seed in range(8)
@@ -35,19 +35,19 @@ def test_cameras_have_their_names(camera: str) -> None:
     assert names.count(camera) >= 7
 
 
-def test_what_cannot_be_seen_has_no_motion() -> None:
-    ground = Clip(parse("a red circle standing still on snow"), 0).render(0, 2)[:, :4, :4]
-    frames = np.tile(ground, (1, 16, 16, 1))
+def test_missing_object_has_no_motion() -> None:
+    background = Clip(parse("a red circle standing still on snow"), 0).render(0, 2)[:, :4, :4]
+    frames = np.tile(background, (1, 16, 16, 1))
     assert classify_motion(frames, np.zeros((1, 2, 64, 64)), parse("a green circle spinning on snow"))[0] == "nothing"
 
 
-def test_a_colour_covers_its_thing_and_not_another() -> None:
+def test_color_mask_selects_only_the_matching_object() -> None:
     scene = parse("a red circle standing still and a striped white cross standing still at sea")
     clip = Clip(scene, 5)
     frame, layers = clip.render(0, 1)[0], clip.layers(0.0)
     for number, thing in enumerate(scene.things, start=1):
         other = scene.things[2 - number].colour
-        cover = segment_color(frame, thing.colour, scene.background, [other])
-        assert (cover & (layers == number)).sum() > 0.9 * (layers == number).sum()
-        mistaken = (cover & (layers == 3 - number)).sum()  # edges, where it mixes with the ground
+        mask = segment_color(frame, thing.colour, scene.background, [other])
+        assert (mask & (layers == number)).sum() > 0.9 * (layers == number).sum()
+        mistaken = (mask & (layers == 3 - number)).sum()  # edges, which blend with the background
         assert mistaken < 0.1 * (layers == 3 - number).sum()

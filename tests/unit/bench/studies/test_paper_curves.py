@@ -14,8 +14,8 @@ def test_curves_begin_at_zero_and_change_in_percent() -> None:
         for frames in (30, *FRAMES, 240)
     ]
     curves = pd.DataFrame(rows)
-    found = compute_relative_changes(curves, "clip")
-    assert [*found.index] == [*FRAMES]
-    assert [*found[STREAMING_T2V]] == pytest.approx([0, 2, 4, 6, 8, 10])
+    changes = compute_relative_changes(curves, "clip")
+    assert [*changes.index] == [*FRAMES]
+    assert [*changes[STREAMING_T2V]] == pytest.approx([0, 2, 4, 6, 8, 10])
     figure = draw_curves(curves, [STREAMING_T2V, "svd"])
-    assert [len(axes.lines) for axes in figure.axes] == [4, 4]  # a floor is not drawn
+    assert [len(axes.lines) for axes in figure.axes] == [4, 4]  # the trivial baseline is not drawn

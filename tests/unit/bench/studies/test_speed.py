@@ -1,4 +1,4 @@
-"""The study of speed runs through, on small frames."""
+"""Smoke tests of the speed study on small frames."""
 
 import shutil
 import sys
@@ -10,10 +10,10 @@ from bench.studies import speed
 from bench.validation.invariances import write_h264
 
 
-def test_every_figure_is_printed(monkeypatch, capsys):
+def test_step_timings_are_printed(monkeypatch, capsys):
     monkeypatch.setattr(speed, "SIZES", ((48, 64),))
     monkeypatch.setattr(speed, "FLOW_SIDE", 72)
-    monkeypatch.setattr(torch, "set_num_threads", lambda count: None)  # of the tests that follow
+    monkeypatch.setattr(torch, "set_num_threads", lambda count: None)  # do not affect later tests
     monkeypatch.setattr(speed.cv2, "setNumThreads", lambda count: None)
     monkeypatch.setattr(sys, "argv", ["speed", "--frames", "4", "--rounds", "1"])
     speed.main()
