@@ -9,13 +9,10 @@ import pytest
 
 
 class Extent(NamedTuple):
-    """Numbers of blows.
+    """The number of faults to inject.
 
-    Attributes:
-        seed: of the moments and places.
-        kills: that hit a living process.
-        damages: files damaged.
-        faults: calls that fail, in a folder and in a bucket.
+    `seed` determines their times and places. `kills` counts signals that hit a live process, `damages` counts
+    corrupted files, and `faults` counts failing calls, in a folder and in a bucket.
     """
 
     seed: int
@@ -30,5 +27,5 @@ LONG = Extent(seed=2, kills=300, damages=200, faults=1000)
 
 @pytest.fixture(scope="session")
 def extent() -> Extent:
-    """Returns how far to go."""
+    """Return the size of the suite."""
     return LONG if os.environ.get("CHAOS") == "long" else SHORT

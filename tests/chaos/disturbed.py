@@ -22,19 +22,19 @@ from tests.support.tiny_grid import arguments, call
 
 
 def finished(folder: str) -> dict[str, int]:
-    """Returns when the video of every finished cell was written."""
+    """Return the modification time of every finished video."""
     records = [record for record in Store(folder).records() if record.status == "ok"]
     return {record.key: Store(folder).video_path(record).stat().st_mtime_ns for record in records}
 
 
 def options(number: int) -> tuple[str, ...]:
-    """Returns the options of a command that has to read every video again, and makes some the first time."""
+    """Return the options of a command that rereads every video and generates some new ones."""
     return ("--seeds", "0,1", "--set", f"metrics.brightness.gain={number + 2}")
 
 
 @contextmanager
 def hurried() -> Iterator[None]:
-    """Returns a context in which nobody waits for long before trying again, and no command ends the process."""
+    """Return a context manager that shortens retry delays and keeps commands from exiting the process."""
     sleep, end = time.sleep, os._exit
     time.sleep, os._exit = lambda seconds: sleep(min(seconds, 0.001)), sys.exit
     try:
@@ -44,7 +44,7 @@ def hurried() -> Iterator[None]:
 
 
 def main() -> None:
-    """Runs the commands."""
+    """Run the commands."""
     wanted, every, folder = int(sys.argv[1]), int(sys.argv[2]), sys.argv[3]
     faults, log = ctypes.CDLL(os.environ["LD_PRELOAD"]), Path(os.environ["FAULTS_LOG"])
     for number in itertools.count():

@@ -11,27 +11,22 @@ from contextlib import contextmanager
 from typing import Any
 
 FAULTS = {"500": 5, "503": 5, "expired": 3, "short": 5, "silent": 1}
-"""An internal error, an overload, credentials that have run out, half of the body, and no answer in time; how often."""
+"""Fault frequencies: internal error, overload, expired credentials, truncated body and timeout."""
 
 SILENCE = 1.5
-"""Seconds without an answer; clients of these tests wait for one."""
+"""Seconds that a stalled request hangs. Clients in these tests time out after one second."""
 
 SLEEP = time.sleep
-"""The tests may hurry the clients, not the server."""
+"""Tests may shorten the clients' sleeps, but not the server's."""
 
 Application = Callable[[dict[str, Any], Callable[..., Any]], Iterable[bytes]]
 
 
 class FaultyBucket:
-    """A WSGI application that fails some of the requests before another one sees them.
+    """WSGI middleware that fails a fraction of the requests.
 
-    Args:
-        application: answers the others.
-        seed: of the choice.
-
-    Attributes:
-        share: of the requests that fail; 0 at first.
-        seen: how often each fault came.
+    `application` handles the other requests, and `seed` determines which ones fail. `share` is the failing fraction,
+    initially 0. `seen` counts each kind of fault.
     """
 
     def __init__(self, application: Application, seed: int) -> None:
@@ -41,7 +36,7 @@ class FaultyBucket:
         self._rng, self._lock = random.Random(seed), threading.Lock()
 
     def __call__(self, environ: dict[str, Any], start_response: Callable[..., Any]) -> Iterable[bytes]:
-        """Answers one request."""
+        """Handle one request."""
         fault = self._fault()
         if fault == "expired":
             body = b"<Error><Code>ExpiredToken</Code><Message>The provided token has expired.</Message></Error>"
@@ -55,7 +50,7 @@ class FaultyBucket:
         answer = self._application(environ, start_response)
         if fault == "short" and environ["REQUEST_METHOD"] == "GET":
             body = b"".join(answer)
-            return [body[: len(body) // 2]]  # of the length that the head has announced
+            return [body[: len(body) // 2]]  # less than the length announced in the header
         return answer
 
     def _fault(self) -> str:
@@ -69,7 +64,7 @@ class FaultyBucket:
 
 @contextmanager
 def faulty_server(seed: int) -> Iterator[tuple[str, FaultyBucket]]:
-    """Yields the address of a server, and what makes it fail."""
+    """Yield the server's address and its fault-injecting middleware."""
     from moto.server import DomainDispatcherApplication, create_backend_app
     from werkzeug.serving import make_server
 

@@ -1,6 +1,6 @@
-"""Methods and metrics that do what no plugin should: what each does, and what becomes of it and of nobody else.
+"""Misbehaving methods and metrics, each with its expected outcome.
 
-The bodies are the source of one drop-in file, so that a run meets them as it meets anyone's.
+They are combined into one plugin file, so that a run loads them like any user's plugin.
 """
 
 from __future__ import annotations
@@ -9,14 +9,11 @@ from typing import NamedTuple
 
 
 class Hostile(NamedTuple):
-    """One hostile plugin.
+    """One misbehaving plugin.
 
-    Attributes:
-        body: source; for a method what comes before its frames, for a metric what `compute` does.
-        status: what its own record or score must say.
-        words: what the reason must hold.
-        warned: what the run must warn of; empty for nothing.
-        kills: whether it ends its process, which only `processes` survives.
+    `body` is the source code that a method runs before yielding frames, or that a metric runs in `compute`. `status`
+    is the expected status of its record or score, and `words` must appear in the reason. `warned` is the expected
+    warning, or empty. `kills` is true if it ends its process, which only the `processes` executor survives.
     """
 
     body: str
@@ -66,7 +63,7 @@ METHODS = {
     "kills_itself": Hostile("os.kill(os.getpid(), signal.SIGKILL)", words="killed by SIGKILL", kills=True),
     "crashes": Hostile("ctypes.string_at(0)", words="killed by SIGSEGV", kills=True),
 }
-"""What a method does before it gives its frames, or in their place."""
+"""Code that a method runs before, or instead of, yielding its frames."""
 
 METRICS = {
     "gives_float32": Hostile("return Score(np.float32(1.5))", "ok"),
@@ -105,7 +102,7 @@ METRICS = {
     "begins_with_nothing": Hostile("return Score(1.0)", words="begins_with_nothing raised AttributeError"),
     "exits_at_the_beginning": Hostile("return Score(1.0)", words="raised SystemExit"),
 }
-"""What a metric does in `compute`; the last three do it elsewhere, see `SOURCE`."""
+"""Code that a metric runs in `compute`. The last three misbehave elsewhere; see `SOURCE`."""
 
 SOURCE = '''
 import ctypes, itertools, os, random, signal, sys, tempfile, threading, time, warnings
@@ -169,7 +166,7 @@ class State_{name}(Idle):
 
 
 def plugin() -> str:
-    """Returns the drop-in file of all of them."""
+    """Return the source of a plugin file that defines all of them."""
     methods = [METHOD.format(name=name, body=hostile.body) for name, hostile in METHODS.items()]
     begins = {"begins_with_nothing": "None", "exits_at_the_beginning": "sys.exit(0)"}
     paints = "def update(self, frames): frames[:] = 0"

@@ -24,12 +24,12 @@ class Falls:
 
 
 def plugin(pause: float) -> str:
-    """Returns the drop-in file; `pause` seconds between two chunks."""
+    """Return the source of the plugin file. The method sleeps `pause` seconds between chunks."""
     return (WALK + FALLS + BRIGHTNESS).replace("pause: float = 0.0", f"pause: float = {pause}")
 
 
 def image(folder: Path) -> dict[str, Any]:
-    """Returns what must be the same of two runs of one grid: bytes of videos, and records without their times."""
+    """Return the data that must be equal in two runs of a grid: video bytes, and records without timings."""
     found: dict[str, Any] = {}
     for path in sorted(folder.glob("cells/*/*")):
         name = path.relative_to(folder).as_posix()
@@ -44,5 +44,5 @@ def image(folder: Path) -> dict[str, Any]:
 
 
 def litter(folder: Path) -> list[str]:
-    """Returns names of temporary files and locks: there must be none after a run that ended by itself."""
+    """Return the names of temporary files and locks. A run that ended normally must leave none."""
     return [path.name for pattern in (".tmp-*", ".lock-*") for path in folder.rglob(pattern)]

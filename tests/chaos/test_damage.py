@@ -98,7 +98,7 @@ def fingerprint(folder: Path) -> dict[str, tuple[int, int, int]]:
 
 
 def shows_nothing(kind: str, flipped: Path) -> bool:
-    """Returns whether a flipped bit need not be found: in JSON without a checksum, or where no frame differs by it."""
+    """Return whether a bit flip may go undetected: in JSON without a checksum, or if it changes no frame."""
     if kind in ("first chunk", "base"):
         whole = read_whole_video(Path("clean") / flipped.relative_to("out"))
         return np.array_equal(read_whole_video(flipped), whole)
@@ -131,17 +131,17 @@ def test_random_corruption_is_detected_and_repaired(
         verified = called("verify", "out")
         assert verified in (0, 4), where
         assert fingerprint(Path("out")) == before, where
-        if hurt == "missing":  # of what no other file names nobody can say that it is gone
+        if hurt == "missing":  # a missing file is detected only if another file refers to it
             assert verified == 4 or kind in ("run.json", "record", "start", "folder"), where
         else:
             assert verified == 4 or (hurt == "flip" and shows_nothing(kind, target)), where
         code = called(*arguments(*again, methods="walk,still", out="out"))
         if kind == "folder" and hurt != "missing":
-            assert code == 4, where  # not ours to remove: named, and nothing else happens
+            assert code == 4, where  # not created by the run, so it is reported but not removed
             seen["named"] += 1
             continue
         if kind in ("first chunk", "base", "start"):
-            assert code in (0, 1), where  # no model here can draw it again: its cells keep their videos or say so
+            assert code in (0, 1), where  # it cannot be regenerated here: videos are kept or reported
         else:
             assert code == 0, where
             assert image(Path("out")) == wanted, where

@@ -1,7 +1,7 @@
-"""A storage that fails now and then, as a folder and as a bucket: nothing is lost, and no finished video is made twice.
+"""Intermittent storage failures, in a folder or a bucket, lose nothing and regenerate no finished video.
 
-A run is extended and scored with other settings, again and again, while some of its reads and writes fail. Whatever
-became of each command, the same one without faults ends with the records of an undisturbed run.
+A run is repeatedly extended and rescored while some reads and writes fail. However each command ends, repeating it
+without faults gives the records of an undisturbed run.
 """
 
 from __future__ import annotations
@@ -25,15 +25,15 @@ from tests.support.tiny_grid import BRIGHTNESS, WALK, arguments, call, environme
 pytestmark = pytest.mark.chaos
 
 EVERY = 10
-"""One of so many calls about files in the folder fails."""
+"""One in this many file system calls in the folder fails."""
 
 SHARE = 0.2
-"""Share of requests to the bucket that fail."""
+"""The fraction of bucket requests that fail."""
 
 
 @pytest.fixture
 def finished(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """Returns the folder of a finished run."""
+    """Return the folder of a finished run."""
     lay_out(tmp_path, plugin(0.0))
     lay_starts(tmp_path)
     monkeypatch.chdir(tmp_path)
@@ -93,7 +93,7 @@ with hurried():
 
 
 def test_a_run_resumes_after_running_out_of_file_descriptors(finished: Path) -> None:
-    """It waited for its own locks."""
+    """Regression test: the run used to wait for its own locks."""
     Path("plugin.py").write_text(WALK + HOARDS + BRIGHTNESS)
     words = arguments("--seeds", "0,1", methods="still,hoards,walk")
     ran = subprocess.run(
@@ -115,7 +115,7 @@ def test_failing_bucket_requests_lose_no_results(
 ) -> None:
     pytest.importorskip("moto.server", reason="the extra `dev` brings moto")
     s3fs = pytest.importorskip("s3fs", reason="the extra `remote` is not installed")
-    monkeypatch.setattr(s3fs.S3FileSystem, "retries", 1)  # else its own patience hides most faults
+    monkeypatch.setattr(s3fs.S3FileSystem, "retries", 1)  # otherwise its own retries hide most faults
     logging.getLogger("werkzeug").setLevel(logging.ERROR)
     there = "s3://faulty-bucket/run"
     with faulty_server(extent.seed) as (endpoint, bucket):
@@ -132,7 +132,7 @@ def test_failing_bucket_requests_lose_no_results(
         files.put(str(finished), there, recursive=True)
 
         def written() -> dict[str, object]:
-            """Returns when the video of every finished cell was written."""
+            """Return the modification time of every finished video."""
             found = files.find(there, detail=True)
             videos = {name: about for name, about in found.items() if name.endswith(".mkv") and "/cells/" in name}
             return {n: about["LastModified"] for n, about in videos.items() if n.replace(".mkv", ".json") in found}
@@ -146,7 +146,7 @@ def test_failing_bucket_requests_lose_no_results(
             if bucket.seen.total() >= extent.faults:
                 break
         assert call(*arguments(*options(0), methods="walk,still", out=there)) == 0
-        assert call(*arguments(*options(0), methods="walk,still")) == 0  # in the folder, which nobody disturbed
+        assert call(*arguments(*options(0), methods="walk,still")) == 0  # in the undisturbed folder
         made, wanted = open_store(there).records(), open_store(str(finished)).records()
         assert [(r.key, r.video_sha256, r.scores) for r in made] == [(r.key, r.video_sha256, r.scores) for r in wanted]
         print(f"{dict(bucket.seen)} in {number + 1} commands")

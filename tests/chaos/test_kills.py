@@ -1,8 +1,7 @@
-"""A storm of kills: parent, child and group, by KILL, TERM and INT, at seeded moments; then the same command goes on.
+"""Kill the parent, a child or the group with KILL, TERM or INT at seeded times, then resume the command.
 
-The nine blows are dealt like cards, so that forty-five of them are each of the nine five times. Of the storm must be
-left what an undisturbed run gives, byte for byte, no process and no temporary file; a cell that was finished is not
-made again.
+The nine combinations are drawn without replacement, so 45 kills use each one five times. The result must equal an
+undisturbed run byte for byte, with no leftover process or temporary file. No finished video is regenerated.
 """
 
 from __future__ import annotations
@@ -35,7 +34,7 @@ def test_a_run_resumes_after_random_kills(tmp_path: Path, extent: Extent, monkey
     lay_out(tmp_path, plugin(0.02))
     for out in ("clean", "out"):
         lay_starts(tmp_path, out)
-    with monkeypatch.context() as here:  # for the moment: every process in this folder is one of the storm's
+    with monkeypatch.context() as here:  # only briefly: any process in this folder may be killed
         here.chdir(tmp_path)
         assert call(*arguments("--seeds", "0,1", methods="walk,still,pan", out="clean")) == 0
     rng, deck = random.Random(extent.seed), list[Blow]()
@@ -44,7 +43,7 @@ def test_a_run_resumes_after_random_kills(tmp_path: Path, extent: Extent, monkey
         if len(list(folder.glob("cells/*/*.json"))) == 12:
             complete += 1
             for path in rng.sample(sorted(folder.glob("cells/*/*.json")), 6):
-                path.unlink()  # a record lost is a cell to be made: the storm goes on
+                path.unlink()  # deleting a record creates more work, so the kills can continue
         before = _finished(folder)
         kills += _disturbed(tmp_path, rng, deck)
         after = _finished(folder)
@@ -59,9 +58,9 @@ def test_a_run_resumes_after_random_kills(tmp_path: Path, extent: Extent, monkey
 
 
 def _disturbed(tmp_path: Path, rng: random.Random, deck: list[Blow]) -> int:
-    """Runs the command and kills some of it at a random moment; returns how many kills hit a living process.
+    """Run the command, signal it at a random time, and return the number of kills that hit a live process.
 
-    A blow that hits is taken from the deck; an empty deck is dealt anew.
+    A kill that hits is removed from the deck. An empty deck is refilled.
     """
     command = words(*OPTIONS, methods="walk,still,pan")
     with subprocess.Popen(
@@ -79,13 +78,13 @@ def _disturbed(tmp_path: Path, rng: random.Random, deck: list[Blow]) -> int:
             time.sleep(rng.uniform(0.0, 0.7))
         if parent.poll() is None and hits:
             os.killpg(parent.pid, signal.SIGKILL)
-        parent.wait(600)  # where no blow hit, the run goes on to its end
+        parent.wait(600)  # if no kill hit, the run continues to its end
     _await_end_of_children(tmp_path / "out")
     return hits
 
 
 def _await_work(parent: subprocess.Popen[bytes], folder: Path, *, early: bool) -> None:
-    """Waits until a cell is under way; if `early`, for a moment only, while the processes still start."""
+    """Wait until a video is being generated. If `early`, wait only briefly, while the processes are starting."""
     deadline = time.monotonic() + (1.0 if early else 120.0)
     before = set(folder.glob("cells/*/.lock-*"))
     while parent.poll() is None and time.monotonic() < deadline and set(folder.glob("cells/*/.lock-*")) <= before:
@@ -93,7 +92,7 @@ def _await_work(parent: subprocess.Popen[bytes], folder: Path, *, early: bool) -
 
 
 def _kill(parent: subprocess.Popen[bytes], blow: Blow, rng: random.Random) -> bool:
-    """Returns whether the blow hit a living process."""
+    """Return whether the signal hit a live process."""
     if parent.poll() is not None:
         return False
     target, number = blow
@@ -121,7 +120,7 @@ def _await_end_of_children(folder: Path) -> None:
 
 
 def _processes(folder: Path) -> list[int]:
-    """Returns processes that work in the folder above a run."""
+    """Return the processes whose working directory is the parent folder of a run."""
     found = []
     for process in psutil.process_iter():
         try:
@@ -133,7 +132,7 @@ def _processes(folder: Path) -> list[int]:
 
 
 def _finished(folder: Path) -> dict[str, int]:
-    """Returns when the video of every finished cell was written."""
+    """Return the modification time of every finished video."""
     pairs = ((path, path.with_suffix(".mkv")) for path in folder.glob("cells/*/*.json"))
     return {path.stem: video.stat().st_mtime_ns for path, video in pairs if video.exists()}
 

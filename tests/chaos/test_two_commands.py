@@ -1,4 +1,4 @@
-"""Two commands at once in one folder, and a disk that is full."""
+"""Concurrent commands in one folder, and a full disk."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def test_concurrent_identical_commands_generate_each_video_once(
     for (stdout, stderr), code in ended:
         assert code == 0, stderr
         assert "out: 8 videos ok." in stdout, stdout
-        times = re.findall(r"cells\] walk .*: ok, ([0-9.]+) s", stderr)  # a `still` takes no time where it is made, too
+        times = re.findall(r"cells\] walk .*: ok, ([0-9.]+) s", stderr)  # `still` always reports zero seconds
         made += sum(float(seconds) > 0 for seconds in times)
     assert made == 4, [stderr for (_, stderr), _ in ended]
     assert call(*arguments("--seeds", "0,1", methods="walk,still", out="clean")) == 0
@@ -59,7 +59,7 @@ def test_two_grids_in_one_folder_have_their_own_summaries(tmp_path: Path) -> Non
 
 @pytest.mark.parametrize("limit", [400, 4000, 20000])
 def test_a_full_disk_gives_a_one_line_error(tmp_path: Path, limit: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Files may not grow beyond a limit: writing fails as on a full disk, at run.json, at a video or in the report."""
+    """A file size limit simulates a full disk while writing run.json, a video or the report."""
     monkeypatch.chdir(tmp_path)
     lay_out(tmp_path, plugin(0.0))
     for out in ("clean", "out"):

@@ -13,7 +13,7 @@ from bench.store.store import Store
 from tests.support.tiny_grid import call
 
 STEPS = {"opensora_plan": 4}
-"""Solver steps of a method that takes no fewer."""
+"""The minimum number of solver steps, for methods that have one."""
 
 
 def few_steps() -> list[str]:

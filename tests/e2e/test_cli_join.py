@@ -126,7 +126,7 @@ def test_external_videos_join_a_run_by_prompt_or_id(workdir: Path, capsys: pytes
 def test_models_of_earlier_commands_are_kept(workdir: Path) -> None:
     score(("10.mkv", CIRCLE, "Ours", ""))
     assert run("pan") == 0
-    assert list(read_means()) == ["Ours", "Pan", "Still"]  # systems first, then floors
+    assert list(read_means()) == ["Ours", "Pan", "Still"]  # models first, then trivial baselines
     methods = json.loads(Path("out/run.json").read_text())["methods"]
     assert methods == ["pan", "still", "ours"]
     assert call("report", "--out", "out", "--methods", "pan,ours") == 0

@@ -101,7 +101,7 @@ def test_method_is_ready_once_its_weights_exist(capsys: pytest.CaptureFixture[st
             line.split()[0]: re.split(r"  +", line) for line in lines(capsys, "list", "methods", "--profile", str(own))
         }
         assert rows["mine"][2] == state
-        assert rows["svd"][2] == "ready"  # with miniature weights
+        assert rows["svd"][2] == "ready"  # with toy weights
         (tmp_path / "nobody" / "nothing").mkdir(parents=True, exist_ok=True)
 
 

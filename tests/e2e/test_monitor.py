@@ -1,4 +1,4 @@
-"""Scores while training: a toy model that gets better, logged in its loop."""
+"""Scoring during training, with a toy model that improves and is logged from its training loop."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ PROMPTS = ("a red ball rolls", "a boat at sea", "rain")
 
 
 class ToyModel:
-    """Draws noise that training takes out."""
+    """Generate noise that decreases with training."""
 
     def __init__(self) -> None:
         self.noise = 60.0
@@ -62,7 +62,7 @@ def test_a_training_loop_logs_its_videos_and_reports_them_by_step(tmp_path: Path
     assert "[" in table.split("| step 100 |")[1].split("|")[1]  # the mean has its interval
 
 
-def test_a_video_is_logged_by_itself_and_replaced_by_its_next_version(tmp_path: Path) -> None:
+def test_single_video_is_logged_and_replaced_by_its_next_version(tmp_path: Path) -> None:
     monitor, model = Monitor(tmp_path, profile="mini", metrics=["flickering"]), ToyModel()
     first = monitor.log(5, model.sample("rain", 1), prompt="rain", seed=1)
     model.train(3)
@@ -71,12 +71,12 @@ def test_a_video_is_logged_by_itself_and_replaced_by_its_next_version(tmp_path: 
 
 
 def drifting(levels: int) -> np.ndarray:
-    """A video without cuts that grows brighter by so many grey levels."""
+    """A video without cuts that brightens by the given number of gray levels."""
     ramp = 60 + np.linspace(0, levels, 16, dtype=np.uint8)
     return np.broadcast_to(ramp[:, None, None, None], (16, 32, 32, 3)).copy()
 
 
-def test_samples_of_one_prompt_all_count_and_so_do_further_calls(tmp_path: Path) -> None:
+def test_all_samples_of_a_prompt_count_across_calls(tmp_path: Path) -> None:
     monitor = Monitor(tmp_path, profile="mini", metrics=["exposure"])
     alone = [monitor.log(step, drifting(levels), "rain")["exposure"] for step, levels in enumerate((0, 120, 60))]
     assert alone[0] < alone[2] < alone[1]
@@ -97,7 +97,7 @@ def test_a_batch_and_a_list_are_several_videos_and_blocks_of_frames_are_one(tmp_
 
 
 def test_processes_that_log_their_share_of_a_step_add_up(tmp_path: Path) -> None:
-    """As the ranks of a distributed training do, all at the same moment."""
+    """The processes log concurrently, like the ranks of distributed training."""
     share = """
 import sys
 import numpy as np
@@ -112,7 +112,7 @@ print(Monitor(sys.argv[2], profile="mini", metrics=["exposure"]).log(3, np.full(
     assert scores.status.tolist() == ["ok"] * 3
 
 
-def test_what_is_no_video_is_refused(tmp_path: Path) -> None:
+def test_non_video_input_is_rejected(tmp_path: Path) -> None:
     monitor = Monitor(tmp_path, profile="mini", metrics=["flickering"])
     with pytest.raises(MetricError, match="uint8"):
         monitor.log(0, np.zeros((4, 32, 32, 3)), prompt="rain")

@@ -1,4 +1,4 @@
-"""`run --executor ray` on a real cluster on this machine, and what becomes of a run when parts of it die."""
+"""`run --executor ray` on a real local cluster, including failures of its workers, nodes and driver."""
 
 from __future__ import annotations
 
@@ -85,10 +85,10 @@ class Walk:
 
 @pytest.fixture(scope="module")
 def cluster() -> Iterator[Any]:
-    """Yields a cluster with a head node of one core."""
+    """Yield a cluster with a single-core head node."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("RAY_AUTH_MODE", "disabled")
-        patch.setenv("RAY_worker_niceness", "0")  # else workers give way to all others, for ever
+        patch.setenv("RAY_worker_niceness", "0")  # otherwise workers run at low priority and can starve
         from ray.cluster_utils import Cluster
 
         one = Cluster(initialize_head=True, head_node_args={"num_cpus": 1, "include_dashboard": False})
@@ -106,7 +106,7 @@ def here(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 def ran(out: str, *overrides: str, seeds: int = 1) -> RunSummary:
-    """Runs the grid in this process, as the command does."""
+    """Run the grid in this process, as the command does."""
     return execute(PreparedWork(lay_starts(out, *overrides, seeds=seeds), find_plugins(plugins()), Store(out)))
 
 
@@ -115,7 +115,7 @@ def plugins() -> list[str]:
 
 
 def lay_starts(out: str, *overrides: str, seeds: int) -> Grid:
-    """Stores first chunks, so that no text-to-video model is needed; returns the grid."""
+    """Store first chunks, so that no text-to-video model is needed, and return the grid."""
     profile = load_profile("tiny.toml", [f"methods.walk.folder={Path().resolve()}", *overrides])
     spec = plan(find_plugins(plugins()), profile, methods="walk", seeds=range(seeds), plugins=plugins())
     (Path(out) / "starts").mkdir(parents=True, exist_ok=True)
@@ -127,7 +127,7 @@ def lay_starts(out: str, *overrides: str, seeds: int) -> Grid:
 
 
 def driver(out: str, address: str, *options: str) -> subprocess.Popen[str]:
-    """Returns the running command, in which cells of the second seed on wait for the file `go`."""
+    """Start and return the command. From the second seed on, generation waits for the file `go`."""
     words = ["run", "--methods", "walk", "--profile", "tiny.toml", "--plugin", "plugin.py", "--out", out]
     words += ["--address", address, "--set", "methods.walk.waits_from=1", *options]
     words += ["--set", f"methods.walk.folder={Path().resolve()}"]
@@ -139,7 +139,7 @@ def driver(out: str, address: str, *options: str) -> subprocess.Popen[str]:
 
 
 def videos(out: str) -> dict[str, str]:
-    """Returns the hash of every video; what a killed worker left under a temporary name is none."""
+    """Return the hash of every video, ignoring temporary files of killed workers."""
     return {path.name: file_digest(path) for path in Path(out).glob("cells/*/[!.]*.mkv")}
 
 
@@ -151,10 +151,10 @@ def until(true: Callable[[], Any], seconds: float = 240) -> None:
 
 
 def actors() -> list[int]:
-    """Returns the processes of this cluster's living workers; one that ends while it is looked at is none."""
+    """Return the live worker processes of this cluster, skipping any that exit during inspection."""
     found = []
     for process in psutil.Process().children(recursive=True):
-        with contextlib.suppress(psutil.NoSuchProcess):  # a zombie has no command line, and is one of these
+        with contextlib.suppress(psutil.NoSuchProcess):  # includes zombies, which have no command line
             if "".join(process.cmdline()[:1]).startswith("ray::RayWorker"):
                 found.append(process.pid)
     return found
@@ -175,7 +175,7 @@ def test_videos_are_identical_across_executors_and_node_changes(here: Path, clus
         until(lambda: len(at_work()) == 1)
         (first,) = at_work()
         node = cluster.add_node(num_cpus=1)
-        until(lambda: len(at_work()) == 2)  # a cell is under way on the node that has joined
+        until(lambda: len(at_work()) == 2)  # a video is being generated on the new node
         (second,) = {*at_work()} - {first}
         cluster.remove_node(node, allow_graceful=False)
         with contextlib.suppress(ProcessLookupError):  # a worker outlives its raylet, and would finish the cell
@@ -194,7 +194,7 @@ def test_videos_are_identical_across_executors_and_node_changes(here: Path, clus
     assert len(videos("serial")) == 6
 
 
-def test_a_cell_that_kills_its_worker_three_times_says_so(here: Path, cluster: Any) -> None:
+def test_video_that_kills_its_worker_three_times_is_reported(here: Path, cluster: Any) -> None:
     summary = ran("out", f"run.address={cluster.address}", "methods.walk.dies_of=blue", "run.workers=1")
     assert (summary.ok, summary.failed) == (1, 1)
     (failed,) = (record for record in Store("out").records() if record.status == "failed")

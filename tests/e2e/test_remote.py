@@ -1,4 +1,4 @@
-"""A run in object storage: moto's server on loopback stands for S3, a folder behind fsspec for any other kind."""
+"""Runs in object storage. A loopback moto server simulates S3, and an fsspec folder simulates other backends."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ class Faulty:
 
 @pytest.fixture(scope="module")
 def endpoint() -> Iterator[str]:
-    """Yields the address of an S3 server on loopback."""
+    """Yield the address of a loopback S3 server."""
     server = pytest.importorskip("moto.server", reason="the extra `dev` brings moto").ThreadedMotoServer(port=0)
     pytest.importorskip("s3fs", reason="the extra `remote` is not installed")
     server.start()
@@ -45,7 +45,7 @@ def endpoint() -> Iterator[str]:
 
 @pytest.fixture
 def bucket(endpoint: str, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Iterator[str]:
-    """Yields the address of an empty bucket."""
+    """Yield the URL of an empty bucket."""
     import fsspec
 
     for name, value in {
@@ -64,7 +64,7 @@ def bucket(endpoint: str, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> It
 
 
 def lay_start(location: str) -> None:
-    """Stores the first chunk, so that no text-to-video model is needed."""
+    """Store the first chunk, so that no text-to-video model is needed."""
     profile = load_profile("mini", ["video.num_frames=20", "video.height=32", "video.width=32", "run.metrics=[]"])
     for cell in plan(find_plugins(), profile, methods="still", prompts="1").cells:
         frames = np.random.default_rng(0).integers(0, 256, (8, 32, 32, 3), np.uint8)
@@ -117,7 +117,7 @@ def test_the_report_of_a_bucket_is_written_beside_the_run(bucket: str, capsys: p
     assert "report/index.html" in objects(there)
 
 
-def test_given_videos_are_scored_into_a_bucket(bucket: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_external_videos_are_scored_into_a_bucket(bucket: str, capsys: pytest.CaptureFixture[str]) -> None:
     there = f"{bucket}/scores"
     for name, level in (("a.mkv", 10), ("b.mkv", 30)):
         with VideoWriter(Path(name), 8.0) as video:
@@ -203,6 +203,6 @@ def test_any_fsspec_url_is_accepted(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     assert call("verify", there) == 4
 
 
-def test_without_the_package_for_an_address_the_error_names_it() -> None:
+def test_missing_storage_package_is_named_in_the_error() -> None:
     with pytest.raises(ConfigError, match="gcsfs"):
         open_store("gs://bucket/run")

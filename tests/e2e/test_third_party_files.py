@@ -90,7 +90,7 @@ def test_secret_in_a_program_environment_is_not_stored(sample: Path, monkeypatch
     profile = Path("mine.toml").read_text().replace("[methods.drift]\nspeed = 4\n", PROGRAM)
     profile = profile.replace(', "brightness"', "")
     assert len(made("sk-0123456780")) == 1
-    assert len(made("sk-0123456789")) == 2  # the value decides the key
+    assert len(made("sk-0123456789")) == 2  # the value affects the cache key
     info = Path("run/run.json")
     assert "sk-01234567" not in info.read_text()
     info.write_text(info.read_text().replace('"API_KEY": "not stored"', '"API_KEY": "sk-0123456789"'))  # as it was once

@@ -1,10 +1,8 @@
-"""Writes what a release leaves on a user's disk, in small: the sample that later releases have to open.
+"""Write a small sample of the files that a release stores, which later releases must be able to open.
 
-Give it before the version rises, with the folder named after the commit:
-
-    python tests/releases/sample.py tests/releases/$(git rev-parse --short HEAD)
-
-The commands are those of `COMMANDS`, so that the test can give them again.
+Run it before raising the version, with a folder named after the commit: `python tests/releases/sample.py
+tests/releases/$(git rev-parse --short HEAD)`. The commands are listed in `COMMANDS`, so that the test can repeat
+them.
 """
 
 from __future__ import annotations
@@ -115,7 +113,7 @@ COMMANDS = {
 
 
 def write_sample(folder: Path) -> None:
-    """Writes a sample with the release that this interpreter imports; it names no folder or machine of ours."""
+    """Write a sample with the release that this interpreter imports. It contains no local path or host name."""
     with TemporaryDirectory() as scratch:
         _fill(Path(scratch))
         shutil.copytree(scratch, folder)
@@ -144,7 +142,7 @@ def _fill(folder: Path) -> None:
 
 
 def tables_of(report: Path) -> dict[str, list[str]]:
-    """Returns the columns of the tables of a report by file; none for those in Markdown and LaTeX."""
+    """Return the columns of a report's tables by file. Markdown and LaTeX tables have none."""
     readers = {".csv": pd.read_csv, ".parquet": pd.read_parquet, ".md": lambda _: (), ".tex": lambda _: ()}
     return {path.name: list(readers[path.suffix](path)) for path in sorted(report.iterdir()) if path.suffix in readers}
 
@@ -162,7 +160,7 @@ def _bench(folder: Path, *arguments: str) -> str:
 
 
 def _without_pictures(whole: Path, small: Path) -> None:
-    """Copies a bundle without the pictures and videos of its page, which are most of it."""
+    """Copy a bundle without its images and videos, which make up most of its size."""
     with zipfile.ZipFile(whole) as old, zipfile.ZipFile(small, "w", zipfile.ZIP_DEFLATED) as new:
         about = json.loads(old.read("bundle.json"))
         about["files"] = {n: digest for n, digest in about["files"].items() if n.endswith((".json", ".csv", ".md"))}
@@ -173,7 +171,7 @@ def _without_pictures(whole: Path, small: Path) -> None:
 
 
 def _write_judgements(folder: Path) -> None:
-    """Writes the export of a judge who prefers the first of the two videos."""
+    """Write the export of a judge who prefers the first of the two videos."""
     a, b = (path.stem for path in sorted((folder / "run/cells").glob("*/*.json")))
     answer = {"id": "0123456789abcdef", "a": a, "b": b, "answer": "a", "seconds": 3}
     export = {"format": "longvideo-bench judgements 1", "run": "run", "judge": "one", "answers": [answer]}

@@ -1,4 +1,4 @@
-"""What a newer release wrote is refused by name, and never called damage."""
+"""Files from a newer release are rejected as such, and never reported as corrupt."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ SAMPLE = HERE / "56d0f12"
 
 
 def _set(pattern: str, key: str, value: object) -> Callable[[Path], None]:
-    """Returns what sets a key in JSON files."""
+    """Return a function that sets a key in JSON files."""
 
     def change(folder: Path) -> None:
         for file in folder.glob(pattern):

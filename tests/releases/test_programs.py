@@ -1,4 +1,4 @@
-"""Programs that were written against an earlier release run."""
+"""Programs written against an earlier release still run."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ pytestmark = pytest.mark.filterwarnings("ignore:.* is deprecated; use :Deprecati
         "import baselines.miniature.train as t; t.TASKS",
     ],
 )
-def test_an_import_of_an_earlier_release_is_the_first_one(line: str) -> None:
+def test_old_import_works_in_a_fresh_process(line: str) -> None:
     subprocess.run([sys.executable, "-c", line], check=True)
 
 
@@ -63,7 +63,7 @@ def test_an_import_of_an_earlier_release_is_the_first_one(line: str) -> None:
         ("generators.streaming_t2v.measure", "bench.studies.endurance"),
     ],
 )
-def test_a_command_answers_under_its_earlier_name(
+def test_command_works_under_its_old_name(
     old: str, now: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(sys, "argv", [old, "--help"])
@@ -73,12 +73,12 @@ def test_a_command_answers_under_its_earlier_name(
 
 
 def lines_of(name: str) -> list[str]:
-    """Returns the lines of a file in the samples of all releases."""
+    """Return the lines of a file in the samples of all releases."""
     return sorted({line for file in HERE.glob(f"*/{name}") for line in file.read_text().splitlines()})
 
 
 @pytest.mark.parametrize("line", lines_of("commands.txt"))
-def test_a_command_of_the_documents_is_understood(line: str) -> None:
+def test_documented_commands_still_parse(line: str) -> None:
     module, *words = shlex.split(line)
     today = NameTable.load().current_module(module)
     assert unknown_words(today, words) == []
@@ -88,7 +88,7 @@ def test_a_command_of_the_documents_is_understood(line: str) -> None:
 @pytest.mark.parametrize(
     "line", [line for line in lines_of("commands.txt") if re.match(r"\w+\.\S+ ", line) and not line.endswith(" NAME")]
 )
-def test_a_program_of_the_documents_accepts_its_arguments(line: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_documented_programs_still_accept_their_arguments(line: str, monkeypatch: pytest.MonkeyPatch) -> None:
     parse = argparse.ArgumentParser.parse_known_args
 
     def parse_and_end(parser: argparse.ArgumentParser, *given: Any) -> NoReturn:
@@ -112,7 +112,7 @@ def test_a_plugin_keeps_its_name_when_a_release_adds_a_method_of_that_name(tmp_p
         find_plugins([str(plugin), str(other)])
 
 
-def test_settings_of_svd_that_are_arguments_today() -> None:
+def test_old_svd_settings_become_pipeline_arguments() -> None:
     model = Svd(num_inference_steps=4, vae="mini:text_to_video/vae")  # type: ignore[call-arg]
     assert model.arguments == {**Svd().arguments, "num_inference_steps": 4}
     assert model.parts == {"vae": "mini:text_to_video/vae"}
@@ -142,7 +142,7 @@ def test_a_plain_class_continues_a_video() -> None:
     assert [(len(chunk), int(chunk[0, 0, 0, 0])) for chunk in chunks] == [(4, 100), (4, 50), (2, 25)]
 
 
-def test_text_is_encoded_without_saying_how_it_is_filled() -> None:
+def test_text_is_encoded_without_a_padding_argument() -> None:
     from transformers import CLIPTextModel, CLIPTokenizer
 
     folder = resolve_weights("mini:text_to_video")
@@ -153,7 +153,7 @@ def test_text_is_encoded_without_saying_how_it_is_filled() -> None:
 
 @dataclass(frozen=True)
 class Grey:
-    """A source of release 0.1.0 (d6e5b39): it is tracked."""
+    """A feature source written for release 0.1.0 (d6e5b39), which uses tracks."""
 
     def identity(self, prompt: str) -> str:
         return "grey 1"

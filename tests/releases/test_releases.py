@@ -1,6 +1,6 @@
-"""What users stored with an earlier release opens in this one, with the numbers it had.
+"""Results stored by an earlier release open in this one, with the same numbers.
 
-Each folder beside this file is named after a release and holds what `sample.py` made with it.
+Each folder next to this file is named after a release and contains the output of `sample.py` for that release.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ pytestmark = pytest.mark.filterwarnings("ignore:.* is deprecated; use :Deprecati
 
 @pytest.fixture(params=RELEASES, ids=lambda path: path.name)
 def sample(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """Returns a copy of a release's sample, in which the commands run; its plugins are where run.json says."""
+    """Return a working copy of a release's sample, with its plugins at the paths listed in run.json."""
     folder = tmp_path / "sample"
     shutil.copytree(request.param, folder)
     for file in folder.glob("*/run.json"):
@@ -47,7 +47,7 @@ def bench(*arguments: str) -> Result:
     return result
 
 
-def test_a_run_opens_with_its_own_numbers(sample: Path) -> None:
+def test_run_opens_with_its_original_numbers(sample: Path) -> None:
     bench("verify", "run")
     bench("report", "run", *PLUGINS)
     now = pd.read_csv(sample / "run/report/table1.csv").set_index("method")
@@ -68,13 +68,13 @@ def test_a_run_opens_with_its_own_numbers(sample: Path) -> None:
     assert pictures <= {path.name for path in (sample / "run/report").iterdir()}  # the first README lists them
 
 
-def test_the_same_command_has_no_video_to_make(sample: Path) -> None:
+def test_repeating_the_command_generates_no_video(sample: Path) -> None:
     assert "0 videos to generate" in bench(*COMMANDS["run"], "--dry-run").output
     assert "1 videos to generate" in bench(*COMMANDS["run"], "--dry-run", "--set", "methods.drift.speed=5").output
     assert "2 videos to generate" in bench(*COMMANDS["run"], "--dry-run", "--redo", "all").output
 
 
-def test_scores_open_with_their_own_numbers(sample: Path) -> None:
+def test_scores_open_with_their_original_numbers(sample: Path) -> None:
     before = sorted(path.name for path in (sample / "scores").iterdir())
     then = json.loads((sample / "scores.json").read_text())
     means = pd.DataFrame({row["method"]: row["mean"] for row in then.get("rows", then.get("groups"))}).T.astype(float)
@@ -88,7 +88,7 @@ def test_scores_open_with_their_own_numbers(sample: Path) -> None:
     assert sorted(path.name for path in (sample / "scores").iterdir()) == before
 
 
-def test_the_same_scores_are_there_or_are_made_with_a_reason(sample: Path) -> None:
+def test_scores_are_reused_or_recomputed_with_a_reason(sample: Path) -> None:
     said = bench(*COMMANDS["scores"], "--dry-run").output
     if not (sample / "scores/run.json").is_file():
         assert "2 videos were scored by release 0.1.0 (d6e5b39)" in said
@@ -99,7 +99,7 @@ def test_the_same_scores_are_there_or_are_made_with_a_reason(sample: Path) -> No
     bench("verify", "scores")
 
 
-def test_the_json_of_scores_has_the_keys_it_had(sample: Path) -> None:
+def test_scores_json_keeps_its_keys(sample: Path) -> None:
     then = json.loads((sample / "scores.json").read_text())
     shutil.copyfile("scores.json", "scores/scores.json")  # where release d6e5b39 put it without --json
     bench(*COMMANDS["scores"])
@@ -129,7 +129,7 @@ def test_a_bundle_and_judgements_open(sample: Path) -> None:
 
 
 @pytest.mark.parametrize("keys", sorted(HERE.glob("*/keys.json")), ids=lambda path: path.parent.name)
-def test_every_method_of_a_release_is_found_by_its_key(keys: Path) -> None:
+def test_every_method_of_a_release_keeps_its_cache_key(keys: Path) -> None:
     catalog = find_plugins()
     for profile, known in json.loads(keys.read_text()).items():
         spec = plan(catalog, load_profile(profile), methods=",".join(known), prompts="1")

@@ -22,7 +22,7 @@ def store(tmp_path_factory: pytest.TempPathFactory) -> Store:
     folder = tmp_path_factory.mktemp("run")
     plugin = folder / "plugin.py"
     plugin.write_text(PLUGIN)
-    find_plugins([str(plugin)])  # as whoever made the run named it
+    find_plugins([str(plugin)])  # register it, as the run's author did
     store = Store(folder / "synthetic")
     store.open(run_info(("alpha", "beta", "gamma", "delta"), plugin))
     undefined = StoredScore(None, {}, {"values": [None] * NUM_FRAMES}, "1", "nothing moves", {"scale": 2.0})

@@ -60,22 +60,22 @@ def survivors(run):
 
 
 def read(info, records, cls=ClipScore, reading="video"):
-    """Returns the content of a report with scores over time."""
+    """Return the report content of a run with scores over time."""
     return report_of(info, records, classes={"clip": cls}, reading=reading)
 
 
 def rows_of(frame):
-    """Returns a table as programs read it."""
+    """Return a table in its machine-readable form."""
     return list(csv.DictReader(format_csv(frame).splitlines()))
 
 
 def drift_tests(data):
-    """Returns the tests of all drifts."""
+    """Return the significance tests of all drifts."""
     return data.drift_tests.assign(reading=lambda tests: tests["metric"].str.partition("@")[2])
 
 
 def without(r, start):
-    """Returns a record whose values from a frame on are undefined."""
+    """Return a record whose values are undefined from a given frame on."""
     score = r.scores["clip"]
     cosine = [*score.series["cosine"][:start], *[None] * (FRAMES - start)]
     return replace(r, scores={"clip": replace(score, value=None, series={"cosine": cosine})})
@@ -83,7 +83,7 @@ def without(r, start):
 
 def test_a_single_pair_is_tested_alone_by_every_definition(run):
     test = drift_tests(read(*run)).set_index("reading").loc["start_end_15"]
-    assert test["p_holm"] == 0.125  # of one pair, as its p; the least that four prompts can give
+    assert test["p_holm"] == 0.125  # one pair needs no correction; the smallest p for four prompts
     assert test["std"] == pytest.approx(0, abs=1e-9)
 
 
@@ -208,7 +208,7 @@ def test_a_drift_over_fewer_videos_shows_their_count(survivors):
     steady, falling = markdown_cells(format_drift_markdown(data))[:2]
     drifts = dict(zip(DRIFTS, falling[1:], strict=True))
     assert drifts["start_end_15"] == "8.50 (1 of 4)"
-    assert drifts["slope_10s"] == "-5.00"  # all four, through the windows that each has, and all alike
+    assert drifts["slope_10s"] == "-5.00"  # all four videos have windows, with equal slopes
     assert not any(" of " in cell for cell in steady)
 
 
@@ -220,7 +220,7 @@ def test_a_segment_over_fewer_videos_shows_their_count(survivors):
 
 
 def markdown_cells(text):
-    """Returns the cells of the rows of both methods."""
+    """Return the table cells of both models."""
     return [[cell.strip() for cell in line.strip("| ").split(" | ")] for line in text.splitlines() if "title |" in line]
 
 
@@ -266,7 +266,7 @@ def test_a_metric_that_fails_on_its_series_gives_a_note(run):
 
 
 def cut_at(prompt, **cuts):
-    """Returns a video in which detectors see cuts at these frames."""
+    """Return a video in which the detectors find cuts at the given frames."""
     scores = {name: StoredScore(float(len(own)), series={"cuts": own}, version="1") for name, own in cuts.items()}
     return replace(record("steady", prompt), scores=scores)
 

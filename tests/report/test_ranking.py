@@ -56,9 +56,10 @@ def data_of(
     sort: str = "",
     without: tuple[str, Sequence[int]] = ("", ()),
 ) -> Report:
-    """Findings of methods by their values per prompt.
+    """Build the findings of models from their values per prompt.
 
-    `groups` names the stamp's group of those that are no system, `without` a method and the prompts without its video.
+    `groups` gives the group of each method that is not a ranked model. `without` gives a method and the prompts for
+    which it has no video.
     """
     prompts = tuple(Prompt(f"p{i}", f"prompt {i}") for i in range(len(next(iter(scores.values())))))
     method_infos = {
@@ -194,7 +195,7 @@ def test_the_headline_names_winners_ties_and_baselines() -> None:
 
 
 def with_metrics(data: Report, further: dict[str, dict[str, Sequence[float]]]) -> Report:
-    """Findings of the same videos with more ranked metrics, lower is better: values by metric and method."""
+    """Build findings with additional lower-is-better metrics, from values by metric and method."""
     columns = tuple(MetricInfo(name, name.title(), "px", "lower", "1") for name in further)
     records = [
         replace(
@@ -257,7 +258,7 @@ def test_intervals_of_few_prompts_are_called_too_narrow() -> None:
 
 
 @pytest.mark.parametrize("flow", ["dis", "raft_large"])
-def test_every_table_names_a_flow_that_papers_do_not_use(flow: str) -> None:
+def test_every_table_names_a_nonstandard_flow_estimator(flow: str) -> None:
     data = data_of({"a": [1.0, 2.0]})
     records = [
         replace(r, scores={"mawe": replace(r.scores["mawe"], settings={"flow": flow})}) for r in data.results.records
@@ -298,7 +299,7 @@ def test_models_that_generate_their_own_first_chunk_are_marked() -> None:
     assert [data.results.shared_frames(record) for record in data.results.records] == [0, 16]
 
 
-def test_the_own_reading_excludes_the_shared_first_chunk() -> None:
+def test_own_frames_reading_excludes_the_shared_first_chunk() -> None:
     cosines = [-1.0] * 8 + [0.5] * 32  # the worst frames are the shared ones
     data = data_of({"svd": [1.0], "freenoise": [1.0]}, column=CLIP)
     scored = tuple(
@@ -311,16 +312,16 @@ def test_the_own_reading_excludes_the_shared_first_chunk() -> None:
     assert own["freenoise"] == pytest.approx(100 * sum(cosines) / 40)
 
 
-def test_prompts_needed_follow_spread_and_the_smallest_p() -> None:
+def test_required_prompts_depend_on_variance_and_the_smallest_p_value() -> None:
     # (1.96 + 0.8416)^2 = 7.849 prompts for a difference of one standard deviation, at level 0.05 and power 0.8
     assert prompts_needed(1.0, 2.0, 1) == math.ceil(4 * 7.849)
     assert prompts_needed(1.0, 1e-9, 1) == 6  # 2^(1-6) = 0.031 is the first p below 0.05
     assert prompts_needed(1.0, 1e-9, 36) == 11
     assert smallest_p(6) < 0.05 < smallest_p(5)
     assert prompts_needed(0.0, 1.0, 1) is None
-    assert smallest_p(50) == 1 / 20_001  # flips are drawn, and one in so many is the least that they can say
+    assert smallest_p(50) == 1 / 20_001  # flips are sampled, so their number bounds the smallest p-value
     (tie,) = paired_tests(np.array([[0.1, 0.2, -0.3]]), np.zeros((1, 3)), "abc")
-    assert tie.difference == 0  # but for the rounding of a sum
+    assert tie.difference == 0  # equal except for rounding in a sum
     assert prompts_needed(1.0, None, 1) is None
     test = paired_tests(np.array([[1.0, 4.0]]), np.array([[0.0, 1.0]]), ["a", "b"])[0]
     assert test.std == pytest.approx(math.sqrt(2))
@@ -332,7 +333,7 @@ def test_the_decorator_rejects_an_invalid_direction() -> None:
 
 
 def test_a_better_mean_over_easier_prompts_is_no_win() -> None:
-    """A made ten easy videos more than B, and B is better on all that both have: no mark, no ≈, and B does not lose."""
+    """A has ten more easy videos, but B is better on all shared prompts. There is no mark or ≈, and B does not lose."""
     hard, easy = [50.0 + i for i in range(10)], [1.0 + 0.1 * i for i in range(10)]
     scores = {"a": [*hard, *easy], "b": [v - 5 for v in hard] + [math.nan] * 10}
     data = data_of(scores, without=("b", range(10, 20)))
@@ -422,7 +423,7 @@ def test_the_only_model_with_a_score_is_not_a_winner() -> None:
 
 
 def with_other_settings(**changes: object) -> Report:
-    """Three systems and a floor; SEINE and the floor were computed, or made, as `changes` say, and look best."""
+    """Three models and a trivial baseline. SEINE and the baseline differ as given by `changes`, and score best."""
     data = data_of({"svd": [5.0] * 8, "opensora": [6.0] * 8, "seine": [0.5] * 8, "pan": [0.1] * 8}, GROUPS)
     info, records = data.info, list(data.results.records)
     settings: dict[str, object] = {"flow": "mini", "mode": "official"}
@@ -484,7 +485,7 @@ def test_a_model_with_mixed_settings_is_not_compared() -> None:
 
 @pytest.mark.parametrize(("mode", "share"), [("official", 0.0), ("paper", None)])
 def test_human_agreement_uses_only_comparable_scores(tmp_path: Path, mode: str, share: float | None) -> None:
-    """Judges prefer SVD to SEINE, whose MAWE is better: that speaks against MAWE if both are the same MAWE."""
+    """Judges prefer SVD, but SEINE has the better MAWE. This counts against MAWE only if the scores are comparable."""
     data = with_other_settings(mode=mode)
     (tmp_path / FOLDER).mkdir()
     answers = [{"id": str(i), "a": f"svd-p{i}", "b": f"seine-p{i}", "answer": "a"} for i in range(8)]
@@ -561,7 +562,7 @@ def test_identical_videos_give_no_spurious_decibel_statistics() -> None:
 
 
 def test_a_diagnostic_metric_ranks_no_model() -> None:
-    """By the measured cards: whoever drifts or cuts would win. VBench's dimensions rank as VBench has it."""
+    """According to the metric cards, drifting or cutting models would win. VBench's dimensions rank as in VBench."""
     measured = json.loads((REPOSITORY / "docs" / "metric-cards" / "numbers.json").read_text())["answers"]
     rewards = Counter(answer["reading"] for answer in measured if answer["verdict"] == "rewards")
     rewarding = {reading.metric for reading in MEASUREMENTS if not reading.part and rewards[reading.name] > 2}
@@ -579,7 +580,7 @@ def test_flickering_is_not_compared_at_another_rate() -> None:
 
 
 def test_two_models_are_corrected_over_metrics_as_in_compare() -> None:
-    """Six prompts: the least p is 0.031, which is enough for one metric, and too much for two."""
+    """With six prompts the smallest p-value is 0.031, which is significant for one metric but not for two."""
     near = {"a": [1.0 + i for i in range(6)], "b": [2.0 + i + 0.1 * (i % 2) for i in range(6)]}
     one = data_of(near)
     two = with_metrics(one, {"exposure": {"a": [1.0, 3.0] * 3, "b": [2.0] * 6}})
@@ -593,7 +594,7 @@ def test_two_models_are_corrected_over_metrics_as_in_compare() -> None:
 
 
 def as_external(data: Report, **changes: dict[str, object]) -> Report:
-    """Findings of the same scores, of videos that were made elsewhere; `changes` by method."""
+    """Build findings with the same scores for external videos. `changes` is keyed by method."""
     given = {"video_sha256": "0" * 64, "width": 96, "height": 64}
     records = [
         replace(r, source=f"{r.key}.mp4", **{**given, **changes.get(r.method, {})})  # type: ignore[arg-type]
@@ -603,7 +604,7 @@ def as_external(data: Report, **changes: dict[str, object]) -> Report:
 
 
 def test_no_model_is_best_among_incomparable_models() -> None:
-    """Three models whose videos have no prompts, or other lengths: no mark, no card, no test, and why at the top."""
+    """Three models without prompts or with different lengths get no mark, card or test. The headline says why."""
     made = data_of({"a": [1.0] * 3, "b": [2.0] * 3, "c": [3.0] * 3})
     unknown = report_of(made.info, [replace(r, prompt=Prompt(r.key, "")) for r in made.results.records])
     longer = {"b": {"num_frames": 58, "fps": 24.0}, "c": {"num_frames": 90, "width": 576, "height": 320}}
@@ -676,7 +677,7 @@ def test_every_format_warns_about_toy_models() -> None:
 
 
 def test_cuts_that_the_cut_metric_misses_are_reported_as_such() -> None:
-    """The card counts the cuts of SCuts; a break that only the change of the picture shows has another name."""
+    """The card counts the cuts of SCuts. A break found only from frame differences has a different name."""
     data = data_of({"a": [0.0] * 4, "b": [0.0] * 4}, column=MetricInfo("scuts", "SCuts", "cuts", "lower", "1"))
     jump = StoredScore(0.0, {}, {"difference": [1.0] * 20 + [60.0] + [1.0] * 18}, "1")
     records = [

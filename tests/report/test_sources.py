@@ -56,7 +56,7 @@ def test_a_folder_shows_the_models_of_all_commands(tmp_path: Path) -> None:
 
 
 def test_two_selected_models_are_tested_as_a_single_pair(tmp_path: Path) -> None:
-    """Three prompts: the least p is 0.25, which the correction for two more pairs makes 0.75."""
+    """With three prompts the smallest p-value is 0.25. Correcting for two more pairs raises it to 0.75."""
     store = run(tmp_path / "a", info("a", ["svd", "seine", "opensora"]), {"svd": 1.0, "seine": 2.0, "opensora": 9.0})
     together, alone = build_report(store), build_report(store, methods="svd,seine")
     assert [c.p_holm for c in together.comparisons.itertuples() if {c.first, c.second} == {"svd", "seine"}] == [0.75]
@@ -109,7 +109,7 @@ def test_a_later_command_replaces_only_its_own_model(tmp_path: Path) -> None:
 
 
 def test_models_missing_from_run_json_are_shown(tmp_path: Path) -> None:
-    """As earlier versions left them, which listed the latest command's rows only."""
+    """Earlier versions listed only the models of the latest command."""
     store = run(tmp_path / "a", info("a", ["pan", "seine"]), {"pan": 1.0, "seine": 3.0})
     old = store.path / "cells" / "pan" / "old.json"
     store.save(record("pan", PROMPTS[0], 99.0, key="old"))
@@ -122,7 +122,7 @@ def test_models_missing_from_run_json_are_shown(tmp_path: Path) -> None:
     means = {title: (row.scores["wobble"].mean, row.planned) for title, row in found.items()}
     assert means == {"Svd": (5.0, 3), "Pan": (2.0, 3), "Seine": (4.0, 2)}
     (store.path / "cells" / "pan" / "pan-fox-24.json").write_text("torn")
-    assert rows_by_title(build_report(store))["Pan"].ok == 3  # the old one stands in
+    assert rows_by_title(build_report(store))["Pan"].ok == 3  # the older record is used instead
 
 
 def test_videos_with_other_prompts_seeds_or_length_are_omitted_with_a_note(tmp_path: Path) -> None:
@@ -200,7 +200,7 @@ def test_the_same_model_in_two_folders_is_listed_once(tmp_path: Path) -> None:
 
 
 def test_a_table_can_be_made_in_parts(tmp_path: Path) -> None:
-    """One method with the same settings on other prompts is one row; with other settings it is another one."""
+    """A method with the same settings on other prompts is one model. With other settings it is a separate model."""
     first = run(tmp_path / "a", info("a", ["svd"], prompts=PROMPTS[:2]), {"svd": 4.0})
     about = info("b", ["svd"], prompts=PROMPTS[2:])
     other = run(tmp_path / "b", about, {"svd": 10.0})
@@ -312,7 +312,7 @@ def test_only_the_metric_with_other_settings_is_excluded(tmp_path: Path) -> None
 
 @pytest.fixture
 def shown(tmp_path: Path) -> Store:
-    """Two rows of given videos whose prompts are unknown; every file lies outside the run's folder."""
+    """Two models of external videos with unknown prompts. All files are outside the results folder."""
     store = run(tmp_path / "a", replace(info("a", []), prompts=(), prompt_set="of the videos", settings={}), {})
     cells, method_infos = [], {}
     for row in ("one", "two"):

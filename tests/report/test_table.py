@@ -171,7 +171,7 @@ def test_loading_time_is_excluded_from_the_first_chunk_latency() -> None:
     [({"peak_rss_mb": None}, ""), ({"peak_rss_mb": 100.0, "loading_seconds": 50.0}, "0.2.0 (3d66d7f7e205)")],
 )
 def test_times_that_include_loading_are_labeled(known: dict[str, float | None], release: str) -> None:
-    """The first are of a program that is started for every video, the others of a method in an earlier release."""
+    """The first times are from a program started once per video, the others from a method in an earlier release."""
     info, anew = run_info(("a",), Path("none")), {"generation_seconds": 60.0, "cold": 1.0, **known}
     names = []
     for last in (1.0, 0.0):
@@ -196,7 +196,7 @@ def test_costs_get_one_table_per_hardware(tmp_path: Path) -> None:
     for text in (format_results_markdown(data), format_costs_latex(data)):
         assert text.index("Generated on NVIDIA H100") < text.index("Generated on AMD EPYC")
     drawn = draw_figures(data, ReportFolder(tmp_path))
-    assert "NVIDIA H100" in drawn["live-1"].text  # of the other, nobody knows when its chunks were ready
+    assert "NVIDIA H100" in drawn["live-1"].text  # the other model has no chunk times
     assert "live-2" not in drawn
 
 

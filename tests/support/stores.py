@@ -60,7 +60,7 @@ def record(method: str, prompt: Prompt, value: float, frames: int = 24, **change
 
 
 def run(folder: Path, about: RunInfo, values: dict[str, float], frames: int = 24, **changes: object) -> Store:
-    """Returns a store as a command leaves it: run.json grown by `about`, and a record per method and prompt."""
+    """Return a store as a command leaves it: run.json extended by `about`, and a record per method and prompt."""
     store = Store(folder)
     earlier = store.info_or_none()
     store.open(about if earlier is None else merge_run_info(earlier, about))

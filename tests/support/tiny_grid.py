@@ -92,14 +92,14 @@ class Sum:
 
 
 def lay_out(folder: Path, plugin: str, profile: str = PROFILE, prompts: str = PROMPTS) -> None:
-    """Writes the profile, the plugin and the prompts."""
+    """Write the profile, the plugin and the prompts."""
     (folder / "tiny.toml").write_text(profile)
     (folder / "plugin.py").write_text(plugin)
     (folder / "p.txt").write_text(prompts)
 
 
 def lay_starts(folder: Path, out: str = "out", overrides: Sequence[str] = ()) -> None:
-    """Stores first chunks, so that no text-to-video model is needed."""
+    """Store first chunks, so that no text-to-video model is needed."""
     profile = load_profile(str(folder / "tiny.toml"), ["run.metrics=[]", "metrics={}", *overrides])
     spec = plan(find_plugins(), profile, methods="still", prompts=str(folder / "p.txt"), seeds=[0, 1])
     (folder / out / "starts").mkdir(parents=True, exist_ok=True)
@@ -110,15 +110,15 @@ def lay_starts(folder: Path, out: str = "out", overrides: Sequence[str] = ()) ->
 
 
 def arguments(*options: str, methods: str = "walk", out: str = "out") -> list[str]:
-    """Returns the words of a run."""
+    """Return the command-line arguments of a run."""
     fixed = ["--profile", "tiny.toml", "--plugin", "plugin.py", "--prompts", "p.txt"]
-    if "--metrics" not in options:  # else every metric of the plugin is scored, those that break too
+    if "--metrics" not in options:  # otherwise all of the plugin's metrics are scored, including the faulty ones
         fixed += ["--metrics", "brightness"]
     return ["run", "--methods", methods, "--out", out, *fixed, *options]
 
 
 def call(*words: str) -> int:
-    """Runs a command in this process and returns its exit code."""
+    """Run a command in this process and return its exit code."""
     try:
         main(list(words))
     except SystemExit as ended:
@@ -127,10 +127,10 @@ def call(*words: str) -> int:
 
 
 def videos(folder: str | Path) -> dict[str, str]:
-    """Returns the hash of every video of a run by its name."""
+    """Return the hash of every video of a run by name."""
     return {path.relative_to(folder).as_posix(): file_digest(path) for path in Path(folder).glob("cells/*/*.mkv")}
 
 
 def environment() -> dict[str, str]:
-    """Returns the environment of a command that finds this checkout from another folder."""
+    """Return environment variables that let a command import this checkout from another folder."""
     return {**os.environ, "PYTHONPATH": str(REPOSITORY), "OMP_NUM_THREADS": "1"}

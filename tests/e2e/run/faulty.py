@@ -1,4 +1,4 @@
-"""A method and a metric that break where a test says, and the command `run` on them."""
+"""A method and a metric that fail on request, and a wrapper that calls `run` with them."""
 
 from __future__ import annotations
 

@@ -45,7 +45,7 @@ def test_a_truncated_run_json_is_rewritten(here: Path, capsys: pytest.CaptureFix
 
 
 def flip_a_bit(path: Path) -> None:
-    """Changes one bit in the middle of a file: of a video, within the pictures."""
+    """Flip one bit in the middle of a file. In a video, this hits the frame data."""
     content = bytearray(path.read_bytes())
     content[len(content) * 2 // 3] ^= 0x10
     path.write_bytes(content)
@@ -82,7 +82,7 @@ def test_a_corrupt_video_is_regenerated_when_it_is_read(
     assert capsys.readouterr().out == "out: 2 records, 2 videos, 4 first chunks: all intact\n"
 
 
-def test_sheets_show_no_damaged_video(here: Path) -> None:
+def test_contact_sheets_omit_corrupt_videos(here: Path) -> None:
     assert command() == 0
     (video, _) = sorted(Path("out").glob("cells/walk/*.mkv"))
     flip_a_bit(video)
@@ -100,7 +100,7 @@ def test_verify_reports_a_missing_run(here: Path, capsys: pytest.CaptureFixture[
 def test_verify_reads_everything_and_changes_nothing(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert command() == 0
     record, start = min(Path("out").glob("cells/walk/*.json")), min(Path("out").glob("starts/*.json"))
-    record.write_text('"great"'.join(record.read_text().rsplit('"ok"', 1)))  # before it stand those of the scores
+    record.write_text('"great"'.join(record.read_text().rsplit('"ok"', 1)))  # earlier matches are the scores' statuses
     start.with_suffix(".mkv").write_bytes(start.with_suffix(".mkv").read_bytes()[:600])
     Path("out/run.json").write_text("{")
     os.mkfifo("out/cells/walk/pipe.json")
@@ -115,10 +115,10 @@ def test_verify_reads_everything_and_changes_nothing(here: Path, capsys: pytest.
 
 
 @pytest.mark.parametrize("damage", ["torn", "header", "flip", "pipe"])
-def test_a_damaged_first_chunk_is_not_handed_to_a_method(
+def test_corrupt_first_chunk_is_not_passed_to_a_method(
     here: Path, damage: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """It is drawn again, for which there are no weights here."""
+    """The first chunk must be regenerated, but its weights are not available here."""
     without_weights = "first_chunk.weights=mini:none_such"
     lay_starts(Path(), overrides=[without_weights])
     for path in Path("out/starts").glob("*.base.mkv"):

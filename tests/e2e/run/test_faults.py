@@ -64,7 +64,7 @@ def test_skipped_scores_are_computed_once_weights_are_fetched(
     here: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     options = ["--metrics", "darkness,brightness", "--set", "metrics.darkness.breaks=weights", "--seeds", "0,1"]
-    assert command(*options) == 1  # it is named itself
+    assert command(*options) == 1  # the metric was requested by name
     with monkeypatch.context() as unread:
         unread.setattr("bench.execution.worker.read_verified_video", None)  # without a metric, no video is read
         assert command(*options) == 1
@@ -142,7 +142,7 @@ def test_unsupported_requests_are_retried_only_with_redo(
     assert "[2/2 videos]" in capsys.readouterr().err
 
 
-def test_a_process_that_dies_loses_its_own_cell_only(here: Path) -> None:
+def test_dying_process_loses_only_its_own_video(here: Path) -> None:
     options = ["--set", "methods.faulty.fault=dies", "--set", "methods.faulty.word=red", "--executor", "processes"]
     assert command(*options, methods="faulty,still") == 1
     status = {(r.method, r.prompt.text): (r.status, r.reason) for r in Store("out").records()}

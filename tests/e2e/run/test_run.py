@@ -47,7 +47,7 @@ class Bars:
 '''
 
 
-def test_a_run_leaves_videos_scores_and_costs(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_run_writes_videos_scores_and_costs(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert command("--seeds", "0,1") == 0
     output = capsys.readouterr()
     table, last = output.out.rsplit("\n\n", 1)
@@ -80,7 +80,7 @@ def test_a_run_with_default_prompts_points_to_the_full_table(here: Path, capsys:
     own = ("run", "--methods", "walk", "--out", "out", "--profile", "tiny.toml", "--plugin", "plugin.py", "--metrics")
     end = "python -m bench report 'all 50.zip' --out page\n"
     assert call(*own, "brightness") == 0
-    assert "precomputed" not in capsys.readouterr().out  # the file is not here
+    assert "precomputed" not in capsys.readouterr().out  # the bundle does not exist yet
     Path("all 50.zip").touch()
     assert call(*own, "brightness") == 0
     assert capsys.readouterr().out.endswith(f"--out out\nFor precomputed results on all prompts: {end}")
@@ -131,7 +131,7 @@ class Product(Brightness):
 @pytest.mark.parametrize("executor", ["serial", "processes"])
 def test_flops_are_counted_once_per_method_and_tf32_settings_are_safe(here: Path, executor: str) -> None:
     Path("plugin.py").write_text(PLUGIN + NETWORK)
-    torch.backends.cuda.matmul.fp32_precision = "tf32"  # of the program that calls
+    torch.backends.cuda.matmul.fp32_precision = "tf32"  # set by the calling program
     try:
         assert command("--metrics", "product,brightness", "--executor", executor, methods="network,walk,compiled") == 0
     finally:
@@ -143,7 +143,7 @@ def test_flops_are_counted_once_per_method_and_tf32_settings_are_safe(here: Path
     compiled = next(record.cost for record in Store("out").records() if record.method == "compiled")
     assert (compiled["gflops_per_frame"], compiled["cold"]) == (None, 0.0), "its weights were loaded before"
     assert compiled["loading_seconds"]
-    if executor == "serial":  # with the other cell first, for which operations are counted then
+    if executor == "serial":  # reverse the order, so that FLOPs are counted on the other video
         Path("p.txt").write_text("".join(reversed(Path("p.txt").read_text().splitlines(keepends=True))))
         assert command("--metrics", "brightness", out="again", methods="network,walk,compiled") == 0
         assert videos("again") == videos("out")
@@ -165,7 +165,7 @@ def test_the_same_command_again_does_nothing_and_loads_nothing(here: Path) -> No
 
 
 def processor_seconds() -> float:
-    """Returns what children that have ended took of the processor, which does not depend on what else runs."""
+    """Return the CPU time of finished child processes, which does not depend on the machine's load."""
     used = resource.getrusage(resource.RUSAGE_CHILDREN)
     return used.ru_utime + used.ru_stime
 
@@ -316,7 +316,7 @@ def test_files_are_synced_before_renaming_and_videos_before_records(
         for at in (video, written):
             assert done[at - 1][0] == "fsync"  # the content
             assert done[at - 1][1].startswith(".tmp-")
-            assert done[at + 1] == ("fsync", "walk")  # the folder, so that the name is there, too
+            assert done[at + 1] == ("fsync", "walk")  # the folder too, so that the new name is durable
 
 
 def test_a_new_version_of_a_metric_is_scored_again_on_the_same_videos(here: Path) -> None:
@@ -353,7 +353,7 @@ def test_a_duplicate_prompt_is_generated_once(here: Path, capsys: pytest.Capture
 
 
 def test_no_first_chunk_is_generated_if_no_method_needs_it(tmp_path: Path) -> None:
-    """Truth renders its videos; only weights could draw a first chunk here, and these are missing."""
+    """The ground truth renders its own videos. Generating a first chunk would need weights, which are missing."""
     settings = ["--set", "first_chunk.weights=missing", "--metrics", "scuts", "--set", "run.executor=serial"]
     out = str(tmp_path / "out")
     assert call("run", "--methods", "truth", "--prompts", "1", "--frames", "16", "--out", out, *settings) == 0
@@ -414,7 +414,7 @@ def test_help_and_lists_load_nothing_heavy(words: list[str]) -> None:
     assert answer.stdout.endswith("[]\n")
 
 
-def test_run_json_is_written_before_the_first_cell(here: Path) -> None:
+def test_run_json_is_written_before_the_first_video(here: Path) -> None:
     options = ["--set", "methods.faulty.fault=raises"]
     assert command(*options, methods="faulty") == 1
     content = json.loads(Path("out/run.json").read_text())

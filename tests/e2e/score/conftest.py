@@ -1,4 +1,4 @@
-"""A folder of small videos, pictures and files that are no videos."""
+"""A folder of small videos, images and files that are not videos."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A metric of brightness, and the command `score` with it."""
+"""A brightness metric, and a wrapper that calls `score` with it."""
 
 from __future__ import annotations
 
@@ -58,14 +58,14 @@ def get_brightness(content: dict[str, Any]) -> list[float | None]:
 
 
 def load_records() -> list[dict[str, Any]]:
-    """Returns the records under results/scores in the order of run.json."""
+    """Return the records under results/scores in the order of run.json."""
     folder = Path("results/scores")
     names = json.loads((folder / "run.json").read_text())["cells"]
     return [json.loads((folder / "cells" / f"{name}.json").read_text()) for name in names]
 
 
 def replace_stored_score(value: float, other: float) -> None:
-    """Changes a score in the records, so that a later command shows whether it was computed again."""
+    """Change a stored score, so that a test can tell whether a later command recomputed it."""
     for path in Path("results/scores/cells").glob("*/*.json"):
         record = read_record(path)
         score = record.scores["brightness"]

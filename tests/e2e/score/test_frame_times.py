@@ -123,13 +123,13 @@ def generate_by_copying(source, count):
     )
 
 
-def test_a_program_output_has_the_pixels_that_score_reads(tmp_path):
+def test_program_output_is_decoded_as_score_decodes_it(tmp_path):
     write_lossy_mp4(tmp_path / "a.mp4")
     chunks = generate_by_copying(tmp_path / "a.mp4", 32)
     np.testing.assert_array_equal(np.concatenate(chunks), np.concatenate(list(read_frames(tmp_path / "a.mp4"))))
 
 
-def test_a_program_output_has_the_order_that_score_reads(tmp_path):
+def test_program_output_frames_are_ordered_as_score_orders_them(tmp_path):
     (tmp_path / "frames").mkdir()
     for name, frame in zip(("t0", "t0.25", "t0.5"), MOVING, strict=False):
         Image.fromarray(frame).save(tmp_path / f"frames/{name}.png")

@@ -1,4 +1,4 @@
-"""Videos and records that are damaged, moved, changed or no videos at all, and metrics that fail."""
+"""Corrupt, moved, modified and invalid videos and records, and failing metrics."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from tests.conftest import handed
 from tests.e2e.score.scoring import get_brightness, replace_stored_score, score
 
 
-def test_a_video_that_is_gone_for_a_moment_loses_no_score(here: Path) -> None:
+def test_temporarily_missing_video_keeps_its_scores(here: Path) -> None:
     with pytest.raises(SystemExit):
         main(["score", "a.mkv", "--metrics", "scuts", "--out", "out", "--no-cache", "--executor", "serial"])
     (before,) = Store("out").records()
@@ -33,7 +33,7 @@ def test_a_video_that_is_gone_for_a_moment_loses_no_score(here: Path) -> None:
     assert "does not exist" in after.scores["stillness"].reason
 
 
-def test_a_video_that_changes_while_it_is_scored_is_not_certified(here: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_video_modified_during_scoring_is_reported(here: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     real = VideoReader.frames
 
     def frames(reader: VideoReader, **options: Any) -> Any:
@@ -53,7 +53,7 @@ def test_invalid_files_are_quarantined_and_counted(here: Path) -> None:
     assert (row["videos"], row["scored"], row["excluded"]) == (5, 1, 4)
 
 
-def test_a_metric_that_raises_is_not_the_end(here: Path) -> None:
+def test_metric_exception_does_not_stop_the_command(here: Path) -> None:
     content = score("a.mkv", "b.mkv", "--set", "metrics.brightness.limit=20", metrics="brightness,scuts", code=1)
     assert get_brightness(content) == [None, 30]
     assert [video["scores"]["scuts"]["value"] for video in content["videos"]] == [0, 0]
@@ -61,7 +61,7 @@ def test_a_metric_that_raises_is_not_the_end(here: Path) -> None:
     assert "OverflowError: too long for me" in content["videos"][0]["scores"]["brightness"]["reason"]
 
 
-def test_a_folder_that_lost_its_images_is_named(here: Path) -> None:
+def test_folder_with_missing_images_is_reported(here: Path) -> None:
     score("pictures")
     shutil.rmtree("pictures")
     Path("pictures").mkdir()
@@ -104,7 +104,7 @@ def test_corrupt_frames_are_reported_and_rejected_on_request(here: Path, capsys:
 
 
 @pytest.mark.parametrize("kind", ["fifo", "playlist", "socket", "ties", "folder of tga"])
-def test_what_is_no_video_is_rejected_at_once_and_the_others_scored(here: Path, kind: str) -> None:
+def test_non_video_files_are_rejected_early_and_the_others_are_scored(here: Path, kind: str) -> None:
     path = Path("no video")
     if kind == "fifo":
         os.mkfifo(path)
@@ -124,7 +124,7 @@ def test_what_is_no_video_is_rejected_at_once_and_the_others_scored(here: Path, 
     assert words.get(kind, "It contains .tga") in content["videos"][0]["reason"]
 
 
-def test_scores_are_given_where_the_cache_cannot_be(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_scoring_works_with_an_unwritable_cache(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     Path("file").touch()
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("XDG_CACHE_HOME", str(here / "file"))
@@ -135,7 +135,7 @@ def test_scores_are_given_where_the_cache_cannot_be(here: Path, capsys: pytest.C
 
 
 @pytest.mark.parametrize("content", ["", "[]", '{"prompt": 3}', "\x00\x01"])
-def test_a_foreign_result_file_is_written_again(here: Path, content: str) -> None:
+def test_unrecognized_record_file_is_rewritten(here: Path, content: str) -> None:
     score("a.mkv")
     for record in Path("results/scores/cells").rglob("*.json"):
         record.write_text(content)

@@ -1,4 +1,4 @@
-"""Names of rows and videos: short, told apart, printed as text, and never an address."""
+"""Model and video names are short, distinct, escaped when printed, and never treated as URLs."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ def test_the_command_names_the_model(here: Path) -> None:
     assert load_model_titles() == {"ours_v2": "Ours (final)"}
 
 
-def test_a_name_with_line_breaks_and_controls_stands_on_one_line(here: Path) -> None:
+def test_name_with_line_breaks_and_control_characters_prints_on_one_line(here: Path) -> None:
     score("a.mkv", "--method", "ours", "--title", "Ours\n(24\u2029fps)")
     assert load_model_titles() == {"ours": "Ours (24 fps)"}
     write(Path("m.jsonl"), json.dumps({"path": "a.mkv", "method": "Ours\r\n\x1b[1m"}) + "\n")
@@ -82,7 +82,7 @@ def test_videos_without_prompts_can_be_told_apart_in_the_tables(here: Path) -> N
     assert [(row["frames"], row["fps"]) for row in videos] == [("24", "8.0"), ("12", "8.0"), ("6", "8.0"), ("", "")]
 
 
-def test_names_grow_only_as_far_as_they_have_to() -> None:
+def test_names_are_only_as_long_as_needed_to_be_unique() -> None:
     assert _choose_unique_names(["x/1.mp4", "x/2.mp4"]) == {"x/1.mp4": "1", "x/2.mp4": "2"}
     assert _choose_unique_names(["x/1.mp4", "x/y/1.mp4"]) == {"x/1.mp4": "1", "x/y/1.mp4": "y/1"}
     assert _choose_unique_names(["x/1.mp4", "x/1.mkv", "x/2.mp4"]) == {

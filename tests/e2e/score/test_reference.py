@@ -1,4 +1,4 @@
-"""`--reference`: how far the videos of a changed model are from those of the untouched one."""
+"""`--reference` measures how far the videos of a modified model are from those of the original."""
 
 from __future__ import annotations
 
@@ -28,7 +28,10 @@ TEXTURE = np.random.default_rng(0).integers(0, 200, (32, 48, 3), dtype=np.uint8)
 
 
 def video(folder: Path, added: int = 0, frames: int = 20, size: tuple[int, int] = (48, 32)) -> None:
-    """Write a folder of pictures, a texture that moves as its name says; from the eleventh on they are brighter."""
+    """Write a folder of images of a texture whose motion depends on the name.
+
+    Frames from the eleventh on are brighter.
+    """
     folder.mkdir(parents=True)
     for number in range(frames):
         moved = np.roll(TEXTURE, number * len(folder.name), 1)
@@ -63,7 +66,7 @@ def test_the_reference_is_not_excluded_for_having_no_score(rows: Path) -> None:
     assert [row["excluded"] for row in json.loads((rows / "scores.json").read_text())["rows"]] == [0, 0]
 
 
-def test_the_report_says_how_long_each_model_follows(rows: Path, blank_figures: None) -> None:
+def test_report_says_how_long_each_model_matches_the_reference(rows: Path, blank_figures: None) -> None:
     scored(rows, "int4", "same", reference=rows / "bf16", prompts=["a boat", "a fox"])
     folder = report(rows / "out").parent
     answer = (folder / "table1.txt").read_text()
@@ -73,7 +76,7 @@ def test_the_report_says_how_long_each_model_follows(rows: Path, blank_figures: 
     assert table["int4", "psnr"] == pytest.approx(10 * np.log10(255**2 / 2))
 
 
-def test_every_table_has_the_first_seconds_of_its_columns(rows: Path, blank_figures: None) -> None:
+def test_every_table_labels_its_first_seconds_columns(rows: Path, blank_figures: None) -> None:
     score([rows / "bf16", rows / "int4"], metrics="psnr,ssim,scuts", reference=rows / "bf16", out=rows / "out", fps=8)
     for metrics, shown in (("psnr", True), ("scuts", False)):
         folder = Path(report(rows / "out", metrics=metrics)).parent
@@ -89,14 +92,14 @@ def test_videos_without_prompts_pair_by_their_names_in_the_report_too(rows: Path
     assert "int4 follows bf16" in answer
 
 
-def test_a_reference_that_was_scored_before_is_named_by_its_row(rows: Path) -> None:
+def test_scored_reference_can_be_given_by_model_name(rows: Path) -> None:
     scored(rows, "bf16")
     assert scored(rows, "same", reference="bf16")["same"] == [IDENTICAL_PSNR] * 2
     with pytest.raises(ConfigError, match=r"--reference other: unknown model\. Available: bf16, same, int4"):
         scored(rows, "int4", reference="other")
 
 
-def test_another_video_of_the_reference_is_compared_again(rows: Path) -> None:
+def test_changed_reference_video_is_compared_again(rows: Path) -> None:
     scored(rows, "same", reference=rows / "bf16")
     for picture in (rows / "bf16" / "fox").iterdir():
         picture.unlink()
@@ -127,7 +130,7 @@ def test_a_method_can_be_the_reference(tmp_path: Path) -> None:
     assert np.isnan(values["still"])
 
 
-def test_a_gate_reads_both_videos(rows: Path) -> None:
+def test_gate_compares_videos_with_their_reference(rows: Path) -> None:
     scored(rows, "bf16", "int4", "same", prompts=["a boat", "a fox"])
     old, new, same = (f"{rows}/out:{row}" for row in ("bf16", "int4", "same"))
     found = bench.compare(old, new, margin={"psnr": 46}, reference=True)
@@ -144,7 +147,9 @@ def test_a_gate_reads_both_videos(rows: Path) -> None:
 @pytest.mark.parametrize(
     "words", [["new", "--margin", "mawe=1"], ["new", "--margin", "psnr=5%"], ["new", "--metrics", "ssim"], []]
 )
-def test_a_gate_rejects_what_it_would_pass_unseen(words: list[str], capsys: pytest.CaptureFixture[str]) -> None:
+def test_gate_rejects_options_that_the_reference_mode_would_ignore(
+    words: list[str], capsys: pytest.CaptureFixture[str]
+) -> None:
     assert call("compare", "old", *words, "--reference") == 2
     assert "--reference compares" in capsys.readouterr().err
 
@@ -176,7 +181,7 @@ def test_the_terminal_says_what_is_identical_and_why_videos_are_rejected(
     assert refused in (report(rows / "out").parent / "table1.txt").read_text()
 
 
-def test_a_video_of_less_than_a_second_can_part(tmp_path: Path, blank_figures: None) -> None:
+def test_video_shorter_than_a_second_can_diverge(tmp_path: Path, blank_figures: None) -> None:
     video(tmp_path / "bf16" / "fox", frames=12)
     video(tmp_path / "far" / "fox", added=50, frames=12)
     scored(tmp_path, "far", reference=tmp_path / "bf16", fps=16)
@@ -200,7 +205,7 @@ def test_videos_that_cannot_be_compared_are_not_read_to_the_end() -> None:
     assert max(read) < 32
 
 
-def test_drifts_of_color_and_motion_are_told_with_their_yardsticks(rows: Path, blank_figures: None) -> None:
+def test_color_and_motion_drift_are_reported_with_their_baselines(rows: Path, blank_figures: None) -> None:
     score([rows / "bf16"], metrics="color_drift", out=rows / "out")
     assert "(the noise floor of that column): bf16 100 %." in (report(rows / "out").parent / "table1.txt").read_text()
     video = Record("key", "row", "Row", Prompt("p", "a fox"), 0, "ok")
@@ -242,7 +247,7 @@ def test_a_metric_that_was_named_and_compared_no_pair_fails_the_command(rows: Pa
     assert call("score", f"{rows}/short", "--reference", f"{rows}/bf16", "--metrics", "psnr", "--out", f"{rows}/o") == 1
 
 
-def test_the_reference_model_is_an_old_version_like_any_other(rows: Path, blank_figures: None) -> None:
+def test_reference_model_can_be_the_old_version_in_a_gate(rows: Path, blank_figures: None) -> None:
     score([rows / "same"], metrics="psnr,scuts", reference=rows / "bf16", out=rows / "out")
     found = bench.compare(f"{rows}/out:bf16", f"{rows}/out:same")
     assert (found.passed, found.table["metric"].tolist()) == (True, ["scuts"])

@@ -1,4 +1,4 @@
-"""`score` from the command line: what is scored, with which prompts and boundaries, and what a second command finds."""
+"""The `score` command: inputs, prompts, chunk boundaries, and reuse of results by later commands."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def test_a_video_is_hashed_once(here: Path, monkeypatch: pytest.MonkeyPatch, vid
     assert record.content == content_hash(Path(video))
 
 
-def test_a_metric_that_is_brought_is_scored_unless_others_are_named(
+def test_plugin_metric_is_scored_unless_other_metrics_are_requested(
     here: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     Path("light.toml").write_text('extends = "mini"\nname = "light"\n[run]\nmetrics = ["scuts"]\n')
@@ -91,7 +91,7 @@ def test_files_folders_and_globs_are_scored(here: Path, capsys: pytest.CaptureFi
     assert all(len(record["content"]) == 64 and record["video_bytes"] > 0 for record in load_records())
 
 
-def test_a_score_that_is_no_longer_asked_for_fails_no_command(here: Path) -> None:
+def test_score_that_is_no_longer_requested_does_not_fail_the_command(here: Path) -> None:
     score("a.mkv", "--set", "metrics.brightness.limit=20", metrics="brightness,scuts", code=1)
     score("a.mkv", metrics="scuts")
 
@@ -102,7 +102,7 @@ def test_an_edited_metric_scores_again(here: Path) -> None:
     assert get_brightness(score("a.mkv")) == [20]
 
 
-def test_a_second_command_finds_what_the_first_left(here: Path) -> None:
+def test_second_command_reuses_stored_scores(here: Path) -> None:
     assert get_brightness(score("a.mkv", "b.mkv")) == [10, 30]
     replace_stored_score(10.0, 11.0)
     assert get_brightness(score("a.mkv", "b.mkv")) == [11, 30]
@@ -153,7 +153,7 @@ def test_boundaries_reach_the_metrics(here: Path, options: list[str], seams: str
     assert content["videos"][0]["scores"]["brightness"]["parts"]["seams"] == seams
 
 
-def test_even_chunks_are_not_taken_for_a_list_of_two_boundaries(here: Path) -> None:
+def test_equal_chunks_are_not_mistaken_for_two_boundaries(here: Path) -> None:
     assert cells_after("--seams", "8,16") == ["8,16"]
     assert cells_after("--first", "8", "--chunk", "16") == ["8"]
 
@@ -195,7 +195,7 @@ def test_prompts_come_one_per_video_or_one_for_all(here: Path) -> None:
         (["--manifest", "seeds.csv"], "a.mkv: seed 'two' is not an integer"),
     ],
 )
-def test_bad_input_is_one_sentence(
+def test_bad_input_gives_a_one_line_error(
     here: Path, capsys: pytest.CaptureFixture[str], words: list[str], message: str
 ) -> None:
     Path("broken.jsonl").write_text("{")
@@ -209,7 +209,7 @@ def test_bad_input_is_one_sentence(
     assert message in capsys.readouterr().err
 
 
-def test_results_that_cannot_be_written_as_json_are_printed_all_the_same(
+def test_results_are_printed_even_if_the_json_cannot_be_written(
     here: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def full(*_: object) -> None:
@@ -269,7 +269,7 @@ def test_a_dry_run_names_the_metrics_whose_weights_are_missing(
     assert "skipping" not in capsys.readouterr().out
 
 
-def test_a_video_that_was_moved_is_away_not_corrupt(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_moved_video_is_missing_not_corrupt(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     score("a.mkv", "b.mkv")
     Path("a.mkv").rename("moved.mkv")
     capsys.readouterr()
@@ -281,7 +281,7 @@ def test_a_video_that_was_moved_is_away_not_corrupt(here: Path, capsys: pytest.C
     assert said.endswith("2 records, 1 videos, 0 first chunks, 1 external videos elsewhere: all intact\n")
 
 
-def test_shards_of_external_videos_share_none_and_leave_none(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_shards_partition_external_videos(here: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert get_brightness(score("[ab].mkv", "pictures", "--shard", "1/2")) == [10, 5]
     assert "2 videos ok" in capsys.readouterr().out
     replace_stored_score(10.0, 99.0)
@@ -289,12 +289,12 @@ def test_shards_of_external_videos_share_none_and_leave_none(here: Path, capsys:
     assert [record["scores"]["brightness"]["value"] for record in load_records()] == [99, 30, 5]
 
 
-def test_a_shard_without_videos_has_nothing_to_fail(here: Path) -> None:
+def test_empty_shard_succeeds(here: Path) -> None:
     score("a.mkv", "b.mkv", "--shard", "3/3")
 
 
-def test_the_report_says_what_of_the_videos_was_read_and_shows_no_more(here: Path) -> None:
-    with av.open("raw.h264", "w", format="h264") as raw:  # a stream without a container tells no length
+def test_report_states_and_shows_only_the_frames_that_were_read(here: Path) -> None:
+    with av.open("raw.h264", "w", format="h264") as raw:  # a raw stream has no duration metadata
         stream = raw.add_stream("libx264", rate=8, options={"bf": "0"})
         stream.width, stream.height, stream.pix_fmt = 32, 32, "yuv420p"
         for _ in range(12):
@@ -329,7 +329,7 @@ def test_a_closed_standard_error_does_not_end_a_command(here: Path) -> None:
     assert subprocess.run(["bash", "-c", command], stdout=subprocess.PIPE, check=False).returncode == 0
 
 
-def test_a_folder_of_videos_stands_for_them_in_the_order_of_their_numbers(here: Path) -> None:
+def test_folder_expands_to_its_videos_in_numeric_order(here: Path) -> None:
     Path("made").mkdir()
     for number, name in ((2, "a.mkv"), (10, "b.mkv")):
         shutil.copy(name, f"made/{number}.mkv")
@@ -349,11 +349,11 @@ def test_extra_columns_are_kept(here: Path) -> None:
         {"author": "", "cfg": ""},
     ]
     Path("m.jsonl").write_text('{"path": "a.mkv", "cfg": 7.5, "nested": {"a": [1]}}\n')
-    score("--manifest", "m.jsonl", "--extra", "keep")  # as earlier releases asked for it
+    score("--manifest", "m.jsonl", "--extra", "keep")  # the syntax of earlier releases
     assert [record["extra"] for record in load_records()] == [{"cfg": "7.5", "nested": '{"a": [1]}'}]
 
 
-def test_seeds_that_are_not_stated_are_counted(here: Path) -> None:
+def test_missing_seeds_are_numbered_consecutively(here: Path) -> None:
     score("a.mkv", "b.mkv", "--prompts", str(write(here / "p.txt", "a cat\n")))
     assert [(record["prompt"]["id"], record["seed"]) for record in load_records()] == [("p001", 0), ("p001", 1)]
 
@@ -364,7 +364,7 @@ def test_the_same_video_twice_counts_once(here: Path, capsys: pytest.CaptureFixt
     assert f"{here}/copy.mkv is the same video as {here}/a.mkv and is counted once" in capsys.readouterr().err
 
 
-def test_two_processes_score_as_one_does(here: Path) -> None:
+def test_two_processes_give_the_same_scores_as_one(here: Path) -> None:
     serial = get_brightness(score("a.mkv", "b.mkv", "pictures"))
     content = score("a.mkv", "b.mkv", "pictures", "--out", "two", "--executor", "processes", "--workers", "2")
     assert get_brightness(content) == serial
@@ -375,7 +375,9 @@ def test_a_setting_that_the_flow_option_would_undo_is_rejected(here: Path, capsy
     assert "Use only --flow NAME --flow-weights FILE" in capsys.readouterr().err
 
 
-def test_the_flow_option_leaves_a_network_that_its_source_fixes(here: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_flow_option_does_not_replace_a_network_that_a_metric_requires(
+    here: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setenv("TORCH_HOME", str(here))  # no weights here
     fixed = ("dynamic_degree", "motion_drift", "chunk_discontinuity")
     score("a.mkv", "--flow", "dis", metrics=",".join(["mawe", *fixed]), code=1)

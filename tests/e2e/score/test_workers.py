@@ -95,13 +95,13 @@ def test_a_plugin_that_cannot_load_in_a_worker_stays_serial(worthwhile, capfd, p
         (["--set", "metrics.clip.device=mps"], "this process"),
     ],
 )
-def test_options_decide(worthwhile, capsys, options, expected):
+def test_options_determine_the_worker_count(worthwhile, capsys, options, expected):
     Path("serial.toml").write_text('extends = "gate"\n[run]\nexecutor = "serial"')
     Path("inherits.toml").write_text('extends = "gate"')
     assert planned_workers(capsys, *options) == expected
 
 
-def test_the_workers_of_one_command_do_not_bind_the_next(worthwhile, capsys):
+def test_worker_count_does_not_carry_over_to_the_next_command(worthwhile, capsys):
     score("clips/0.mkv", "--workers", "1", metrics="scuts")
     assert planned_workers(capsys) == "up to 2 processes on this machine"
 
