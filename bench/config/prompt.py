@@ -118,7 +118,7 @@ class PromptSet:
     """A named list of prompts.
 
     Attributes:
-        label: The name in tables: that of a built-in set, `PAPER_LABEL`, or the name of the user's file.
+        label: The name shown in tables: a built-in set's name, `PAPER_LABEL`, or the name of the user's file.
         prompts: At least one prompt, with unique ids, in the order of the file.
     """
 

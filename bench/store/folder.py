@@ -112,7 +112,7 @@ def _lock_path(folder: Path) -> Path:
 class ObjectStorage(Folder):
     """The objects under any URL that fsspec supports, with copies in a local folder.
 
-    The view of the objects is that of the latest `refresh`. If `records` is set, all records are downloaded at once.
+    The object listing dates from the latest `refresh`. If `records` is set, all records are downloaded at once.
     Workers turn this off and fetch only the few records that they need.
     """
 

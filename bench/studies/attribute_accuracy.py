@@ -3,7 +3,7 @@
 Example:
     >>> from generators.mini.renderer import Clip
     >>> scene = grammar.parse("a red circle bouncing up and down on grass")
-    >>> named_rightly(Clip(scene, seed=1).render(0, 10), scene, ["colour", "shape"])
+    >>> check_attributes(Clip(scene, seed=1).render(0, 10), scene, ["colour", "shape"])
     {'colour': True, 'shape': True}
 """
 

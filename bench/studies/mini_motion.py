@@ -8,7 +8,7 @@ Example:
     >>> from generators.mini.grammar import parse
     >>> from generators.mini.renderer import Clip
     >>> scene = parse("a red circle bouncing up and down on grass")
-    >>> named_motion(Clip(scene, 3).render(0, 16), np.zeros((15, 2, 64, 64)), scene)
+    >>> classify_motion(Clip(scene, 3).render(0, 16), np.zeros((15, 2, 64, 64)), scene)
     ('bouncing up and down', 'stays')
 """
 

@@ -43,7 +43,7 @@ STATISTICS = (
 
 _NEAR_BLACK = np.clip((30 - np.arange(256, dtype=np.float32)) / 25, 0, 1)
 _NEAR_WHITE = _NEAR_BLACK[::-1].copy()
-"""How close each 8-bit level is to clipping, 0 to 1. A soft limit is less sensitive to compression than a hard one."""
+"""Closeness of each 8-bit level to clipping, 0 to 1. A soft limit is less sensitive to compression than a hard one."""
 
 
 @dataclass(frozen=True)

@@ -113,7 +113,7 @@ class ModelStability:
 
     @property
     def outcome(self) -> Outcome:
-        """Whether none, some or most of the videos degrade."""
+        """The extent of degradation: none, some or most of the videos."""
         if not self.onsets:
             return Outcome.HOLDS
         return Outcome.MOSTLY_HOLDS if self.median_seconds is None else Outcome.DEGRADES
@@ -140,7 +140,7 @@ class ModelStability:
 
     @property
     def mostly_stagnates(self) -> bool:
-        """Whether half of the videos or more stagnate."""
+        """True if at least half of the videos stagnate."""
         return 2 * self.stagnant >= len(self.videos)
 
     @property

@@ -45,7 +45,7 @@ CONNECT_SECONDS = 5.0
 """The timeout for connecting to the head node."""
 
 SCALE_UP_SECONDS = 1200.0
-"""How long to wait for an autoscaler to add the first suitable node. Cloud machines with GPUs take minutes to start."""
+"""Time to wait for an autoscaler to add the first suitable node. Cloud machines with GPUs take minutes to start."""
 
 AUTOSCALER_STATUS = b"__autoscaling_status"
 """The key under which version 1 of Ray's autoscaler publishes its status in the cluster's key-value store."""

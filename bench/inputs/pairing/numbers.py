@@ -61,22 +61,22 @@ class NumberField:
 
     @property
     def varies(self) -> bool:
-        """Whether the names differ in this number."""
+        """True if the names differ in this number."""
         return self.num_distinct > 1
 
     @property
     def has_gaps(self) -> bool:
-        """Whether a number between the lowest and the highest value is missing."""
+        """True if a number between the lowest and the highest value is missing."""
         return max(self.values) - min(self.values) >= self.num_distinct
 
     @property
     def may_count_prompts(self) -> bool:
-        """Whether the label allows this to be the number of a prompt."""
+        """True if the label allows this to be the number of a prompt."""
         return self.label not in NON_PROMPT_LABELS
 
     @property
     def is_prompt_number(self) -> bool:
-        """Whether the label says that this is the number of a prompt."""
+        """True if the label says that this is the number of a prompt."""
         return self.label in PROMPT_LABELS
 
 

@@ -37,7 +37,7 @@ MAX_LINES = 16
 """Models that one plot can tell apart by color."""
 
 SEVERITY_LABELS = ("none", "slight", "clear", "collapse")
-"""What the values 0 to 3 of `degradation` mean."""
+"""Labels for the values 0 to 3 of `degradation`."""
 
 
 def draw_time_curves(report: Report, windows: pd.DataFrame, folder: ReportFolder) -> dict[str, SavedFigure]:

@@ -22,7 +22,7 @@ class Moment:
     Attributes:
         frame: Its frame index.
         seconds: Its time.
-        position: Where it lies between the first and the last frame, in percent.
+        position: The position between the first and the last frame, in percent.
         kind: The kind of break, if it is one.
     """
 

@@ -169,9 +169,9 @@ def group_figures(figures: Mapping[str, SavedFigure]) -> dict[str, list[SavedFig
     parts: dict[str, list[SavedFigure]] = {
         name: [] for name in ("over time", "curve", "survival", "breaks", "live", "more")
     }
-    for name, picture in figures.items():
+    for name, figure in figures.items():
         part = "over time" if name in visible else name.partition("-")[0]
-        parts[part if part in parts else "more"].append(picture)
+        parts[part if part in parts else "more"].append(figure)
     return parts
 
 
